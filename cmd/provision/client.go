@@ -1,30 +1,78 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// reading returns what a command needs that only reads: whether its output is JSON, and the configuration.
-func (a *app) reading() (asJSON bool, c settings.File, err error) {
-	if asJSON, err = a.json(); err != nil {
-		return false, settings.File{}, err
+// client is the daemon that a command asks.
+type client struct {
+	daemon.Client
+	// remote is the same daemon if it is in another process. Otherwise it is nil.
+	remote *web.Client
+}
+
+// own reports whether the daemon is in this process. Then its work ends with the command.
+func (d client) own() bool { return d.remote == nil }
+
+// withDaemon calls command with the daemon that --server names, or the one that runs on this host. If
+// there is none, it starts one in this process, which does what the command needs. It gives the error
+// of the command its exit status.
+func (s *session) withDaemon(ctx context.Context, n need, command func(context.Context, client) error) error {
+	remote, err := s.config.Daemon(ctx)
+	if err != nil {
+		return err
 	}
-	c, err = a.loadConfig()
-	return asJSON, c, err
+	if remote == nil {
+		return s.withOwnDaemon(ctx, n, command)
+	}
+	defer remote.Close()
+	if n.kubeconfig != "" {
+		return usageError("--kubeconfig is a file of this host, and the daemon does the work: leave it out (a control plane node gives one), or stop the daemon until this command has ended")
+	}
+	return webStatus(command(ctx, client{remote, remote}))
+}
+
+// askDaemon returns a list from the state. The list is never nil, because nil would be null in JSON.
+func askDaemon[T any](ctx context.Context, s *session, ask func(client) ([]T, error)) (list []T, err error) {
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(_ context.Context, d client) error {
+		list, err = ask(d)
+		return err
+	})
+	return append([]T{}, list...), err
+}
+
+// runningDaemon returns the daemon for a command that makes no sense with a daemon of its own.
+func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
+	remote, err := s.config.Daemon(ctx)
+	if err == nil && remote == nil {
+		err = &statusError{exitFailed, "no daemon answers: see `systemctl status provision`, or name one with --server URL"}
+	}
+	return remote, err
+}
+
+// tellLooking says who looks at machines, because a plan takes a while.
+func (s *session) tellLooking(d client, at string) {
+	who := "the daemon looks"
+	if d.own() {
+		who = "looking"
+	}
+	say(s.errOut, "%s at %s ...\n", who, at)
 }
 
 // webStatus returns an error of the daemon with its exit status.
 func webStatus(err error) error {
 	var failed *web.Error
+	var told *statusError
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, context.Canceled):
+	case errors.Is(err, context.Canceled), errors.As(err, &told):
 		return err
 	case !errors.As(err, &failed):
 		return &statusError{exitFailed, err.Error()}
@@ -43,11 +91,14 @@ func webStatus(err error) error {
 	}
 }
 
-// loadConfig reads provision.yaml. Flags have priority over it.
-func (a *app) loadConfig() (settings.File, error) {
-	f := a.flags
-	return settings.Load(a.configFile(), settings.Overrides{Inventory: f.inventory, State: f.state, Server: f.server, TokenFile: f.tokenFile})
+// decode converts a part of a daemon's answer, which is plain JSON, to its own type.
+func decode[T any](answer any) (value T, err error) {
+	raw, err := json.Marshal(answer)
+	if err == nil {
+		err = json.Unmarshal(raw, &value)
+	}
+	if err != nil {
+		return value, fmt.Errorf("read the daemon's answer: %w; command and daemon may be of different versions", err)
+	}
+	return value, nil
 }
-
-// configFile returns the path of provision.yaml, or "" if there is none.
-func (a *app) configFile() string { return cmp.Or(a.flags.config, settings.Find()) }

@@ -1,53 +1,71 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"time"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// tell shows an event: as a line of JSON with -o json, otherwise on the board or as a short line.
-func (s *session) tell(e store.Event) {
-	s.telling.Lock()
-	defer s.telling.Unlock()
-	if s.asJSON {
-		line, err := json.Marshal(e)
-		if err == nil {
-			say(s.out, "%s\n", line)
-		}
-		return
+func eventsCommand(a *app) *cobra.Command {
+	var follow bool
+	c := &cobra.Command{
+		Use:   "events [--cluster NAME] [--follow]",
+		Short: "Show the events of the nodes, oldest first",
+		Long: `events shows each change of a node's state. Finished runs are read from the state, and
+current runs from the daemon that carries them out. With -o json, each event is a line.` + exitOfState,
+		Example: `  provision events --cluster k8s-prod
+  provision events --cluster k8s-prod --follow -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.events(cmd.Context(), follow) },
 	}
-	if s.screen.shows(e) {
-		return
-	}
-	text := e.Message
-	if e.Error != "" {
-		text += ": " + e.Error
-	}
-	s.screen.withoutProgress(func() {
-		say(s.out, "%s  %-16s %-12s %s\n", e.Time.Local().Format(time.TimeOnly), cmp.Or(e.Node, e.Cluster), e.State, text)
-	})
+	c.Flags().BoolVar(&follow, "follow", false, "continue with new events until Ctrl-C")
+	return c
 }
 
-// conclude prints how a run ended, and returns an error with the exit status.
-func (s *session) conclude(summary provisioner.Summary, took time.Duration, err error) error {
-	if !s.asJSON {
-		outcome{summary, s.flags.cluster, s.flags.config, took}.print(s.out)
+func (a *app) events(ctx context.Context, follow bool) error {
+	s, err := a.open()
+	if err != nil {
+		return err
 	}
-	switch {
-	case errors.Is(err, context.Canceled):
-		return &statusError{exitInterrupted, "interrupted: run the same command again to go on where it stopped"}
-	case err != nil:
-		return &statusError{exitFailed, err.Error()}
-	case len(summary.Failed) > 0:
-		return &statusError{status: exitFailed}
-	case len(summary.Held) > 0:
-		return &statusError{status: exitRefused}
+	if follow && a.flags.cluster != "" { // otherwise it would wait for ever for a mistyped cluster
+		if err := a.knownCluster(a.flags.cluster); err != nil {
+			return err
+		}
 	}
-	return nil
+	picked, err := a.picked(s.config)
+	if err != nil {
+		return err
+	}
+	shown := false
+	err = s.eachEvent(ctx, follow, func(e store.Event) {
+		if picked(e.Cluster, e.Node) {
+			shown = true
+			s.tell(e)
+		}
+	})
+	if err == nil && !shown && a.flags.cluster != "" { // a cluster that has left the inventory can still have events
+		return a.knownCluster(a.flags.cluster)
+	}
+	return err
+}
+
+// eachEvent calls show with each event.
+func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Event)) error {
+	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+		if follow && d.own() && !s.config.SharesState() {
+			return &statusError{exitFailed, "there is no daemon and no run to follow: leave out --follow to see the events so far"}
+		}
+		err := d.StreamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
+			show(e.Event)
+			return nil
+		})
+		if follow && ctx.Err() != nil {
+			return nil // Ctrl-C is how a person stops following
+		}
+		return err
+	})
 }

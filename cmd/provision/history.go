@@ -26,25 +26,20 @@ long they took. The state keeps the newest fifty of each cluster.` + exitOfState
 }
 
 func (a *app) history(ctx context.Context) error {
-	asJSON, c, err := a.reading()
+	s, err := a.open()
 	if err != nil {
 		return err
 	}
-	source, err := openSource(ctx, &c)
+	past, err := askDaemon(ctx, s, func(d client) ([]store.Past, error) { return d.History(ctx, a.flags.cluster) })
 	if err != nil {
 		return err
-	}
-	defer source.Close()
-	past, err := source.History(ctx, a.flags.cluster)
-	if err != nil {
-		return webStatus(err)
 	}
 	if len(past) == 0 && a.flags.cluster != "" {
 		if err := a.knownCluster(a.flags.cluster); err != nil {
 			return err
 		}
 	}
-	if asJSON {
+	if s.asJSON {
 		return a.printJSON(past)
 	}
 	return tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "MESSAGE"}, past, historyRow)

@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func holdCommand(a *app) *cobra.Command {
@@ -35,13 +34,10 @@ after a person has confirmed it. The machine itself continues to run.` + exitOfS
 			if reason == "" {
 				return usageError("say why, for whoever finds the node held: --reason TEXT")
 			}
-			hold := store.Hold{Reason: reason, By: userName(), Since: time.Now().UTC()}
-			return a.changeHolds(cmd.Context(), args[0], "is held",
-				func(ctx context.Context, client *web.Client, node string) error {
-					_, err := client.Hold(ctx, a.flags.cluster, node, reason)
-					return err
-				},
-				func(state *store.Store, node inventory.Node) error { return machines.Hold(state, node, hold) })
+			return a.changeHolds(cmd.Context(), args[0], "is held", func(d client, node string) error {
+				_, err := d.Hold(cmd.Context(), a.flags.cluster, node, reason)
+				return err
+			})
 		},
 	}
 	c.Flags().StringVar(&reason, "reason", "", "the reason, for people who find the node on hold")
@@ -57,82 +53,52 @@ func releaseCommand(a *app) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.nodeWords,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeHolds(cmd.Context(), args[0], "is released",
-				func(ctx context.Context, client *web.Client, node string) error {
-					return client.Release(ctx, a.flags.cluster, node)
-				},
-				func(state *store.Store, node inventory.Node) error {
-					released, err := machines.Release(state, node)
-					if err == nil && !released {
-						return usageError("nobody holds %s", node.ID())
-					}
-					return err
-				})
+			return a.changeHolds(cmd.Context(), args[0], "is released", func(d client, node string) error {
+				return d.Release(cmd.Context(), a.flags.cluster, node)
+			})
 		},
 	}
 }
 
-// changeHolds sets or ends the holds of the nodes in a hostlist. It asks the daemon to do it, or writes
-// into the state if there is no daemon. After each node, it prints the node's name and done.
-func (a *app) changeHolds(ctx context.Context, hostlist, done string, ask func(context.Context, *web.Client, string) error, write func(*store.Store, inventory.Node) error) error {
-	s, err := a.open()
+// changeHolds sets or ends the holds of the nodes in a hostlist. After each node, it prints the node's name
+// and done.
+func (a *app) changeHolds(ctx context.Context, hostlist, done string, change func(d client, node string) error) error {
+	s, err := a.openForCluster()
 	if err != nil {
 		return err
 	}
-	if a.flags.cluster == "" {
-		return usageError("name the cluster: --cluster NAME")
-	}
-	client, err := s.config.Daemon(ctx)
-	if err != nil {
-		return err
-	}
-	if client != nil {
-		defer client.Close()
-	}
-	nodes, err := s.nodesToHold(hostlist, client != nil)
-	if err != nil {
-		return err
-	}
-	change := func(n inventory.Node) error { return webStatus(ask(ctx, client, n.Name)) }
-	if client == nil {
-		state, err := openState(ctx, &s.config, s.log)
+	n := need{duty: daemon.Holds, read: func() error { return s.readNodes(hostlist) }}
+	return s.withDaemon(ctx, n, func(_ context.Context, d client) error {
+		names, err := s.namesToHold(hostlist)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = state.Close() }()
-		change = func(n inventory.Node) error { return write(state, n) }
-	}
-	for _, n := range nodes {
-		if err := change(n); err != nil {
-			return err
+		for _, name := range names {
+			if err := change(d, name); err != nil {
+				return err
+			}
+			say(s.errOut, "%s %s\n", name, done)
 		}
-		say(s.errOut, "%s %s\n", n.Name, done)
-	}
-	return nil
+		return nil
+	})
 }
 
-// nodesToHold returns the nodes of a hostlist. If only the daemon has the inventory, it returns them with
-// nothing but their names, and the daemon refuses those that it does not know.
-func (s *session) nodesToHold(hostlist string, byDaemon bool) ([]inventory.Node, error) {
-	if !byDaemon || s.config.Client.Server == "" && s.config.Serve.Git.URL == "" {
-		tree, err := s.loadInventory(s.config)
-		if err != nil {
-			return nil, err
-		}
-		return s.chosenFrom(tree, hostlist)
-	}
-	if s.picks() {
+// namesToHold returns the names of the nodes in a hostlist. If only the daemon has the inventory, the names
+// are not checked, and the daemon refuses those that it does not know.
+func (s *session) namesToHold(hostlist string) (names []string, err error) {
+	switch {
+	case s.tree != nil: // it was read for the command's own daemon
+	case s.config.Client.Server == "" && s.config.Serve.Git.URL == "":
+		err = s.readNodes(hostlist)
+	case s.picks():
 		return nil, usageError("only the daemon has the inventory: name the nodes, without --selector and --exclude")
+	default:
+		return configured(inventory.ParseHostlist(hostlist))
 	}
-	names, err := inventory.ParseHostlist(hostlist)
-	if err != nil {
-		return nil, usageError("%v", err)
+	for _, n := range s.selected {
+		names = append(names, n.Name)
 	}
-	nodes := make([]inventory.Node, 0, len(names))
-	for _, name := range names {
-		nodes = append(nodes, inventory.Node{Cluster: s.flags.cluster, Name: name})
-	}
-	return nodes, nil
+	return names, err
 }
 
 func (a *app) listHolds(ctx context.Context) error {
@@ -140,14 +106,9 @@ func (a *app) listHolds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	source, err := openSource(ctx, &s.config)
+	holds, err := askDaemon(ctx, s, func(d client) ([]store.Hold, error) { return d.Holds(ctx) })
 	if err != nil {
 		return err
-	}
-	defer source.Close()
-	holds, err := source.Holds(ctx)
-	if err != nil {
-		return webStatus(err)
 	}
 	picked, err := a.picked(s.config)
 	if err != nil {

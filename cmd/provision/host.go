@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -14,8 +15,7 @@ import (
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
-// hostOptions returns the options of this host, which follow from provision.yaml. The state is nil if
-// there is none yet.
+// hostOptions returns the options of this host, which follow from provision.yaml.
 func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 	c := &s.config
 	delivery, err := provisioner.ParseDelivery(c.Talos.Delivery)
@@ -33,6 +33,15 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 		},
 		BMCs: s.bmcs, Password: s.password, Log: s.log,
 	}, nil
+}
+
+// daemonOptions returns the options of a daemon on a host.
+func (s *session) daemonOptions(h host.Options) (daemon.Options, error) {
+	c := &s.config
+	changeable, err := reloadable(c)
+	return daemon.Options{
+		Store: h.Store, Host: host.New(h), Site: c.Site, Settings: changeable, KeepEvents: c.Serve.KeepEvents, Checks: c.Checks, Log: s.log,
+	}, err
 }
 
 // controllerName returns the name of this controller for other controllers. It is the same for each of

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func planCommand(a *app) *cobra.Command {
@@ -155,15 +156,23 @@ func howFar(done, total int, slow []string) string {
 	return text
 }
 
-// plan calls look to make the plan of a run, and tells the progress meanwhile.
-func (s *session) plan(ctx context.Context, look func(context.Context, provisioner.Request) (provisioner.Plan, error)) (provisioner.Plan, error) {
-	request, err := s.request()
+// plan asks the daemon for the plan of a run, and tells the progress meanwhile.
+func (s *session) plan(ctx context.Context, d client, request web.RunRequest) (answer web.PlanAnswer, err error) {
+	s.tellLooking(d, "the BMCs")
+	s.meanwhile(func() string { return s.planning(ctx, d) }, func() { answer, err = d.Plan(ctx, request) })
+	return answer, err
+}
+
+// planning returns a line about the progress of the plan that the daemon makes for this command.
+func (s *session) planning(ctx context.Context, d client) string {
+	plans, err := d.Planning(ctx)
 	if err != nil {
-		return provisioner.Plan{}, err
+		return "" // an older daemon does not tell its progress, and any other error comes with the plan too
 	}
-	say(s.errOut, "looking at the BMCs ...\n")
-	request.Looking = &provisioner.Looking{}
-	var plan provisioner.Plan
-	s.meanwhile(func() string { return howFar(request.Looking.Now(provisioner.SlowBMC)) }, func() { plan, err = look(ctx, request) })
-	return plan, err
+	for _, p := range plans {
+		if p.Cluster == s.flags.cluster {
+			return howFar(p.Done, p.Total, p.Slow)
+		}
+	}
+	return ""
 }

@@ -42,18 +42,15 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 	if err != nil {
 		return err
 	}
-	client, err := s.config.Daemon(ctx)
-	switch {
-	case err != nil:
+	remote, err := s.runningDaemon(ctx)
+	if err != nil {
 		return err
-	case client == nil:
-		return &statusError{exitFailed, "no daemon answers: see `systemctl status provision`, or name one with --server URL"}
 	}
-	defer client.Close()
-	if err := client.Reload(ctx); err != nil {
+	defer remote.Close()
+	if err := remote.Reload(ctx); err != nil {
 		return webStatus(err)
 	}
-	info, err := awaitReload(ctx, client, commit, timeout)
+	info, err := awaitReload(ctx, remote, commit, timeout)
 	if err != nil {
 		return err
 	}
@@ -65,12 +62,12 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 }
 
 // awaitReload waits until the daemon has read its inventory and uses a commit. If commit is empty, it accepts any.
-func awaitReload(ctx context.Context, client *web.Client, commit string, timeout time.Duration) (web.InventoryInfo, error) {
+func awaitReload(ctx context.Context, remote *web.Client, commit string, timeout time.Duration) (web.InventoryInfo, error) {
 	late := time.After(timeout)
 	tick := time.NewTicker(reloadPace)
 	defer tick.Stop()
 	for {
-		info, err := client.Inventory(ctx)
+		info, err := remote.Inventory(ctx)
 		switch {
 		case err != nil:
 			return info, webStatus(err)

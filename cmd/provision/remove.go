@@ -2,15 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/host"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -61,99 +57,37 @@ safety; 130 interrupted (run it again to go on).`,
 
 // remove plans the removal and, unless --dry-run is given, carries it out.
 func (a *app) remove(ctx context.Context, f removeFlags) error {
-	s, err := a.open()
+	s, err := a.openForCluster()
 	if err != nil {
 		return err
-	}
-	if a.flags.cluster == "" {
-		return usageError("name the cluster: --cluster NAME")
 	}
 	f.Cluster = a.flags.cluster
-	daemon, err := s.config.Daemon(ctx)
-	if err != nil {
-		return err
-	}
-	if daemon != nil {
-		defer daemon.Close()
-		return s.removeThrough(ctx, daemon, f)
-	}
-	return s.removeHere(ctx, f)
-}
-
-// removeHere plans and carries out the removal in this process.
-func (s *session) removeHere(ctx context.Context, f removeFlags) error {
-	if err := s.readNodes(f.Node); err != nil {
-		return err
-	}
-	if len(s.selected) != 1 {
-		return usageError("name one node: a cluster can lose one at a time")
-	}
-	f.Node = s.selected[0].Name
-	return s.withUpgradeHost(ctx, f.kubeconfig, false, func(state *store.Store, h *host.Host) error {
-		if s.flags.dryRun {
-			return s.planAndRemove(ctx, h, f)
+	read := func() error {
+		if err := s.readNodes(f.Node); err != nil {
+			return err
 		}
-		return s.attend(ctx, state, h, false, func(ctx context.Context, _ *daemon.Daemon) error { return s.planAndRemove(ctx, h, f) })
-	})
+		if len(s.selected) != 1 {
+			return usageError("name one node: a cluster can lose one at a time")
+		}
+		f.Node, s.selected = s.selected[0].Name, nil // a removal boots no node
+		return nil
+	}
+	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error { return s.runRemoval(ctx, d, f.RemovalRequest) })
 }
 
-func (s *session) planAndRemove(ctx context.Context, h *host.Host, f removeFlags) error {
-	removal, err := h.Removal(ctx, f.RemovalRequest, userName(), s.generation(), func(store.Event) {})
-	if err != nil {
-		return webStatus(err)
-	}
-	say(s.errOut, "looking at %s and its cluster %s ...\n", f.Node, f.Cluster)
-	plan, err := removal.Plan(ctx)
+// runRemoval shows the plan, asks the person, and lets the daemon carry it out. With --dry-run, it only
+// shows the plan.
+func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest) error {
+	s.tellLooking(d, r.Node+" and its cluster "+r.Cluster)
+	answer, err := d.PlanRemoval(ctx, r)
 	if err != nil {
 		return planError(ctx, err)
 	}
-	return s.runRemoval(ctx, f, plan, func() (string, error) {
-		if err := removal.Run(ctx); err != nil {
-			return "", removalStatus(ctx, err)
-		}
-		return removal.Remains(), nil
-	})
-}
-
-// removeThrough lets a daemon plan and carry out the removal, and shows it here.
-func (s *session) removeThrough(ctx context.Context, daemon *web.Client, f removeFlags) error {
-	if err := refuseKubeconfig(f.kubeconfig); err != nil {
-		return err
-	}
-	say(s.errOut, "the daemon looks at %s and its cluster %s ...\n", f.Node, f.Cluster)
-	answer, err := daemon.PlanRemoval(ctx, f.RemovalRequest)
-	if err != nil {
-		return webStatus(err)
-	}
-	plan, err := decodePlan[cluster.RemovalPlan](answer.Plan)
+	plan, err := decode[cluster.RemovalPlan](answer.Plan)
 	if err != nil {
 		return err
 	}
-	return s.runRemoval(ctx, f, plan, func() (string, error) {
-		info, err := daemon.StartRemoval(ctx, f.RemovalRequest)
-		if err != nil {
-			return "", webStatus(err)
-		}
-		w := remoteWork{name: "the removal of " + f.Node, id: info.ID, cluster: f.Cluster, after: info.After}
-		err = s.watchWork(ctx, daemon, w, func(ctx context.Context) (err error) {
-			info, err = daemon.WaitRemoval(ctx, info.ID)
-			return err
-		})
-		switch {
-		case err != nil:
-			return "", err
-		case info.Outcome == web.UpgradeRefused:
-			return "", &statusError{exitRefused, info.Error}
-		case info.Outcome != web.UpgradeDone:
-			return "", removalStatus(ctx, errors.New(info.Error))
-		}
-		return info.Remains, nil
-	})
-}
-
-// runRemoval shows the plan, asks the person, and calls carryOut, which returns the line of the inventory
-// that still installs the node, or "". With --dry-run, it only shows the plan.
-func (s *session) runRemoval(ctx context.Context, f removeFlags, plan cluster.RemovalPlan, carryOut func() (remains string, err error)) error {
 	if err := s.tellRemoval(plan); err != nil {
 		return err
 	}
@@ -163,16 +97,35 @@ func (s *session) runRemoval(ctx context.Context, f removeFlags, plan cluster.Re
 	if s.flags.dryRun {
 		return nil
 	}
-	if err := s.confirmRemoval(ctx, plan, f.Dead); err != nil {
+	if err := s.confirmRemoval(ctx, plan, r.Dead); err != nil {
 		return err
 	}
-	remains, err := carryOut()
+	info, err := d.StartRemoval(ctx, r)
 	if err != nil {
 		return err
 	}
-	say(s.errOut, "%s has left %s\n", f.Node, f.Cluster)
-	if remains != "" {
-		say(s.errOut, "  -> %s, and commit that. Until then nobody may install it.\n", remains)
+	return s.showRemoval(ctx, d, info)
+}
+
+// showRemoval shows a removal until it ends, and then what is left to do.
+func (s *session) showRemoval(ctx context.Context, d client, info web.RemovalInfo) error {
+	var ended web.RemovalInfo
+	w := work{name: "the removal of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		ended, err = d.WaitRemoval(ctx, info.ID)
+		return err
+	}}
+	if err := s.follow(ctx, d, w); err != nil {
+		return err
+	}
+	if ended.Outcome == web.UpgradeFailed {
+		ended.Error = strings.TrimSpace(ended.Error) + "; when that is fixed, run it again to continue"
+	}
+	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to go on"); err != nil {
+		return err
+	}
+	say(s.errOut, "%s has left %s\n", info.Node, info.Cluster)
+	if ended.Remains != "" {
+		say(s.errOut, "  -> %s, and commit that. Until then nobody may install it.\n", ended.Remains)
 	}
 	return nil
 }
@@ -209,16 +162,4 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 	}
 	say(s.errOut, "\n%s will be TAKEN OUT of %s%s.\nGo on? Type yes: ", plan.Node, plan.Cluster, fate)
 	return s.askYes(ctx)
-}
-
-// removalStatus gives the error of a removal its exit status, and says how to continue.
-func removalStatus(ctx context.Context, err error) error {
-	refused := cluster.Refused("")
-	switch {
-	case ctx.Err() != nil:
-		return &statusError{exitInterrupted, "interrupted: run it again to go on"}
-	case errors.As(err, &refused), errors.Is(err, upgrade.ErrLocked):
-		return &statusError{exitRefused, err.Error()}
-	}
-	return &statusError{exitFailed, strings.TrimSpace(err.Error()) + "; when that is fixed, run it again to continue"}
 }

@@ -180,3 +180,21 @@ func TestADaemonTakesNodesOut(t *testing.T) {
 	}
 	s.remove("nobody", "--yes").says(t, exitUsage, "nobody")
 }
+
+// I6: a removal that is stopped from another terminal while it drains leaves the machine running.
+func TestI6ARemovalOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	if err := s.Kubernetes("prod").AddPod(t.Context(), kubeapi.Pod{Name: "slow", Node: "node-02", Owner: "ReplicaSet", Stubborn: true, Grace: patience}); err != nil {
+		t.Fatal(err)
+	}
+	p := startCommand(t, "remove", "node-02", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
+	p.await("the drain", func(e store.Event) bool { return e.Message == "cordon and drain node-02" })
+	provision(t, "stop", "--config", s.ConfigFile(), "--cluster", "prod").says(t, exitDone)
+	if status := p.end(); status != exitInterrupted {
+		t.Errorf("the removal ends with status %d, want %d", status, exitInterrupted)
+	}
+	if m := s.machine("node-02"); !m.Powered() || !m.Disk.State().Configured() {
+		t.Errorf("node-02 is on: %t, and has its config: %t", m.Powered(), m.Disk.State().Configured())
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -129,9 +130,9 @@ func recordedRow(r store.Node) board.Node {
 }
 
 // lookupBy returns a function that asks a daemon for more facts of a node.
-func lookupBy(client *web.Client) func(ctx context.Context, cluster, node string) ([]board.Fact, error) {
+func lookupBy(from daemon.Client) func(ctx context.Context, cluster, node string) ([]board.Fact, error) {
 	return func(ctx context.Context, cluster, node string) ([]board.Fact, error) {
-		d, err := client.Detail(ctx, cluster, node)
+		d, err := from.Detail(ctx, cluster, node)
 		if err != nil {
 			return nil, err
 		}

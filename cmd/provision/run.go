@@ -4,174 +4,112 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // provision plans a run and, unless --dry-run is given, carries it out.
 func (a *app) provision(ctx context.Context) error {
-	s, err := a.open()
+	s, err := a.openForCluster()
 	if err != nil {
 		return err
 	}
-	if a.flags.cluster == "" {
-		return usageError("name the cluster: --cluster NAME")
+	f := a.flags
+	if _, err := provisioner.ParseGoal(f.until); err != nil {
+		return usageError("--until: %v", err)
 	}
-	daemon, err := s.config.Daemon(ctx)
-	if err != nil {
-		return err
+	if _, err := lifecycle.ParseShare(f.maxFailures); err != nil {
+		return usageError("--max-failures: %v", err)
 	}
-	if daemon != nil {
-		return s.provisionThrough(ctx, daemon)
+	request := web.RunRequest{
+		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude,
+		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, Until: f.until, MaxFailures: f.maxFailures,
 	}
-	if err := s.choose(); err != nil {
-		return err
-	}
-	if a.flags.dryRun {
-		return s.dryRun(ctx)
-	}
-	return s.provisionHere(ctx)
-}
-
-// dryRun plans a run in this process, and writes nothing.
-func (s *session) dryRun(ctx context.Context) error {
-	state, err := readStateOnly(ctx, &s.config)
-	switch {
-	case errors.Is(err, store.ErrNoState):
-		state = nil
-	case errors.Is(err, store.ErrInUse):
-		return &statusError{exitFailed, err.Error()}
-	case err != nil:
-		return err
-	}
-	if state != nil {
-		defer func() { _ = state.Close() }()
-	}
-	o, err := s.hostOptions(state)
-	if err != nil {
-		return err
-	}
-	h := host.New(o)
-	controller, err := h.ControllerFor(h.Inventory(s.generation()), s.selected, nil)
-	if err != nil {
-		return err
-	}
-	plan, err := s.plan(ctx, controller.Plan)
-	if err != nil {
-		return err
-	}
-	return s.runPlan(ctx, plan, nil)
-}
-
-// provisionHere plans and carries out the run in this process. Everything that can fail without
-// touching a machine is tried before the first machine is touched.
-func (s *session) provisionHere(ctx context.Context) (err error) {
-	state, err := openState(ctx, &s.config, s.log)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, state.Close()) }()
-	o, err := s.hostOptions(state)
-	if err != nil {
-		return err
-	}
-	if o.Cache, err = s.assetCache(s.selected, nil); err != nil {
-		return err
-	}
-	o.OnEvent = s.tell
-	h := host.New(o)
-	return s.attend(ctx, state, h, true, func(ctx context.Context, d *daemon.Daemon) error {
-		plan, err := s.plan(ctx, d.Look)
-		if err != nil {
+	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose}, func(ctx context.Context, d client) error {
+		answer, err := s.plan(ctx, d, request)
+		switch {
+		case err != nil:
 			return err
+		case f.dryRun:
+			return cmp.Or(s.printPlan(answer.Plan), planStatus(answer.Plan))
 		}
-		return s.runPlan(ctx, plan, func() error { return s.carryOut(ctx, d, h, state, plan) })
+		return s.runPlan(ctx, d, request, answer)
 	})
 }
 
-// runPlan shows the plan of a run, asks the person, and calls carryOut. With --dry-run, it only shows
-// the plan.
-func (s *session) runPlan(ctx context.Context, plan provisioner.Plan, carryOut func() error) error {
-	if s.flags.dryRun {
-		if err := s.printPlan(plan); err != nil {
-			return err
-		}
-		return planStatus(plan)
-	}
+// runPlan shows a plan, asks the person, and lets the daemon carry it out. If the plan has changed
+// meanwhile, it shows the new one and asks again.
+func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest, answer web.PlanAnswer) (err error) {
 	if !s.asJSON {
-		if err := s.planTable(plan); err != nil {
+		if err := s.planTable(answer.Plan); err != nil {
 			return err
 		}
 	}
-	if err := s.confirm(ctx, plan); err != nil {
+	if err := s.confirm(ctx, answer.Plan); err != nil {
 		return err
 	}
-	return carryOut()
-}
-
-// carryOut carries out the plan in this process, and shows the run until it ends.
-func (s *session) carryOut(ctx context.Context, d *daemon.Daemon, h *host.Host, state *store.Store, plan provisioner.Plan) (err error) {
-	s.meanwhile(s.pulls.text, func() { err = h.Prepare(ctx, plan) })
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case err != nil:
-		return &statusError{exitFailed, err.Error()}
-	}
 	var records []store.Node
-	if plan.Resumes != "" {
-		if records, err = state.Status(plan.Cluster); err != nil {
+	if answer.Plan.Resumes != "" {
+		if records, err = d.Nodes(ctx, request.Cluster); err != nil {
 			s.log.Warn("the nodes are shown without what the interrupted run has done", "error", err)
 		}
 	}
-	began := time.Now()
-	v := view{title: "run " + plan.RunID() + " of " + plan.Cluster, began: began, nodes: plannedRows(plan, records), own: true}
-	var summary provisioner.Summary
-	err = s.showRun(ctx, v, d, plan.Cluster, func(ctx context.Context) (err error) {
-		summary, err = d.Carry(ctx, plan, "a command of "+userName())
-		return err
-	})
-	return s.conclude(summary, time.Since(began), err)
-}
-
-// runSource says what the events of a run do not tell. It is a daemon in this process or in another one.
-type runSource interface {
-	Holds(ctx context.Context) ([]store.Hold, error)
-	Nodes(ctx context.Context, cluster string) ([]store.Node, error)
-}
-
-// showRun calls work and shows the nodes of the run until work returns.
-func (s *session) showRun(ctx context.Context, v view, source runSource, cluster string, work func(context.Context) error) error {
-	return s.showing(ctx, v, func(ctx context.Context) error {
-		following, stop := context.WithCancel(ctx)
-		defer stop()
-		nodes := func(ctx context.Context) ([]store.Node, error) { return source.Nodes(ctx, cluster) }
-		go s.followWork(following, watched{holds: source.Holds, nodes: nodes})
-		return work(ctx)
-	})
-}
-
-// leadTimeout is how long a run waits to lead its site. If the controller that led it has just died,
-// this process can take over within this time.
-const leadTimeout = 15 * time.Second
-
-// leadSite makes this process the controller of its site. Only one controller may answer DHCP on a
-// network segment, so it returns an error if a daemon leads the site already.
-func (s *session) leadSite(ctx context.Context, state *store.Store) (*store.Leadership, error) {
-	bounded, cancel := context.WithTimeout(ctx, leadTimeout)
-	defer cancel()
-	leadership, err := state.Lead(bounded, s.config.Site)
-	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case err != nil:
-		who, _, _ := state.Leader(s.config.Site)
-		return nil, &statusError{exitRefused, fmt.Sprintf("%s leads the site %q, and one controller serves a network segment: ask it by --server URL, or run this on its host", cmp.Or(who, "another controller"), s.config.Site)}
+	request.Digest = answer.Digest
+	var info web.RunInfo
+	s.meanwhile(func() string { return cmp.Or(s.planning(ctx, d), s.pulls.text()) }, func() { info, err = d.Start(ctx, request) })
+	if failed, is := errors.AsType[*web.Error](err); is && failed.Plan != nil && !s.flags.yes {
+		say(s.errOut, "\nThe plan has changed meanwhile. It is now:\n\n")
+		return s.runPlan(ctx, d, request, *failed.Plan)
 	}
-	return leadership, nil
+	if err != nil {
+		return err
+	}
+	return s.showRun(ctx, d, info, plannedRows(answer.Plan, records))
+}
+
+// showRun shows a run until it ends, and then how it ended.
+func (s *session) showRun(ctx context.Context, d client, info web.RunInfo, rows []board.Node) error {
+	var ended web.RunInfo
+	w := work{name: "run " + info.ID, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		ended, err = d.Wait(ctx, info.ID)
+		return err
+	}}
+	nodes := func(ctx context.Context) ([]store.Node, error) { return d.Nodes(ctx, info.Cluster) }
+	err := s.showing(ctx, viewOf(d, w.name+" of "+info.Cluster, info.Started, rows), func(ctx context.Context) error {
+		polling, stop := context.WithCancel(ctx)
+		defer stop()
+		go s.followWork(polling, watched{holds: d.Holds, nodes: nodes})
+		return s.follow(ctx, d, w)
+	})
+	if err != nil {
+		return err
+	}
+	return s.conclude(ended)
+}
+
+// conclude prints how a run ended, and returns an error with the exit status.
+func (s *session) conclude(ended web.RunInfo) error {
+	summary := provisioner.Summary{Run: ended.ID}
+	if r := ended.Summary; r != nil {
+		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
+	}
+	if !s.asJSON {
+		outcome{summary, s.flags.cluster, s.flags.config, ended.Finished.Sub(ended.Started)}.print(s.out)
+	}
+	switch {
+	case ended.Stopped:
+		return &statusError{exitInterrupted, "interrupted: run the same command again to go on where it stopped"}
+	case ended.Error != "":
+		return &statusError{exitFailed, ended.Error}
+	case len(summary.Failed) > 0:
+		return &statusError{status: exitFailed}
+	case len(summary.Held) > 0:
+		return &statusError{status: exitRefused}
+	}
+	return nil
 }

@@ -18,7 +18,6 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -56,7 +55,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err := s.config.Works(); err != nil {
 		return err
 	}
-	state, err := openState(ctx, &s.config, s.log)
+	state, err := s.openState(ctx, need{duty: daemon.Boots})
 	if err != nil {
 		return err
 	}
@@ -69,14 +68,11 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if o.Cache, err = s.assetCache(nil, o.Metrics); err != nil {
 		return err
 	}
-	changeable, err := reloadable(&s.config)
+	options, err := s.daemonOptions(o)
 	if err != nil {
 		return err
 	}
-	d, err := daemon.New(daemon.Options{
-		Store: state, Host: host.New(o), Site: s.config.Site, Settings: changeable,
-		KeepEvents: s.config.Serve.KeepEvents, Checks: s.config.Checks, Log: s.log,
-	})
+	d, err := daemon.New(options)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
 // session has what a command reads before it does anything: the flags, provision.yaml, and the inventory
@@ -20,8 +19,7 @@ type session struct {
 	config   settings.File
 	tree     *inventory.Tree
 	selected []inventory.Node
-	wiped    map[string]bool // by cluster/name, the nodes that --reinstall names
-	telling  sync.Mutex      // held while an event is printed; they come from several goroutines
+	telling  sync.Mutex // held while an event is printed; they come from several goroutines
 }
 
 // open reads the configuration and the flags that every session has.
@@ -43,6 +41,15 @@ func (a *app) open() (*session, error) {
 	return s, nil
 }
 
+// openForCluster is like open, for a command that needs --cluster.
+func (a *app) openForCluster() (*session, error) {
+	s, err := a.open()
+	if err == nil && a.flags.cluster == "" {
+		err = usageError("name the cluster: --cluster NAME")
+	}
+	return s, err
+}
+
 // readNodes reads the inventory, and selects the nodes that match a hostlist and the other flags for
 // selection. An empty hostlist matches all.
 func (s *session) readNodes(hostlist string) (err error) {
@@ -61,14 +68,7 @@ func (s *session) choose() error {
 	if err := s.checkConfigs(); err != nil {
 		return err
 	}
-	s.wiped = map[string]bool{}
-	if s.flags.reinstall == "" {
-		return nil
-	}
-	wiped, err := s.chosenFrom(s.tree, s.flags.reinstall)
-	for _, n := range wiped {
-		s.wiped[n.ID()] = true
-	}
+	_, err := s.chosenFrom(s.tree, s.flags.reinstall) // a mistyped name is found before any port is opened
 	return err
 }
 
@@ -97,15 +97,20 @@ func (s *session) checkConfigs() error {
 	return nil
 }
 
-// request returns the request for a run, which follows from the flags.
-func (s *session) request() (provisioner.Request, error) {
-	until, err := provisioner.ParseGoal(s.flags.until)
-	if err != nil {
-		return provisioner.Request{}, usageError("--until: %v", err)
+// reading returns what a command needs that only reads: whether its output is JSON, and the configuration.
+func (a *app) reading() (asJSON bool, c settings.File, err error) {
+	if asJSON, err = a.json(); err != nil {
+		return false, settings.File{}, err
 	}
-	limit, err := lifecycle.ParseShare(cmp.Or(s.flags.maxFailures, s.config.Budgets.MaxFailures))
-	if err != nil {
-		return provisioner.Request{}, usageError("--max-failures: %v", err)
-	}
-	return provisioner.Request{Cluster: s.flags.cluster, Selected: s.selected, Reinstall: s.wiped, AcceptDataLoss: s.flags.acceptDataLoss, Until: until, MaxFailures: limit}, nil
+	c, err = a.loadConfig()
+	return asJSON, c, err
 }
+
+// loadConfig reads provision.yaml. Flags have priority over it.
+func (a *app) loadConfig() (settings.File, error) {
+	f := a.flags
+	return settings.Load(a.configFile(), settings.Overrides{Inventory: f.inventory, State: f.state, Server: f.server, TokenFile: f.tokenFile})
+}
+
+// configFile returns the path of provision.yaml, or "" if there is none.
+func (a *app) configFile() string { return cmp.Or(a.flags.config, settings.Find()) }

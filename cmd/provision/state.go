@@ -277,3 +277,15 @@ func (a *app) printStateReport(r store.Report) error {
 	}
 	return nil
 }
+
+// readStateOnly opens the state for reading. It returns store.ErrNoState if there is none yet, and
+// store.ErrInUse if another process uses it.
+func readStateOnly(ctx context.Context, c *settings.File) (*store.Store, error) {
+	options := c.StoreOptions(nil)
+	options.ReadOnly = true
+	s, err := store.Connect(ctx, c.StateLocation(), options)
+	if errors.Is(err, store.ErrNoState) || errors.Is(err, store.ErrInUse) {
+		return nil, err
+	}
+	return s, webStatus(err)
+}

@@ -221,11 +221,11 @@ func TestAStateThatIsInUseIsBackedUpByWhoHasIt(t *testing.T) {
 // serveGuests answers like a run that has the state open.
 func serveGuests(t *testing.T, socket string, s *store.Store) {
 	t.Helper()
-	d, err := daemon.New(daemon.Options{Store: s, Host: host.New(host.Options{})})
+	d, err := daemon.NewOwn(daemon.Options{Store: s, Host: host.New(host.Options{})}, "ada")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := web.New(guests{d, "a", time.Now()}, web.Options{Socket: socket})
+	server, err := web.New(d.Guests("a"), web.Options{Socket: socket})
 	if err != nil {
 		t.Fatal(err)
 	}

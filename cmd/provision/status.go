@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -52,20 +51,15 @@ it shows the machines that asked for a boot script and are not in the inventory.
 
 // statusUnknown prints unknown machines as files for the inventory.
 func (a *app) statusUnknown(ctx context.Context) error {
-	asJSON, c, err := a.reading()
+	s, err := a.open()
 	if err != nil {
 		return err
 	}
-	source, err := openSource(ctx, &c)
+	machines, err := askDaemon(ctx, s, func(d client) ([]store.Unknown, error) { return d.Unknown(ctx) })
 	if err != nil {
 		return err
 	}
-	defer source.Close()
-	machines, err := source.Unknown(ctx)
-	if err != nil {
-		return webStatus(err)
-	}
-	if asJSON {
+	if s.asJSON {
 		return a.printJSON(machines)
 	}
 	if len(machines) == 0 {
@@ -91,15 +85,15 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if other, known := statusTables[a.flags.output]; known {
 		format, a.flags.output = other, "table"
 	}
-	asJSON, c, err := a.reading()
+	s, err := a.open()
 	if err != nil {
 		return err
 	}
-	picked, err := a.picked(c)
+	picked, err := a.picked(s.config)
 	if err != nil {
 		return err
 	}
-	nodes, err := a.statusNodes(ctx, c, picked)
+	nodes, err := s.statusNodes(ctx, picked)
 	if err != nil {
 		return err
 	}
@@ -109,41 +103,35 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		}
 	}
 	switch {
-	case asJSON && f.watch:
+	case s.asJSON && f.watch:
 		return usageError("--watch prints a table: for machines there is `provision events --follow -o json`")
-	case asJSON: // only nodes with a state have something to tell a program
+	case s.asJSON: // only nodes with a state have something to tell a program
 		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
 	}
 	if err := format.print(a.out, nodes, !f.noHeaders && format.heading != nil); err != nil || !f.watch {
 		return err
 	}
-	return a.watchStatus(ctx, c, format, picked, nodes)
+	return s.watchStatus(ctx, format, picked, nodes)
 }
 
 // statusNodes returns the picked nodes, with their holds.
-func (a *app) statusNodes(ctx context.Context, c settings.File, picked func(cluster, node string) bool) ([]heldNode, error) {
-	source, err := openSource(ctx, &c)
-	if err != nil {
-		return nil, err
-	}
-	defer source.Close()
-	if client, isDaemon := source.(*web.Client); isDaemon {
-		a.tellWarnings(ctx, client)
-	}
-	nodes, err := source.Nodes(ctx, a.flags.cluster)
-	if err != nil {
-		return nil, webStatus(err)
-	}
-	holds, err := source.Holds(ctx)
-	if err != nil {
-		return nil, webStatus(err)
-	}
-	return slices.DeleteFunc(withHolds(nodes, holds), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), nil
+func (s *session) statusNodes(ctx context.Context, picked func(cluster, node string) bool) ([]heldNode, error) {
+	return askDaemon(ctx, s, func(d client) ([]heldNode, error) {
+		if !d.own() {
+			s.tellWarnings(ctx, d.remote)
+		}
+		nodes, err := d.Nodes(ctx, s.flags.cluster)
+		if err != nil {
+			return nil, err
+		}
+		holds, err := d.Holds(ctx)
+		return slices.DeleteFunc(withHolds(nodes, holds), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
+	})
 }
 
 // tellWarnings prints the warnings of the daemon, each only once.
-func (a *app) tellWarnings(ctx context.Context, client *web.Client) {
-	health, err := client.Ready(ctx)
+func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
+	health, err := remote.Ready(ctx)
 	if err != nil {
 		return // the next request fails too, and its error is printed
 	}

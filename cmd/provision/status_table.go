@@ -11,7 +11,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/cmd/provision/settings"
 )
 
 // statusFormat is a table of nodes.
@@ -80,7 +79,7 @@ func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) err
 const statusPoll = 2 * time.Second
 
 // watchStatus prints the nodes whose state or message has changed, until ctx ends.
-func (a *app) watchStatus(ctx context.Context, c settings.File, format statusFormat, picked func(cluster, node string) bool, shown []heldNode) error {
+func (s *session) watchStatus(ctx context.Context, format statusFormat, picked func(cluster, node string) bool, shown []heldNode) error {
 	ticker := time.NewTicker(statusPoll)
 	defer ticker.Stop()
 	for {
@@ -89,14 +88,14 @@ func (a *app) watchStatus(ctx context.Context, c settings.File, format statusFor
 			return nil // Ctrl-C ends the watching
 		case <-ticker.C:
 		}
-		nodes, err := a.statusNodes(ctx, c, picked)
+		nodes, err := s.statusNodes(ctx, picked)
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return err
 		}
-		if err := format.print(a.out, changedNodes(shown, nodes), false); err != nil {
+		if err := format.print(s.out, changedNodes(shown, nodes), false); err != nil {
 			return err
 		}
 		shown = nodes

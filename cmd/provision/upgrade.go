@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -120,49 +123,71 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 
 // upgrade plans an upgrade and, unless --dry-run is given, carries it out.
 func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
-	s, err := a.open()
+	s, err := a.openForCluster()
 	if err != nil {
 		return err
-	}
-	daemon, err := s.config.Daemon(ctx)
-	if err != nil {
-		return err
-	}
-	if a.flags.cluster == "" {
-		return usageError("name the cluster: --cluster NAME")
 	}
 	f.Cluster, f.Nodes, f.Selector, f.Exclude = a.flags.cluster, a.flags.nodes, a.flags.selector, a.flags.exclude
-	if daemon != nil {
-		return s.upgradeThrough(ctx, daemon, f)
+	duty := daemon.Works
+	if f.Method == cluster.MethodPXE && !f.abandon {
+		duty = daemon.Boots
 	}
-	return s.upgradeHere(ctx, f)
+	n := need{duty: s.unlessDry(duty), read: func() error { return s.readNodes(f.Nodes) }, kubeconfig: f.kubeconfig, inUse: exitRefused}
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+		if f.abandon {
+			return s.abandonUpgrade(ctx, d)
+		}
+		return s.runUpgrade(ctx, d, f.UpgradeRequest)
+	})
 }
 
-// planUpgrade plans an upgrade, in this process or in a daemon. It returns the plan, and a function that
-// carries the plan out and shows the upgrade.
-type planUpgrade func(web.UpgradeRequest) (plan upgrade.Plan, carryOut func() error, err error)
-
-// runUpgrade plans an upgrade, asks the person, and carries it out. With --dry-run, it only shows the plan.
-func (s *session) runUpgrade(ctx context.Context, f upgradeFlags, look planUpgrade) error {
-	plan, carryOut, err := look(f.UpgradeRequest)
+// runUpgrade plans an upgrade, asks the person, and lets the daemon carry it out. With --dry-run, it only
+// shows the plan.
+func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest) error {
+	s.tellLooking(d, "the nodes of "+r.Cluster)
+	answer, err := d.PlanUpgrade(ctx, r)
 	if err != nil {
+		return planError(ctx, err)
+	}
+	plan, err := decode[upgrade.Plan](answer.Plan)
+	switch {
+	case err != nil:
 		return err
-	}
-	if s.flags.dryRun {
-		if err := s.tellUpgradePlan(plan); err != nil {
-			return err
-		}
-		return dryRunStatus(plan)
-	}
-	if !plan.Opens.IsZero() {
+	case s.flags.dryRun:
+		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
+	case !plan.Opens.IsZero():
 		if err := s.confirmOutsideWindow(ctx, plan); err != nil {
 			return err
 		}
-		f.OutsideWindow = true
-		return s.runUpgrade(ctx, f, look)
+		r.OutsideWindow = true
+		return s.runUpgrade(ctx, d, r)
 	}
-	if err := s.confirmUpgrade(ctx, plan, f.Continue); err != nil {
+	if err := s.confirmUpgrade(ctx, plan, r.Continue); err != nil {
 		return err
 	}
-	return carryOut()
+	r.Digest = answer.Digest
+	info, err := d.StartUpgrade(ctx, r)
+	if err != nil {
+		return err
+	}
+	return s.showUpgrade(ctx, d, info, plan)
+}
+
+// showUpgrade shows an upgrade until it ends, and then how it ended.
+func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInfo, plan upgrade.Plan) error {
+	var ended web.UpgradeInfo
+	// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
+	events := web.StreamOptions{After: info.After, Cluster: info.Cluster}
+	w := work{name: "the upgrade " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
+		ended, err = d.WaitUpgrade(ctx, info.Cluster, info.ID)
+		return err
+	}}
+	v := viewOf(d, fmt.Sprintf("upgrade of %s to %s %s", plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))
+	if err := s.showing(ctx, v, func(ctx context.Context) error { return s.follow(ctx, d, w) }); err != nil {
+		return err
+	}
+	if !s.asJSON {
+		s.tellResult(ended)
+	}
+	return outcomeStatus(ended.Outcome, ended.Error, "carry the upgrade on with --continue")
 }

@@ -2,59 +2,21 @@ package main
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// planError returns the error, with its exit status, of an upgrade or a removal that could not be planned.
-func planError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return &statusError{exitInterrupted, "interrupted: nothing was touched"}
-	}
-	return webStatus(err)
-}
-
-// upgradeEndings has the exit status of each error that ends an upgrade. The first match counts.
-var upgradeEndings = []struct {
-	err    error
-	status int
-}{
-	{upgrade.ErrNothingToContinue, exitUsage},
-	{upgrade.ErrUnfinished, exitRefused},
-	{upgrade.ErrLocked, exitRefused},
-	{upgrade.ErrPull, exitFailed},
-	{upgrade.ErrParked, exitRefused},
-	{upgrade.ErrClosed, exitRefused},
-	{upgrade.ErrFailed, exitFailed},
-	{upgrade.ErrHeld, exitRefused},
-}
-
-// concludeUpgrade prints how an upgrade in this process ended, and returns an error with the exit status.
-func (s *session) concludeUpgrade(ctx context.Context, result upgrade.Result, err error) error {
-	if !s.asJSON {
-		s.tellResult(result)
-	}
-	if err == nil {
-		return nil
-	}
-	if ctx.Err() != nil || errors.Is(err, context.Canceled) { // Ctrl-C on the board does not end ctx
-		return &statusError{exitInterrupted, "interrupted: carry the upgrade on with --continue"}
-	}
-	for _, ending := range upgradeEndings {
-		if errors.Is(err, ending.err) {
-			return &statusError{ending.status, err.Error()}
-		}
-	}
-	return &statusError{exitFailed, err.Error()}
-}
-
 // tellResult prints how the nodes ended.
-func (s *session) tellResult(result upgrade.Result) {
+func (s *session) tellResult(result web.UpgradeInfo) {
 	counts := map[upgrade.State]int{}
+	var cordoned []string
 	for _, n := range result.Nodes {
-		counts[n.State]++
+		counts[upgrade.State(n.State)]++
+		if n.Cordoned {
+			cordoned = append(cordoned, n.Node)
+		}
 	}
 	ended := counts[upgrade.Upgraded] + counts[upgrade.Failed] + counts[upgrade.Held]
 	say(s.out, "\n%d upgraded, %d failed, %d held", counts[upgrade.Upgraded], counts[upgrade.Failed], counts[upgrade.Held])
@@ -63,21 +25,34 @@ func (s *session) tellResult(result upgrade.Result) {
 	}
 	say(s.out, "\n")
 	for _, n := range result.Nodes {
-		if n.State != upgrade.Failed && n.State != upgrade.Held {
+		if !upgrade.State(n.State).GivenUp() {
 			continue
 		}
-		say(s.out, "\n%s %s: %s: %s\n  -> %s\n", n.Node, strings.ToLower(string(n.State)), n.Message, n.Error, n.Hint)
+		say(s.out, "\n%s %s: %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), n.Message, n.Error, n.Hint)
 	}
 	for _, f := range result.Findings {
 		say(s.out, "\n%s\n", f)
 	}
-	if names := result.Cordoned(); len(names) > 0 {
-		say(s.out, "\nleft cordoned: %s\n", strings.Join(names, ", "))
+	if len(cordoned) > 0 {
+		say(s.out, "\nleft cordoned: %s\n", strings.Join(cordoned, ", "))
 	}
 }
 
-// tellAbandoned prints in which state an abandoned upgrade leaves its nodes.
-func (s *session) tellAbandoned(result upgrade.Result) error {
+// abandonUpgrade ends the unfinished upgrade, and prints in which state that leaves its nodes.
+func (s *session) abandonUpgrade(ctx context.Context, d client) error {
+	info, err := d.AbandonUpgrade(ctx, s.flags.cluster)
+	if err != nil {
+		return err
+	}
+	var answer any = info.Abandoned
+	if info.Abandoned == nil { // an older daemon only sends the fields that both types have
+		info.Findings = nil
+		answer = info
+	}
+	result, err := decode[upgrade.Result](answer)
+	if err != nil {
+		return err
+	}
 	if s.asJSON {
 		return s.printJSON(result)
 	}

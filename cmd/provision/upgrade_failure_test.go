@@ -82,6 +82,9 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 	}
 	// Nothing was begun, so nothing is unfinished.
 	s.command("--abandon").says(t, exitUsage, "no unfinished upgrade")
+	startDaemon(t, s.Fleet)
+	r, _ = s.run("--single-node")
+	r.says(t, exitRefused, "an installer image cannot be pulled", "node-02")
 }
 
 // Another machine may answer at the address of a node. It is not touched (I5).

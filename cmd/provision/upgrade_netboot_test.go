@@ -10,13 +10,17 @@ import (
 )
 
 // With --method pxe, each node boots the new version once from the network, over its installation.
-// This version then writes itself to the disk, and the node boots from its disk in the end.
+// This version then writes itself to the disk, and the node boots from its disk in the end. The
+// person sees each step of the boot, with and without a service.
 func TestUpgradeByABootFromTheNetwork(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, TimeScale: 0.01})
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "install: false", "install: true")
-	r, _ := s.run("--method", "pxe", "--single-node")
-	r.says(t, exitDone)
+	r, _ := s.run("--method", "pxe", "--single-node", "--node", "node-02")
+	r.says(t, exitDone, `"state":"PowerCycled"`)
+	startDaemon(t, s.Fleet)
+	r, _ = s.run("--method", "pxe", "--single-node")
+	r.says(t, exitDone, `"state":"PowerCycled"`)
 	s.allRun(after)
 	for _, m := range s.Machines() {
 		var sources []string

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -101,7 +102,12 @@ func TestAnUnfinishedUpgradeIsAbandonedThroughTheDaemon(t *testing.T) {
 	if status := first.end(); status != exitInterrupted {
 		t.Errorf("the client of an upgrade that was stopped ended with status %d", status)
 	}
-	s.command("--abandon").says(t, exitDone, "is ended")
+	r := s.command("--abandon", "-o", "json")
+	r.says(t, exitDone)
+	var left upgrade.Result
+	if err := unmarshalStrict([]byte(r.out), &left); err != nil || len(left.Nodes) != 1 || left.Nodes[0].Host == "" || left.Target.String() != after {
+		t.Errorf("the abandoned upgrade is %+v, error %v; want the whole record of one node", left, err)
+	}
 	s.command("--abandon").says(t, exitUsage)
 }
 

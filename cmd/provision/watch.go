@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -33,8 +34,8 @@ type watched struct {
 	nodes  func(ctx context.Context) ([]store.Node, error)
 	holds  func(ctx context.Context) ([]store.Hold, error)
 	events func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
-	lookup func(ctx context.Context, cluster, node string) ([]board.Fact, error) // may be nil
-	runs   func(ctx context.Context) ([]web.RunInfo, error)                      // nil if the runs are unknown
+	lookup func(ctx context.Context, cluster, node string) ([]board.Fact, error)
+	runs   func(ctx context.Context) ([]web.RunInfo, error) // nil if the runs are unknown
 	// cluster is the cluster to watch, or "" for all. former has the runs that had ended before the
 	// watching began.
 	cluster string
@@ -52,22 +53,19 @@ func (a *app) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	source, err := openSource(ctx, &s.config)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	w := watched{title: s.watchTitle("the shared state"), began: time.Now()}
-	if client, isDaemon := source.(*web.Client); isDaemon {
-		if w, err = s.watchedBy(ctx, client); err != nil {
-			return webStatus(err)
+	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) (err error) {
+		w := watched{title: s.watchTitle("the shared state"), began: time.Now()}
+		if !d.own() {
+			if w, err = s.watchedBy(ctx, d.remote); err != nil {
+				return err
+			}
+		} else if !s.config.SharesState() {
+			return &statusError{exitFailed, "there is no daemon and no run to watch: `provision status` shows the last known states"}
 		}
-	} else if !s.config.SharesState() {
-		return &statusError{exitFailed, "there is no daemon and no run to watch: `provision status` shows the last known states"}
-	}
-	w.nodes = func(ctx context.Context) ([]store.Node, error) { return source.Nodes(ctx, s.flags.cluster) }
-	w.holds, w.events = source.Holds, source.StreamEvents
-	return s.watchAll(ctx, w.only(picked))
+		w.nodes = func(ctx context.Context) ([]store.Node, error) { return d.Nodes(ctx, s.flags.cluster) }
+		w.holds, w.events, w.lookup = d.Holds, d.StreamEvents, lookupBy(d)
+		return s.watchAll(ctx, w.only(picked))
+	})
 }
 
 // only leaves out the nodes that were not picked.
@@ -95,23 +93,20 @@ func (s *session) watchTitle(source string) string {
 	return s.flags.cluster + ", watching " + source
 }
 
-// singleRun is the ID of a command's run until it has its own.
-const singleRun = "running"
-
 // watchedBy returns what a daemon, or the run of a command, shows.
-func (s *session) watchedBy(ctx context.Context, client *web.Client) (watched, error) {
-	runs, err := client.Runs(ctx)
+func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, error) {
+	runs, err := remote.Runs(ctx)
 	if err != nil {
 		return watched{}, err
 	}
 	w := watched{
-		title: s.watchTitle("the daemon"), began: time.Now(), lookup: lookupBy(client),
-		runs: client.Runs, cluster: s.flags.cluster, former: map[string]bool{},
+		title: s.watchTitle("the daemon"), began: time.Now(),
+		runs: remote.Runs, cluster: s.flags.cluster, former: map[string]bool{},
 	}
 	for _, r := range runs {
 		w.former[r.ID] = !r.Finished.IsZero()
 		if r.Attended {
-			w.over = func(ctx context.Context) bool { return !client.Available(ctx) }
+			w.over = func(ctx context.Context) bool { return !remote.Available(ctx) }
 		}
 	}
 	if work := workOf(runs, w.cluster, w.former); work.Title != "" {
@@ -127,11 +122,11 @@ var errOver = errors.New("what was watched has ended")
 func (s *session) watchAll(ctx context.Context, w watched) error {
 	events, last, err := s.eventsSoFar(ctx, w)
 	if err != nil {
-		return webStatus(err)
+		return err
 	}
 	nodes, err := w.nodes(ctx)
 	if err != nil {
-		return webStatus(err)
+		return err
 	}
 	v := view{title: w.title, began: w.began, nodes: make([]board.Node, 0, len(nodes)), events: events, lookup: w.lookup}
 	for _, n := range nodes {
@@ -160,7 +155,7 @@ func (s *session) watchAll(ctx context.Context, w watched) error {
 	case errors.Is(err, context.Canceled):
 		return nil // the person has stopped watching
 	}
-	return webStatus(err)
+	return err
 }
 
 // eventsSoFar returns the newest of the events that exist already, and the number of the last one.

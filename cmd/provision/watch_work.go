@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -109,7 +110,7 @@ func workOf(runs []web.RunInfo, cluster string, former map[string]bool) (ended b
 			continue
 		}
 		work := board.Source{Title: fmt.Sprintf("run %s of %s, watching", r.ID, r.Cluster), Began: r.Started}
-		if r.ID == singleRun {
+		if r.ID == daemon.UnnamedRun {
 			work.Title = fmt.Sprintf("a run of %s, watching", r.Cluster)
 		}
 		if r.Finished.IsZero() {

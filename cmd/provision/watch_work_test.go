@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -22,7 +23,7 @@ func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T)
 		return r
 	}
 	first, second := web.RunInfo{ID: "r1", Cluster: "a", Started: noon}, web.RunInfo{ID: "r2", Cluster: "b", Started: noon}
-	alone := web.RunInfo{ID: singleRun, Cluster: "a", Started: noon}
+	alone := web.RunInfo{ID: daemon.UnnamedRun, Cluster: "a", Started: noon}
 	shown := board.Source{Title: "run r1 of a, watching", Began: noon}
 	ended := shown
 	ended.Ended, ended.How = noon.Add(time.Hour), "17 done, 7 failed, 0 held"

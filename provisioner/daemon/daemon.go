@@ -61,6 +61,7 @@ const (
 type Daemon struct {
 	opts Options
 	src  Source
+	own  bool // it belongs to a single command: see Own
 
 	mu         sync.Mutex
 	settings   Settings

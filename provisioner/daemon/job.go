@@ -1,8 +1,12 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -17,6 +21,9 @@ type job struct {
 	cancel  context.CancelFunc
 	ended   chan struct{} // closed at the end
 }
+
+// common returns what runs, upgrades and removals have in common.
+func (j *job) common() *job { return j }
 
 func (j *job) active() bool {
 	select {
@@ -39,4 +46,36 @@ func (j *job) stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// outcomes says how an upgrade or a removal with an error has ended. The first match counts. Every other
+// error is a failure.
+var outcomes = []struct {
+	err     error
+	outcome string
+}{
+	{context.Canceled, ""}, // it was interrupted, and can be continued
+	{upgrade.ErrUnfinished, web.UpgradeRefused},
+	{upgrade.ErrLocked, web.UpgradeRefused},
+	{upgrade.ErrParked, web.UpgradeRefused},
+	{upgrade.ErrClosed, web.UpgradeRefused},
+	{upgrade.ErrFailed, web.UpgradeFailed},
+	{upgrade.ErrHeld, web.UpgradeRefused},
+}
+
+// outcomeOf returns the outcome of an upgrade or a removal that has worked with ctx.
+func outcomeOf(ctx context.Context, err error) string {
+	if err == nil {
+		return web.UpgradeDone
+	}
+	if _, refused := errors.AsType[cluster.Refused](err); refused {
+		return web.UpgradeRefused
+	}
+	err = cmp.Or(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
+	for _, o := range outcomes {
+		if errors.Is(err, o.err) {
+			return o.outcome
+		}
+	}
+	return web.UpgradeFailed
 }

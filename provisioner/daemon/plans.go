@@ -40,7 +40,7 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 	if err != nil {
 		return web.PlanAnswer{}, err
 	}
-	request.Looking = &provisioner.Looking{}
+	request.Looking, request.Daemon = &provisioner.Looking{}, !d.own
 	defer d.trackPlanning(r.Cluster, request.Looking)()
 	plan, err := l.controller.Plan(ctx, request)
 	if err != nil {
@@ -76,7 +76,7 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 			reinstall[n.ID()] = true
 		}
 	}
-	return provisioner.Request{Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, AcceptDataLoss: r.AcceptDataLoss, Until: until, MaxFailures: limit, Daemon: true}, nil
+	return provisioner.Request{Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, AcceptDataLoss: r.AcceptDataLoss, Until: until, MaxFailures: limit}, nil
 }
 
 func selectNodes(tree *inventory.Tree, r web.RunRequest, hostlist string) ([]inventory.Node, error) {
@@ -101,6 +101,19 @@ func (d *Daemon) keepPlan(plan provisioner.Plan, g source.Generation) (digest st
 	d.shown = append(d.shown, p)
 	d.shown = d.shown[max(0, len(d.shown)-maxPlans):]
 	return p.digest
+}
+
+// confirmedPlan returns the plan that a person has confirmed by its digest. If the plan is different now,
+// the error has the new one.
+func (d *Daemon) confirmedPlan(ctx context.Context, r web.RunRequest) (provisioner.Plan, error) {
+	if plan, found := d.findPlan(r.Digest); found {
+		return plan, nil
+	}
+	answer, err := d.Plan(ctx, r)
+	if err == nil && answer.Digest != r.Digest {
+		err = web.PlanChanged(answer)
+	}
+	return answer.Plan, err
 }
 
 // findPlan returns the newest plan with a digest, if it may still be started.

@@ -3,11 +3,8 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -73,22 +70,18 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (info w
 	d.removals[r.Cluster] = j
 	l.jobs.Go(func() {
 		defer cancel()
-		d.concludeRemoval(j, removal, removal.Run(running))
+		d.concludeRemoval(running, j, removal, removal.Run(running))
 	})
 	return j.info, nil // the goroutine changes it only after d.mu is unlocked
 }
 
-func (d *Daemon) concludeRemoval(j *removalJob, removal Removal, err error) {
+func (d *Daemon) concludeRemoval(ctx context.Context, j *removalJob, removal Removal, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer close(j.ended)
-	j.info.Active, j.info.Outcome, j.info.Remains = false, web.UpgradeDone, removal.Remains()
-	if err == nil {
-		return
-	}
-	j.info.Outcome, j.info.Error = web.UpgradeFailed, err.Error()
-	if refused := cluster.Refused(""); errors.As(err, &refused) || errors.Is(err, upgrade.ErrLocked) {
-		j.info.Outcome = web.UpgradeRefused
+	j.info.Active, j.info.Outcome, j.info.Remains = false, outcomeOf(ctx, err), removal.Remains()
+	if err != nil {
+		j.info.Error = err.Error()
 	}
 }
 

@@ -41,30 +41,45 @@ func (d *Daemon) requestMark(cluster string) string {
 	return "upgrade asked in site " + d.opts.Site + ": " + cluster
 }
 
-// loadRequested reads the requested upgrades of this site. If one cannot be read, a person must request
-// it again.
+// loadRequested takes the requested upgrades of this site from the state.
 func (d *Daemon) loadRequested() {
-	marks, err := d.opts.Store.Marks()
+	requested, err := d.openRequests()
 	if err != nil {
 		d.opts.Log.Error("interrupted upgrades cannot be read, and are not continued", "error", err)
-		return
 	}
-	requested := map[string]*requestedUpgrade{}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.requested = map[string]*requestedUpgrade{}
+	maps.Copy(d.requested, requested)
+}
+
+// openRequests reads the requested upgrades of this site. If one cannot be read, a person must request it
+// again. It removes those whose upgrade has ended, because a command may have finished or abandoned it
+// while no daemon ran.
+func (d *Daemon) openRequests() (map[string]*requestedUpgrade, error) {
+	marks, err := d.opts.Store.Marks()
+	if err != nil {
+		return nil, err
+	}
+	requested, removed := map[string]*requestedUpgrade{}, map[string]string{}
 	for name, text := range marks {
 		cluster, found := strings.CutPrefix(name, d.requestMark(""))
 		if !found || text == "" {
 			continue
 		}
 		r := &requestedUpgrade{}
-		if err := json.Unmarshal([]byte(text), r); err != nil {
+		var run upgrade.Run
+		_, err := d.opts.Store.UpgradeRun(cluster, &run)
+		switch err = errors.Join(err, json.Unmarshal([]byte(text), r)); {
+		case err != nil:
 			d.opts.Log.Error("an interrupted upgrade cannot be read, and is not continued", "cluster", cluster, "error", err)
-			continue
+		case run.ID == r.Run && !run.Finished.IsZero():
+			removed[name] = ""
+		default:
+			requested[cluster] = r
 		}
-		requested[cluster] = r
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.requested = requested
+	return requested, d.opts.Store.SetMarks(removed)
 }
 
 // forgetRequested leaves all upgrades to the controller that leads the site.

@@ -81,7 +81,10 @@ func (u *upgradeOf) Run(ctx context.Context, _ upgrade.Plan) (upgrade.Result, er
 	return upgrade.Result{Run: "U1", Cluster: u.r.Cluster}, err
 }
 
-func (u *upgradeOf) Abandon(context.Context) (upgrade.Result, error) { return upgrade.Result{}, nil }
+func (u *upgradeOf) Abandon(context.Context) (upgrade.Result, error) {
+	run := upgrade.Run{ID: "U1", Cluster: u.r.Cluster, Finished: time.Now(), Stopped: "abandoned"}
+	return upgrade.Result{Run: run.ID, Cluster: run.Cluster}, u.h.state.SaveUpgradeRun(run.Cluster, run)
+}
 
 func done(context.Context) error { return nil }
 

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -38,16 +39,14 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 	if err != nil {
 		return web.RunInfo{}, err
 	}
-	plan, found := d.findPlan(r.Digest)
-	if !found {
-		answer, err := d.Plan(ctx, r)
-		if err != nil {
+	plan, err := d.confirmedPlan(ctx, r)
+	if err != nil {
+		return web.RunInfo{}, err
+	}
+	if d.own { // a command shows the progress of its downloads before it shows the run
+		if err := cmp.Or(d.opts.Host.Prepare(ctx, plan), ctx.Err()); err != nil {
 			return web.RunInfo{}, err
 		}
-		if answer.Digest != r.Digest {
-			return web.RunInfo{}, web.PlanChanged(answer)
-		}
-		plan = answer.Plan
 	}
 	j, err := d.launch(l, plan, web.Caller(ctx), nil)
 	if err != nil {
@@ -127,6 +126,9 @@ func (d *Daemon) conclude(j *runJob, summary provisioner.Summary, err error, fai
 	}
 	d.mu.Lock()
 	j.finished, j.summary, j.err = time.Now(), summary, err
+	if d.own && err != nil && !failed {
+		j.stopped = true // no daemon continues the interrupted run of a command
+	}
 	over := err == nil || failed || j.stopped // otherwise it continues, here or on another controller
 	if over {
 		d.endedRuns[j.cluster] = j

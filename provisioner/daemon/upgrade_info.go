@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -70,7 +71,28 @@ func (j *upgradeJob) describe(info *web.UpgradeInfo) {
 	if j.err != nil {
 		info.Error = j.err.Error()
 	}
-	for _, f := range j.findings {
+	for _, f := range j.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}
+}
+
+// begun describes an upgrade that has just begun.
+func (j *upgradeJob) begun(plan upgrade.Plan) web.UpgradeInfo {
+	return web.UpgradeInfo{
+		ID: j.id, Cluster: j.cluster, Software: string(plan.Software), Target: plan.Target.String(), Active: true, By: j.by, After: j.after, Nodes: []web.UpgradeNode{},
+	}
+}
+
+// abandoned describes an upgrade that has just been abandoned.
+func (d *Daemon) abandoned(ctx context.Context, result upgrade.Result) (web.UpgradeInfo, error) {
+	all, err := d.Upgrades(ctx)
+	if err != nil {
+		return web.UpgradeInfo{}, err
+	}
+	info := web.UpgradeInfo{ID: result.Run, Cluster: result.Cluster} // it is not listed if it has touched no node
+	if i := slices.IndexFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == result.Cluster }); i >= 0 {
+		info = all[i]
+	}
+	err = convert(result, &info.Abandoned)
+	return info, err
 }

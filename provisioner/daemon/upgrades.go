@@ -20,9 +20,9 @@ type upgradeJob struct {
 	past  store.Past // for the history
 
 	// The following fields are valid when ended is closed.
-	outcome  string
-	err      error
-	findings []upgrade.Finding
+	outcome string
+	err     error
+	result  upgrade.Result
 }
 
 // PlanUpgrade says what an upgrade would do.
@@ -31,8 +31,13 @@ func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.Upg
 	if err != nil {
 		return web.UpgradePlanAnswer{}, err
 	}
+	return upgradeAnswer(plan)
+}
+
+func upgradeAnswer(plan upgrade.Plan) (web.UpgradePlanAnswer, error) {
 	answer := web.UpgradePlanAnswer{Digest: upgradeDigest(plan)}
-	return answer, convert(plan, &answer.Plan)
+	err := convert(plan, &answer.Plan)
+	return answer, err
 }
 
 // convert copies a value into a type with the same JSON form.
@@ -96,7 +101,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 	case err != nil:
 		return web.UpgradeInfo{}, err
 	case upgradeDigest(plan) != r.Digest:
-		return web.UpgradeInfo{}, &web.Error{Code: web.CodePlanChanged, Message: "the plan is not the confirmed one any more, and nothing was touched", Hint: "look at the plan again"}
+		return web.UpgradeInfo{}, refuseChangedUpgrade()
 	}
 	j, err := d.registerUpgrade(l, u, plan, web.Caller(ctx), cancel)
 	if err != nil {
@@ -116,9 +121,11 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 		requested.working = false
 		d.mu.Unlock()
 	}()
-	return web.UpgradeInfo{
-		ID: j.id, Cluster: j.cluster, Software: string(plan.Software), Target: plan.Target.String(), Active: true, By: j.by, After: j.after, Nodes: []web.UpgradeNode{},
-	}, nil
+	return j.begun(plan), nil
+}
+
+func refuseChangedUpgrade() error {
+	return &web.Error{Code: web.CodePlanChanged, Message: "the plan is not the confirmed one any more, and nothing was touched", Hint: "look at the plan again"}
 }
 
 // registerUpgrade makes an upgrade the active one of its cluster. It fails if there is another one.
@@ -161,26 +168,12 @@ func (d *Daemon) executeUpgrade(ctx context.Context, l *leading, j *upgradeJob, 
 	d.keepPast(j.past)
 	result, err := u.Run(ctx, plan)
 	d.keepPast(endedUpgrade(j.past, result, err))
-	j.outcome, j.err, j.findings = upgradeOutcome(err), err, result.Findings
+	j.outcome, j.err, j.result = outcomeOf(ctx, err), err, result
 	close(j.ended)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.upgradesEnded++
 	return result, err
-}
-
-// upgradeOutcome returns "" for an interrupted upgrade, which can be continued.
-func upgradeOutcome(err error) string {
-	switch {
-	case err == nil:
-		return web.UpgradeDone
-	case errors.Is(err, context.Canceled):
-		return ""
-	case errors.Is(err, upgrade.ErrUnfinished), errors.Is(err, upgrade.ErrLocked), errors.Is(err, upgrade.ErrParked),
-		errors.Is(err, upgrade.ErrClosed), errors.Is(err, upgrade.ErrHeld):
-		return web.UpgradeRefused
-	}
-	return web.UpgradeFailed
 }
 
 // StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended.
@@ -220,16 +213,11 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	if err := d.dropRequested(cluster); err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	if _, err := u.Abandon(ctx); errors.Is(err, upgrade.ErrNothingToContinue) {
+	result, err := u.Abandon(ctx)
+	if errors.Is(err, upgrade.ErrNothingToContinue) {
 		return web.UpgradeInfo{}, web.NotFound("%v", err)
 	} else if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	all, err := d.Upgrades(ctx)
-	for _, info := range all {
-		if info.Cluster == cluster {
-			return info, err
-		}
-	}
-	return web.UpgradeInfo{}, err
+	return d.abandoned(ctx, result)
 }

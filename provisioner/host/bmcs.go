@@ -8,8 +8,8 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 )
 
-// Client logs in to the BMC of a node. If there is a state, the client changes a machine only while
-// the state permits it, because another controller may have taken over.
+// Client logs in to the BMC of a node. The client changes a machine only while the state permits it,
+// because another controller may have taken over.
 func (h *Host) Client(ctx context.Context, n inventory.Node) (*bmc.Client, error) {
 	password, err := h.opts.Password(ctx, n.BMC)
 	if err != nil {
@@ -17,9 +17,7 @@ func (h *Host) Client(ctx context.Context, n inventory.Node) (*bmc.Client, error
 	}
 	c := BMC(n.BMC)
 	c.Password, c.Expected, c.Log, c.OnRequest = password, n.Facts(), h.opts.Log, h.opts.Metrics.BMC
-	if state := h.opts.Store; state != nil {
-		c.Permit = func() error { return state.MayWork(n.ID()) }
-	}
+	c.Permit = func() error { return h.opts.Store.MayWork(n.ID()) }
 	return h.opts.BMCs.Dial(ctx, c)
 }
 

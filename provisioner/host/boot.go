@@ -154,3 +154,12 @@ func (idle) Close() {}
 
 // Follow implements daemon.Services.
 func (idle) Follow(source.Generation) error { return nil }
+
+// each calls several observers, one after the other.
+func each[T any](observers ...func(T)) func(T) {
+	return func(seen T) {
+		for _, observe := range observers {
+			observe(seen)
+		}
+	}
+}

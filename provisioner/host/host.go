@@ -28,13 +28,15 @@ import (
 type Options struct {
 	// Site is the value of the label `site` of the nodes that this host works on. Empty means all nodes.
 	Site string
-	// Store is the state. It is nil if there is none yet, which is enough to look at machines.
+	// Store is the state. store.None is enough to look at machines.
 	Store *store.Store
 	// Shared is true if other controllers use the same state. Then this host answers machines only
 	// while it leads its site.
 	Shared bool
 	// Cache has the boot files. If it is nil, no machine boots from this host.
 	Cache *assets.Cache
+	// Planned are the nodes whose boot is planned although there is no Cache, as in a dry run.
+	Planned []inventory.Node
 
 	// Boot makes the options of the boot services. It is called each time they start, because this
 	// host may have got another address since.
@@ -56,8 +58,6 @@ type Options struct {
 	BMCs     *bmc.Pool
 	Password func(context.Context, inventory.BMC) (string, error)
 
-	// OnEvent gets every event, for the person who typed the command. It may be nil.
-	OnEvent func(store.Event)
 	// Metrics counts what happens. It may be nil.
 	Metrics *metrics.Set
 	Log     *slog.Logger
@@ -96,13 +96,8 @@ func (h *Host) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*
 	h.opts.Metrics.Forget("") // another controller may have led the site meanwhile
 	booted := i.Nodes
 	if h.opts.Cache == nil {
-		booted = nil
+		booted = h.opts.Planned
 	}
-	return h.ControllerFor(i, booted, h.opts.Metrics.Events(h.shown(onEvent)))
-}
-
-// ControllerFor makes a controller that boots only the given nodes of the inventory.
-func (h *Host) ControllerFor(i provisioner.Inventory, booted []inventory.Node, onEvent func(store.Event)) (*provisioner.Controller, error) {
 	bootURL, err := h.bootURL(booted)
 	if err != nil {
 		return nil, err
@@ -110,7 +105,7 @@ func (h *Host) ControllerFor(i provisioner.Inventory, booted []inventory.Node, o
 	o := h.opts
 	return provisioner.New(provisioner.Options{
 		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
-		Dial: h.dial, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: onEvent, Log: o.Log,
+		Dial: h.dial, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
 	})
 }
 
@@ -118,14 +113,6 @@ func (h *Host) ControllerFor(i provisioner.Inventory, booted []inventory.Node, o
 func (h *Host) Prepare(ctx context.Context, plan provisioner.Plan) error {
 	h.opts.Metrics.Forget(plan.Cluster) // a run begins, or continues after a pause
 	return h.pull(ctx, imagesOfPlan(plan))
-}
-
-// shown adds the person who typed the command to those who get events.
-func (h *Host) shown(onEvent func(store.Event)) func(store.Event) {
-	if h.opts.OnEvent == nil {
-		return onEvent
-	}
-	return each(onEvent, h.opts.OnEvent)
 }
 
 // bootURL is where BMCs and nodes reach the boot services. It is empty if no node needs it before
@@ -141,13 +128,4 @@ func (h *Host) bootURL(nodes []inventory.Node) (string, error) {
 		return "", nil // DHCP tells machines with Secure Boot too
 	}
 	return url, err
-}
-
-// each calls several observers, one after the other.
-func each[T any](observers ...func(T)) func(T) {
-	return func(seen T) {
-		for _, observe := range observers {
-			observe(seen)
-		}
-	}
 }

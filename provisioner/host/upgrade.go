@@ -39,6 +39,6 @@ func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *prov
 		Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
 		Access: NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Controller: c,
 		Pull:    func(ctx context.Context, nodes []inventory.Node) error { return h.pull(ctx, Images(nodes)) },
-		Publish: h.shown(publish), Log: h.opts.Log.With("cluster", r.Cluster),
+		Publish: publish, Log: h.opts.Log.With("cluster", r.Cluster),
 	}
 }

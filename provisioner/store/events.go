@@ -42,7 +42,7 @@ type numbered struct {
 // eventsAfter reads one page.
 func (s *Store) eventsAfter(after uint64) (page []numbered, err error) {
 	err = s.db.view(func(tx reader) error {
-		page = make([]numbered, 0, eventsPage)
+		page = nil // whoever follows the events mostly finds only a few
 		return tx.walk(bucketEvents, nil, eventKey(after+1), func(key, raw []byte) error {
 			n := numbered{}
 			if n.seq, err = eventNumber(key); err != nil {

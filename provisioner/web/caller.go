@@ -42,6 +42,12 @@ func withCaller(ctx context.Context, c caller) context.Context {
 // secret.
 func Caller(ctx context.Context) string { return callerOf(ctx).name }
 
+// OnBehalfOf returns a context for a call of a Controller from within its own process. Caller returns
+// name for it.
+func OnBehalfOf(ctx context.Context, name string) context.Context {
+	return withCaller(ctx, caller{name: name})
+}
+
 // MayAct returns whether the caller may change anything, such as start and stop runs, hold and
 // release nodes, and reload. For other callers, the dashboard shows no forms and refuses to accept
 // any.

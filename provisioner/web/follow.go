@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // StreamOptions say which events a stream contains.
@@ -20,6 +22,11 @@ type StreamOptions struct {
 	Follow bool
 	// Cluster and Run select the events of one cluster or run. Empty means all.
 	Cluster, Run string
+}
+
+// Contains reports whether an event belongs to the cluster and the run of the stream.
+func (o StreamOptions) Contains(e store.Event) bool {
+	return (o.Cluster == "" || e.Cluster == o.Cluster) && (o.Run == "" || e.Run == o.Run)
 }
 
 // StreamEvents visits events in order, each once. Without Follow, it returns after the newest event.

@@ -98,7 +98,7 @@ func (s *Server) search(ctx context.Context, q eventQuery) *eventSearch {
 	go func() {
 		defer close(found.events)
 		found.err = s.control.Events(ctx, q.after, q.follow, func(seq uint64, e store.Event) error {
-			if q.cluster != "" && e.Cluster != q.cluster || q.run != "" && e.Run != q.run {
+			if !(StreamOptions{Cluster: q.cluster, Run: q.run}).Contains(e) {
 				return ctx.Err()
 			}
 			select {

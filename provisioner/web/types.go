@@ -224,7 +224,7 @@ type RemovalInfo struct {
 	// After is the number of the newest event before the removal.
 	After  uint64 `json:"after"`
 	Active bool   `json:"active"`
-	// Outcome is how it ended: done, failed or refused.
+	// Outcome is how it ended: done, failed or refused. It is empty if it was stopped.
 	Outcome string `json:"outcome,omitempty"`
 	Error   string `json:"error,omitempty"`
 	// Remains is the line of the inventory that still installs the node.

@@ -91,6 +91,9 @@ type UpgradeInfo struct {
 	Error    string        `json:"error,omitempty"`
 	Findings []string      `json:"findings,omitempty"`
 	Nodes    []UpgradeNode `json:"nodes"`
+	// Abandoned is only in the answer to abandoning the upgrade. It has the format of
+	// `provision upgrade --abandon -o json`.
+	Abandoned map[string]any `json:"abandoned,omitempty"`
 }
 
 // UpgradeNode is a node of an upgrade.

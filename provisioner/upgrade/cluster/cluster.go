@@ -35,8 +35,7 @@ type Options struct {
 	// Inventory is the folder that Tree was read from. It is read again during the upgrade.
 	Inventory string
 	Tree      *inventory.Tree
-	// State is nil for a plan without a state.
-	State *store.Store
+	State     *store.Store
 	// Holder names this controller to others. It is the same for each of its processes.
 	Holder string
 	// Access returns the talosconfig of a node's cluster, or nil if the inventory names none.

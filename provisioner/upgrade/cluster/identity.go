@@ -20,14 +20,12 @@ const CodeWrongMachine upgrade.Code = "wrong-machine"
 // the inventory do not distinguish the machine from all others. If a BMC does not answer, the machine must identify
 // itself when the node is called.
 func (u *Upgrade) identify(ctx context.Context) error {
-	if u.State != nil {
-		nodes, err := u.State.Nodes("")
-		if err != nil {
-			return err
-		}
-		for _, n := range nodes {
-			u.learn(n.Cluster+"/"+n.Name, n.Facts)
-		}
+	nodes, err := u.State.Nodes("")
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		u.learn(n.Cluster+"/"+n.Name, n.Facts)
 	}
 	const parallel, timeout = 8, 30 * time.Second
 	var group errgroup.Group

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// runStore stores upgrades in the state. Without a state, which is possible for a dry run, it is empty.
+// runStore stores upgrades in the state.
 type runStore struct{ u *Upgrade }
 
 var _ upgrade.Store = runStore{}
@@ -34,9 +34,6 @@ func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Con
 }
 
 func (s runStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
-	if s.u.State == nil {
-		return run, false, nil
-	}
 	found, err = s.u.State.UpgradeRun(cluster, &run)
 	return run, found, err
 }
@@ -46,9 +43,6 @@ func (s runStore) SaveRun(_ context.Context, run upgrade.Run) error {
 }
 
 func (s runStore) Records(_ context.Context, cluster, run string) ([]upgrade.Record, error) {
-	if s.u.State == nil {
-		return nil, nil
-	}
 	var records []upgrade.Record
 	err := s.u.State.UpgradeRecords(cluster, func(raw []byte) error {
 		var r upgrade.Record

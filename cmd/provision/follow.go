@@ -1,0 +1,114 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// work is a run, an upgrade or a removal that a daemon has begun.
+type work struct {
+	name   string // for messages
+	events web.StreamOptions
+	// wait returns when the work has ended.
+	wait func(context.Context) error
+}
+
+// viewOf describes the work of a daemon for the screen.
+func viewOf(d client, title string, began time.Time, nodes []board.Node) view {
+	if !d.own() {
+		title += ", in the daemon"
+	}
+	return view{title: title, began: began, nodes: nodes, lookup: lookupBy(d), own: d.own()}
+}
+
+// follow shows the events of work until it has ended. If ctx ends, the command's own daemon interrupts
+// the work. Any other daemon continues it, and the error says how to see it again.
+func (s *session) follow(ctx context.Context, d client, w work) error {
+	streaming := ctx
+	if d.own() {
+		defer outliveTerminal()()
+		streaming = context.WithoutCancel(ctx) // the person sees where the interrupted work leaves each machine
+	}
+	stream := func(ctx context.Context, follow bool) error {
+		w.events.Follow = follow
+		return d.StreamEvents(ctx, w.events, func(e web.Event) error {
+			w.events.After = e.Seq
+			s.tell(e.Event)
+			return nil
+		})
+	}
+	stop := inBackground(streaming, func(ctx context.Context) {
+		for {
+			err := stream(ctx, true)
+			if clock.Sleep(ctx, workPoll) != nil {
+				return
+			}
+			s.log.Warn("the events cannot be read; they are shown when that works again", "error", err)
+		}
+	})
+	err := w.wait(ctx)
+	stop()
+	switch {
+	case streaming.Err() != nil:
+		return &statusError{exitInterrupted, fmt.Sprintf("no longer watched: %s goes on in the daemon. See it by `provision watch --cluster %[2]s` or `provision events --follow --cluster %[2]s`, end it by `provision stop --cluster %[2]s`", w.name, s.flags.cluster)}
+	case err != nil:
+		return err
+	}
+	if err := stream(streaming, false); err != nil { // the stream may have ended before the last events
+		s.log.Warn("the last events cannot be read; `provision events` shows them when that works again", "error", err)
+	}
+	return nil
+}
+
+// outcomeStatus returns an error with the exit status of an upgrade or a removal that has ended. again
+// says how to continue after an interruption.
+func outcomeStatus(outcome, message, again string) error {
+	switch outcome {
+	case web.UpgradeDone:
+		return nil
+	case web.UpgradeRefused:
+		return &statusError{exitRefused, message}
+	case web.UpgradeFailed:
+		return &statusError{exitFailed, message}
+	}
+	return &statusError{exitInterrupted, "interrupted: " + again}
+}
+
+// planError returns the error of an upgrade or a removal that could not be planned.
+func planError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return &statusError{exitInterrupted, "interrupted: nothing was touched"}
+	}
+	return err
+}
+
+// tell shows an event: as a line of JSON with -o json, otherwise on the board or as a short line.
+func (s *session) tell(e store.Event) {
+	s.telling.Lock()
+	defer s.telling.Unlock()
+	if s.asJSON {
+		line, err := json.Marshal(e)
+		if err == nil {
+			say(s.out, "%s\n", line)
+		}
+		return
+	}
+	if s.screen.shows(e) {
+		return
+	}
+	text := e.Message
+	if e.Error != "" {
+		text += ": " + e.Error
+	}
+	s.screen.withoutProgress(func() {
+		say(s.out, "%s  %-16s %-12s %s\n", e.Time.Local().Format(time.TimeOnly), cmp.Or(e.Node, e.Cluster), e.State, text)
+	})
+}
