@@ -88,7 +88,7 @@ func (l *Loader) read(root *os.Root, files []file) (changed []string) {
 			stale = append(stale, f.path)
 		}
 	}
-	for i, fresh := range l.parseAll(root, stale) {
+	for i, fresh := range inParallel(stale, func(name string) *loaded { return l.parseFile(root, name) }) {
 		kept[stale[i]] = fresh
 	}
 	changed = stale
@@ -102,15 +102,15 @@ func (l *Loader) read(root *os.Root, files []file) (changed []string) {
 	return changed
 }
 
-// parseAll reads and parses files in parallel. The results have the order of the files.
-func (l *Loader) parseAll(root *os.Root, paths []string) []*loaded {
-	results := make([]*loaded, len(paths))
+// inParallel calls do for all files on all processors. The results have the order of the files.
+func inParallel[File, Result any](files []File, do func(File) Result) []Result {
+	results := make([]Result, len(files))
 	var next atomic.Int64
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(paths)) {
+	for range min(runtime.GOMAXPROCS(0), len(files)) {
 		workers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(paths)); i = next.Add(1) - 1 {
-				results[i] = l.parseFile(root, paths[i])
+			for i := next.Add(1) - 1; i < int64(len(files)); i = next.Add(1) - 1 {
+				results[i] = do(files[i])
 			}
 		})
 	}

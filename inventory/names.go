@@ -3,14 +3,10 @@ package inventory
 import (
 	"bytes"
 	"cmp"
-	"io/fs"
 	"os"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 )
 
 // Name is a node as the path of its file shows it. This is enough to complete a word, or to suggest
@@ -28,65 +24,31 @@ func Names(dir string) ([]Name, error) {
 		return nil, err
 	}
 	defer func() { _ = root.Close() }()
-	files, err := nodeFiles(root)
+	files, _, err := walk(root, maxFiles)
 	if err != nil {
 		return nil, err
 	}
 	said := clustersSaid(root, files)
 	names := make([]Name, 0, len(files))
 	for _, f := range files {
-		if stem(f) != "_defaults" {
-			names = append(names, Name{cmp.Or(clusterOf(f, said), folder(f)), stem(f)})
+		if !f.defaults {
+			names = append(names, Name{cmp.Or(clusterOf(f.path, said), folder(f.path)), stem(f.path)})
 		}
 	}
 	slices.SortFunc(names, func(a, b Name) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Node, b.Node)) })
 	return slices.Compact(names), nil
 }
 
-// nodeFiles returns the files of nodes and their defaults like walk, but only lists the folders.
-func nodeFiles(root *os.Root) ([]string, error) {
-	var files []string
-	err := fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		hidden := name != "." && strings.HasPrefix(path.Base(name), ".")
-		left := strings.HasPrefix(path.Base(name), "_") && stem(name) != "_defaults"
-		switch {
-		case err != nil && name == ".":
-			return err
-		case err != nil:
-			return nil //nolint:nilerr // loading the inventory reports this
-		case entry.IsDir() && (hidden || strings.HasPrefix(path.Base(name), "_")):
-			return fs.SkipDir
-		case entry.IsDir() || hidden || left || !isYAML(name):
-			return nil
-		}
-		files = append(files, name)
-		return nil
+// clustersSaid returns the key `cluster` of each file, by path.
+func clustersSaid(root *os.Root, files []file) map[string]string {
+	clusters := inParallel(files, func(f file) string {
+		content, _, _ := read(root, f.path, 0) // loading the inventory reports a file that cannot be read
+		return clusterLine(content)
 	})
-	return files, err
-}
-
-// clustersSaid returns the key `cluster` of the files that have it, by path.
-func clustersSaid(root *os.Root, files []string) map[string]string {
-	said := map[string]string{}
-	var mu sync.Mutex
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(files)) {
-		workers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(files)); i = next.Add(1) - 1 {
-				if info, err := root.Stat(files[i]); err != nil || !info.Mode().IsRegular() || info.Size() > maxFile {
-					continue
-				}
-				content, err := root.ReadFile(files[i])
-				if cluster := clusterLine(content); err == nil && cluster != "" {
-					mu.Lock()
-					said[files[i]] = cluster
-					mu.Unlock()
-				}
-			}
-		})
+	said := make(map[string]string, len(files))
+	for i, f := range files {
+		said[f.path] = clusters[i]
 	}
-	workers.Wait()
 	return said
 }
 

@@ -62,3 +62,12 @@ func TestNamesAreThoseOfTheLoadedInventory(t *testing.T) {
 		t.Error("a folder that is not there has names")
 	}
 }
+
+func BenchmarkNames10000(b *testing.B) {
+	dir := manyNodes(b)
+	for b.Loop() {
+		if names, err := inventory.Names(dir); err != nil || len(names) != 10_000 {
+			b.Fatalf("%d names, error %v", len(names), err)
+		}
+	}
+}
