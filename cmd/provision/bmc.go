@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 // bmcFlags are the flags of `provision bmc`.
@@ -64,27 +65,22 @@ const exitOfBMC = "\n\n" + exitHeading + ` 0 done; 1 a BMC failed; 2 usage, conf
 to another node; 130 interrupted.`
 
 // command completes a command that does the same job with every selected BMC.
-func (c *bmcCommands) command(cmd *cobra.Command, job func(args []string) bmcJob) *cobra.Command {
+func (c *bmcCommands) command(cmd *cobra.Command, job func(args []string) outofband.Job, show func(*bmcRun) error) *cobra.Command {
 	cmd.Long = cmd.Short + "." + exitOfBMC
 	if cmd.Args == nil {
 		cmd.Args = cobra.NoArgs
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c.changed = cmd.Flags().Changed
-		return c.run(cmd.Context(), job(args))
+		return c.run(cmd.Context(), job(args), show)
 	}
 	return cmd
 }
 
-// changeCommand completes a command that changes machines. It identifies every machine first, and has the flag
-// --yes.
-func (c *bmcCommands) changeCommand(cmd *cobra.Command, job func(args []string) bmcJob) *cobra.Command {
+// changeCommand completes a command that changes machines. It has the flag --yes.
+func (c *bmcCommands) changeCommand(cmd *cobra.Command, job func(args []string) outofband.Job) *cobra.Command {
 	cmd.Flags().BoolVar(&c.flags.yes, "yes", false, "change machines without asking; machines on hold are left alone")
-	return c.command(cmd, func(args []string) bmcJob {
-		j := job(args)
-		j.look = lookAtAll
-		return j
-	})
+	return c.command(cmd, job, c.printResults)
 }
 
 func (c *bmcCommands) infoCommand() *cobra.Command {
@@ -93,7 +89,7 @@ func (c *bmcCommands) infoCommand() *cobra.Command {
 		Short: "Show the identity, power and boot override of machines, and where each value was read",
 		Example: `  provision bmc info --node node-01
   provision bmc info --cluster k8s-prod -o json`,
-	}, func([]string) bmcJob { return bmcJob{action: "info", look: lookAtAll, show: c.printInfo} })
+	}, func([]string) outofband.Job { return outofband.Info() }, c.printInfo)
 }
 
 func (c *bmcCommands) powerCommand() *cobra.Command {
@@ -101,28 +97,22 @@ func (c *bmcCommands) powerCommand() *cobra.Command {
 		Use:     "status",
 		Short:   "Show whether machines are on",
 		Example: `  provision bmc power status --cluster k8s-prod`,
-	}, func([]string) bmcJob { return bmcJob{action: "power status", look: lookAtPower} })
+	}, func([]string) outofband.Job { return outofband.PowerStatus() }, c.printResults)
 	on := c.changeCommand(&cobra.Command{
 		Use:     "on",
 		Short:   "Switch machines on; machines that are on are left alone",
 		Example: `  provision bmc power on --node 'node-[01-03]'`,
-	}, func([]string) bmcJob {
-		return bmcJob{action: "power on", willBe: "POWERED ON", powersOn: true, do: powerOn}
-	})
+	}, func([]string) outofband.Job { return outofband.PowerOn() })
 	off := c.changeCommand(&cobra.Command{
 		Use:     "off",
 		Short:   "Switch machines off at once; with --graceful the operating system stops first",
 		Example: `  provision bmc power off --node node-02 --graceful 2m`,
-	}, func([]string) bmcJob {
-		return bmcJob{action: "power off", willBe: "POWERED OFF", do: c.powerOff}
-	})
+	}, func([]string) outofband.Job { return outofband.PowerOff(c.given.graceful) })
 	cycle := c.changeCommand(&cobra.Command{
 		Use:     "cycle",
 		Short:   "Switch machines off and on again; machines that are off are switched on",
 		Example: `  provision bmc power cycle --node node-02`,
-	}, func([]string) bmcJob {
-		return bmcJob{action: "power cycle", willBe: "POWER CYCLED", powersOn: true, do: c.powerCycle}
-	})
+	}, func([]string) outofband.Job { return outofband.PowerCycle(c.given.graceful) })
 	for _, cmd := range []*cobra.Command{off, cycle} {
 		cmd.Flags().DurationVar(&c.given.graceful, "graceful", 0, "give the operating system this time to shut down before the power is cut, such as 2m")
 	}
@@ -134,13 +124,13 @@ func (c *bmcCommands) powerCommand() *cobra.Command {
 }
 
 func (c *bmcCommands) bootCommand() *cobra.Command {
-	arm := func(kind bmc.BootKind) func([]string) bmcJob {
-		return func(args []string) bmcJob {
+	arm := func(kind bmc.BootKind) func([]string) outofband.Job {
+		return func(args []string) outofband.Job {
 			r := bmc.BootRequest{Kind: kind}
 			if len(args) > 0 {
 				r.HTTPBootURI, r.MediaURI = args[0], args[0]
 			}
-			return bmcJob{action: "boot " + string(kind), willBe: "told to boot once by " + string(kind), do: armFor(r), keepsPower: true}
+			return outofband.Boot(r)
 		}
 	}
 	return group(&cobra.Command{
@@ -175,9 +165,7 @@ func (c *bmcCommands) bootCommand() *cobra.Command {
 			Use:     "clear",
 			Short:   "Remove the one-time boot override",
 			Example: `  provision bmc boot clear --cluster k8s-prod`,
-		}, func([]string) bmcJob {
-			return bmcJob{action: "boot clear", willBe: "told to boot as usual", do: clearBoot, keepsPower: true}
-		}),
+		}, func([]string) outofband.Job { return outofband.ClearBoot() }),
 	)
 }
 
@@ -186,22 +174,18 @@ func (c *bmcCommands) mediaCommand() *cobra.Command {
 		Use:     "list",
 		Short:   "Show the virtual CD drives and their contents",
 		Example: `  provision bmc media list --node node-01`,
-	}, func([]string) bmcJob { return bmcJob{action: "media list", look: lookAtMedia} })
+	}, func([]string) outofband.Job { return outofband.ListMedia() }, c.printResults)
 	insert := c.changeCommand(&cobra.Command{
 		Use:     "insert URI",
 		Short:   "Insert an image into the virtual CD drive; the BMC fetches it itself",
 		Example: `  provision bmc media insert http://192.168.42.10/talos.iso --node node-01`,
 		Args:    cobra.ExactArgs(1),
-	}, func(args []string) bmcJob {
-		return bmcJob{action: "media insert", willBe: "given the medium " + args[0], do: insertMedia(args[0]), keepsPower: true}
-	})
+	}, func(args []string) outofband.Job { return outofband.InsertMedia(args[0]) })
 	eject := c.changeCommand(&cobra.Command{
 		Use:     "eject",
 		Short:   "Empty the virtual CD drives",
 		Example: `  provision bmc media eject --node node-01`,
-	}, func([]string) bmcJob {
-		return bmcJob{action: "media eject", willBe: "made to eject their virtual media", do: ejectMedia, keepsPower: true}
-	})
+	}, func([]string) outofband.Job { return outofband.EjectMedia() })
 	return group(&cobra.Command{
 		Use:     "media",
 		Short:   "Manage virtual media: images that a machine sees as a CD",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 func TestBMCBoot(t *testing.T) {
@@ -37,8 +38,8 @@ func TestBMCBoot(t *testing.T) {
 	}
 	const iso = "http://192.0.2.1/metal-amd64.iso"
 	r := provision(t, onFleet(f, "node-01", "boot", "media", iso, "-o", "json")...)
-	var one bmcResult
-	if err := json.Unmarshal([]byte(r.out), &one); err != nil || one.Result != "done" || one.Boot == nil || one.Boot.Enabled != "Once" {
+	var one outofband.Result
+	if err := json.Unmarshal([]byte(r.out), &one); err != nil || one.Outcome != "done" || one.Boot == nil || one.Boot.Enabled != "Once" {
 		t.Errorf("boot media: %v in %s", err, r.out)
 	}
 	if b.Media() != iso || !strings.Contains(b.Override().Target, "Cd") {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 // printDocuments prints the JSON document of one BMC, or an array of the documents of several.
@@ -20,30 +21,30 @@ func printDocuments[T any](a *app, all []T) error {
 // printResults prints a table with a row for each BMC, and then the errors.
 func (c *bmcCommands) printResults(r *bmcRun) error {
 	if r.asJSON {
-		all := make([]bmcResult, 0, len(r.entries))
-		for _, e := range r.entries {
-			all = append(all, e.result)
+		all := make([]outofband.Result, 0, len(r.Machines))
+		for _, m := range r.Machines {
+			all = append(all, m.Result)
 		}
 		return printDocuments(c.app, all)
 	}
 	heading := []string{"NODE", "BMC", "RESULT"}
-	rows := make([][]string, 0, len(r.entries))
-	for _, e := range r.entries {
-		rows = append(rows, []string{orDash(e.result.Node), e.result.Address, orDash(e.result.Result)})
+	rows := make([][]string, 0, len(r.Machines))
+	for _, m := range r.Machines {
+		rows = append(rows, []string{orDash(m.Result.Node), m.Result.Address, orDash(m.Result.Outcome)})
 	}
 	// A column is left out if no BMC has a value for it.
-	addColumn := func(name string, value func(bmcResult) string) {
-		if !slices.ContainsFunc(r.entries, func(e *bmcEntry) bool { return value(e.result) != "" }) {
+	addColumn := func(name string, value func(outofband.Result) string) {
+		if !slices.ContainsFunc(r.Machines, func(m *outofband.Machine) bool { return value(m.Result) != "" }) {
 			return
 		}
 		heading = append(heading, name)
-		for i, e := range r.entries {
-			rows[i] = append(rows[i], orDash(value(e.result)))
+		for i, m := range r.Machines {
+			rows[i] = append(rows[i], orDash(value(m.Result)))
 		}
 	}
-	addColumn("POWER", func(b bmcResult) string { return string(b.PowerState) })
-	addColumn("BOOT", func(b bmcResult) string { return bootText(b.Boot) })
-	addColumn("MEDIA", func(b bmcResult) string { return mediaText(b.Media) })
+	addColumn("POWER", func(b outofband.Result) string { return string(b.PowerState) })
+	addColumn("BOOT", func(b outofband.Result) string { return bootText(b.Boot) })
+	addColumn("MEDIA", func(b outofband.Result) string { return mediaText(b.Media) })
 	if err := table(c.out, heading, rows); err != nil {
 		return err
 	}
@@ -54,12 +55,12 @@ func (c *bmcCommands) printResults(r *bmcRun) error {
 // printErrors prints warnings and errors. An error that several BMCs have is printed once.
 func (c *bmcCommands) printErrors(r *bmcRun) {
 	var all []trouble
-	for _, e := range r.entries {
-		if e.result.Error != "" {
-			all = append(all, trouble{nodes: []string{e.target.name()}, reason: e.result.Error})
+	for _, m := range r.Machines {
+		if m.Result.Error != "" {
+			all = append(all, trouble{nodes: []string{m.Name()}, reason: m.Result.Error})
 		}
-		if e.result.Warning != "" {
-			say(c.errOut, "\n%s: warning: %s\n", e.target.name(), e.result.Warning)
+		if m.Result.Warning != "" {
+			say(c.errOut, "\n%s: warning: %s\n", m.Name(), m.Result.Warning)
 		}
 	}
 	for _, t := range gather(all) {
@@ -92,23 +93,23 @@ func mediaText(media []bmc.Medium) string {
 // each. For several, it prints a table with a row for each.
 func (c *bmcCommands) printInfo(r *bmcRun) error {
 	switch {
-	case r.asJSON && len(r.entries) == 1:
+	case r.asJSON && len(r.Machines) == 1:
 		c.printErrors(r)
-		if e := r.entries[0]; e.result.Result == resultDone {
-			return c.printJSON(e.identity)
+		if m := r.Machines[0]; m.Result.Outcome == outofband.Done {
+			return c.printJSON(m.Identity)
 		}
 		return nil
 	case r.asJSON:
 		return c.printInfoArray(r)
-	case len(r.entries) == 1 && r.entries[0].result.Result == resultDone:
-		return c.printFacts(r.entries[0])
+	case len(r.Machines) == 1 && r.Machines[0].Result.Outcome == outofband.Done:
+		return c.printFacts(r.Machines[0])
 	}
-	rows := make([][]string, 0, len(r.entries))
-	for _, e := range r.entries {
-		id := e.identity
+	rows := make([][]string, 0, len(r.Machines))
+	for _, m := range r.Machines {
+		id := m.Identity
 		rows = append(rows, []string{
-			orDash(e.result.Node), e.result.Address, orDash(id.Vendor), orDash(id.Model), orDash(id.Facts.Serial),
-			orDash(id.Facts.BoardSerial), orDash(id.Facts.UUID), orDash(string(id.PowerState)), orDash(bootText(e.result.Boot)),
+			orDash(m.Result.Node), m.Result.Address, orDash(id.Vendor), orDash(id.Model), orDash(id.Facts.Serial),
+			orDash(id.Facts.BoardSerial), orDash(id.Facts.UUID), orDash(string(id.PowerState)), orDash(bootText(m.Result.Boot)),
 		})
 	}
 	if err := table(c.out, []string{"NODE", "BMC", "VENDOR", "MODEL", "SERIAL", "BOARD SERIAL", "UUID", "POWER", "BOOT"}, rows); err != nil {
@@ -121,19 +122,19 @@ func (c *bmcCommands) printInfo(r *bmcRun) error {
 // printInfoArray prints the JSON documents of several BMCs. Each begins with the node and the address. If a BMC
 // failed, its document has an error and no facts.
 func (c *bmcCommands) printInfoArray(r *bmcRun) error {
-	all := make([]json.RawMessage, 0, len(r.entries))
-	for _, e := range r.entries {
+	all := make([]json.RawMessage, 0, len(r.Machines))
+	for _, m := range r.Machines {
 		head, err := json.Marshal(struct {
 			Cluster string `json:"cluster,omitempty"`
 			Node    string `json:"node,omitempty"`
 			Address string `json:"address"`
 			Error   string `json:"error,omitempty"`
-		}{e.result.Cluster, e.result.Node, e.result.Address, e.result.Error})
+		}{m.Result.Cluster, m.Result.Node, m.Result.Address, m.Result.Error})
 		if err != nil {
 			return err
 		}
-		if e.result.Result == resultDone {
-			body, err := json.Marshal(e.identity)
+		if m.Result.Outcome == outofband.Done {
+			body, err := json.Marshal(m.Identity)
 			if err != nil {
 				return err
 			}
@@ -146,8 +147,8 @@ func (c *bmcCommands) printInfoArray(r *bmcRun) error {
 }
 
 // printFacts prints a table with the facts of one machine.
-func (c *bmcCommands) printFacts(e *bmcEntry) error {
-	id := e.identity
+func (c *bmcCommands) printFacts(m *outofband.Machine) error {
+	id := m.Identity
 	rows := make([][]string, 0, 9+len(id.Facts.MACs))
 	for _, v := range []struct{ name, value, source string }{
 		{"vendor", id.Vendor, "vendor"}, {"model", id.Model, "model"}, {"system", id.System, ""},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 func TestBMCPower(t *testing.T) {
@@ -49,11 +50,11 @@ func TestBMCPower(t *testing.T) {
 		}
 	}
 	r := provision(t, onFleet(f, "", "power", "status", "-o", "json")...)
-	var all []bmcResult
+	var all []outofband.Result
 	if err := json.Unmarshal([]byte(r.out), &all); err != nil {
 		t.Fatal(err)
 	}
-	want := bmcResult{Cluster: "demo", Node: "node-01", Address: f.Machines()[0].BMC().URL(), Action: "power status", Result: "done", PowerState: "Off"}
+	want := outofband.Result{Cluster: "demo", Node: "node-01", Address: f.Machines()[0].BMC().URL(), Action: "power status", Outcome: "done", PowerState: "Off"}
 	if len(all) != 3 || cmp.Diff(want, all[0]) != "" {
 		t.Errorf("status is %+v, first wanted %+v", all, want)
 	}
@@ -158,7 +159,7 @@ func TestBMCAdHocAlwaysAsks(t *testing.T) {
 		t.Errorf("with the same address given twice: status %d, %d logins, want 1", r.status, m.BMC().Logins())
 	}
 	r := provisionAt(t, strings.NewReader("yes\n"), true, adHoc(f, m, "boot", "pxe")...)
-	if r.status != exitDone || m.BMC().Override().Enabled != "Once" || !strings.Contains(r.err, "1 machine will be told to boot once by pxe") {
+	if r.status != exitDone || m.BMC().Override().Enabled != "Once" || !strings.Contains(r.err, "This machine will be told to boot once by pxe") {
 		t.Errorf("status %d: %s", r.status, r.err)
 	}
 	if r := provision(t, adHoc(f, m, "power", "cycle", "--yes")...); r.status != exitDone || m.BMC().PowerOns() != 1 {

@@ -4,107 +4,51 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
+	"strings"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
-	"github.com/talos-provision/provision/provisioner/host"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
-
-// bmcParallel is the number of BMCs that a command works with at the same time. Each BMC gets one request at a
-// time (I10).
-const bmcParallel = 64
 
 // bmcRun is a running `provision bmc` command.
 type bmcRun struct {
-	app     *app
-	job     bmcJob
-	asJSON  bool
-	log     *slog.Logger
-	trace   io.Writer // nil without --trace
-	config  settings.File
-	tree    *inventory.Tree // nil with --address
-	entries []*bmcEntry
-	window  *provisioner.PowerWindow
-	waiting waitingFor
+	*outofband.Batch
+	asJSON bool
 }
 
-// bmcEntry is a BMC that a command works with.
-type bmcEntry struct {
-	target   bmcTarget
-	client   *bmc.Client // nil if there is no session
-	identity bmc.Identity
-	hold     *store.Hold // nil if no hold is known
-	consoles []consoleAccess
-	result   bmcResult
-}
-
-// Values of bmcResult.Result.
-const (
-	resultDone    = "done"
-	resultFailed  = "failed"
-	resultRefused = "refused"
-)
-
-// bmcResult is the result for one BMC in the output of -o json.
-type bmcResult struct {
-	Cluster    string            `json:"cluster,omitempty"`
-	Node       string            `json:"node,omitempty"`
-	Address    string            `json:"address"`
-	Action     string            `json:"action"`
-	Result     string            `json:"result"` // empty if the command was interrupted first
-	PowerState bmc.PowerState    `json:"powerState,omitempty"`
-	Boot       *bmc.BootOverride `json:"boot,omitempty"`
-	Media      []bmc.Medium      `json:"media,omitempty"`
-	// Warning says what a person still has to do after the command succeeded.
-	Warning string `json:"warning,omitempty"`
-	Error   string `json:"error,omitempty"`
-}
-
-// run selects the BMCs and reads from all of them. For a job with changes, it then checks their identity, asks
-// the person, and makes the changes.
-func (c *bmcCommands) run(ctx context.Context, job bmcJob) (err error) {
-	r, err := c.prepare(job)
+// run does a job with the BMCs that the command line names, and calls show with the results.
+func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmcRun) error) (err error) {
+	s, err := c.open()
 	if err != nil {
 		return err
 	}
-	if err := c.checkCanConfirm(r); err != nil {
+	targets, nodes, err := c.targets(s.config)
+	if err != nil {
 		return err
 	}
-	closeTrace, err := c.openTrace(r)
+	r := &bmcRun{outofband.New(job, targets), s.asJSON}
+	o := outofband.Options{
+		Inventory: nodes, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
+		Power:     provisioner.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
+		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
+	}
+	switch asked := len(r.ToConfirm()); {
+	case c.flags.yes:
+	case c.terminal:
+		o.Confirm = func(ctx context.Context, asked []*outofband.Machine) error { return c.confirm(ctx, r, asked) }
+	case asked > 0:
+		return &statusError{exitRefused, fmt.Sprintf("%s would be %s and nobody is here to ask: give --yes", countMachines(asked), job.WillBe)}
+	}
+	closeTrace, err := c.openTrace(&o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeTrace()) }()
-
-	r.each(ctx, func(ctx context.Context, e *bmcEntry) error {
-		err := r.logIn(ctx, e)
-		if err == nil {
-			err = job.look(ctx, e)
-		}
-		if err != nil || job.do == nil {
-			r.logOut(ctx, e)
-		}
+	if err := r.Run(ctx, o); err != nil {
 		return err
-	})
-	if job.do != nil {
-		if err := c.change(ctx, r); err != nil {
-			return err
-		}
-	}
-	if ctx.Err() == nil {
-		r.markDone()
-	}
-	show := job.show
-	if show == nil {
-		show = c.printResults
 	}
 	if err := show(r); err != nil {
 		return err
@@ -112,34 +56,8 @@ func (c *bmcCommands) run(ctx context.Context, job bmcJob) (err error) {
 	return r.status(ctx)
 }
 
-// prepare reads the configuration and the inventory, before any BMC is contacted.
-func (c *bmcCommands) prepare(job bmcJob) (*bmcRun, error) {
-	asJSON, config, err := c.reading()
-	if err != nil {
-		return nil, err
-	}
-	log, err := c.logger()
-	if err != nil {
-		return nil, err
-	}
-	targets, tree, err := c.targets(config)
-	if err != nil {
-		return nil, err
-	}
-	r := &bmcRun{
-		app: c.app, job: job, asJSON: asJSON, log: log, config: config, tree: tree,
-		window: provisioner.NewPowerWindow(provisioner.Power{Parallel: config.Power.Parallel, Window: config.Power.Window}),
-	}
-	for _, t := range targets {
-		r.entries = append(r.entries, &bmcEntry{target: t, result: bmcResult{
-			Cluster: t.node.Cluster, Node: t.node.Name, Address: t.bmc.Address, Action: job.action,
-		}})
-	}
-	return r, nil
-}
-
 // openTrace creates the file of --trace. Only its owner may read it, because it contains serials and addresses.
-func (c *bmcCommands) openTrace(r *bmcRun) (done func() error, err error) {
+func (c *bmcCommands) openTrace(o *outofband.Options) (done func() error, err error) {
 	if c.given.trace == "" {
 		return func() error { return nil }, nil
 	}
@@ -150,7 +68,7 @@ func (c *bmcCommands) openTrace(r *bmcRun) (done func() error, err error) {
 	if err != nil {
 		return nil, usageError("--trace: %v", err)
 	}
-	r.trace = f
+	o.Trace = f
 	return func() error {
 		if err := f.Close(); err != nil {
 			return &statusError{exitFailed, fmt.Sprintf("write the trace: %v", err)}
@@ -159,100 +77,61 @@ func (c *bmcCommands) openTrace(r *bmcRun) (done func() error, err error) {
 	}, nil
 }
 
-// each calls do for all BMCs that have not failed and were not refused, in parallel.
-func (r *bmcRun) each(ctx context.Context, do func(context.Context, *bmcEntry) error) {
-	r.app.meanwhile(r.waiting.text, func() {
-		var group errgroup.Group
-		group.SetLimit(bmcParallel)
-		for _, e := range r.entries {
-			if e.result.Result != "" {
-				continue
-			}
-			name := e.target.name()
-			r.waiting.add(name)
-			group.Go(func() error {
-				defer r.waiting.remove(name)
-				err := ctx.Err()
-				if err == nil {
-					err = do(ctx, e)
-				}
-				if err != nil {
-					e.fail(err)
-				}
-				return nil
-			})
-		}
-		_ = group.Wait() // the errors are in the results
-	})
-}
-
-func (e *bmcEntry) fail(err error) {
-	e.result.Result, e.result.Error = resultFailed, e.target.errorText(err)
-}
-
-// logIn starts a session with the BMC.
-func (r *bmcRun) logIn(ctx context.Context, e *bmcEntry) error {
-	b := e.target.bmc
-	if b.Address == "" {
-		return errors.New("no BMC is configured: give the node a bmc.address in the inventory")
-	}
-	password, err := r.app.password(ctx, b)
-	if err != nil {
+// knownMachines returns the machines of the state.
+func (s *session) knownMachines(ctx context.Context) (known *machines.Known, err error) {
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) (err error) {
+		known, err = d.Machines(ctx)
 		return err
-	}
-	config := host.BMC(b)
-	config.Password, config.Expected, config.Log, config.Trace = password, e.target.node.Facts(), r.log, r.trace
-	client, err := r.app.bmcs.Dial(ctx, config)
-	if err == nil {
-		e.client = client
-	}
-	return err
-}
-
-// logOut ends the session, even if ctx has ended, because BMCs allow only a few sessions.
-func (r *bmcRun) logOut(ctx context.Context, e *bmcEntry) {
-	if e.client == nil {
-		return
-	}
-	if err := e.client.Close(ctx); err != nil {
-		r.log.Warn("could not end the BMC session", "bmc", e.target.bmc.Address, "error", e.target.errorText(err))
-	}
-	e.client = nil
-}
-
-// markDone gives every BMC that has no result yet the result "done".
-func (r *bmcRun) markDone() {
-	for _, e := range r.entries {
-		if e.result.Result == "" {
-			e.result.Result = resultDone
-		}
-	}
-}
-
-// change makes the changes of the job, after all checks and the question.
-func (c *bmcCommands) change(ctx context.Context, r *bmcRun) error {
-	defer func() {
-		for _, e := range r.entries {
-			r.logOut(ctx, e)
-		}
-	}()
-	r.verifyIdentities()
-	if ctx.Err() == nil {
-		c.findHolds(ctx, r)
-		if err := c.confirm(ctx, r); err != nil {
-			return err
-		}
-	}
-	r.each(ctx, func(ctx context.Context, e *bmcEntry) error {
-		defer r.logOut(ctx, e)
-		if r.job.powersOn && (e.identity.PowerState != bmc.On || r.job.action != "power on") {
-			if err := r.window.Wait(ctx); err != nil {
-				return err
-			}
-		}
-		return r.job.do(ctx, e)
 	})
-	return nil
+	return known, err
+}
+
+// confirm asks the person about machines. It first lists those that were left out.
+func (c *bmcCommands) confirm(ctx context.Context, r *bmcRun, asked []*outofband.Machine) error {
+	for _, m := range r.Machines {
+		if m.Result.Error != "" {
+			say(c.errOut, "%s left out: %s\n", m.Name(), m.Result.Error)
+		}
+	}
+	these := "This machine"
+	if len(asked) > 1 {
+		these = "These " + countMachines(len(asked))
+	}
+	say(c.errOut, "\n%s will be %s:\n", these, r.Job.WillBe)
+	for _, m := range asked {
+		for _, line := range describe(m) {
+			say(c.errOut, "  %s\n", line)
+		}
+	}
+	say(c.errOut, "Go on? Type yes: ")
+	return c.askYes(ctx)
+}
+
+// describe returns the lines for a machine in a question: its identity and power, and the hold if there is one.
+func describe(m *outofband.Machine) []string {
+	id := m.Identity
+	words := strings.Join(strings.Fields(id.Vendor+" "+id.Model), " ")
+	for _, fact := range []struct{ name, value string }{{"serial", id.Facts.Serial}, {"board", id.Facts.BoardSerial}} {
+		if fact.value != "" {
+			words += fmt.Sprintf(", %s %s", fact.name, fact.value)
+		}
+	}
+	name := m.Name()
+	if !m.AdHoc() {
+		name += " at " + m.BMC.Address
+	}
+	name += fmt.Sprintf(" (%s, now %s)", strings.TrimPrefix(words, ", "), id.PowerState)
+	if m.Hold != nil {
+		return []string{name, "  HELD: " + m.HeldText()}
+	}
+	return []string{name}
+}
+
+func countMachines(n int) string {
+	if n == 1 {
+		return "1 machine"
+	}
+	return fmt.Sprintf("%d machines", n)
 }
 
 // status returns the error with the exit status of the command.
@@ -261,11 +140,11 @@ func (r *bmcRun) status(ctx context.Context) error {
 		return &statusError{exitInterrupted, "interrupted: the command may have started on machines that are not marked done"}
 	}
 	worst := exitDone
-	for _, e := range r.entries {
+	for _, m := range r.Machines {
 		switch {
-		case e.result.Result == resultFailed:
+		case m.Result.Outcome == outofband.Failed:
 			worst = exitFailed
-		case e.result.Result == resultRefused && worst == exitDone:
+		case m.Result.Outcome == outofband.Refused && worst == exitDone:
 			worst = exitRefused
 		}
 	}
@@ -273,4 +152,12 @@ func (r *bmcRun) status(ctx context.Context) error {
 		return nil
 	}
 	return &statusError{status: worst}
+}
+
+// waitingText returns the line of progress that names the machines whose BMC has not answered yet.
+func waitingText(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return "waiting for the BMCs of " + foldNames(names)
 }

@@ -1,39 +1,13 @@
 package main
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
-
-// bmcTarget is a BMC that the command line names.
-type bmcTarget struct {
-	// node is the node of the BMC. It has no name if the BMC was given by --address.
-	node inventory.Node
-	bmc  inventory.BMC
-}
-
-// adHoc reports whether the BMC was given by --address.
-func (t bmcTarget) adHoc() bool { return t.node.Name == "" }
-
-// name returns the name for messages.
-func (t bmcTarget) name() string {
-	if t.adHoc() {
-		return t.bmc.Address
-	}
-	return t.node.Name
-}
-
-// flag returns the flag that selects this BMC.
-func (t bmcTarget) flag() string {
-	if t.adHoc() {
-		return "--address " + t.bmc.Address
-	}
-	return "--node " + t.node.Name
-}
 
 // adHocFlags are allowed only with --address, because the inventory describes the BMC of a node.
 var adHocFlags = []string{
@@ -41,8 +15,8 @@ var adHocFlags = []string{
 	"legacy-tls", "system", "boot-mode",
 }
 
-// targets returns the BMCs that the command line names, and the inventory. The inventory is nil with --address.
-func (c *bmcCommands) targets(conf settings.File) ([]bmcTarget, *inventory.Tree, error) {
+// targets returns the BMCs that the command line names, and all nodes of the inventory. There are none with --address.
+func (c *bmcCommands) targets(conf settings.File) ([]outofband.Target, []inventory.Node, error) {
 	if len(c.given.addresses) > 0 {
 		targets, err := c.adHocTargets()
 		return targets, nil, err
@@ -63,11 +37,11 @@ func (c *bmcCommands) targets(conf settings.File) ([]bmcTarget, *inventory.Tree,
 	if err != nil {
 		return nil, nil, err
 	}
-	targets := make([]bmcTarget, 0, len(nodes))
+	targets := make([]outofband.Target, 0, len(nodes))
 	for _, n := range nodes {
-		targets = append(targets, bmcTarget{node: n, bmc: n.BMC})
+		targets = append(targets, outofband.Target{Node: n, BMC: n.BMC})
 	}
-	return targets, tree, nil
+	return targets, tree.Nodes, nil
 }
 
 // selects reports whether the command line names nodes. --exclude alone does not.
@@ -75,7 +49,7 @@ func (c *bmcCommands) selects() bool {
 	return c.flags.nodes != "" || c.flags.cluster != "" || c.flags.selector != ""
 }
 
-func (c *bmcCommands) adHocTargets() ([]bmcTarget, error) {
+func (c *bmcCommands) adHocTargets() ([]outofband.Target, error) {
 	if c.selects() || c.flags.exclude != "" {
 		return nil, usageError("--address is a BMC outside of the inventory: leave out --node, --cluster, --selector and --exclude, or --address")
 	}
@@ -93,7 +67,7 @@ func (c *bmcCommands) adHocTargets() ([]bmcTarget, error) {
 	case sources != 1:
 		return nil, usageError("say where the password is, in one way: --password-env NAME, --password-file FILE or --password-command 'PROGRAM ARGUMENT'")
 	}
-	targets := make([]bmcTarget, 0, len(c.given.addresses))
+	targets := make([]outofband.Target, 0, len(c.given.addresses))
 	for i, address := range c.given.addresses {
 		if strings.Contains(address, "@") {
 			return nil, usageError("an --address contains a user name: give --username, and the password with --password-env or --password-file")
@@ -101,46 +75,9 @@ func (c *bmcCommands) adHocTargets() ([]bmcTarget, error) {
 		if slices.Contains(c.given.addresses[:i], address) {
 			continue // a BMC gets only one request at a time (I10)
 		}
-		t := bmcTarget{bmc: given}
-		t.bmc.Address = address
+		t := outofband.Target{BMC: given}
+		t.BMC.Address = address
 		targets = append(targets, t)
 	}
 	return targets, nil
-}
-
-// fieldFlags replaces the fields of the inventory in an error by the flags for --address.
-var fieldFlags = strings.NewReplacer(
-	"bmc.insecure: true", "--insecure", "bmc.legacyTLS: true", "--legacy-tls", "bmc.boot: pxe", "a PXE boot",
-	"bmc.insecure", "--insecure", "bmc.legacyTLS", "--legacy-tls", "bmc.caFile", "--ca-file",
-	"bmc.fingerprint", "--fingerprint", "bmc.username", "--username", "bmc.system", "--system",
-	"bmc.passwordEnv", "--password-env", "bmc.passwordFile", "--password-file", "bmc.passwordCommand", "--password-command",
-	"bmc.bootMode", "--boot-mode", "bmc.address", "--address",
-)
-
-// errorText returns the text of an error. For a BMC at --address, it names flags in place of fields.
-func (t bmcTarget) errorText(err error) string {
-	if t.adHoc() {
-		return fieldFlags.Replace(err.Error())
-	}
-	return err.Error()
-}
-
-// describe returns the lines for a machine in a question: its identity and power, and the hold if there is one.
-func (e *bmcEntry) describe() []string {
-	id := e.identity
-	words := strings.Join(strings.Fields(id.Vendor+" "+id.Model), " ")
-	for _, fact := range []struct{ name, value string }{{"serial", id.Facts.Serial}, {"board", id.Facts.BoardSerial}} {
-		if fact.value != "" {
-			words += fmt.Sprintf(", %s %s", fact.name, fact.value)
-		}
-	}
-	name := e.target.name()
-	if !e.target.adHoc() {
-		name += " at " + e.target.bmc.Address
-	}
-	name += fmt.Sprintf(" (%s, now %s)", strings.TrimPrefix(words, ", "), id.PowerState)
-	if e.hold != nil {
-		return []string{name, "  HELD: " + e.heldText()}
-	}
-	return []string{name}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 // onFleet returns the arguments of a bmc command for nodes of a fleet. If nodes is empty, it
@@ -144,7 +145,7 @@ func TestBMCSelection(t *testing.T) {
 		{[]string{"--node", "demo/node-03"}, "node-03"},
 	} {
 		r := provision(t, slices.Concat([]string{"bmc", "power", "status", "-o", "json", "--config", f.ConfigFile()}, tt.flags)...)
-		var all []bmcResult
+		var all []outofband.Result
 		if !strings.HasPrefix(r.out, "[") {
 			r.out = "[" + r.out + "]"
 		}

@@ -2,14 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
-	"slices"
+	"io"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/health"
 )
 
 func clusterHealthCommand(a *app) *cobra.Command {
@@ -44,36 +44,19 @@ configuration or inventory error.`,
 	return c
 }
 
-// healthReport is what health prints as JSON.
-type healthReport struct {
-	Cluster string       `json:"cluster"`
-	Healthy bool         `json:"healthy"` // the check passed, and every node is as the inventory says
-	Check   healthCheck  `json:"check"`
-	Nodes   []nodeHealth `json:"nodes"`
-}
-
-// healthCheck is the result of the cluster's own check.
-type healthCheck struct {
-	Passed   bool     `json:"passed"`
-	Messages []string `json:"messages,omitempty"`
-	Error    string   `json:"error,omitempty"`
-}
-
-func (a *app) clusterHealth(ctx context.Context, r *runningCluster, timeout time.Duration, asJSON bool) error {
-	report := healthReport{Cluster: r.name}
-	report.Nodes = r.inspect(ctx)
+func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, asJSON bool) error {
+	nodes := r.Inspect(ctx)
 	progress := func(line string) { say(a.errOut, "%s\n", line) }
 	if asJSON {
 		progress = func(string) {}
-	} else if err := healthTable(a.out, report.Nodes); err != nil {
+	} else if err := healthTable(a.out, nodes); err != nil {
 		return err
 	}
-	var err error
-	if report.Check, err = r.check(ctx, timeout, progress); err != nil {
+	check, err := r.Check(ctx, timeout, progress)
+	if err != nil {
 		return err
 	}
-	drifted := slices.ContainsFunc(report.Nodes, func(n nodeHealth) bool { return len(n.Problems) > 0 })
-	report.Healthy = report.Check.Passed && !drifted
+	report := r.Report(check, nodes)
 	if err := a.printHealthReport(report, asJSON); err != nil {
 		return err
 	}
@@ -83,7 +66,7 @@ func (a *app) clusterHealth(ctx context.Context, r *runningCluster, timeout time
 	return nil
 }
 
-func (a *app) printHealthReport(report healthReport, asJSON bool) error {
+func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
 	}
@@ -97,58 +80,13 @@ func (a *app) printHealthReport(report healthReport, asJSON bool) error {
 	return tell(a.out, "\n%s is %s\n", report.Cluster, verdict)
 }
 
-// check asks a control plane node to check the cluster. An error means that there is no result.
-func (r *runningCluster) check(ctx context.Context, timeout time.Duration, progress func(string)) (healthCheck, error) {
-	var c healthCheck
-	request := talos.HealthRequest{ControlPlanes: r.addresses(true), Workers: r.addresses(false), Timeout: timeout}
-	if len(request.ControlPlanes) == 0 {
-		request.Workers = nil // the roles are unknown, and the cluster's own discovery finds the nodes
-	}
-	var unhealthy error // it is a result, so no other node is asked
-	err := r.askControlPlane(ctx, func(host string) error {
-		err := r.admin.Health(ctx, host, request, func(line string) {
-			c.Messages = append(c.Messages, line)
-			progress(line)
-		})
-		if errors.Is(err, talos.ErrUnhealthy) {
-			unhealthy, err = err, nil
+func healthTable(w io.Writer, nodes []health.Node) error {
+	heading := []string{"NODE", "ROLE", "TALOS", "SCHEMATIC", "STAGE", "READY", "KUBERNETES", "PROBLEMS"}
+	return tableOf(w, heading, nodes, func(n health.Node) []string {
+		ready := "-"
+		if n.Stage != "" {
+			ready = strconv.FormatBool(n.Ready)
 		}
-		return err
+		return []string{n.Node, orDash(n.Role), orDash(n.Version), orDash(health.ShortSchematic(n.Schematic)), orDash(n.Stage), ready, orDash(n.Kubernetes), strings.Join(n.Problems, "; ")}
 	})
-	var status *statusError
-	switch {
-	case errors.As(err, &status), errors.Is(err, context.Canceled):
-		return c, err
-	case errors.Join(unhealthy, err) != nil:
-		c.Error = errors.Join(unhealthy, err).Error()
-	default:
-		c.Passed = true
-	}
-	return c, nil
-}
-
-// inspect asks all nodes, several at a time, and compares each with the inventory.
-func (r *runningCluster) inspect(ctx context.Context) []nodeHealth {
-	const parallel = 16
-	results := make([]nodeHealth, len(r.nodes))
-	var group errgroup.Group
-	group.SetLimit(parallel)
-	for i, n := range r.nodes {
-		group.Go(func() error {
-			results[i] = r.inspectNode(ctx, n)
-			return nil
-		})
-	}
-	_ = group.Wait()
-	return results
-}
-
-func (r *runningCluster) inspectNode(ctx context.Context, n clusterNode) nodeHealth {
-	h := nodeHealth{Node: n.Name, Host: n.IP, WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
-	if n.IP == "" {
-		h.Problems = []string{"not asked: the inventory has no ip"}
-		return h
-	}
-	h.compare(n, r.admin.Inspect(ctx, n.IP))
-	return h
 }

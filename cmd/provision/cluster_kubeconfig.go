@@ -11,6 +11,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -48,9 +49,9 @@ inventory error; 3 the file exists.`,
 	return c
 }
 
-func (a *app) clusterKubeconfig(ctx context.Context, r *runningCluster, f kubeconfigFlags) error {
+func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeconfigFlags) error {
 	if f.out == "" {
-		f.out = r.name + ".kubeconfig"
+		f.out = r.Name + ".kubeconfig"
 	}
 	if f.merge && (f.force || f.out == "-") {
 		return usageError("--merge needs a file to add to: leave out --force and --out -")
@@ -64,13 +65,12 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *runningCluster, f kubeco
 	case !f.merge:
 		return &statusError{exitRefused, fmt.Sprintf("%s exists: --merge adds to it, --force replaces it, --out names another", f.out)}
 	}
-	var fresh []byte
-	if err := r.askControlPlane(ctx, func(host string) error { fresh, err = r.admin.Kubeconfig(ctx, host); return err }); err != nil {
-		var status *statusError
-		if errors.As(err, &status) || errors.Is(err, context.Canceled) {
+	fresh, err := r.Kubeconfig(ctx)
+	if err != nil {
+		if errors.Is(err, health.ErrNoControlPlane) || errors.Is(err, context.Canceled) {
 			return err
 		}
-		return &statusError{exitFailed, fmt.Sprintf("get the kubeconfig of %s: %v", r.name, err)}
+		return &statusError{exitFailed, fmt.Sprintf("get the kubeconfig of %s: %v", r.Name, err)}
 	}
 	if f.out == "-" {
 		_, err := a.out.Write(fresh)
@@ -84,7 +84,7 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *runningCluster, f kubeco
 		return fmt.Errorf("write %s: %w", f.out, err)
 	}
 	if asJSON, _ := a.json(); asJSON {
-		return a.printJSON(map[string]string{"cluster": r.name, "file": f.out})
+		return a.printJSON(map[string]string{"cluster": r.Name, "file": f.out})
 	}
 	return tell(a.out, "wrote %s\n", f.out)
 }

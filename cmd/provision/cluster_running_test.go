@@ -3,17 +3,15 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -143,9 +141,9 @@ func TestHealthShowsWhatDrifted(t *testing.T) {
 		}
 	})
 	s.put(t, "prod/worker-1.yaml", "ip: "+s.hosts[1]+"\nuuid: 11223344-5566-7788-99aa-bbccddeeff02\nlabels: {role: worker}\n")
-	var report healthReport
+	var report health.Report
 	r := s.until(t, func(r result) bool {
-		report = healthReport{}
+		report = health.Report{}
 		return json.Unmarshal([]byte(r.out), &report) == nil && report.Check.Passed
 	}, "cluster", "health", "prod", "-o", "json", "--timeout", "10s")
 	if r.status != exitFailed {
@@ -159,104 +157,6 @@ func TestHealthShowsWhatDrifted(t *testing.T) {
 		if !strings.Contains(problems, want) {
 			t.Errorf("problems lack %q:\n%s", want, problems)
 		}
-	}
-}
-
-// scriptedAdmin is a clusterAdmin whose answers are set by a test.
-type scriptedAdmin struct {
-	running   map[string]talos.Running
-	health    map[string]error
-	healthAt  []string
-	requested talos.HealthRequest
-}
-
-func (a *scriptedAdmin) Inspect(_ context.Context, host string) talos.Running { return a.running[host] }
-
-func (a *scriptedAdmin) Kubeconfig(context.Context, string) ([]byte, error) {
-	return nil, errors.New("connection refused")
-}
-
-func (a *scriptedAdmin) Health(_ context.Context, host string, request talos.HealthRequest, progress func(string)) error {
-	a.healthAt, a.requested = append(a.healthAt, host), request
-	progress("waiting for etcd to be healthy")
-	return a.health[host]
-}
-
-func threeNodes(admin clusterAdmin) *runningCluster {
-	node := func(name, ip string, controlPlane bool) clusterNode {
-		role := "worker"
-		if controlPlane {
-			role = "controlplane"
-		}
-		return clusterNode{Node: inventory.Node{Name: name, Cluster: "prod", IP: ip, TalosVersion: "v1.13.9"}, role: role}
-	}
-	return &runningCluster{name: "prod", admin: admin, nodes: []clusterNode{node("a", "10.0.0.1", true), node("b", "10.0.0.2", true), node("c", "10.0.0.3", false), node("d", "", false)}}
-}
-
-func TestHealthSaysOfEachNodeWhatIsWrongWithIt(t *testing.T) {
-	t.Parallel()
-	good := talos.Running{State: talos.Configured, Reached: true, Version: "v1.13.9", Stage: "running", Ready: true, Role: "controlplane", Kubernetes: talos.Node{Registered: true, Ready: true}}
-	for name, tc := range map[string]struct {
-		seen func(talos.Running) talos.Running
-		want string
-	}{
-		"good":        {func(r talos.Running) talos.Running { return r }, ""},
-		"cordoned":    {func(r talos.Running) talos.Running { r.Kubernetes.Unschedulable = true; return r }, ""},
-		"maintenance": {func(talos.Running) talos.Running { return talos.Running{State: talos.Maintenance} }, "in maintenance mode: it has no machine config"},
-		"other PKI":   {func(talos.Running) talos.Running { return talos.Running{State: talos.Configured, WrongPKI: true} }, "it belongs to another cluster: it does not accept the talosconfig"},
-		"silent":      {func(talos.Running) talos.Running { return talos.Running{Err: errors.New("port refused")} }, "port refused"},
-		"stage":       {func(r talos.Running) talos.Running { r.Stage = "booting"; return r }, "stage booting"},
-		"unmet": {func(r talos.Running) talos.Running {
-			r.Ready, r.Unmet = false, []string{"nodeReady: not ready"}
-			return r
-		}, "not ready: nodeReady: not ready"},
-		"role":      {func(r talos.Running) talos.Running { r.Role = "worker"; return r }, "role worker, not controlplane"},
-		"hostname":  {func(r talos.Running) talos.Running { r.Hostname = "talos-x"; return r }, "hostname talos-x, not a"},
-		"no node":   {func(r talos.Running) talos.Running { r.Kubernetes = talos.Node{}; return r }, "not in Kubernetes"},
-		"not Ready": {func(r talos.Running) talos.Running { r.Kubernetes.Ready = false; return r }, "not Ready in Kubernetes"},
-		"half read": {func(r talos.Running) talos.Running { r.Err = errors.New("no disks"); return r }, "not everything could be read: no disks"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var h nodeHealth
-			h.compare(threeNodes(nil).nodes[0], tc.seen(good))
-			if got := strings.Join(h.Problems, "\n"); got != tc.want {
-				t.Errorf("problems %q, want %q", got, tc.want)
-			}
-		})
-	}
-}
-
-// If a control plane node cannot be reached, the next one is asked. If a node answers that the
-// cluster is unhealthy, this is the result.
-func TestHealthAsksTheNextControlPlaneOnlyWhereOneCannotAnswer(t *testing.T) {
-	t.Parallel()
-	unhealthy := errors.Join(talos.ErrUnhealthy, errors.New("etcd member is missing"))
-	for name, tc := range map[string]struct {
-		health map[string]error
-		asked  []string
-		passed bool
-	}{
-		"healthy":       {nil, []string{"10.0.0.1"}, true},
-		"first is down": {map[string]error{"10.0.0.1": errors.New("refused")}, []string{"10.0.0.1", "10.0.0.2"}, true},
-		"all are down":  {map[string]error{"10.0.0.1": errors.New("refused"), "10.0.0.2": errors.New("refused")}, []string{"10.0.0.1", "10.0.0.2"}, false},
-		"unhealthy":     {map[string]error{"10.0.0.1": unhealthy}, []string{"10.0.0.1"}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			admin := &scriptedAdmin{health: tc.health}
-			got, err := threeNodes(admin).check(t.Context(), time.Minute, func(string) {})
-			if err != nil || got.Passed != tc.passed || (got.Error == "") != tc.passed || len(got.Messages) != len(tc.asked) {
-				t.Errorf("check %+v, error %v", got, err)
-			}
-			if diff := cmp.Diff(tc.asked, admin.healthAt); diff != "" {
-				t.Errorf("nodes that were asked (-want +got):\n%s", diff)
-			}
-			want := talos.HealthRequest{ControlPlanes: []string{"10.0.0.1", "10.0.0.2"}, Workers: []string{"10.0.0.3"}, Timeout: time.Minute}
-			if diff := cmp.Diff(want, admin.requested); diff != "" {
-				t.Errorf("request (-want +got):\n%s", diff)
-			}
-		})
 	}
 }
 

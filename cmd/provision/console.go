@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 func consoleCommand(a *app) *cobra.Command {
@@ -36,11 +37,11 @@ Exit status: 0 done; 1 a BMC failed; 2 usage, configuration or inventory error;
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.flags.nodes = args[0]
 			b := &bmcCommands{app: a, changed: func(string) bool { return false }}
-			job := bmcJob{action: "console", look: lookAtConsoles, show: b.printConsoles}
+			show := b.printConsoles
 			if open {
-				job.show = func(r *bmcRun) error { return b.openConsole(cmd.Context(), r) }
+				show = func(r *bmcRun) error { return b.openConsole(cmd.Context(), r) }
 			}
-			return b.run(cmd.Context(), job)
+			return b.run(cmd.Context(), outofband.Consoles(), show)
 		},
 	}
 	c.Flags().BoolVar(&open, "open", false, "open the first console that a terminal can show, with ssh or ipmitool")
@@ -59,29 +60,19 @@ type consoleAccess struct {
 	words []string // Command, not quoted
 }
 
-func lookAtConsoles(ctx context.Context, e *bmcEntry) error {
-	all, err := e.client.Consoles(ctx)
-	if err != nil {
-		return err
+// consolesOf returns how each console of a machine is opened.
+func consolesOf(m *outofband.Machine) []consoleAccess {
+	all := make([]consoleAccess, 0, len(m.Consoles))
+	for _, c := range m.Consoles {
+		all = append(all, accessTo(c, m.URL, m.Target))
 	}
-	at, err := url.Parse(e.client.URL())
-	if err != nil {
-		return err
-	}
-	// ssh would take such a value for an option, and people who may change the inventory must not run programs here.
-	if strings.HasPrefix(at.Hostname(), "-") || strings.HasPrefix(e.target.bmc.Username, "-") {
-		return errors.New("the host or the account of the BMC begins with a dash: correct bmc.address or bmc.username")
-	}
-	for _, c := range all {
-		e.consoles = append(e.consoles, accessTo(c, at, e.target))
-	}
-	return nil
+	return all
 }
 
 // accessTo returns the commands for a console. The BMC is at the URL.
-func accessTo(c bmc.Console, at *url.URL, t bmcTarget) consoleAccess {
+func accessTo(c bmc.Console, at *url.URL, t outofband.Target) consoleAccess {
 	access := consoleAccess{Console: c}
-	user := t.bmc.Username
+	user := t.BMC.Username
 	switch {
 	case c.Graphical:
 		access.Link = at.String() + "/"
@@ -97,10 +88,10 @@ func accessTo(c bmc.Console, at *url.URL, t bmcTarget) consoleAccess {
 	if c.SwitchOn != nil {
 		words := []string{"curl", "-u", user, "-X", "PATCH", "-H", "Content-Type: application/json", "-H", "If-Match: *", "-d", c.SwitchOn.Body, at.String() + c.SwitchOn.Path}
 		switch {
-		case t.bmc.Insecure:
+		case t.BMC.Insecure:
 			words = slices.Insert(words, 1, "-k")
-		case t.bmc.CAFile != "":
-			words = slices.Insert(words, 1, "--cacert", t.bmc.CAFile)
+		case t.BMC.CAFile != "":
+			words = slices.Insert(words, 1, "--cacert", t.BMC.CAFile)
 		}
 		access.SwitchOnCommand = quotedWords(words)
 	}
@@ -134,31 +125,31 @@ func (c *bmcCommands) printConsoles(r *bmcRun) error {
 			Consoles []consoleAccess `json:"consoles"`
 			Error    string          `json:"error,omitempty"`
 		}
-		all := make([]node, 0, len(r.entries))
-		for _, e := range r.entries {
-			all = append(all, node{e.result.Cluster, e.result.Node, e.result.Address, append([]consoleAccess{}, e.consoles...), e.result.Error})
+		all := make([]node, 0, len(r.Machines))
+		for _, m := range r.Machines {
+			all = append(all, node{m.Result.Cluster, m.Result.Node, m.Result.Address, consolesOf(m), m.Result.Error})
 		}
 		return printDocuments(c.app, all)
 	}
-	for i, e := range r.entries {
+	for i, m := range r.Machines {
 		if i > 0 {
 			say(c.out, "\n")
 		}
-		if e.result.Result == resultDone {
-			c.printAccess(e)
+		if m.Result.Outcome == outofband.Done {
+			c.printAccess(m)
 		}
 	}
 	c.printErrors(r)
 	return nil
 }
 
-func (c *bmcCommands) printAccess(e *bmcEntry) {
-	if len(e.consoles) == 0 {
-		say(c.out, "%s: its BMC reports no console by Redfish. Look for one in the BMC's web interface: %s\n", e.target.name(), e.target.bmc.Address)
+func (c *bmcCommands) printAccess(m *outofband.Machine) {
+	if len(m.Consoles) == 0 {
+		say(c.out, "%s: its BMC reports no console by Redfish. Look for one in the BMC's web interface: %s\n", m.Name(), m.BMC.Address)
 		return
 	}
 	serial := false
-	for _, access := range e.consoles {
+	for _, access := range consolesOf(m) {
 		what, state := "serial line, by "+access.Via, ""
 		if access.Graphical {
 			what = "screen, in a browser"
@@ -166,7 +157,7 @@ func (c *bmcCommands) printAccess(e *bmcEntry) {
 		if !access.Enabled {
 			state = " (SWITCHED OFF at the BMC)"
 		}
-		say(c.out, "%s: %s%s\n  %s%s\n", e.target.name(), what, state, access.Command, access.Link)
+		say(c.out, "%s: %s%s\n  %s%s\n", m.Name(), what, state, access.Command, access.Link)
 		if access.Enter != "" {
 			say(c.out, "  log in, then type: %s\n", access.Enter)
 		}
@@ -178,27 +169,27 @@ func (c *bmcCommands) printAccess(e *bmcEntry) {
 		}
 		serial = serial || !access.Graphical
 	}
-	if args := e.target.node.KernelArgs; serial && !strings.Contains(args, "console=ttyS") && !strings.Contains(args, "console=ttyAMA") {
-		say(c.out, "\nThe serial line shows only the firmware. For Talos, add console=ttyS0 to the kernelArgs of %s, or ttyS1 if the BIOS uses it.\n", e.target.name())
+	if args := m.Node.KernelArgs; serial && !strings.Contains(args, "console=ttyS") && !strings.Contains(args, "console=ttyAMA") {
+		say(c.out, "\nThe serial line shows only the firmware. For Talos, add console=ttyS0 to the kernelArgs of %s, or ttyS1 if the BIOS uses it.\n", m.Name())
 	}
 }
 
 // openConsole runs ssh or ipmitool in this terminal.
 func (c *bmcCommands) openConsole(ctx context.Context, r *bmcRun) error {
-	if len(r.entries) != 1 {
-		return usageError("--open opens the console of one node, and %d are named", len(r.entries))
+	if len(r.Machines) != 1 {
+		return usageError("--open opens the console of one node, and %d are named", len(r.Machines))
 	}
-	e := r.entries[0]
-	if e.result.Result != resultDone {
+	m := r.Machines[0]
+	if m.Result.Outcome != outofband.Done {
 		c.printErrors(r)
 		return nil
 	}
-	i := slices.IndexFunc(e.consoles, func(w consoleAccess) bool { return w.Enabled && len(w.words) > 0 })
+	i := slices.IndexFunc(consolesOf(m), func(w consoleAccess) bool { return w.Enabled && len(w.words) > 0 })
 	if i < 0 {
-		c.printAccess(e)
-		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: no console that a terminal can show is switched on at its BMC", e.target.name())}
+		c.printAccess(m)
+		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: no console that a terminal can show is switched on at its BMC", m.Name())}
 	}
-	access := e.consoles[i]
+	access := consolesOf(m)[i]
 	say(c.errOut, "%s\n", access.Command)
 	for _, hint := range []struct{ before, what string }{{"log in, then type: ", access.Enter}, {"to leave it: ", access.Leave}} {
 		if hint.what != "" {
@@ -209,7 +200,7 @@ func (c *bmcCommands) openConsole(ctx context.Context, r *bmcRun) error {
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	err := command.Run()
 	if errors.Is(err, exec.ErrNotFound) {
-		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: install %s on this host", e.target.name(), access.words[0])}
+		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: install %s on this host", m.Name(), access.words[0])}
 	}
 	var ended *exec.ExitError
 	if errors.As(err, &ended) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os/user"
 	"slices"
 	"time"
@@ -134,11 +133,6 @@ func (s *screen) hold(holds []store.Hold) {
 	if s.board != nil {
 		s.board.Hold(held)
 	}
-}
-
-// releaseText returns the command that ends a hold.
-func releaseText(cluster, node string) string {
-	return fmt.Sprintf("provision release %s --cluster %s", node, cluster)
 }
 
 // userName returns the name of the user who runs this program, so that others know whom to ask.

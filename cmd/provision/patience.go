@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -97,33 +96,4 @@ func cut(text string, width int) string {
 // note prints a line to standard error. If there is a line of progress, it replaces that.
 func (a *app) note(format string, args ...any) {
 	a.screen.withoutProgress(func() { say(a.errOut, format+"\n", args...) })
-}
-
-// waitingFor has the names of the machines that a command still waits for.
-type waitingFor struct {
-	mu    sync.Mutex
-	names []string
-}
-
-func (w *waitingFor) add(name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.names = append(w.names, name)
-}
-
-func (w *waitingFor) remove(name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if i := slices.Index(w.names, name); i >= 0 {
-		w.names = slices.Delete(w.names, i, i+1)
-	}
-}
-
-func (w *waitingFor) text() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.names) == 0 {
-		return ""
-	}
-	return "waiting for the BMCs of " + foldNames(w.names)
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -16,6 +17,7 @@ type Client interface {
 	History(ctx context.Context, cluster string) ([]store.Past, error)
 	StreamEvents(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
 
+	Machines(ctx context.Context) (*machines.Known, error)
 	Holds(ctx context.Context) ([]store.Hold, error)
 	Hold(ctx context.Context, cluster, node, reason string) (store.Hold, error)
 	Release(ctx context.Context, cluster, node string) error

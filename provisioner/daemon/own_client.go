@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -27,6 +28,9 @@ func (o *Own) StreamEvents(ctx context.Context, s web.StreamOptions, visit func(
 	}
 	return o.opts.Store.Follow(ctx, s.After, store.News{Next: o.nextStored, Poll: ownEventPoll}, each)
 }
+
+// Machines implements Client.
+func (o *Own) Machines(context.Context) (*machines.Known, error) { return machines.Load(o.opts.Store) }
 
 // Hold implements Client.
 func (o *Own) Hold(ctx context.Context, cluster, node, reason string) (store.Hold, error) {

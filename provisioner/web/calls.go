@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -107,6 +108,16 @@ func (c *Client) Unknown(ctx context.Context) ([]store.Unknown, error) {
 // Holds returns the nodes on hold.
 func (c *Client) Holds(ctx context.Context) ([]store.Hold, error) {
 	return get[[]store.Hold](ctx, c, "/holds", nil)
+}
+
+// Machines returns the machines of the state, as far as its nodes and holds show them.
+func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
+	holds, err := c.Holds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	records, err := c.Nodes(ctx, "")
+	return machines.Told(records, holds), err
 }
 
 // Hold puts a node on hold. The daemon records who did it.

@@ -1,17 +1,15 @@
-package main
+package health
 
 import (
 	"fmt"
-	"io"
-	"strconv"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// nodeHealth has what a node runs, and how that differs from the inventory.
-type nodeHealth struct {
+// Node has what a node runs, and how that differs from the inventory.
+type Node struct {
 	Node            string   `json:"node"`
 	Host            string   `json:"host,omitempty"`
 	Role            string   `json:"role,omitempty"`
@@ -26,7 +24,7 @@ type nodeHealth struct {
 }
 
 // compare notes what a node reports, and how that differs from the inventory.
-func (h *nodeHealth) compare(n clusterNode, seen talos.Running) {
+func (h *Node) compare(n member, seen talos.Running) {
 	h.Role, h.Version, h.Schematic, h.Stage, h.Ready = seen.Role, seen.Version, seen.Schematic, seen.Stage, seen.Ready
 	if !seen.Reached {
 		h.Problems = []string{unreachable(seen)}
@@ -43,7 +41,7 @@ func (h *nodeHealth) compare(n clusterNode, seen talos.Running) {
 	}
 	h.differ("Talos", seen.Version, n.TalosVersion)
 	if seen.Schematic != n.SchematicID {
-		h.differ("schematic", shortSchematic(seen.Schematic), shortSchematic(n.SchematicID))
+		h.differ("schematic", ShortSchematic(seen.Schematic), ShortSchematic(n.SchematicID))
 	}
 	h.differ("hostname", seen.Hostname, n.Name)
 	h.differ("role", seen.Role, n.role)
@@ -66,12 +64,12 @@ func (h *nodeHealth) compare(n clusterNode, seen talos.Running) {
 	}
 }
 
-func (h *nodeHealth) add(format string, args ...any) {
+func (h *Node) add(format string, args ...any) {
 	h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
 }
 
 // differ notes a difference if both values are known.
-func (h *nodeHealth) differ(what, is, wanted string) {
+func (h *Node) differ(what, is, wanted string) {
 	if is != "" && wanted != "" && is != wanted {
 		h.add("%s %s, not %s", what, is, wanted)
 	}
@@ -90,22 +88,11 @@ func unreachable(seen talos.Running) string {
 	return "does not answer"
 }
 
-// shortSchematic returns the first characters of a schematic, by which people tell them apart.
-func shortSchematic(schematic string) string {
+// ShortSchematic returns the first characters of a schematic, by which people tell them apart.
+func ShortSchematic(schematic string) string {
 	const digits = 8
 	if len(schematic) <= digits {
 		return schematic
 	}
 	return schematic[:digits] + "…"
-}
-
-func healthTable(w io.Writer, nodes []nodeHealth) error {
-	heading := []string{"NODE", "ROLE", "TALOS", "SCHEMATIC", "STAGE", "READY", "KUBERNETES", "PROBLEMS"}
-	return tableOf(w, heading, nodes, func(n nodeHealth) []string {
-		ready := "-"
-		if n.Stage != "" {
-			ready = strconv.FormatBool(n.Ready)
-		}
-		return []string{n.Node, orDash(n.Role), orDash(n.Version), orDash(shortSchematic(n.Schematic)), orDash(n.Stage), ready, orDash(n.Kubernetes), strings.Join(n.Problems, "; ")}
-	})
 }

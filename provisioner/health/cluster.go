@@ -1,0 +1,126 @@
+// Package health asks a running cluster how it is, and compares its nodes with the inventory. It changes
+// nothing.
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Admin asks nodes of a running cluster through their Talos API.
+type Admin interface {
+	Inspect(ctx context.Context, host string) talos.Running
+	Kubeconfig(ctx context.Context, host string) ([]byte, error)
+	Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error
+}
+
+// member is a node of a running cluster.
+type member struct {
+	inventory.Node
+	role string // controlplane, worker, or "" without a machine config
+}
+
+const roleControlPlane, roleWorker = "controlplane", "worker"
+
+// Cluster is a cluster of the inventory whose nodes can be asked.
+type Cluster struct {
+	Name  string
+	nodes []member
+	admin Admin
+}
+
+// ErrNoControlPlane means that the inventory does not say where a control plane node can be asked.
+var ErrNoControlPlane = errors.New("no control plane node")
+
+// Open reads the machine configs of a cluster's nodes, and the talosconfig that the inventory names. It
+// contacts no node.
+func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cluster, error) {
+	running := &Cluster{Name: name}
+	accesses := host.NewAccesses(source)
+	var access *talos.Access
+	for _, n := range nodes {
+		config, ok, err := source.Read(n)
+		if err != nil {
+			return nil, err
+		}
+		node := member{Node: n}
+		switch {
+		case ok && config.ControlPlane():
+			node.role = roleControlPlane
+		case ok:
+			node.role = roleWorker
+		}
+		running.nodes = append(running.nodes, node)
+		if access == nil {
+			if access, err = accesses.Of(n); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if access == nil {
+		return nil, fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
+	}
+	running.admin = talos.Admin{Access: access}
+	return running, nil
+}
+
+// addresses returns the IP addresses of the control plane nodes, or of the other nodes.
+func (r *Cluster) addresses(controlPlane bool) []string {
+	var hosts []string
+	for _, n := range r.nodes {
+		if (n.role == roleControlPlane) == controlPlane && n.IP != "" {
+			hosts = append(hosts, n.IP)
+		}
+	}
+	return hosts
+}
+
+// controlPlanes returns the addresses of the nodes that may be control plane nodes. Without machine
+// configs, these are all nodes.
+func (r *Cluster) controlPlanes() ([]string, error) {
+	hosts := r.addresses(true)
+	if !slices.ContainsFunc(r.nodes, func(n member) bool { return n.role != "" }) {
+		hosts = r.addresses(false)
+	}
+	if len(hosts) == 0 {
+		return nil, fmt.Errorf("%w of %s has an ip in the inventory", ErrNoControlPlane, r.Name)
+	}
+	return hosts, nil
+}
+
+// askControlPlane asks one control plane node after the other until one answers. If none does, it returns
+// the errors of all.
+func (r *Cluster) askControlPlane(ctx context.Context, ask func(host string) error) error {
+	hosts, err := r.controlPlanes()
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, host := range hosts {
+		err := ask(host)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", host, err))
+	}
+	return errors.Join(failures...)
+}
+
+// Kubeconfig returns an administrator's kubeconfig from the first control plane node that answers.
+func (r *Cluster) Kubeconfig(ctx context.Context) (config []byte, err error) {
+	err = r.askControlPlane(ctx, func(host string) (err error) {
+		config, err = r.admin.Kubeconfig(ctx, host)
+		return err
+	})
+	return config, err
+}

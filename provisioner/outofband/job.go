@@ -1,0 +1,163 @@
+package outofband
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+)
+
+// Job is what a command does with each BMC.
+type Job struct {
+	// Action names the job in the output, such as "power on".
+	Action string
+	// WillBe completes the question "These 2 machines will be …".
+	WillBe string
+
+	// read reads from the BMC, and puts the answers into the machine. If it is nil, the identity is read,
+	// which every change needs.
+	read step
+	// change changes the machine or its BMC. It starts after all BMCs were read and a person has agreed. It
+	// is nil for jobs that change nothing.
+	change step
+	// keepsPower is true if the job does not switch the power. Then nobody is asked about nodes of the inventory,
+	// because their identity is checked.
+	keepsPower bool
+	// powersOn reports whether the job switches a machine on, which must wait for the power window (I10). It
+	// may be nil.
+	powersOn func(*Machine) bool
+}
+
+type step func(context.Context, *Machine) error
+
+// Info reads the identity, the power and the boot override.
+func Info() Job { return Job{Action: "info"} }
+
+func readIdentity(ctx context.Context, m *Machine) error {
+	id, err := m.client.Identify(ctx)
+	if err != nil {
+		return err
+	}
+	m.Identity, m.Result.PowerState, m.Result.Boot = id, id.PowerState, &id.Boot
+	return nil
+}
+
+// Consoles reads how the serial line and the screen are reached.
+func Consoles() Job {
+	return Job{Action: "console", read: func(ctx context.Context, m *Machine) (err error) {
+		if m.URL, err = url.Parse(m.client.URL()); err != nil {
+			return err
+		}
+		// ssh would take such a value for an option, and people who may change the inventory must not run programs here.
+		if strings.HasPrefix(m.URL.Hostname(), "-") || strings.HasPrefix(m.BMC.Username, "-") {
+			return errors.New("the host or the account of the BMC begins with a dash: correct bmc.address or bmc.username")
+		}
+		m.Consoles, err = m.client.Consoles(ctx)
+		return err
+	}}
+}
+
+// PowerStatus reads whether machines are on.
+func PowerStatus() Job {
+	return Job{Action: "power status", read: func(ctx context.Context, m *Machine) (err error) {
+		m.Result.PowerState, err = m.client.PowerState(ctx)
+		return err
+	}}
+}
+
+// PowerOn switches on the machines that are off.
+func PowerOn() Job {
+	return Job{
+		Action: "power on", WillBe: "POWERED ON",
+		powersOn: func(m *Machine) bool { return m.Identity.PowerState != bmc.On },
+		change:   func(ctx context.Context, m *Machine) error { return m.setPower(bmc.On, m.client.PowerOn(ctx)) },
+	}
+}
+
+// PowerOff switches machines off. Their operating system has the time grace to shut down.
+func PowerOff(grace time.Duration) Job {
+	return Job{Action: "power off", WillBe: "POWERED OFF", change: func(ctx context.Context, m *Machine) error {
+		return m.setPower(bmc.Off, m.client.PowerOffGracefully(ctx, grace))
+	}}
+}
+
+// PowerCycle switches machines off like PowerOff, and on again.
+func PowerCycle(grace time.Duration) Job {
+	return Job{
+		Action: "power cycle", WillBe: "POWER CYCLED", powersOn: func(*Machine) bool { return true },
+		change: func(ctx context.Context, m *Machine) error {
+			if grace > 0 {
+				if err := m.client.PowerOffGracefully(ctx, grace); err != nil {
+					return err
+				}
+			}
+			return m.setPower(bmc.On, m.client.PowerCycle(ctx))
+		},
+	}
+}
+
+// setPower records the power state after a power command. It is unknown if the command failed.
+func (m *Machine) setPower(reached bmc.PowerState, err error) error {
+	m.Result.PowerState = reached
+	if err != nil {
+		m.Result.PowerState = bmc.Unknown
+	}
+	m.Result.Boot = nil // the machine may have used the one-time override for this boot
+	return err
+}
+
+// Boot sets a one-time boot, and reads it back (I4).
+func Boot(r bmc.BootRequest) Job {
+	kind := string(r.Kind)
+	return Job{Action: "boot " + kind, WillBe: "told to boot once by " + kind, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+		now, err := m.client.Arm(ctx, r)
+		m.Result.Boot = &now
+		if err == nil && now.Lasting() {
+			m.Result.Warning = "this BMC keeps the boot override for every boot, not only for the next one; remove it after that boot: provision bmc boot clear " + m.flag()
+		}
+		return err
+	}}
+}
+
+// ClearBoot removes the boot override.
+func ClearBoot() Job {
+	return Job{Action: "boot clear", WillBe: "told to boot as usual", keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+		if err := m.client.ClearBootOverride(ctx); err != nil {
+			return err
+		}
+		now, err := m.client.BootOverride(ctx)
+		m.Result.Boot = &now
+		return err
+	}}
+}
+
+// ListMedia reads the virtual drives.
+func ListMedia() Job { return Job{Action: "media list", read: readMedia} }
+
+func readMedia(ctx context.Context, m *Machine) (err error) {
+	m.Result.Media, err = m.client.Media(ctx)
+	return err
+}
+
+// InsertMedia inserts an image into the virtual CD drive.
+func InsertMedia(uri string) Job {
+	return Job{Action: "media insert", WillBe: "given the medium " + uri, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+		if err := m.client.InsertMedia(ctx, uri); err != nil {
+			return err
+		}
+		return readMedia(ctx, m)
+	}}
+}
+
+// EjectMedia empties the virtual drives.
+func EjectMedia() Job {
+	return Job{Action: "media eject", WillBe: "made to eject their virtual media", keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+		if err := m.client.EjectMedia(ctx); err != nil {
+			return err
+		}
+		return readMedia(ctx, m)
+	}}
+}

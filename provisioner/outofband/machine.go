@@ -1,0 +1,91 @@
+package outofband
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// Target is a BMC that the command line names.
+type Target struct {
+	// Node is the node of the BMC. It has no name if the BMC was given by --address.
+	Node inventory.Node
+	BMC  inventory.BMC
+}
+
+// AdHoc reports whether the BMC was given by --address.
+func (t Target) AdHoc() bool { return t.Node.Name == "" }
+
+// Name returns the name for messages.
+func (t Target) Name() string {
+	if t.AdHoc() {
+		return t.BMC.Address
+	}
+	return t.Node.Name
+}
+
+// flag returns the flag that selects this BMC.
+func (t Target) flag() string {
+	if t.AdHoc() {
+		return "--address " + t.BMC.Address
+	}
+	return "--node " + t.Node.Name
+}
+
+// fieldFlags replaces the fields of the inventory in an error by the flags for --address.
+var fieldFlags = strings.NewReplacer(
+	"bmc.insecure: true", "--insecure", "bmc.legacyTLS: true", "--legacy-tls", "bmc.boot: pxe", "a PXE boot",
+	"bmc.insecure", "--insecure", "bmc.legacyTLS", "--legacy-tls", "bmc.caFile", "--ca-file",
+	"bmc.fingerprint", "--fingerprint", "bmc.username", "--username", "bmc.system", "--system",
+	"bmc.passwordEnv", "--password-env", "bmc.passwordFile", "--password-file", "bmc.passwordCommand", "--password-command",
+	"bmc.bootMode", "--boot-mode", "bmc.address", "--address",
+)
+
+// errorText returns the text of an error. For a BMC at --address, it names flags in place of fields.
+func (t Target) errorText(err error) string {
+	if t.AdHoc() {
+		return fieldFlags.Replace(err.Error())
+	}
+	return err.Error()
+}
+
+// Machine is a target with everything that a job has found out about it.
+type Machine struct {
+	Target
+	Identity bmc.Identity
+	Hold     *store.Hold // nil if no hold is known
+	// Consoles and URL are set by the job Consoles. URL is that of the BMC.
+	Consoles []bmc.Console
+	URL      *url.URL
+	Result   Result
+
+	client *bmc.Client // nil if there is no session
+}
+
+// HeldText says who holds the machine, and why. There must be a hold.
+func (m *Machine) HeldText() string { return m.Hold.Text(m.Node.Cluster, m.Node.Name) }
+
+// The outcomes of a job for one machine.
+const (
+	Done    = "done"
+	Failed  = "failed"
+	Refused = "refused"
+)
+
+// Result is the result for one BMC in the output of -o json.
+type Result struct {
+	Cluster    string            `json:"cluster,omitempty"`
+	Node       string            `json:"node,omitempty"`
+	Address    string            `json:"address"`
+	Action     string            `json:"action"`
+	Outcome    string            `json:"result"` // empty if the command was interrupted first
+	PowerState bmc.PowerState    `json:"powerState,omitempty"`
+	Boot       *bmc.BootOverride `json:"boot,omitempty"`
+	Media      []bmc.Medium      `json:"media,omitempty"`
+	// Warning says what a person still has to do after the command succeeded.
+	Warning string `json:"warning,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
