@@ -47,8 +47,8 @@ func ParseGoal(text string) (Goal, error) {
 	return "", fmt.Errorf("%q is not a goal: use %s", text, strings.Join(names, ", "))
 }
 
-// state returns the state in which a node has reached the goal.
-func (g Goal) state() State {
+// State returns the state in which a node has reached the goal.
+func (g Goal) State() State {
 	for _, s := range goalStates {
 		if s.goal == g {
 			return s.state
@@ -59,7 +59,7 @@ func (g Goal) state() State {
 
 // reached reports whether a node in this state has reached the goal.
 func (g Goal) reached(s State) bool {
-	return s.Rank() >= g.state().Rank()
+	return s.Rank() >= g.State().Rank()
 }
 
 // Installs reports whether a node with this goal gets a machine config, and therefore an

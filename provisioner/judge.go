@@ -178,7 +178,7 @@ func (c *Controller) judgeConfigured(p PlanNode, s survey) PlanNode {
 	case ours && n.TalosVersion != "" && s.running.Version != n.TalosVersion:
 		return p.decide(ActionSkip, fmt.Sprintf("is installed and runs Talos %s, not %s: only an upgrade changes the version", s.running.Version, n.TalosVersion))
 	case ours && p.Until.needsAccess():
-		p.state = p.Until.state()
+		p.state = p.Until.State()
 		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
 	case State(s.record.State).Rank() >= Maintenance.Rank():
 		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it was configured since", s.record.Run))

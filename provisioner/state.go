@@ -44,4 +44,4 @@ const (
 func settled(s State) bool { return s.GivenUp() || s.Rank() >= Maintenance.Rank() }
 
 // waitsForPower reports whether the run has not powered the node on yet.
-func waitsForPower(s State) bool { return s == Pending || s == Identified || s == Armed }
+func waitsForPower(s State) bool { return s.Between(Pending, PowerCycled) }

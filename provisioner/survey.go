@@ -135,10 +135,8 @@ func touched(record store.Node) bool {
 		return at != stepNone
 	case Maintenance:
 		return at == stepApplying
-	case PowerCycled, Booting, Configured, Installed:
-		return true
 	default:
-		return false
+		return state.Between(PowerCycled, Ready)
 	}
 }
 

@@ -16,14 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// goalState returns the state in which a node has reached the goal.
-func goalState(g provisioner.Goal) string {
-	return string(map[provisioner.Goal]provisioner.State{
-		provisioner.UntilMaintenance: provisioner.Maintenance, provisioner.UntilConfigured: provisioner.Configured,
-		provisioner.UntilInstalled: provisioner.Installed, provisioner.UntilReady: provisioner.Ready,
-	}[g])
-}
-
 // plannedRows returns the rows of the nodes that a plan works on, before the run begins. If the plan
 // resumes an interrupted run, the records say how far its nodes are.
 func plannedRows(p provisioner.Plan, records []store.Node) []board.Node {
@@ -39,7 +31,7 @@ func plannedRows(p provisioner.Plan, records []store.Node) []board.Node {
 			continue
 		}
 		row := board.Node{
-			Cluster: n.Cluster, Name: n.Node, State: string(provisioner.Pending), Goal: goalState(n.Until),
+			Cluster: n.Cluster, Name: n.Node, State: string(provisioner.Pending), Goal: string(n.Until.State()),
 			Message: n.Reason, Facts: planFacts(n),
 		}
 		r, begun := known[n.Node]

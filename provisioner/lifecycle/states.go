@@ -106,7 +106,7 @@ func (s State) position() int {
 // Queues reports whether a node in this state may wait for other nodes. Then the time in the state says
 // nothing about the machine.
 func (s State) Queues() bool {
-	return slices.Contains([]State{Pending, Identified, Armed, Gated}, s)
+	return s.Between(Pending, PowerCycled) || s == Gated
 }
 
 // Rank returns the position of the state, from 1. It is 0 for Failed, Held and an unknown state.
@@ -116,6 +116,10 @@ func (s State) Rank() int {
 	}
 	return s.position() + 1
 }
+
+// Between reports whether a node has reached the state from, and not yet the state to. A rule that is
+// written like this also holds for a state that is added between them.
+func (s State) Between(from, to State) bool { return s.Rank() >= from.Rank() && s.Rank() < to.Rank() }
 
 // Standing returns what the state means for a person. An unknown state is Busy.
 func (s State) Standing() Standing {
@@ -130,4 +134,4 @@ func (s State) GivenUp() bool { return s == Failed || s == Held }
 
 // InFlight reports whether the run has power cycled the node, or may have done so, and has not confirmed
 // it yet. Only then does the node get an installer (I3).
-func (s State) InFlight() bool { return s == PowerCycled || s == Booting }
+func (s State) InFlight() bool { return s.Between(PowerCycled, Maintenance) }

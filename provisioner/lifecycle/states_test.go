@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -30,5 +31,18 @@ func TestTheStatesOfEachWayAreInTheirOrder(t *testing.T) {
 	}
 	if Failed.Rank() != 0 || State("New").Rank() != 0 {
 		t.Errorf("what is no step of a life has the ranks %d and %d", Failed.Rank(), State("New").Rank())
+	}
+}
+
+func TestARangeOfStatesHasNeitherItsEndNorNodesThatWereGivenUp(t *testing.T) {
+	t.Parallel()
+	var got []string
+	for _, s := range append(All(), "", "Unheard") {
+		if s.Between(Pending, PowerCycled) {
+			got = append(got, string(s))
+		}
+	}
+	if want := []string{"Pending", "Identified", "Armed"}; !slices.Equal(got, want) {
+		t.Errorf("states %v, want %v", got, want)
 	}
 }

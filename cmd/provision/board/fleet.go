@@ -40,12 +40,12 @@ func (n Node) ID() string { return n.Cluster + "/" + n.Name }
 
 // States that the board treats specially.
 const (
-	stateFailed   = "Failed"
-	stateHeld     = "Held"
-	stateReady    = "Ready"
-	stateUpgraded = "Upgraded"
-	statePending  = "Pending"
-	stateCycled   = "PowerCycled"
+	stateFailed   = string(lifecycle.Failed)
+	stateHeld     = string(lifecycle.Held)
+	stateReady    = string(lifecycle.Ready)
+	stateUpgraded = string(lifecycle.Upgraded)
+	statePending  = string(lifecycle.Pending)
+	stateCycled   = string(lifecycle.PowerCycled)
 )
 
 // rank returns the position of a state in lists. Failed and held nodes come first, then the others by
