@@ -110,7 +110,7 @@ func (p Plan) Digest() string {
 	for _, n := range p.Nodes {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
 	}
-	_, _ = fmt.Fprintf(sum, "%q %q\n", p.Resumes, p.request.MaxFailures)
+	_, _ = fmt.Fprintf(sum, "%q %q %t\n", p.Resumes, p.request.MaxFailures, p.request.AcceptDataLoss)
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 

@@ -148,3 +148,20 @@ func TestARequestThatCannotBeMeantIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// The daemon starts the newest plan with the confirmed digest. That must not be the plan of another
+// person, who only looked at what --accept-data-loss would do.
+func TestI13APlanThatAcceptsDataLossIsNotStartedForOneThatDoesNot(t *testing.T) {
+	t.Parallel()
+	d := newDaemon(t, &fakeHost{state: openState(t)})
+	start(t, d, versions("g1", "v1.14.1"))
+	careful, errCareful := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
+	other, errOther := d.Plan(t.Context(), web.RunRequest{Cluster: "demo", AcceptDataLoss: true})
+	info, err := d.Start(t.Context(), web.RunRequest{Cluster: "demo", Digest: careful.Digest})
+	if err := errors.Join(errCareful, errOther, err); err != nil {
+		t.Fatal(err)
+	}
+	if info.ID != careful.Plan.RunID() || careful.Digest == other.Digest {
+		t.Errorf("the run %s was started, want %s; the digests are %s and %s", info.ID, careful.Plan.RunID(), careful.Digest, other.Digest)
+	}
+}
