@@ -83,7 +83,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return err
 	}
 	defer c.unregister([]*node{n})
-	if err := n.enter(transition{State: Pending, Message: "boots Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
+	if err := n.saveTransition(transition{State: Pending, Message: "boots Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
 		return err
 	}
 	if err := n.live(ctx); err != nil {

@@ -40,7 +40,7 @@ func (n *node) bootstrap(ctx context.Context) error {
 		return nil
 	}
 	if step(n.snapshot().Step) != stepBootstrapping {
-		if err := n.enter(transition{State: Installed, Step: stepBootstrapping, Message: "bootstraps etcd: every control plane of the cluster waits for it"}); err != nil {
+		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstraps etcd: every control plane of the cluster waits for it"}); err != nil {
 			return err
 		}
 	}

@@ -147,8 +147,8 @@ type Controller struct {
 	// nodes are between arming and power-on.
 	bmcReads, cycleSlots *semaphore.Weighted
 	moves                moveSet
-	// record is Store.Record. Tests replace it, to count records and to let it fail.
-	record func(store.Node, store.Event, ...store.Machine) error
+	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
+	saveRecord func(store.Node, store.Event, ...store.Machine) error
 
 	refreshing sync.Mutex // held by refreshFleet
 	publishing sync.Mutex // held by publish
@@ -191,7 +191,7 @@ func New(opts Options) (*Controller, error) {
 		bmcReads:    semaphore.NewWeighted(bmcParallel),
 		cycleSlots:  semaphore.NewWeighted(int64(max(bmcParallel, 4*opts.Power.Parallel))),
 		moves:       allowedMoves(),
-		record:      opts.Store.Record,
+		saveRecord:  opts.Store.Record,
 
 		inventory:        opts.Inventory,
 		running:          map[string]*run{},

@@ -106,7 +106,7 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 	}
 	c = made
 	if l.onRecord != nil {
-		c.record = func(r store.Node, e store.Event, machines ...store.Machine) error {
+		c.saveRecord = func(r store.Node, e store.Event, machines ...store.Machine) error {
 			return l.onRecord(func() error { return state.Record(r, e, machines...) }, r)
 		}
 	}

@@ -174,7 +174,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	boards := map[string]identity.Facts{"node-1": board1, "node-2": board2}
 	c = atWork(t, state, at)
 	c.inventory.Nodes = c.inventory.Nodes[:2]
-	c.opts.Store, c.record = state0, state0.Record
+	c.opts.Store, c.saveRecord = state0, state0.Record
 	c.opts.Prober, c.inventory.Configs, c.opts.PollInterval = s, configs{config}, time.Millisecond
 	c.opts.Budgets.InstallTimeout, c.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
 	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
@@ -278,7 +278,7 @@ func TestAConfigWhoseAnswerIsLostIsNotSentTwiceToANodeThatTookIt(t *testing.T) {
 			if err != nil || next.State != Configured || next.Step != stepUnsure {
 				t.Fatalf("after the apply: %+v, %v; want Configured, unsure", next, err)
 			}
-			if err := n.enter(next); err != nil {
+			if err := n.saveTransition(next); err != nil {
 				t.Fatal(err)
 			}
 			s.running = map[string]talos.Running{"10.0.0.1": etcdOf(board1, true)} // it had taken its config

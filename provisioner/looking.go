@@ -42,7 +42,7 @@ func (l *Looking) begin(total int) {
 	l.total, l.done, l.asked = total, 0, map[string]time.Time{}
 }
 
-func (l *Looking) seen() {
+func (l *Looking) nodeDone() {
 	if l == nil {
 		return
 	}

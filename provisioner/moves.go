@@ -22,7 +22,7 @@ func handlers() map[State]handler {
 // move is one arrow of the state machine.
 type move struct {
 	from State
-	seen string // what the handler observes
+	when string // what the handler observes
 	does string // what it then does
 	to   State
 }
@@ -102,7 +102,7 @@ func Diagram() string {
 		if labels[arrow] == nil {
 			order = append(order, arrow)
 		}
-		labels[arrow] = append(labels[arrow], m.seen)
+		labels[arrow] = append(labels[arrow], m.when)
 	}
 	for _, arrow := range order {
 		fmt.Fprintf(&b, "    %s --> %s: %s\n", arrow[0], arrow[1], strings.Join(labels[arrow], "; or "))
@@ -119,7 +119,7 @@ func MovesTable() string {
 	var b strings.Builder
 	b.WriteString("| state | what is seen | what is done | next |\n| --- | --- | --- | --- |\n")
 	for _, m := range moves() {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", m.from, m.seen, m.does, m.to)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", m.from, m.when, m.does, m.to)
 	}
 	return b.String()
 }

@@ -150,7 +150,7 @@ func (n *node) storePlanned(p PlanNode) error {
 		}
 	case ActionSkip:
 	}
-	return n.enter(transition{State: Pending, Message: p.Reason})
+	return n.saveTransition(transition{State: Pending, Message: p.Reason})
 }
 
 type (
@@ -179,7 +179,7 @@ func (n *node) Enter(_ context.Context, t transition) error {
 	if err := n.c.moves.check(n.State(), t); err != nil {
 		return err
 	}
-	return n.enter(t)
+	return n.saveTransition(t)
 }
 
 // Fail stores why the run gives the node up, and what a person can do.
@@ -209,8 +209,8 @@ func (n *node) snapshot() store.Node {
 	return n.record
 }
 
-// enter stores a transition, together with the changes that amend made since the last one.
-func (n *node) enter(t transition) error {
+// saveTransition stores a transition, together with the changes that amend made since the last one.
+func (n *node) saveTransition(t transition) error {
 	return n.update(func(r *store.Node) {
 		r.State, r.Step, r.Message = string(t.State), string(t.Step), t.Message
 		if t.Change != nil {
@@ -222,7 +222,7 @@ func (n *node) enter(t transition) error {
 // tell stores an event with a message. The node stays in its state and step.
 func (n *node) tell(message string) error {
 	record := n.snapshot()
-	return n.enter(transition{State: State(record.State), Step: step(record.Step), Message: message})
+	return n.saveTransition(transition{State: State(record.State), Step: step(record.Step), Message: message})
 }
 
 // giveUp ends the run for the node in Failed or Held.
@@ -262,7 +262,7 @@ func (n *node) update(change func(*store.Node)) error {
 		Progress: record.Progress,
 	}
 	return lifecycle.Commit(event,
-		func(e store.Event) error { return n.c.record(record, e, n.changedMachine(record)...) },
+		func(e store.Event) error { return n.c.saveRecord(record, e, n.changedMachine(record)...) },
 		func() {
 			n.mu.Lock()
 			defer n.mu.Unlock()

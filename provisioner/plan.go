@@ -157,7 +157,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	group.SetLimit(bmcParallel)
 	for i, n := range request.Selected {
 		group.Go(func() error {
-			defer request.Looking.seen()
+			defer request.Looking.nodeDone()
 			var err error
 			surveys[i], err = c.survey(ctx, n, input)
 			return err

@@ -245,7 +245,7 @@ func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 			t.Fatalf("%+v, %v; want a move: %t", next, err, moves)
 		}
 		if moves {
-			if err := n.enter(next); err != nil {
+			if err := n.saveTransition(next); err != nil {
 				t.Fatal(err)
 			}
 		}

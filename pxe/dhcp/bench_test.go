@@ -114,7 +114,7 @@ func BenchmarkAnswer(b *testing.B) {
 	b.ReportAllocs()
 	p := &port{}
 	for b.Loop() {
-		s.answer(p, batch)
+		s.serveBatch(p, batch)
 	}
 	b.ReportMetric(float64(b.N*batchSize/2)/b.Elapsed().Seconds(), "exchanges/s")
 }

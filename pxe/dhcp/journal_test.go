@@ -225,7 +225,7 @@ func TestNoConfirmationWithoutLeaseFile(t *testing.T) {
 	}
 	offered := message(packet{options: with(discover, uefi())})
 	chosen := message(packet{options: with(request, uefi(), address(54, "10.0.0.1"), address(50, "10.0.0.100"))})
-	s.answer(&port{}, []ipv4.Message{offered, chosen})
+	s.serveBatch(&port{}, []ipv4.Message{offered, chosen})
 	if l := <-leases; l.Type != TypeOffer || len(leases) != 0 {
 		t.Errorf("leases begin with %+v and %d more, want the offer alone", l, len(leases))
 	}
@@ -233,7 +233,7 @@ func TestNoConfirmationWithoutLeaseFile(t *testing.T) {
 		t.Errorf("problem %+v", p)
 	}
 	s.journal.file = good
-	s.answer(&port{}, []ipv4.Message{chosen})
+	s.serveBatch(&port{}, []ipv4.Message{chosen})
 	if l := <-leases; l.Type != TypeACK || s.journal.lines != 1 {
 		t.Errorf("after the repair %+v and %d lines, want the lease confirmed and written", l, s.journal.lines)
 	}

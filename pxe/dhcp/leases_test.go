@@ -196,13 +196,13 @@ func TestOnCommitTellsNothingOfLeasesThatAreNotDurable(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
 	chosen := []ipv4.Message{message(packet{options: with(request, uefi(), address(54, "10.0.0.1"), address(50, "10.0.0.100"))})}
-	s.answer(&port{}, chosen)
+	s.serveBatch(&port{}, chosen)
 	s.commits.run(done)
 	if len(m.known) != 0 {
 		t.Errorf("told of %v", m.known)
 	}
 	s.journal.file = good
-	s.answer(&port{}, chosen)
+	s.serveBatch(&port{}, chosen)
 	s.commits.run(done)
 	if l := m.known[netip.MustParseAddr("10.0.0.100")]; l.MAC != testMAC {
 		t.Errorf("after the repair told of %v", m.known)

@@ -42,7 +42,7 @@ func (s *Server) asked(packets ...packet) {
 	for _, p := range packets {
 		messages = append(messages, message(p))
 	}
-	s.answer(&port{}, messages)
+	s.serveBatch(&port{}, messages)
 }
 
 // Every packet is reported once, with its type and the reply, or the reason why there was none.
@@ -73,7 +73,7 @@ func TestEveryPacketIsToldWithItsAnswer(t *testing.T) {
 		packet{op: 2, options: with(2, plain())},
 		packet{options: with(discover, uefi())},
 	)
-	s.answer(&port{}, []ipv4.Message{{Buffers: [][]byte{{1, 2, 3}}, N: 3}})
+	s.serveBatch(&port{}, []ipv4.Message{{Buffers: [][]byte{{1, 2, 3}}, N: 3}})
 	want := map[string]int{
 		"DISCOVER OFFER ": 2, "REQUEST ACK ": 1, "INFORM ACK ": 1, "REQUEST NAK ": 1,
 		"DISCOVER - not admitted": 1, "REQUEST - other server": 1, "DISCOVER - unknown network": 1, "DISCOVER - no binary": 1,

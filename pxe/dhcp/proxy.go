@@ -106,7 +106,7 @@ func (e *engine) linkAddress(r Request) netip.Addr {
 // bootReply builds an answer without an address. yiaddr, mask and lease time come from the other
 // server.
 func (e *engine) bootReply(x exchange, kind dhcpv4.MessageType) *Reply {
-	p := x.answer(kind)
+	p := x.newReply(kind)
 	p.Options.Del(dhcpv4.OptionClientIdentifier)
 	x.boot.apply(p, x.server)
 	if kind == dhcpv4.MessageTypeOffer {

@@ -52,7 +52,7 @@ var droppable = []dhcpv4.OptionCode{
 // reply builds an OFFER or ACK. Without an address it answers an INFORM, which gets no lease times
 // (RFC 2131 4.3.5).
 func (e *engine) reply(x exchange, kind dhcpv4.MessageType, ip netip.Addr) *Reply {
-	p := x.answer(kind)
+	p := x.newReply(kind)
 	p.Options.Update(dhcpv4.OptSubnetMask(mask(x.subnet.CIDR)))
 	if x.subnet.Gateway.IsValid() {
 		p.Options.Update(dhcpv4.OptRouter(x.subnet.Gateway.AsSlice()))
@@ -92,7 +92,7 @@ func (r *Reply) fit(limit int) *Reply {
 }
 
 func (e *engine) nak(x exchange, why string) *Reply {
-	p := x.answer(dhcpv4.MessageTypeNak)
+	p := x.newReply(dhcpv4.MessageTypeNak)
 	p.Options.Del(dhcpv4.OptionClientMachineIdentifier)
 	p.Options.Update(dhcpv4.OptMessage(why))
 	if x.relay().IsValid() {
@@ -102,10 +102,10 @@ func (e *engine) nak(x exchange, why string) *Reply {
 	return e.address(x, p)
 }
 
-// answer starts a reply with the values that are repeated from the request. Flags and giaddr must
+// newReply starts a reply with the values that are repeated from the request. Flags and giaddr must
 // not change, because the relay depends on them (pdhcp#3). Option 82 returns unchanged, and the
 // encoder puts it last.
-func (x exchange) answer(kind dhcpv4.MessageType) *dhcpv4.DHCPv4 {
+func (x exchange) newReply(kind dhcpv4.MessageType) *dhcpv4.DHCPv4 {
 	q := x.Packet
 	p := &dhcpv4.DHCPv4{
 		OpCode: dhcpv4.OpcodeBootReply, HWType: q.HWType, HopCount: q.HopCount,

@@ -211,6 +211,6 @@ func (s *Server) receive(ctx context.Context, p *port) {
 			}
 			continue
 		}
-		s.answer(p, in.messages[:n])
+		s.serveBatch(p, in.messages[:n])
 	}
 }

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/net/ipv4"
 )
 
-// answer decides about a batch of packets, writes its leases at once, and sends the replies
+// serveBatch decides about a batch of packets, writes its leases at once, and sends the replies
 // afterwards. Therefore no client learns of a lease that a killed server would forget.
-func (s *Server) answer(p *port, messages []ipv4.Message) {
+func (s *Server) serveBatch(p *port, messages []ipv4.Message) {
 	now := s.engine.options.Now()
-	decisions, err := s.decide(p, messages, now)
+	decisions, err := s.decideBatch(p, messages, now)
 	if err != nil {
 		s.report(Problem{Kind: LeaseFileFailed, Message: fmt.Sprintf("no lease is confirmed: %v", err)}, now)
 		decisions = withoutLeases(decisions)
@@ -39,8 +39,8 @@ func (s *Server) deliver(p *port, decisions []Decision, now time.Time) {
 	}
 }
 
-// decide decides about a batch. An error means that its leases are not durable.
-func (s *Server) decide(p *port, messages []ipv4.Message, now time.Time) ([]Decision, error) {
+// decideBatch decides about a batch. An error means that its leases are not durable.
+func (s *Server) decideBatch(p *port, messages []ipv4.Message, now time.Time) ([]Decision, error) {
 	s.work.Lock()
 	defer s.work.Unlock()
 	decisions := make([]Decision, 0, len(messages))
