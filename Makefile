@@ -6,10 +6,11 @@ SHELL := /usr/bin/env bash
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS   := -s -w -X main.version=$(VERSION)
 GOTOOL    := go tool -modfile=tools/go.mod
-# All that needs no race detector compiles its packages alike, and so once.
+# Targets without the race detector use the same flags, so that each package is compiled once.
 STATIC    := CGO_ENABLED=0 GOFLAGS=-trimpath
 FUZZTIME  ?= 30s
 CACHE     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/talos-provision
+LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragments --no-progress
 # The end-to-end tests boot machines; on two cores they take minutes. They build the
 # program themselves, which the test cache does not see: -count=1.
 # Many tests wait for machines and timers rather than for a processor: -parallel 4, -p 3.
@@ -69,10 +70,12 @@ demo-ready: build ## Take six emulated nodes of two clusters from powered off to
 demo-upgrade: build ## Take a running emulated cluster of 3+3 nodes two minor versions up, by a commit, without root
 	@bash cmd/fleetsim/demo-upgrade.sh $(DEMOFLAGS)
 
-docs: ## Build the documentation into site/, and check every link of it (Debian's mkdocs; root the first time)
-	sh docs/site/deps.sh
+docs: ## Build the documentation into site/, and check every link of it (mkdocs and lychee; root the first time)
+	sh docs/site/deps.sh '$(CACHE)/lychee'
 	mkdocs build --strict --quiet --clean
-	$(STATIC) go run ./docs/site/check -hosts site .
+	$(LYCHEE) '*.md' 'docs/**/*.md'
+	$(LYCHEE) --root-dir '$(CURDIR)/site' --index-files index.html 'site/**/*.html'
+	$(STATIC) go run ./docs/site/check site
 
 screenshots: deps ## Pictures of the dashboard's pages with 0, 12 and 1,000 nodes, on a phone, a tablet and a laptop, into dist/screenshots/
 	SCREENSHOTS='$(CURDIR)/dist/screenshots' E2E=required go test -count=1 -run TestNoPageIsWiderThanItsWindow ./e2e/dashboard

@@ -1,12 +1,14 @@
 #!/bin/sh
-# Installs what `make docs` needs beside Go: mkdocs and its theme, from Debian.
-# Nothing is taken from elsewhere. Quick when it is all here.
+# This script installs what `make docs` needs beside Go: deps.sh FOLDER
+# mkdocs and its theme come from Debian. Debian 12 has no lychee, so that comes from
+# conda-forge into FOLDER, unless it is on the PATH.
 set -eu
 
 # A package and the program or file that shows that it is there.
 PACKAGES='mkdocs mkdocs
 mkdocs-material /usr/share/mkdocs/themes/material/main.html
 python3-pymdownx /usr/lib/python3/dist-packages/pymdownx/slugs.py'
+LYCHEE=0.23.0
 
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 
@@ -29,6 +31,12 @@ lacking() {
 		present "$probe" || printf '%s ' "$package"
 	done
 }
+
+if ! present lychee && ! present "${1:?name the folder for lychee}/bin/lychee"; then
+	present micromamba || fail "lychee is missing. Put lychee $LYCHEE on the PATH, or install micromamba, which fetches it"
+	say "installing lychee $LYCHEE into $1"
+	micromamba create -q -y -p "$1" -c conda-forge "lychee=$LYCHEE" >&2 || fail "micromamba could not install lychee, see above"
+fi
 
 missing=$(lacking)
 [ -n "$missing" ] || exit 0

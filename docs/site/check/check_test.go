@@ -19,7 +19,7 @@ func goodSite() map[string]string {
 	}
 }
 
-// Each thing that can be wrong with a site is told with its page, and alone.
+// Each mistake in a site is reported once, with its page.
 func TestWhatIsWrongWithASiteIsTold(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -27,10 +27,6 @@ func TestWhatIsWrongWithASiteIsTold(t *testing.T) {
 		want      string // "" is nothing
 	}{
 		"nothing":                {"index.html", "", ""},
-		"a link to no page":      {"index.html", `<a href="gone.html">x</a>`, "index.html: link gone.html: there is no gone.html"},
-		"a link to no anchor":    {"index.html", `<a href="how/to.html#stop">x</a>`, "index.html: link how/to.html#stop: how/to.html has no anchor stop"},
-		"an anchor of its own":   {"how/to.html", `<a href="#none">x</a>`, "how/to.html: link #none: how/to.html has no anchor none"},
-		"a folder":               {"index.html", `<a href="how/">x</a>`, "index.html: link how/: there is no how/index.html"},
 		"a page nobody links to": {"lost.html", `<a href="index.html">x</a>`, "lost.html: no page leads here: add it to nav in mkdocs.yml, or link to it"},
 		"an image that lacks":    {"index.html", `<img src="no.png" alt="x">`, "index.html: it needs no.png, but there is no no.png"},
 		"an image without text":  {"index.html", `<img src="shot.png" alt=" ">`, "index.html: the image shot.png has no alternative text"},
@@ -65,49 +61,11 @@ func TestWhatIsWrongWithASiteIsTold(t *testing.T) {
 	}
 }
 
-// What is linked elsewhere is counted by host.
-func TestHostsAreListed(t *testing.T) {
-	t.Parallel()
-	s, err := load(filesystem(goodSite()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.check()
-	if got := s.hosts(); !slices.Equal(got, []string{"example.com"}) || s.external != 1 {
-		t.Errorf("%d links to %q, want one to example.com", s.external, got)
-	}
-}
-
-// A folder that is no site is not taken for a sound one.
+// A folder without a site must not pass the check.
 func TestAFolderWithoutAFirstPageIsNoSite(t *testing.T) {
 	t.Parallel()
 	if _, err := load(filesystem(map[string]string{"a.html": ""})); err == nil || !strings.Contains(err.Error(), "index.html") {
 		t.Errorf("error %v, want one about index.html", err)
-	}
-}
-
-// Markdown is read where it lies, too: links go to files, anchors to headings.
-func TestLinksOfMarkdownLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	files := map[string]string{
-		"README.md": "[a](docs/a.md#the-first-step) [b](docs/a.md#again-1) [c](bmc) [d](https://example.com)\n" +
-			"[e](docs/none.md) [f](docs/a.md#nowhere) ![g](docs/none.png) [h](bmc/x.go#L1)\n\n```\n[no](link.md)\n```\n",
-		"CONTRIBUTING.md": "", "CHANGELOG.md": "", "SECURITY.md": "",
-		"docs/a.md": "# The `first` step!\n## Again\n## Again\n[up](../README.md)\n",
-		"bmc/x.go":  "package bmc",
-	}
-	n, found, err := checkMarkdown(filesystem(files))
-	if err != nil || n != 5 {
-		t.Fatalf("%d files, error %v", n, err)
-	}
-	want := []string{
-		"README.md: image docs/none.png: there is no docs/none.png",
-		"README.md: link bmc/x.go#L1: bmc/x.go is not Markdown, and has no anchors",
-		"README.md: link docs/a.md#nowhere: docs/a.md has no heading nowhere",
-		"README.md: link docs/none.md: there is no docs/none.md",
-	}
-	if got := lines(found); !slices.Equal(got, want) {
-		t.Errorf("told\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 

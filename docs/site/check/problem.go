@@ -7,7 +7,7 @@ import (
 
 // problem is something that a person must correct.
 type problem struct {
-	file string // below the site or the repository
+	file string // below the site
 	what string
 }
 

@@ -9,21 +9,6 @@ import (
 	"testing"
 )
 
-// The Markdown of this repository can be read where it lies.
-func TestTheRepositorysMarkdownLinksLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	files, found, err := checkMarkdown(os.DirFS("../../.."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if files < 20 {
-		t.Errorf("only %d Markdown files were found", files)
-	}
-	if told := lines(found); len(told) > 0 {
-		t.Errorf("links that lead nowhere:\n%s", strings.Join(told, "\n"))
-	}
-}
-
 // Pages name tests as proof. A test that was renamed or taken away proves nothing.
 func TestTestsThatPagesNameExist(t *testing.T) {
 	t.Parallel()

@@ -14,11 +14,9 @@ import (
 
 // site is a site that mkdocs has built.
 type site struct {
-	pages    map[string]*page // by their path in the site
-	files    map[string]bool  // all files, with the pages
-	styles   map[string]string
-	external int // links to other hosts
-	linked   map[string]bool
+	pages  map[string]*page // by their path in the site
+	files  map[string]bool  // all files, with the pages
+	styles map[string]string
 }
 
 // page is one HTML file.
@@ -31,7 +29,7 @@ type page struct {
 
 // load reads every file of a site.
 func load(dir fs.FS) (*site, error) {
-	s := &site{pages: map[string]*page{}, files: map[string]bool{}, styles: map[string]string{}, linked: map[string]bool{}}
+	s := &site{pages: map[string]*page{}, files: map[string]bool{}, styles: map[string]string{}}
 	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -127,15 +125,15 @@ func loadedRel(rel string) bool {
 	return false
 }
 
-// resolve returns the file and the anchor to which a link leads. Links to other hosts and to mail addresses, for
+// resolve returns the file to which a link leads. Links to other hosts and to mail addresses, for
 // example, are outside.
-func resolve(from, link string) (file, anchor string, outside bool, err error) {
+func resolve(from, link string) (file string, outside bool, err error) {
 	u, err := url.Parse(link)
 	if err != nil {
-		return "", "", false, err
+		return "", false, err
 	}
 	if u.Scheme != "" || u.Host != "" {
-		return "", "", true, checkOutside(u)
+		return "", true, checkOutside(u)
 	}
 	file = from
 	if u.Path != "" {
@@ -147,7 +145,7 @@ func resolve(from, link string) (file, anchor string, outside bool, err error) {
 	if strings.HasSuffix(u.Path, "/") || file == "." || file == "" {
 		file = path.Join(file, "index.html")
 	}
-	return file, u.Fragment, false, nil
+	return file, false, nil
 }
 
 // hostName matches the names of hosts on the internet. Ports and IP addresses belong into examples, not links.

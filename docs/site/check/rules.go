@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -16,7 +15,7 @@ func (s *site) check() (found []problem) {
 		for _, text := range p.problems {
 			found = append(found, problemf(name, "%s", text))
 		}
-		found = append(found, s.checkLinks(name, p)...)
+		found = append(found, checkLinks(name, p)...)
 		found = append(found, s.checkFetched(name, p.fetched)...)
 	}
 	for name, text := range s.styles {
@@ -25,21 +24,11 @@ func (s *site) check() (found []problem) {
 	return append(found, s.orphans()...)
 }
 
-func (s *site) checkLinks(name string, p *page) (found []problem) {
+// checkLinks returns the links that readers cannot use, whatever they lead to.
+func checkLinks(name string, p *page) (found []problem) {
 	for _, link := range p.links {
-		file, anchor, outside, err := resolve(name, link)
-		switch {
-		case err != nil:
+		if _, _, err := resolve(name, link); err != nil {
 			found = append(found, problemf(name, "link %s: %v", link, err))
-		case outside:
-			s.external++
-			if u, err := url.Parse(link); err == nil && u.Host != "" {
-				s.linked[u.Host] = true
-			}
-		case !s.files[file]:
-			found = append(found, problemf(name, "link %s: there is no %s", link, file))
-		case anchor != "" && s.pages[file] != nil && !s.pages[file].ids[anchor]:
-			found = append(found, problemf(name, "link %s: %s has no anchor %s", link, file, anchor))
 		}
 	}
 	return found
@@ -48,7 +37,7 @@ func (s *site) checkLinks(name string, p *page) (found []problem) {
 // checkFetched returns the files that a browser would not find, or would get from another host.
 func (s *site) checkFetched(name string, targets []string) (found []problem) {
 	for _, target := range targets {
-		file, _, outside, err := resolve(name, target)
+		file, outside, err := resolve(name, target)
 		u, parseErr := url.Parse(target)
 		switch {
 		case parseErr == nil && u.Scheme == "data":
@@ -85,7 +74,7 @@ func (s *site) orphans() (found []problem) {
 		}
 		reached[name] = true
 		for _, link := range s.pages[name].links {
-			if file, _, outside, err := resolve(name, link); err == nil && !outside {
+			if file, outside, err := resolve(name, link); err == nil && !outside {
 				next = append(next, file)
 			}
 		}
@@ -97,6 +86,3 @@ func (s *site) orphans() (found []problem) {
 	}
 	return found
 }
-
-// hosts returns the hosts to which pages link. It needs the results of check.
-func (s *site) hosts() []string { return slices.Sorted(maps.Keys(s.linked)) }
