@@ -1,18 +1,18 @@
-# provision in a container: one static binary, the iPXE binaries, and the list of
-# what is inside. `make image` builds it; docs/install.md says how to run it.
+# The image of provision contains one static binary, the iPXE binaries, and an SBOM. `make image`
+# builds it; docs/install.md explains how to run it.
 #
 # GO_IMAGE and DEBIAN_IMAGE take a digest (NAME@sha256:…) where a build has to be
-# repeatable. Where no registry is to be had, deploy/image/base.sh makes both.
+# repeatable. If no registry is reachable, deploy/image/base.sh makes both.
 ARG GO_IMAGE=golang:1.26-trixie
 ARG DEBIAN_IMAGE=debian:trixie-slim
 
-# The binary, and the programs that write the SBOM and the licences. All are static, and
-# none depends on where or when it is built.
+# This stage builds the binary, and the programs that write the SBOM and the licences. All are
+# static, and none depends on where or when it is built.
 FROM ${GO_IMAGE} AS build
 ARG VERSION=dev
 ARG TARGETOS=linux
 ARG TARGETARCH
-# The machine's own way to Go modules and its caches, where it has them.
+# These arguments pass in the host's Go module settings and caches, if it has any.
 ARG GOPROXY
 ARG GOSUMDB
 ARG GONOSUMDB
@@ -30,13 +30,13 @@ RUN --mount=type=cache,target=/root/.cache/go-build --mount=type=cache,target=/g
  && CGO_ENABLED=0 go build -C tools/licences -trimpath -buildvcs=false -o /tools/licences . \
  && mkdir -p /out/usr/share/doc/provision && GOOS="$TARGETOS" GOARCH="$TARGETARCH" /tools/licences -text ./cmd/provision >/tools/notices \
  && gzip -9 -n </tools/notices >/out/usr/share/doc/provision/THIRD-PARTY-NOTICES.gz
-# The program may open ports below 1024 and raw sockets whoever starts it, as long
-# as its container may: that is what lets it run as nobody in particular.
+# File capabilities let the program run as an unprivileged user. It can open ports below 1024 and
+# raw sockets under any user, as long as its container is allowed to.
 RUN command -v setcap >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends libcap2-bin; } \
  && setcap cap_net_bind_service,cap_net_raw+ep /out/usr/bin/provision
 
-# iPXE from source, for IPXE=source alone; else it leaves an empty folder. It needs
-# a way to IPXE_URL and to Debian's archive.
+# This stage builds iPXE if IPXE=source, and leaves an empty folder otherwise. Building iPXE needs
+# access to IPXE_URL and to Debian's archive.
 FROM ${DEBIAN_IMAGE} AS ipxe
 ARG IPXE=debian
 ARG IPXE_URL=https://github.com/ipxe/ipxe.git
@@ -44,15 +44,15 @@ ARG IPXE_REF
 COPY deploy/image/ipxe.sh /tmp/ipxe.sh
 RUN mkdir -p /out && if [ "$IPXE" = source ]; then sh /tmp/ipxe.sh "$IPXE_URL" "$IPXE_REF" /out; fi
 
-# The file system: certificates, iPXE, a user of its own, no program that changes
-# the user, and nothing that says when it was made.
+# This stage builds the file system, with certificates, iPXE and a dedicated user. It contains no
+# setuid program, and nothing that records the build time.
 FROM ${DEBIAN_IMAGE} AS root
 ARG IPXE=debian
 COPY deploy/image/root.sh /tmp/root.sh
 RUN sh /tmp/root.sh "$IPXE" && rm /tmp/root.sh
 COPY --from=ipxe /out/ /
 
-# What is in it: Go modules of the binary, packages of the file system.
+# This stage lists the binary's Go modules and the file system's packages in the SBOM.
 FROM build AS contents
 ARG VERSION=dev
 ARG IPXE=debian
@@ -83,7 +83,7 @@ LABEL org.opencontainers.image.title="provision" \
       org.opencontainers.image.base.name="$DEBIAN_IMAGE" \
       org.talos-provision.sbom="/usr/share/doc/provision/sbom.cdx.json"
 COPY --from=contents /out/ /
-# 67 and 4011 DHCP, 69 TFTP, 8080 HTTP; 9090 only where admin.listen opens it.
+# DHCP uses 67 and 4011, TFTP 69, and HTTP 8080. 9090 is used only if admin.listen opens it.
 EXPOSE 67/udp 4011/udp 69/udp 8080/tcp 9090/tcp
 VOLUME ["/var/lib/provision", "/var/cache/provision"]
 WORKDIR /etc/provision

@@ -1,8 +1,7 @@
 #!/bin/sh
-# Brings what the end-to-end tests need beside Go: QEMU and its firmware, iPXE
-# binaries to serve, a Linux kernel for the guest, and DHCP and TFTP programs to
-# test against. Safe to run again: it looks first and leaves at once when nothing
-# lacks.
+# Installs what the end-to-end tests need besides Go: QEMU and its firmware, iPXE binaries to serve,
+# a Linux kernel for the guest, and DHCP and TFTP programs to test against. The script is safe to
+# run again. It exits at once if nothing is missing.
 #
 # Debian packages are installed (as root); none of them brings a service that
 # would start. The rest is only unpacked into a cache folder, and the system's
@@ -13,12 +12,12 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kernel-arm64/  the same for arm64
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/dhcrelay/      ISC's DHCP relay
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/systemd-boot/  systemd's EFI stub for UKIs
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sbsigntool/    what signs them
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sbsigntool/    sbsign, which signs UKIs
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/talosctl/      talosctl, built from e2e/talosctl/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/etcd/          etcd
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    promtool, which checks metrics and alert rules
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver, built from e2e/kubernetes/go.mod
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks pages for who cannot see them
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 set -eu
 
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision
@@ -39,7 +38,7 @@ AXE_SUM=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
 KUBE=$CACHE/kube-apiserver/kube-apiserver
 KUBE_MODULE=$(cd "$(dirname "$0")" && pwd)/kubernetes
 
-# The iPXE of Debian 13: older builds know neither autoexec.ipxe nor arm64.
+# iPXE comes from Debian 13, because older builds support neither autoexec.ipxe nor arm64.
 IPXE_SUITE=trixie
 IPXE_SUMS='9a624b4e05ebc25718a7658356628a352532bd278e7a50465a36ab94a7c4e580  snponly.efi
 6095eb23f4173674a3dc124a2a6d3cdeed514172793306a10d525f57b97cdc6a  ipxe-amd64.efi
@@ -47,7 +46,7 @@ IPXE_SUMS='9a624b4e05ebc25718a7658356628a352532bd278e7a50465a36ab94a7c4e580  snp
 391bfe580ec9f823d046ee390765d6c389f482b9a8b9fae0f90871cd8ff57828  undionly.kpxe
 2593429c7c5c9cdd9376206c08dd1752fab23693fbf80a2576f44880c9f9f2fa  ipxe.pxe'
 
-# A package and what shows that it is there: a command, or a file (a pattern).
+# Each line names a package, and a command or file pattern that shows that it is installed.
 PACKAGES='qemu-system-x86 qemu-system-x86_64
 ovmf /usr/share/OVMF/OVMF_CODE*.fd
 seabios /usr/share/seabios/bios-256k.bin
@@ -88,7 +87,7 @@ fail() {
 	exit 1
 }
 
-# present PROBE: does the command or the file exist?
+# present PROBE succeeds if the command or the file exists.
 present() {
 	case $1 in
 	/*) for f in $1; do [ -e "$f" ] && return 0; done; return 1 ;;
@@ -106,19 +105,19 @@ ipxe_good() {
 	[ -d "$IPXE" ] && (cd "$IPXE" && printf '%s\n' "$IPXE_SUMS" | sha256sum --check --status 2>/dev/null)
 }
 
-# talosctl_good: is it there, and of the version that go.mod names?
+# talosctl_good succeeds if talosctl exists and has the version in go.mod.
 talosctl_good() {
 	version=$(awk '$1 == "github.com/siderolabs/talos" { print $2 }' "$TALOSCTL_MODULE/go.mod")
 	[ -x "$TALOSCTL" ] && "$TALOSCTL" version --client 2>/dev/null | grep -qF "$version"
 }
 
-# kube_good: is kube-apiserver there, and of the version that go.mod names?
+# kube_good succeeds if kube-apiserver exists and has the version in go.mod.
 kube_good() {
 	kube_version=$(awk '/k8s.io\/kubernetes v/ { sub(/^require /, ""); print $2 }' "$KUBE_MODULE/go.mod")
 	[ -x "$KUBE" ] && [ "$("$KUBE" --version 2>/dev/null)" = "Kubernetes $kube_version" ]
 }
 
-# axe_good: is axe-core there, and the file that the tests were written for?
+# axe_good succeeds if axe-core exists and is the file that the tests were written for.
 axe_good() {
 	[ -r "$AXE/axe.min.js" ] && printf '%s  %s\n' "$AXE_SUM" "$AXE/axe.min.js" | sha256sum --check --status 2>/dev/null
 }
@@ -157,7 +156,8 @@ install_packages() {
 	need_debian "$*"
 	[ "$(id -u)" = 0 ] || fail "missing packages: $*. Run this script as root, or: apt-get install --no-install-recommends $*"
 	say "installing $*"
-	# The first attempt fails with old or no package lists; what is wrong beyond that, the second one shows.
+	# The first attempt fails if the package lists are old or missing. The second attempt shows any
+	# other error.
 	# shellcheck disable=SC2086 # a list of package names
 	apt-get -qq install -y --no-install-recommends $* >/dev/null 2>&1 && return
 	refresh
@@ -165,9 +165,8 @@ install_packages() {
 	apt-get -qq install -y --no-install-recommends $* >&2 || fail "apt-get install $* failed, see above"
 }
 
-# mirror prints "URI keyring" of the machine's own Debian archive: of the main
-# suite, not of security or updates, which do not hold what is wanted. It reads
-# both forms of apt sources.
+# mirror prints "URI keyring" for this machine's Debian archive. It picks the main suite, because
+# security and updates lack the required packages. It reads both formats of apt sources.
 mirror() {
 	codename=$(. /etc/os-release && printf '%s' "${VERSION_CODENAME:-}")
 	apt-get indextargets --format '$(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' |
@@ -181,9 +180,8 @@ mirror() {
 		done
 }
 
-# elsewhere SUITE ARCHITECTURE makes the folder $work with apt directories of its
-# own, so that neither a newer suite nor another architecture reaches the
-# machine's own settings, and apt_elsewhere works with them.
+# elsewhere SUITE ARCHITECTURE creates the folder $work with separate apt directories for
+# apt_elsewhere. This keeps a newer suite or another architecture out of the machine's settings.
 elsewhere() {
 	found=$(mirror)
 	[ -n "$found" ] || return 1
@@ -196,7 +194,7 @@ elsewhere() {
 apt_elsewhere() {
 	tool=$1
 	shift
-	# Downloading as this user: the _apt user cannot read a private cache folder.
+	# apt downloads as the current user, because _apt cannot read a private cache folder.
 	"$tool" -qq -oAPT::Architecture="$architecture" -oAPT::Architectures::="$architecture" \
 		-oDir::Etc::sourcelist="$work/list" -oDir::Etc::sourceparts=/dev/null -oDir::State::Lists="$work/lists" \
 		-oDir::Cache="$work/cache" -oDir::State::status=/dev/null -oAPT::Sandbox::User="$(id -un)" "$@"
@@ -215,7 +213,7 @@ fetch_ipxe() {
 }
 
 # fetch_kernel unpacks the small kernel made for virtual machines. It is never
-# installed: no boot loader of this machine learns of it.
+# installed, so this machine's boot loader does not see it.
 fetch_kernel() {
 	need_debian "a guest kernel in $KERNEL"
 	meta=linux-image-cloud-amd64
@@ -224,7 +222,7 @@ fetch_kernel() {
 		refresh
 		package=$(apt-cache depends "$meta" 2>/dev/null | sed -n 's/^ *Depends: \(linux-image-[0-9].*\)$/\1/p' | head -n 1)
 	fi
-	[ -n "$package" ] || fail "the apt sources of this machine know no $meta (is this amd64?): unpack such a kernel package into $KERNEL with dpkg -x"
+	[ -n "$package" ] || fail "the apt sources of this machine do not have $meta (is this amd64?): unpack such a kernel package into $KERNEL with dpkg -x"
 	work=$(mktemp -d "$CACHE/fetch.XXXXXX")
 	say "downloading $package"
 	download="apt-get -qq -oAPT::Sandbox::User=$(id -un) download $package"
@@ -278,8 +276,8 @@ fetch_axe() {
 	axe_good || fail "the downloaded axe-core is not the one the tests were written for (SHA-256 differs): compare AXE_SUM in $0"
 }
 
-# build_talosctl builds it from source, in a module of its own: the first time
-# takes about five minutes of processor time.
+# build_talosctl builds talosctl from source, in a separate module. The first build takes about five
+# minutes of processor time.
 build_talosctl() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build talosctl with: install the version that go.mod names"
 	say "building talosctl $version"
@@ -291,8 +289,8 @@ build_talosctl() {
 	mv "$TALOSCTL.new" "$TALOSCTL"
 }
 
-# build_kube builds kube-apiserver from source, in a module of its own: the first
-# time takes longer than all the rest. It knows its version from the linker only.
+# build_kube builds kube-apiserver from source, in a separate module. The first build takes longer
+# than all other steps together. The program gets its version only from a linker flag.
 build_kube() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build kube-apiserver with: install the version that go.mod names"
 	say "building kube-apiserver $kube_version"
@@ -311,22 +309,23 @@ main() {
 		return
 	fi
 	mkdir -p "$CACHE"
-	# One run at a time: two would unpack over each other.
+	# The lock keeps two runs from overwriting each other's files.
 	exec 9>"$CACHE/deps.lock"
 	flock 9
 	rm -rf "$CACHE"/fetch.*
 	# shellcheck disable=SC2086 # a list of package names
 	[ -z "$lacking" ] || install_packages $lacking
 	lacking=$(lacking_packages)
-	[ -z "$lacking" ] || fail "installed, but not where the tests look: $lacking. Correct the list PACKAGES in $0 for this release"
+	[ -z "$lacking" ] || fail "these packages were installed, but their files are not where the tests expect them: $lacking. Correct the list PACKAGES in $0 for this release"
 	ipxe_good || fetch_ipxe
 	kernel_good "$KERNEL" || fetch_kernel
 	kernel_good "$KERNEL_ARM64" || fetch_kernel_arm64
-	# Not installed: the one would start a service, the other would upgrade systemd.
+	# These packages are only unpacked. Installing isc-dhcp-relay would start a service, and installing
+	# systemd-boot-efi would upgrade systemd.
 	present "$DHCRELAY/usr/sbin/dhcrelay" || fetch_unpacked isc-dhcp-relay "$DHCRELAY"
 	present "$BOOTEFI/$STUB" || fetch_unpacked systemd-boot-efi "$BOOTEFI"
 	present "$SBSIGN/usr/bin/sbsign" || fetch_unpacked sbsigntool "$SBSIGN"
-	# This one would start a service too.
+	# Installing etcd-server would start a service too.
 	present "$ETCD/usr/bin/etcd" || fetch_unpacked etcd-server "$ETCD"
 	present "$PROMETHEUS/usr/bin/promtool" || fetch_unpacked prometheus "$PROMETHEUS"
 	axe_good || fetch_axe

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# go build, which says how far it is: on a new machine it compiles for minutes, and says
-# nothing by itself. On a terminal one line is kept up to date, elsewhere a line comes
-# every quarter of a minute. Arguments go to go build.
+# Runs go build and reports its progress, because on a new machine go build compiles for minutes
+# without any output. On a terminal the script updates one line. Elsewhere it prints a line every 15
+# seconds. Arguments are passed to go build.
 set -euo pipefail
 
 terminal=''
 [ -t 2 ] && terminal=1
 interval=$([ -n "$terminal" ] && echo 1 || echo 15)
 counted=$(mktemp)
-compiled=0 total='' doing='looking for what is to be compiled' line='' status='' told=0
+compiled=0 total='' doing='looking for packages to compile' line='' status='' told=0
 
-# What is not in the build cache is counted while the first of it is compiled.
+# The packages that are missing from the build cache are counted while the first ones compile.
 go list -deps -f '{{if .Stale}}stale{{end}}' ./cmd/... >"$counted" 2>/dev/null &
 counter=$!
 exec 3< <(set +e; go build -v "$@" 2>&1; echo "exit status: $?")

@@ -5,4 +5,4 @@ contact_links:
   about: Please do not open a public issue. SECURITY.md explains how to report it.
 - name: What a server's screen shows, and what to do
   url: https://github.com/talos-provision/provision/blob/main/docs/troubleshooting.md
-  about: Most of what can go wrong on the way has a row there.
+  about: The troubleshooting page lists most of the problems that can occur.

@@ -1,5 +1,5 @@
 name: Question
-description: Something that the pages do not answer
+description: A question that the documentation does not answer
 labels: [question]
 body:
 - type: textarea
@@ -12,7 +12,7 @@ body:
   id: read
   attributes:
     label: Which page did you look for it on?
-    description: So that the answer can be put there.
+    description: This tells us where to add the answer.
 - type: textarea
   id: version
   attributes:

@@ -1,5 +1,5 @@
-# A tag v1.2.3 becomes a release: what is published is what was tested. Nothing here
-# needs a secret beyond the token that the forge gives to the run itself.
+# This workflow turns a tag such as v1.2.3 into a release, and publishes the files that it tested.
+# It needs no secret except the token that GitHub gives to the run.
 name: release
 on:
   push:
@@ -21,13 +21,13 @@ jobs:
       image: debian:12
       options: --privileged
     steps:
-      - name: What a bare Debian lacks
+      - name: Install the build tools
         run: apt-get update -q && apt-get install -qy --no-install-recommends ca-certificates git make gcc libc6-dev xz-utils
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
           fetch-depth: 0
-      - name: The checkout belongs to another user
+      - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
@@ -35,7 +35,7 @@ jobs:
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 20
-      - name: Is there something to say about this version?
+      - name: Check that the version has release notes
         run: sh deploy/release/notes.sh "$VERSION"
       - run: make lint
       - run: make test
@@ -66,7 +66,7 @@ jobs:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
-      - name: Pin what it is built on, and when
+      - name: Pin the base images and the build time
         id: pin
         run: |
           for name in GO_IMAGE DEBIAN_IMAGE; do
@@ -117,7 +117,7 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Nothing was lost on the way
+      - name: Verify the checksums
         run: cd dist && sha256sum --check --strict SHA256SUMS
       - uses: actions/attest-build-provenance@db473fddc028af60658334401dc6fa3ffd8669fd # v2
         with:

@@ -1,18 +1,19 @@
-# provision with a container engine on one host: docs/install.md walks through it.
-# config/ holds provision.yaml and nodes/, secrets.env the passwords of the BMCs.
+# This file runs provision with a container engine on one host; docs/install.md has the steps.
+# config/ holds provision.yaml and nodes/. secrets.env holds the BMC passwords.
 name: provision
 services:
   provision:
     image: ${PROVISION_IMAGE:-talos-provision:latest}
     command: [serve, --log-level, info]
-    # Machines without an address are answered by broadcast: that needs the host's own port.
+    # Machines without an address are answered by broadcast, which needs the host's network
+    # interface.
     network_mode: host
     user: "65532:65532"
     read_only: true
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE, NET_RAW]
-    # Not no-new-privileges: it would take these two from a program that is not root's.
-    # The image holds nothing else that could gain privileges.
+    # Do not set no-new-privileges: a non-root program would lose these two capabilities. The image
+    # contains nothing else that could gain privileges.
     env_file: [secrets.env]
     volumes:
       - {type: bind, source: ./config, target: /etc/provision, read_only: true, bind: {create_host_path: false}}
@@ -25,7 +26,7 @@ services:
       timeout: 10s
       retries: 3
       start_period: 30s
-    # A machine that is off when it stops is switched on first.
+    # Before the daemon stops, it switches on the machines that it has switched off.
     stop_grace_period: 15m
     restart: unless-stopped
     ulimits:

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Builds the Debian package and prints its file: build.sh DIR
+# Builds the Debian package and prints its path: build.sh DIR
 #
 #   VERSION            such as v1.2.3
-#   ARCH               amd64 or arm64; this machine's without it
-#   SOURCE_DATE_EPOCH  the time of every file; that of the last commit without it
+#   ARCH               amd64 or arm64; defaults to this machine's
+#   SOURCE_DATE_EPOCH  the time of every file; defaults to that of the last commit
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -13,7 +13,7 @@ ARCH=${ARCH:-$(go env GOHOSTARCH)}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
 export LC_ALL=C TZ=UTC
 
-# program ARCH FILE: as the Makefile, the image and the release build it.
+# program ARCH FILE builds the binary in the same way as the Makefile, the image and the release.
 program() {
 	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$VERSION" -o "$2" ./cmd/provision
 }
@@ -35,7 +35,7 @@ DEB_VERSION=$(sh deploy/deb/version.sh "$VERSION")
 DEB_MTIME=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
 
 program "$ARCH" "$DEB_BUILD/provision"
-# The pages and completions come from a program that runs here.
+# Generating the man pages and completions needs a binary that runs on this machine.
 run=$DEB_BUILD/provision
 if [ "$ARCH" != "$(go env GOHOSTARCH)" ]; then
 	run=$DEB_BUILD/provision-here
@@ -48,12 +48,12 @@ gzip -9 -n "$DEB_BUILD"/man/*.1
 "$run" completion zsh >"$DEB_BUILD/completions/_provision"
 "$run" completion fish >"$DEB_BUILD/completions/provision.fish"
 go run ./deploy/image/sbom -binary "$DEB_BUILD/provision" -version "$VERSION" -epoch "$SOURCE_DATE_EPOCH" -out "$DEB_BUILD/sbom.cdx.json"
-# The tool runs here, and lists what is linked for the other system.
+# The tool runs on this machine, but lists the modules that are linked for the target.
 CGO_ENABLED=0 go build -C tools/licences -trimpath -buildvcs=false -o "$DEB_BUILD/licences" .
 GOOS=linux GOARCH=$ARCH "$DEB_BUILD/licences" -text ./cmd/provision | gzip -9 -n >"$DEB_BUILD/THIRD-PARTY-NOTICES.gz"
 changelog >"$DEB_BUILD/changelog.yaml"
 
-# nfpm writes files by the times they have in the build folder, where mtime does not hold.
+# Where its mtime setting does not apply, nfpm uses the file times in the build folder.
 find "$DEB_BUILD" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 file=$OUT/provision_${DEB_VERSION}_$ARCH.deb
 sed -e "s|\${DEB_BUILD}|$DEB_BUILD|g; s|\${DEB_ARCH}|$DEB_ARCH|g; s|\${DEB_VERSION}|$DEB_VERSION|g; s|\${DEB_MTIME}|$DEB_MTIME|g" \

@@ -1,5 +1,5 @@
-# What the Debian package holds. deploy/deb/build.sh fills in the variables and
-# makes what does not lie in the repository.
+# This file defines the Debian package. deploy/deb/build.sh fills in the variables and generates the
+# files that are not in the repository.
 name: provision
 arch: ${DEB_ARCH}
 platform: linux

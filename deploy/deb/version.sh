@@ -1,7 +1,7 @@
 #!/bin/sh
-# Prints a version as dpkg orders it: version.sh v1.2.3
-# A release candidate is before its release, a build after a release behind it, and
-# one that follows no release before all of them.
+# Prints a version in a form that dpkg sorts correctly: version.sh v1.2.3
+# A release candidate sorts before its release, and a later build sorts after it. A build that
+# follows no release sorts before all releases.
 set -eu
 
 v=${1#v}

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Makes the two images that the Dockerfile builds on, for where no registry can be
-# reached: base.sh TOOL (buildah or podman). Debian comes from the archive that the
-# machine's own apt sources name, Go from the machine.
+# Builds the Dockerfile's two base images when no registry is reachable: base.sh TOOL (buildah or
+# podman). Debian comes from the archive in this machine's apt sources, and Go comes from this
+# machine.
 #
 #   localhost/provision-base/debian:SUITE-ARCH   a minimal Debian
 #   localhost/provision-base/go:SUITE-ARCH       the same; build.sh mounts the machine's Go into it
 #
-# The Debian is kept as a file, so that it is fetched once:
+# The Debian file system is cached here, so that it is downloaded only once:
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/image/
 set -euo pipefail
 
@@ -33,18 +33,18 @@ mirror() {
 		awk -v release="$codename" '$2 == release && $3 == "main" { print $1; exit }'
 }
 
-# debian FILE: a minimal Debian as a tar file, without what differs from one time to the next.
+# debian FILE writes a minimal Debian as a tar file. It omits files that differ between builds.
 debian() {
 	local uri work
-	[ "$(id -u)" = 0 ] || fail "only root can make a Debian here: run this as root, or give DEBIAN_IMAGE and GO_IMAGE that a registry has"
+	[ "$(id -u)" = 0 ] || fail "only root can build the Debian base image: run this as root, or set DEBIAN_IMAGE and GO_IMAGE to images in a registry"
 	command -v debootstrap >/dev/null || fail "debootstrap is missing: run deploy/image/deps.sh"
 	uri=$(mirror)
-	[ -n "$uri" ] || fail "the apt sources of this machine name no Debian archive: give DEBIAN_IMAGE and GO_IMAGE that a registry has"
+	[ -n "$uri" ] || fail "the apt sources of this machine name no Debian archive: set DEBIAN_IMAGE and GO_IMAGE to images in a registry"
 	work=$(mktemp -d "$CACHE/debian.XXXXXX")
-	# shellcheck disable=SC2064 # the folder of now
+	# shellcheck disable=SC2064 # $work must be expanded when the trap is set
 	trap "rm -rf '$work'" EXIT
 	say "making Debian $SUITE from the machine's archive"
-	# libcap2-bin is for the build stage, which then needs no network for it.
+	# libcap2-bin is included so that the build stage does not have to download it.
 	debootstrap --variant=minbase --keyring="$KEYRING" --include=ca-certificates,libcap2-bin "$SUITE" "$work/root" "$uri" >"$work/log" 2>&1 || {
 		tail -n 5 "$work/log" >&2
 		fail "debootstrap failed, see above: check the network; on an old Debian, install a newer debian-archive-keyring"

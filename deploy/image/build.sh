@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Builds the container image with buildah, podman or docker, whichever is here, and
+# Builds the container image with buildah, podman or docker, whichever is installed, and
 # prints its name: build.sh NAME:TAG...
 #
-#   VERSION              what `provision version` says
-#   GO_IMAGE, DEBIAN_IMAGE   what to build on, best with a digest; without a registry they are made here
-#   IPXE=source IPXE_REF=COMMIT [IPXE_URL=…]   iPXE from source, which needs a way to it
-#   SOURCE_DATE_EPOCH    the time of every file; that of the last commit without it
-#   IMAGE_FLAGS          more for the tool, such as --no-cache
+#   VERSION              the version that `provision version` prints
+#   GO_IMAGE, DEBIAN_IMAGE   the base images, preferably with a digest; built locally if no registry is reachable
+#   IPXE=source IPXE_REF=COMMIT [IPXE_URL=…]   builds iPXE from source, which needs access to its repository
+#   SOURCE_DATE_EPOCH    the time of every file; defaults to that of the last commit
+#   IMAGE_FLAGS          extra flags for the build tool, such as --no-cache
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ $# -gt 0 ] || {
@@ -36,10 +36,11 @@ tool() {
 	fail "no buildah, podman or running docker here: install one of them, or run deploy/image/deps.sh"
 }
 
-# default_of ARG: the image that the Dockerfile names.
+# default_of ARG prints the image that the Dockerfile names.
 default_of() { sed -n "s/^ARG $1=//p" Dockerfile | head -n 1; }
 
-# bases settles what to build on: what was given, else what the registry has, else what is made here.
+# bases chooses the base images. It prefers the given images, then those in the registry, and
+# otherwise builds them locally.
 bases() {
 	[ -z "$GO_IMAGE" ] || [ -z "$DEBIAN_IMAGE" ] || return 0
 	local go debian
@@ -48,17 +49,17 @@ bases() {
 		GO_IMAGE=$go DEBIAN_IMAGE=$debian
 		return
 	fi
-	say "no registry is to be had for $debian and $go: building on a Debian made here, with this machine's Go"
+	say "cannot pull $debian and $go: using a locally built Debian, with this machine's Go"
 	local made
 	made=$(bash deploy/image/base.sh "$TOOL") || exit 1
 	DEBIAN_IMAGE=${made% *} GO_IMAGE=${made#* }
-	HOST_GO=$(go env GOROOT) || fail "there is no Go here: install the version that go.mod names"
+	HOST_GO=$(go env GOROOT) || fail "Go is not installed: install the version that go.mod names"
 }
 
 pull() { timeout 120 "$TOOL" pull -q "$1" >/dev/null 2>&1; }
 
-# host_args are what only buildah and podman can do: the machine's Go and its
-# caches in the build stage, one time for all files.
+# host_args adds the options that only buildah and podman support. They mount this machine's Go and
+# its caches in the build stage, and give all files the same timestamp.
 host_args() {
 	ARGS+=(--isolation chroot --format docker --timestamp "$SOURCE_DATE_EPOCH" --layers)
 	[ -z "$HOST_GO" ] || ARGS+=(-v "$HOST_GO:/usr/local/go:ro")
@@ -69,7 +70,7 @@ host_args() {
 	ARGS+=(-v "$cache:/host/go-build" -v "$modules:/host/go-mod" --build-arg GOCACHE=/host/go-build --build-arg GOMODCACHE=/host/go-mod)
 }
 
-# go_args hand on how this machine gets Go modules, without writing it anywhere.
+# go_args passes this machine's Go module settings to the build without storing them anywhere.
 go_args() {
 	command -v go >/dev/null || return 0
 	local name value

@@ -1,10 +1,10 @@
 #!/bin/sh
 # Installs what `make image` and `make release-check` need on Debian: buildah, crun,
-# debootstrap for where no registry can be reached, lintian, and systemd-nspawn, which
+# debootstrap (in case no registry is reachable), lintian, and systemd-nspawn, which
 # boots the package.
 set -eu
 
-# A package and the program that shows that it is there.
+# Each line names a package, and a program or file that shows that it is installed.
 PACKAGES='buildah buildah
 crun crun
 debootstrap debootstrap
@@ -45,4 +45,4 @@ if ! apt-get -qq install -y --no-install-recommends $missing >/dev/null 2>&1; th
 	apt-get -qq install -y --no-install-recommends $missing >&2 || fail "apt-get install $missing failed, see above"
 fi
 missing=$(lacking)
-[ -z "$missing" ] || fail "installed, but these are not where this script looks: $missing"
+[ -z "$missing" ] || fail "these packages were installed, but their files are not in the expected places: $missing"

@@ -1,18 +1,18 @@
 #!/bin/sh
 # Builds iPXE from source: ipxe.sh URL COMMIT DIR
-# It leaves DIR/usr/lib/ipxe/* as Debian's package names them, with HTTPS, and
-# where they come from in DIR/usr/share/doc/ipxe. It needs a way to URL and to
-# Debian's archive, and runs inside the build, see Dockerfile.
+# It writes binaries with HTTPS support to DIR/usr/lib/ipxe, under the names that Debian's package
+# uses. It records their origin in DIR/usr/share/doc/ipxe. It needs access to URL and to Debian's
+# archive, and runs inside the build (see Dockerfile).
 set -eu
 
 URL=$1 REF=$2 DIR=$3
 
 [ -n "$REF" ] || {
-	echo "ipxe: name the commit to build, as --build-arg IPXE_REF=…: a branch would give another image each day" >&2
+	echo "ipxe: name the commit to build, as --build-arg IPXE_REF=…: a branch would give a different image each day" >&2
 	exit 2
 }
 
-# A file that iPXE builds, and what it is called here.
+# Each line has a build target of iPXE and the name under which it is installed.
 TARGETS='bin/undionly.kpxe undionly.kpxe
 bin/ipxe.pxe ipxe.pxe
 bin-x86_64-efi/snponly.efi snponly.efi
@@ -33,7 +33,7 @@ git -C "$work" checkout -q FETCH_HEAD
 mkdir -p "$work/src/config/local" "$DIR/usr/lib/ipxe" "$DIR/usr/share/doc/ipxe"
 echo '#define DOWNLOAD_PROTO_HTTPS' >"$work/src/config/local/general.h"
 
-# cross_of TARGET: the prefix of the compiler for it, where it is not this machine's.
+# cross_of TARGET prints the prefix of the cross compiler, if the target needs one.
 cross_of() {
 	case $(uname -m)/$1 in
 	x86_64/bin-arm64*) echo aarch64-linux-gnu- ;;

@@ -5,7 +5,7 @@ set -eu
 
 IPXE=$1
 PACKAGES=ca-certificates
-# dpkg knows of iPXE then, and so does whoever scans the image.
+# Installing iPXE as a package makes it visible to dpkg and to image scanners.
 [ "$IPXE" != debian ] || PACKAGES="$PACKAGES ipxe"
 
 export DEBIAN_FRONTEND=noninteractive
@@ -22,8 +22,8 @@ for folder in /var/lib/provision /var/cache/provision; do
 done
 mkdir -p /etc/provision
 
-# The container may not say no-new-privileges, which would take the file's
-# capabilities from the program. So there is nothing to gain privileges by.
+# The container cannot use no-new-privileges, because the program would lose its file capabilities.
+# Removing the setuid and setgid bits leaves no other way to gain privileges.
 find / -xdev -type f -perm /6000 -exec chmod ug-s {} +
 
 # Lists, caches and logs differ from one build to the next.

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Builds what a release consists of, besides the image: dist.sh DIR
+# Builds all files of a release except the image: dist.sh DIR
 #
 #   provision_VERSION_linux_ARCH.tar.gz   program, unit, manual, completions, licences, SBOM
 #   provision_VERSION_ARCH.deb            the Debian package
 #   provision_VERSION_linux_ARCH.cdx.json the SBOM by itself
-#   SHA256SUMS                            of all of them
+#   SHA256SUMS                            the checksums of these files
 #
 #   VERSION            such as v1.2.3
-#   ARCHES             "amd64 arm64" without it
-#   SOURCE_DATE_EPOCH  the time of every file; that of the last commit without it
+#   ARCHES             defaults to "amd64 arm64"
+#   SOURCE_DATE_EPOCH  the time of every file; defaults to that of the last commit
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -20,7 +20,7 @@ export LC_ALL=C TZ=UTC
 
 say() { printf 'release: %s\n' "$*" >&2; }
 
-# archive ARCH: the same files as the package, by their names in it.
+# archive ARCH DEB builds the tar archive from the package, so that both have the same files.
 archive() {
 	local name=provision_${VERSION}_linux_$1 deb=$2 work
 	work=$(mktemp -d)

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Prints what CHANGELOG.md says of a version: notes.sh v1.2.3
-# A release whose version is not there is an error: nobody would know what changed.
+# Prints the section of CHANGELOG.md for a version: notes.sh v1.2.3
+# A missing section is an error, because nobody would know what the release changed.
 set -eu
 cd "$(dirname "$0")/../.."
 

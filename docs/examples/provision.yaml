@@ -8,8 +8,8 @@ network:
   # address: 192.168.42.10          # needed when that port has several addresses
 
 dhcp:
-  mode: server                      # server; proxy beside another DHCP server that gives addresses; off
-  unknown: boot                     # machines that are no node's: boot (iPXE, then their own disk), lease or silent
+  mode: server                      # server, proxy (if another DHCP server assigns the addresses) or off
+  unknown: boot                     # for machines not in the inventory: boot (iPXE, then their own disk), lease or silent
   subnets:
   - cidr: 192.168.42.0/24
     range: 192.168.42.100-192.168.42.200

@@ -1,10 +1,10 @@
-"""What mkdocs is told beside mkdocs.yml: two small rules about files."""
+"""These mkdocs hooks add two rules about files to the settings in mkdocs.yml."""
 
 import os
 import posixpath
 import re
 
-# A Markdown link with a relative target: the text before, the target, the rest.
+# LINK matches a relative Markdown link. Its groups are the opening, the target and the rest.
 LINK = re.compile(r"(\]\()([\w.][\w./-]*)((?:#[^)\s]*)?\))")
 
 
@@ -17,7 +17,7 @@ def on_files(files, config):
 
 
 def on_page_markdown(markdown, page, config, files):
-    """Point links to what is no file of the site, such as folders, to the repository."""
+    """Point a link to the repository if its target, such as a folder, is not a file of the site."""
     folder = posixpath.dirname(page.file.src_path)
 
     def rewrite(link):

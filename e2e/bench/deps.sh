@@ -5,7 +5,7 @@
 # systemd runs, the services are disabled afterwards.
 set -eu
 
-# A package and the program that shows that it is there.
+# Each line names a package, and a program that shows that it is installed.
 PACKAGES='dnsmasq-base dnsmasq
 kea-dhcp4-server kea-dhcp4
 kea-admin perfdhcp
@@ -13,7 +13,7 @@ nginx-light nginx
 curl curl
 iproute2 ip'
 
-# What the packages above would start at the next boot.
+# The packages above would start these services at the next boot.
 SERVICES='kea-dhcp4-server nginx'
 
 POLICY=/usr/sbin/policy-rc.d
@@ -37,7 +37,7 @@ missing=$(lacking)
 command -v apt-get >/dev/null 2>&1 || fail "this is not a Debian machine. Install by hand: $missing"
 [ "$(id -u)" = 0 ] || fail "missing packages: $missing. Run this script as root"
 
-# A guard that somebody else put there (as container images do) stays.
+# An existing policy-rc.d, such as the one in a container image, is left in place.
 if [ ! -e "$POLICY" ]; then
 	printf '#!/bin/sh\nexit 101\n' >"$POLICY"
 	chmod 755 "$POLICY"

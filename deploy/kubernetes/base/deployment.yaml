@@ -4,7 +4,7 @@ metadata:
   name: provision
 spec:
   replicas: 1
-  # Never two of them over one state, nor over one port.
+  # Two pods must never use the same state or the same port.
   strategy: {type: Recreate}
   template:
     metadata:
@@ -13,15 +13,16 @@ spec:
       serviceAccountName: provision
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Machines without an address are answered by broadcast: that needs the node's
-      # own port. A NetworkPolicy does not hold for such a pod; the node's firewall does.
+      # Machines without an address are answered by broadcast, which needs the node's network
+      # interface. A NetworkPolicy does not apply to such a pod, but the node's firewall does.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
-      # The nodes that have a port in the provisioning network, and not those that it installs.
+      # Label the nodes that are connected to the provisioning network, except those that provision
+      # installs.
       nodeSelector: {talos-provision.org/boot-plane: "true"}
       tolerations:
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
-      # A machine that is off when it stops is switched on first.
+      # Before the daemon stops, it switches on the machines that it has switched off.
       terminationGracePeriodSeconds: 900
       securityContext:
         runAsNonRoot: true
@@ -34,7 +35,7 @@ spec:
         - name: provision
           image: talos-provision
           args: [serve, --log-level, info]
-          # The passwords of the BMCs, by the names in bmc.passwordEnv of the inventory.
+          # The Secret holds the BMC passwords, under the names in the inventory's bmc.passwordEnv.
           envFrom:
             - secretRef: {name: provision-bmc}
           ports:
@@ -43,8 +44,8 @@ spec:
             - {name: http, containerPort: 8080, hostPort: 8080, protocol: TCP}
           securityContext:
             readOnlyRootFilesystem: true
-            # The two capabilities come from the program's file: without this, a program that is
-            # not root's would not get them. The image holds nothing else that could gain privileges.
+            # The two capabilities are file capabilities, which a non-root program gets only with
+            # this setting. The image contains nothing else that could gain privileges.
             allowPrivilegeEscalation: true
             capabilities:
               drop: [ALL]

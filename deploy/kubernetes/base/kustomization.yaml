@@ -1,4 +1,4 @@
-# One controller with its state in a volume. docs/install.md walks through it.
+# This base runs one controller with its state in a volume. docs/install.md has the steps.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: provision
@@ -7,7 +7,7 @@ labels:
     includeSelectors: true
 resources: [namespace.yaml, serviceaccount.yaml, volumes.yaml, deployment.yaml]
 configMapGenerator:
-  # Its name changes with what is in it, and so a new configuration starts a new pod.
+  # The ConfigMap's name depends on its content, so a new configuration starts a new pod.
   - name: provision-config
     files: [provision.yaml]
 images:

@@ -3,6 +3,6 @@ kind: Namespace
 metadata:
   name: provision
   labels:
-    # The host's network is what a boot service needs, and only this level allows it.
+    # A boot service needs the host's network, and only this level allows that.
     pod-security.kubernetes.io/enforce: privileged
     pod-security.kubernetes.io/warn: privileged

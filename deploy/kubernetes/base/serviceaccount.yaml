@@ -1,4 +1,4 @@
-# It asks nothing of the cluster that it runs in.
+# The daemon does not use the API of the cluster that it runs in.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

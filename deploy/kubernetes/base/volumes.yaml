@@ -1,5 +1,5 @@
-# The state must outlive pod and node: give it a storage class that does. The cache
-# holds images of Talos, some 200 MB a version and schematic.
+# Choose a storage class that keeps the state if the pod or the node is lost. The cache holds Talos
+# images, about 200 MB for each version and schematic.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

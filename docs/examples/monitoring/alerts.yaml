@@ -1,5 +1,6 @@
-# Alert rules of provision, for Prometheus. They take it that the scrape job is called
-# provision, as in prometheus.yml beside this file. docs/metrics.md says what to do about each.
+# These are the Prometheus alert rules for provision. They assume that the scrape job is called
+# provision, as in prometheus.yml beside this file. docs/metrics.md says what to do about each
+# alert.
 groups:
 - name: provision-daemon
   rules:
@@ -10,7 +11,7 @@ groups:
       severity: critical
     annotations:
       summary: 'The daemon on {{ $labels.instance }} cannot be scraped'
-      description: 'It is down, or its admin listener refuses the token. Machines that boot are not answered by it.'
+      description: 'The daemon is down, or its admin listener refuses the token. While it is down, it does not answer machines that boot.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondown
   - alert: ProvisionNoLeader
     expr: max by (site) (provision_site_leader) == 0
@@ -19,7 +20,7 @@ groups:
       severity: critical
     annotations:
       summary: 'No controller leads the site {{ $labels.site }}'
-      description: 'Nobody answers DHCP, TFTP and HTTP there, and no run goes on. /readyz of each controller says why it does not lead.'
+      description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. /readyz of each controller says why it does not lead.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnoleader
   - alert: ProvisionTwoLeaders
     expr: sum by (site) (provision_site_leader) > 1
@@ -28,7 +29,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $value }} controllers lead the site {{ $labels.site }}'
-      description: 'They have different states, or the same one under two names: give all controllers of a site one state.'
+      description: 'The controllers use different states, or the same state under two names. Give all controllers of a site the same state.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiontwoleaders
   - alert: ProvisionStateUnreachable
     expr: provision_state_reachable == 0
@@ -37,7 +38,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} does not reach its state'
-      description: 'Nothing new begins until etcd answers again. Look at etcd and at the network to it.'
+      description: 'No new work starts until etcd answers again. Check etcd and the network connection to it.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionstateunreachable
 - name: provision-inventory
   rules:
@@ -48,7 +49,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} refuses the newest inventory'
-      description: 'The last good one goes on. `provision inventory validate` and the log say what is wrong, by file and line.'
+      description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused
 - name: provision-nodes
   rules:
@@ -59,7 +60,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} have failed'
-      description: '`provision status --cluster {{ $labels.cluster }}` says of each why, and what to do.'
+      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodesfailed
   - alert: ProvisionNodeStuck
     expr: max by (cluster, state) (provision_node_longest_in_state_seconds{state=~"PowerCycled|Booting|Maintenance|Configured|Installed"}) > 3600
@@ -68,7 +69,7 @@ groups:
       severity: warning
     annotations:
       summary: 'A node of {{ $labels.cluster }} has been {{ $labels.state }} for {{ $value | humanizeDuration }}'
-      description: 'Its timeouts should have ended that. `provision status --cluster {{ $labels.cluster }}` names the node.'
+      description: 'A timeout should have moved the node out of this state. `provision status --cluster {{ $labels.cluster }}` names the node.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodestuck
   - alert: ProvisionUnknownMachines
     expr: increase(provision_boot_scripts_total{kind="unknown"}[30m]) > 0
@@ -76,7 +77,7 @@ groups:
     labels:
       severity: info
     annotations:
-      summary: 'Machines that are no node of the inventory boot from {{ $labels.instance }}'
+      summary: 'Machines that are not in the inventory boot from {{ $labels.instance }}'
       description: 'They are sent to their own disks. `provision inventory discover` lists them as files for the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionunknownmachines
 - name: provision-bmc
@@ -91,7 +92,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value | humanizePercentage }} of the requests to BMCs fail'
-      description: 'The network of the BMCs, their passwords or their firmware: the outcomes of provision_bmc_requests_total tell them apart.'
+      description: 'The cause is the BMC network, the passwords or the firmware. The outcome label of provision_bmc_requests_total shows which.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionbmcerrors
 - name: provision-boot
   rules:
@@ -120,7 +121,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} cannot write DHCP leases'
-      description: 'No lease is confirmed until it can: look at the disk of its folder.'
+      description: 'The daemon confirms no lease until it can write again. Check the disk that holds its folder.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionleasesnotwritten
 - name: provision-assets
   rules:
@@ -133,7 +134,7 @@ groups:
       severity: warning
     annotations:
       summary: 'The cache of boot files on {{ $labels.instance }} is nearly full'
-      description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h`, or raise assets.quota.'
+      description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull
   - alert: ProvisionAssetDownloadsFail
     expr: increase(provision_assets_downloads_total{outcome="failed"}[30m]) > 0
@@ -155,5 +156,5 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} cannot deliver webhooks'
-      description: 'A receiver does not take what happened, and is asked again or was given up. The log names it and what it answered.'
+      description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail

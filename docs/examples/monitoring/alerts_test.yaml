@@ -20,7 +20,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'The daemon on 10.0.0.10:9090 cannot be scraped'
-        description: 'It is down, or its admin listener refuses the token. Machines that boot are not answered by it.'
+        description: 'The daemon is down, or its admin listener refuses the token. While it is down, it does not answer machines that boot.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondown'
 - name: a daemon that is started anew
   interval: 1m
@@ -47,7 +47,7 @@ tests:
         site: 'paris'
       exp_annotations:
         summary: 'No controller leads the site paris'
-        description: 'Nobody answers DHCP, TFTP and HTTP there, and no run goes on. /readyz of each controller says why it does not lead.'
+        description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. /readyz of each controller says why it does not lead.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnoleader'
 - name: a standby that takes over
   interval: 1m
@@ -76,7 +76,7 @@ tests:
         site: 'paris'
       exp_annotations:
         summary: '2 controllers lead the site paris'
-        description: 'They have different states, or the same one under two names: give all controllers of a site one state.'
+        description: 'The controllers use different states, or the same state under two names. Give all controllers of a site the same state.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiontwoleaders'
 - name: leaders of two sites
   interval: 1m
@@ -104,7 +104,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 does not reach its state'
-        description: 'Nothing new begins until etcd answers again. Look at etcd and at the network to it.'
+        description: 'No new work starts until etcd answers again. Check etcd and the network connection to it.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionstateunreachable'
 - name: a state that is reached
   interval: 1m
@@ -130,7 +130,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 refuses the newest inventory'
-        description: 'The last good one goes on. `provision inventory validate` and the log say what is wrong, by file and line.'
+        description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused'
 - name: an inventory that was mended
   interval: 1m
@@ -157,7 +157,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '3 nodes of prod have failed'
-        description: '`provision status --cluster prod` says of each why, and what to do.'
+        description: '`provision status --cluster prod` shows why each node failed and what to do.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodesfailed'
 - name: nodes that came up
   interval: 1m
@@ -183,7 +183,7 @@ tests:
         state: 'Booting'
       exp_annotations:
         summary: 'A node of prod has been Booting for 1h 10m 0s'
-        description: 'Its timeouts should have ended that. `provision status --cluster prod` names the node.'
+        description: 'A timeout should have moved the node out of this state. `provision status --cluster prod` names the node.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodestuck'
 - name: a node that boots for half an hour
   interval: 1m
@@ -218,7 +218,7 @@ tests:
         kind: 'unknown'
         severity: 'info'
       exp_annotations:
-        summary: 'Machines that are no node of the inventory boot from 10.0.0.10:9090'
+        summary: 'Machines that are not in the inventory boot from 10.0.0.10:9090'
         description: 'They are sent to their own disks. `provision inventory discover` lists them as files for the inventory.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionunknownmachines'
 - name: nodes that are known
@@ -248,7 +248,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '40% of the requests to BMCs fail'
-        description: 'The network of the BMCs, their passwords or their firmware: the outcomes of provision_bmc_requests_total tell them apart.'
+        description: 'The cause is the BMC network, the passwords or the firmware. The outcome label of provision_bmc_requests_total shows which.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionbmcerrors'
 - name: BMCs of which few time out
   interval: 1m
@@ -370,7 +370,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot write DHCP leases'
-        description: 'No lease is confirmed until it can: look at the disk of its folder.'
+        description: 'The daemon confirms no lease until it can write again. Check the disk that holds its folder.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionleasesnotwritten'
 - name: a disk that takes leases
   interval: 1m
@@ -400,7 +400,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h`, or raise assets.quota.'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull'
 - name: a disk that is nearly full
   interval: 1m
@@ -421,7 +421,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h`, or raise assets.quota.'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull'
 - name: a cache without a quota and a disk with room
   interval: 1m
@@ -480,7 +480,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver does not take what happened, and is asked again or was given up. The log names it and what it answered.'
+        description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail'
 - name: a receiver that is asked again and again
   interval: 1m
@@ -499,7 +499,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver does not take what happened, and is asked again or was given up. The log names it and what it answered.'
+        description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail'
 - name: a receiver that took it at the second try
   interval: 1m

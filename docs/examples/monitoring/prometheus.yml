@@ -1,5 +1,5 @@
-# A part of a prometheus.yml that scrapes the daemons of provision with the token that
-# may only look (admin.readTokenFile of provision.yaml).
+# This part of a prometheus.yml scrapes the provision daemons with the read-only token
+# (admin.readTokenFile in provision.yaml).
 global:
   scrape_interval: 30s
 
@@ -13,8 +13,8 @@ scrape_configs:
     type: Bearer
     credentials_file: /etc/prometheus/provision-read.token
   tls_config:
-    # The authority of admin.certFile. Leave it out where the host knows it.
+    # This is the CA that signed admin.certFile. Leave it out if the host already trusts it.
     ca_file: /etc/prometheus/provision-ca.pem
   static_configs:
-  # Every controller, those that stand by among them.
+  # List every controller, including the standbys.
   - targets: ['10.0.0.10:9090', '10.0.0.11:9090']

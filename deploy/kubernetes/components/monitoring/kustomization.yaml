@@ -1,5 +1,5 @@
-# For a Prometheus operator: add `components: [../../components/monitoring]`. The
-# admin listener has to be opened for it, with TLS and a token that may read:
+# To use a Prometheus operator, add `components: [../../components/monitoring]`. Prometheus needs
+# the admin listener, with TLS and a read-only token:
 #
 #   admin: {listen: ":9090", certFile: /run/secrets/admin/tls.crt, keyFile: /run/secrets/admin/tls.key,
 #           tokenFile: /run/secrets/admin/token, readTokenFile: /run/secrets/admin/read-token}

@@ -1,4 +1,4 @@
-# Without an address of its own: each controller is scraped, the one that stands by too.
+# The Service is headless so that every controller is scraped, including the standby.
 apiVersion: v1
 kind: Service
 metadata:

@@ -4,7 +4,7 @@ metadata:
   name: provision
 spec:
   replicas: 2
-  # One after the other, and each on a node of its own: both would want the same ports.
+  # Both pods need the same ports, so they run on different nodes and are replaced one at a time.
   strategy:
     $patch: replace
     type: RollingUpdate
@@ -20,9 +20,10 @@ spec:
         - name: provision
           envFrom:
             - secretRef: {name: provision-bmc}
-            # PROVISION_ETCD_USERNAME and PROVISION_ETCD_PASSWORD, where etcd asks for them.
+            # This Secret holds PROVISION_ETCD_USERNAME and PROVISION_ETCD_PASSWORD, if etcd
+            # requires them.
             - secretRef: {name: provision-etcd-account, optional: true}
-          # The one that stands by is well, too. If it were not ready, no update would get past it.
+          # The standby must count as ready too. Otherwise it would block every rolling update.
           readinessProbe:
             exec: {command: [/usr/bin/provision, healthz]}
           volumeMounts:

@@ -1,5 +1,5 @@
-# Two controllers of one site on two nodes, with their state in etcd: one leads, the
-# other stands by.
+# This overlay runs two controllers for one site on two nodes, with their state in etcd. One is the
+# leader and the other is the standby.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: provision
@@ -10,7 +10,7 @@ configMapGenerator:
     files: [provision.yaml]
 patches:
   - path: deployment.yaml
-  # What is left on a host is nothing that must outlive the pod.
+  # The state is in etcd, so no local file has to outlive the pod.
   - patch: |
       $patch: delete
       apiVersion: v1

@@ -1,4 +1,5 @@
-# Not marked for installation: it is never powered, and boots its own disk.
+# This node is not marked for installation. Its power is never switched, and it boots from its own
+# disk.
 serial: S123456X0000001
 boardSerial: ZM123S000004
 ip: 10.20.0.14
