@@ -24,7 +24,7 @@ func TestSaysThatTheProgramsAreNotBuilt(t *testing.T) {
 
 func TestTakesAClustersAuthorityAndLeavesNothingRunning(t *testing.T) {
 	t.Parallel()
-	// The one that says whether the programs are there.
+	// This first start checks that the programs are installed.
 	kubeapi.StartForTest(t, "127.71.0.2")
 	ca, err := x509.NewSelfSignedCertificateAuthority(x509.ECDSA(true), x509.Organization("of-the-cluster"), x509.NotAfter(time.Now().Add(time.Hour)))
 	must(t, err)

@@ -10,12 +10,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// I11: the others go on, and the held node is reported with who holds it and why.
+// I11: the other nodes are upgraded, and the report says who holds the held node and why.
 func TestI11AnUpgradeLeavesAHeldNodeAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
-		w.onCall = func(name, host string) { // somebody holds it while another has its turn
+		w.onCall = func(name, host string) { // the node is put on hold while another node is upgraded
 			if name == "Upgrade" && host != w.boxes["w-2"].Host {
 				w.boxes["w-2"].Held = "mei holds it: fans"
 			}
@@ -34,7 +34,8 @@ func TestI11AnUpgradeLeavesAHeldNodeAlone(t *testing.T) {
 	})
 }
 
-// I11: a run does not go on with a node that was held since; without it, it does.
+// I11: a run cannot continue with a node that was put on hold in the meantime. It continues if that node is
+// excluded.
 func TestI11AnUpgradeDoesNotGoOnWithANodeThatWasHeldSince(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -62,7 +62,7 @@ func TestAPlanTellsOfTheUnfinishedRun(t *testing.T) {
 	})
 }
 
-// Ctrl-C in the middle of a reboot: the run ends soon, tells what is cordoned, and can be carried on.
+// After Ctrl-C during a reboot, the run ends soon, reports the cordoned nodes, and can be continued.
 func TestAnInterruptedRunGoesOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestAnInterruptedRunGoesOn(t *testing.T) {
 	})
 }
 
-// halfOpen are calls that a node never answers for a while after its reboot.
+// halfOpen simulates a node that leaves calls unanswered for a while after its reboot.
 type halfOpen struct {
 	*world
 	host  string

@@ -64,7 +64,7 @@ func (k kube) Cordon(ctx context.Context, node, _, why string) (ours bool, err e
 	return ours, err
 }
 
-// checkCordons: no more than allowed, no two of a chassis.
+// checkCordons checks that no more nodes are cordoned than allowed, and that no two of them share a chassis.
 func (k kube) checkCordons(b *box) {
 	workers := 0
 	for _, o := range k.boxes {
@@ -98,7 +98,7 @@ func (k kube) Drain(ctx context.Context, node string, _ time.Duration, progress 
 	})
 }
 
-// Attached: a driver takes a while to detach the volumes of pods that have gone.
+// Attached simulates a driver that takes a while to detach the volumes of deleted pods.
 func (k kube) Attached(ctx context.Context, node string) (volumes []string, err error) {
 	err = k.do(ctx, "Attached", node, func() error {
 		if b := k.box(node); time.Now().Before(b.detached) {

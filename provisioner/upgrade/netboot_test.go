@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// netBoots is upgrade.NetBoot over a world.
+// netBoots implements upgrade.NetBoot for a world.
 type netBoots struct{ *world }
 
 func (n netBoots) May(string, upgrade.Version) error { return nil }
@@ -49,8 +49,8 @@ func (n noNetBoot) Boot(context.Context, string, upgrade.Version) error {
 	return errors.New("not here")
 }
 
-// The new version is booted from the network, writes its boot assets itself, by
-// its own way, and is then booted from the disk.
+// The new version boots from the network, writes its boot assets through its own upgrade API, and then boots from
+// the disk.
 func TestNodesAreUpgradedByABootFromTheNetwork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestAFailedBootFromTheNetworkIsNamedAndCarriedOn(t *testing.T) {
 	})
 }
 
-// Wherever the controller dies, --continue ends it, with one boot from the network a node.
+// No matter when the controller dies, --continue finishes the upgrade with one network boot per node.
 func TestABootFromTheNetworkIsResumed(t *testing.T) {
 	t.Parallel()
 	for killAt := 1; ; killAt++ {

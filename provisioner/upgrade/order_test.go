@@ -23,13 +23,13 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestOrderHoldsItsRules over random clusters: every node once; no batch too
-// large, with two of a chassis, with two labels, or with a control plane and
-// another; canaries first; the leader last.
+// TestOrderHoldsItsRules checks the order for random clusters. Every node appears once. No batch is too large, has
+// two nodes of one chassis, mixes two labels, or has a control plane together with another node. Canaries come
+// first, and the leader comes last.
 func TestOrderHoldsItsRules(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(500) {
-		random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // a test is to be repeatable
+		random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // the test must be repeatable
 		turns := map[string]upgrade.Turn{}
 		size := random.IntN(20)
 		list := make([]upgrade.Turn, 0, size)

@@ -106,7 +106,7 @@ func TestAnUnhealthyClusterIsWaitedFor(t *testing.T) {
 	})
 }
 
-// A batch whose one node fails: what is touched is brought to its end, what is not stays so.
+// If one node of a batch fails, the nodes that have started are finished, and the others stay untouched.
 func TestAFailureLeavesItsBatchConsistent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

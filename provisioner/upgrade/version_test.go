@@ -65,7 +65,7 @@ func FuzzParseVersion(f *testing.F) {
 	})
 }
 
-// As Talos documents its supported upgrade paths (home-operations/tuppr#66).
+// The cases follow the supported upgrade paths that Talos documents (home-operations/tuppr#66).
 func TestPathGoesThroughTheNewestPatchOfEachMinor(t *testing.T) {
 	t.Parallel()
 	releases := versions(t, "v1.10.2", "v1.10.9", "v1.11.6", "v1.12.11", "v1.12.12", "v1.12.9", "v1.12.13-rc.1", "v1.13.9", "v1.13.4", "v1.15.0")

@@ -37,7 +37,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	for _, test := range []struct {
 		name, server string
 		endpoint     web.Endpoint
-		get, post    error // nil when it may
+		get, post    error // nil if the request is allowed
 	}{
 		{"no token", "tokens", web.Endpoint{}, web.ErrUnauthorized, web.ErrUnauthorized},
 		{"wrong token", "tokens", web.Endpoint{TokenFile: wrong}, web.ErrUnauthorized, web.ErrUnauthorized},
@@ -105,7 +105,7 @@ func TestACertificateOfAnotherAuthorityEndsTheHandshake(t *testing.T) {
 		roots := x509.NewCertPool()
 		roots.AddCert(ca.cert)
 		dialer := tls.Dialer{Config: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12,
-			// Sent although the daemon does not ask for one of that authority.
+			// The client sends this certificate although the daemon does not ask for one from that CA.
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &ours, nil }}}
 		conn, err := dialer.DialContext(t.Context(), "tcp", r.server.Addr().String())
 		if err != nil {
@@ -149,7 +149,7 @@ func raw(t *testing.T, r *running, request *http.Request) (int, string) {
 func TestAPageOfAnotherSiteCannotAsk(t *testing.T) {
 	t.Parallel()
 	admin := file(t, adminToken)
-	// The worst case: nothing but the request itself stands between a page and the daemon.
+	// This is the worst case: only the checks on the request itself protect the daemon from a web page.
 	open := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", InsecureLoopback: true, Hosts: []string{"admin.example"}})
 	withToken := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", TokenFile: admin})
 	onSocket := serve(t, newFake(), web.Options{Socket: socket(t)})
@@ -225,7 +225,7 @@ func TestTheSocketIsForItsOwnerWhateverItsMode(t *testing.T) {
 	}
 	answers := make(chan result)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with its goroutine
+		runtime.LockOSThread() // it is never unlocked, so the thread ends with its goroutine
 		answer, err := askAs(65534, r.opts.Socket)
 		answers <- result{answer, err}
 	}()
@@ -238,7 +238,7 @@ func TestTheSocketIsForItsOwnerWhateverItsMode(t *testing.T) {
 	}
 }
 
-// askAs asks as another user, which this thread remains.
+// askAs sends a request as another user. The thread keeps that user's ID afterwards.
 func askAs(uid int, path string) (string, error) {
 	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(uid)); errno != 0 {
 		return "", errno
@@ -259,8 +259,8 @@ func askAs(uid int, path string) (string, error) {
 	return string(answer[:n]), err
 }
 
-// A copy of the state is made to be put in the place of a state: who may only look
-// sees all of it by other calls, and cannot carry it away, nor keep it read for hours.
+// A backup is made to replace a state, so it needs full access. A read-only caller can see the same data through
+// other calls, but cannot download the state or keep a read of it open for hours.
 func TestABackupIsForWhoMayDoEverything(t *testing.T) {
 	t.Parallel()
 	admin, reader := file(t, adminToken), file(t, readToken)

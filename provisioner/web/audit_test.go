@@ -42,7 +42,7 @@ func TestAReloadTakesNewTokensAndKeepsTheOldOnesAfterAnError(t *testing.T) {
 	}
 }
 
-// Whatever is asked for with a wrong token counts, so that no answer helps to guess one.
+// Every request with a wrong token counts towards the limit, so that no response helps to guess a token.
 func TestWrongTokensHaveTheLimitOfTheLoginForm(t *testing.T) {
 	t.Parallel()
 	log := newLog()
@@ -109,7 +109,7 @@ func TestAnAuditLineForEveryPostAndNoTokenAnywhere(t *testing.T) {
 	if _, err := c.Runs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// A line is written after its answer: at the end there are all of them.
+	// Each line is written after its response, so the log is complete only when the server has stopped.
 	if err := r.end(); err != nil {
 		t.Fatal(err)
 	}

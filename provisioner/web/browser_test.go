@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// aDashboard shows what it knows; at /live it goes on until it is told to end.
+// aDashboard echoes the details of each request. At /live it streams until the request is cancelled.
 func aDashboard() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -104,7 +104,7 @@ func (b *browser) login(token, next string) answer {
 	return b.ask("POST", "/login", url.Values{"token": {token}, "next": {next}}.Encode())
 }
 
-// withDashboard is a server on loopback with both tokens and a dashboard.
+// withDashboard starts a server on loopback with both tokens and a dashboard.
 func withDashboard(t *testing.T, change ...func(*web.Options)) (*running, *fake) {
 	t.Helper()
 	o := web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, adminToken), ReadTokenFile: file(t, readToken), Dashboard: aDashboard()}

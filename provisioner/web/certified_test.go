@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// issueTo writes a client certificate of a unit, and its key.
+// issueTo writes a client certificate for an organizational unit, and its key.
 func (a *authority) issueTo(name, unit string) (certFile, keyFile string) {
 	a.t.Helper()
 	subject := pkix.Name{CommonName: name}
@@ -90,7 +90,7 @@ func TestATokenCountsBeforeACertificate(t *testing.T) {
 	}
 }
 
-// A connection that is kept does not outlive the authority that it was let in by.
+// An open connection loses its access when the CA that signed its certificate is removed.
 func TestACertificateOfAnAuthorityThatIsGoneCountsNoMore(t *testing.T) {
 	t.Parallel()
 	ca, next := newAuthority(t, "ca"), newAuthority(t, "next")

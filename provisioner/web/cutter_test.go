@@ -16,7 +16,8 @@ type cutter struct {
 	cuts    atomic.Int64
 }
 
-// newCutter cuts so many connections, each after some hundred or thousand bytes, without a word.
+// newCutter starts a proxy that silently cuts the given number of connections, each after a few hundred or thousand
+// bytes.
 func newCutter(t *testing.T, to string, number int64) *cutter {
 	t.Helper()
 	var lc net.ListenConfig
@@ -48,7 +49,7 @@ func newCutter(t *testing.T, to string, number int64) *cutter {
 	return c
 }
 
-// carry carries so many bytes of the answer.
+// carry forwards at most the given number of bytes of the response.
 func (c *cutter) carry(conn net.Conn, to string, most int64) {
 	defer func() { _ = conn.Close() }()
 	var d net.Dialer

@@ -102,7 +102,7 @@ func TestAHungDaemonIsNotAvailable(t *testing.T) {
 	t.Parallel()
 	path := socket(t)
 	var lc net.ListenConfig
-	mute, err := lc.Listen(t.Context(), "unix", path) // takes connections and says nothing
+	mute, err := lc.Listen(t.Context(), "unix", path) // it accepts connections and never responds
 	if err != nil {
 		t.Fatal(err)
 	}

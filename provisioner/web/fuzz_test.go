@@ -82,7 +82,7 @@ func FuzzEventQuery(f *testing.F) {
 	})
 }
 
-// isInvalid checks that an error is told as one of the asker, and is short enough to be logged.
+// isInvalid checks that an error is reported as a client error, and is short enough to be logged.
 func isInvalid(t *testing.T, err error) {
 	t.Helper()
 	if !errors.Is(err, web.ErrInvalid) {

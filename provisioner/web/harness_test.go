@@ -27,15 +27,15 @@ const (
 // patience is how long a test waits for what must happen.
 const patience = time.Minute
 
-// running is a server of a test.
+// running is a server that a test has started.
 type running struct {
 	t      *testing.T
 	server *web.Server
 	opts   web.Options
-	end    func() error // ends it and returns what Run did
+	end    func() error // stops the server and returns the result of Run
 }
 
-// serve starts a server until the test ends.
+// serve starts a server that runs until the test ends.
 func serve(t *testing.T, c web.Controller, o web.Options) *running {
 	t.Helper()
 	server, err := web.New(c, o)
@@ -69,7 +69,7 @@ func serve(t *testing.T, c web.Controller, o web.Options) *running {
 
 func (r *running) url(scheme string) string { return scheme + "://" + r.server.Addr().String() }
 
-// client is a client that tries again at once, and is patient with silence.
+// client returns a client that retries at once and waits a long time for a silent server.
 func client(t *testing.T, e web.Endpoint) *web.Client {
 	t.Helper()
 	c, err := web.NewClient(e)
@@ -81,7 +81,7 @@ func client(t *testing.T, e web.Endpoint) *web.Client {
 	return c
 }
 
-// socket is a path that is short enough, in a folder that goes away.
+// socket returns a path in a temporary folder that is short enough for a Unix socket.
 func socket(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "web")

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// log keeps what a server logs, of every level.
+// log records what a server logs at every level.
 type log struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -32,7 +32,7 @@ func (l *log) String() string {
 	return l.text.String()
 }
 
-// ownName is how a server calls the user of the tests on its socket.
+// ownName returns the name that a server gives the test's user on its socket.
 func ownName(t *testing.T) string {
 	t.Helper()
 	u, err := user.Current()

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// links are made over the socket, and used over TCP.
+// Login links are created over the socket and used over TCP.
 func TestALoginLink(t *testing.T) {
 	t.Parallel()
 	path := socket(t)
@@ -52,7 +52,7 @@ func TestALoginLink(t *testing.T) {
 			t.Error("the log holds the ticket")
 		}
 	}
-	// From a page of another site the browser sends no cookie on a redirect: it is sent on by a page.
+	// A browser that comes from another site sends no cookie on a redirect, so a page forwards it instead.
 	link, err := onSocket.Login(t.Context(), "read")
 	if err != nil {
 		t.Fatal(err)

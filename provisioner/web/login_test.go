@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// shown is what the dashboard of a test knows of a request.
+// shown holds the details of a request as the test dashboard saw them.
 type shown struct {
 	Method, Path, Query, Form string
 	Caller, LoginError        string
@@ -84,7 +84,7 @@ func TestALoginByToken(t *testing.T) {
 	for name, test := range map[string]struct {
 		tls    bool
 		token  string
-		cookie string // its beginning
+		cookie string // the prefix of the cookie
 		want   shown
 	}{
 		"admin":            {false, adminToken, "provision_session=", shown{Method: "GET", Path: "/", Caller: "token", MayAct: true, SignedIn: true}},

@@ -8,7 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// The profiles are the admin's alone: not those of who may look, nor a stranger's.
+// Only the admin may read the profiles. Read-only and unauthenticated callers may not.
 func TestProfilesAreForTheAdmin(t *testing.T) {
 	t.Parallel()
 	daemon := newFake()

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// live opens the stream of a page, or of the API, and returns what comes of it at its end.
+// live opens the stream of a page or of the API. The channel delivers the stream's content when it ends.
 func (b *browser) live(path string, headers ...string) <-chan string {
 	b.t.Helper()
 	request, err := http.NewRequestWithContext(context.WithoutCancel(b.t.Context()), http.MethodGet, b.base+path, http.NoBody)
@@ -87,7 +87,7 @@ func TestWhatATokenLetInEndsWithIt(t *testing.T) {
 		default:
 		}
 	}
-	// The server's end, and a logout, end the others.
+	// A logout and the server's shutdown end the other streams.
 	reader.ask("POST", "/logout", "")
 	if got := <-goOn["page"]; !strings.Contains(got, "data: off") {
 		t.Errorf("after the logout the page's stream ends with %q", got)

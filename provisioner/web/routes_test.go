@@ -8,7 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// metrics is a page of another package.
+// metrics stands in for a handler from another package.
 func metrics() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("up 1\n")) })
 }

@@ -79,7 +79,7 @@ func TestAPlanMayTakeLongerThanItsBody(t *testing.T) {
 	daemon := newFake()
 	daemon.block = make(chan struct{})
 	r := serve(t, daemon, web.Options{Socket: socket(t), RequestTimeout: 50 * time.Millisecond})
-	time.AfterFunc(200*time.Millisecond, func() { close(daemon.block) }) // the body's time is over by then
+	time.AfterFunc(200*time.Millisecond, func() { close(daemon.block) }) // the deadline for the body has passed by then
 	if _, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), web.RunRequest{Cluster: "prod"}); err != nil {
 		t.Errorf("a plan that takes its time ends with %v", err)
 	}

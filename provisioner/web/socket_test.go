@@ -41,7 +41,7 @@ func beADaemon(path string) error {
 	return server.Run(context.Background())
 }
 
-// startDaemon starts a process that serves, and returns when it does.
+// startDaemon starts a daemon process and waits until it serves.
 func startDaemon(t *testing.T, path string) *exec.Cmd {
 	t.Helper()
 	daemon := exec.CommandContext(t.Context(), os.Args[0])
@@ -146,7 +146,7 @@ func TestWhatIsInTheWayOfTheSocketIsNotRemoved(t *testing.T) {
 func TestOfManyDaemonsThatFindAStaleSocketOneGetsIt(t *testing.T) {
 	t.Parallel()
 	path := socket(t)
-	for range 60 { // the moment between looking and listening is short
+	for range 60 { // the window between checking the socket and listening is short
 		leaveStale(t, path)
 		var (
 			group sync.WaitGroup

@@ -24,7 +24,7 @@ func anEvent(i int) store.Event {
 	}
 }
 
-// collect streams until it has so many events, or to the end without a number.
+// collect reads the given number of events, or the whole stream if number is 0.
 func collect(ctx context.Context, c *web.Client, o web.StreamOptions, number int) ([]web.Event, error) {
 	errEnough := errors.New("enough")
 	var got []web.Event
@@ -40,7 +40,7 @@ func collect(ctx context.Context, c *web.Client, o web.StreamOptions, number int
 	return got, err
 }
 
-// are checks that events are those of these numbers, unchanged.
+// are checks that the events have the wanted numbers and are unchanged.
 func are(t *testing.T, got []web.Event, want []uint64) {
 	t.Helper()
 	if len(got) != len(want) {
@@ -63,7 +63,7 @@ func numbers(from, to uint64, keep func(store.Event) bool) []uint64 {
 	return list
 }
 
-// recorded is a daemon with events of these numbers.
+// recorded returns a daemon with events numbered from 1 to the given number.
 func recorded(to int) *fake {
 	daemon := newFake()
 	for i := 1; i <= to; i++ {
@@ -106,7 +106,7 @@ func TestNewEventsComeAsTheyHappen(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	next := uint64(0)
-	// Every event is recorded only when the one before has come: none waits for another.
+	// Each event is recorded only after the previous one has arrived, which shows that no event waits for the next.
 	err := c.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(e web.Event) error {
 		if next++; e.Seq != next {
 			return fmt.Errorf("event %d comes; want %d", e.Seq, next)
@@ -148,7 +148,7 @@ func TestAStreamThatIsCutGoesOnWithoutLossOrRepetition(t *testing.T) {
 	if cuts := proxy.cuts.Load(); cuts < 10 {
 		t.Errorf("the connection was cut %d times, so little is tested", cuts)
 	}
-	// One that only reads what there is must not take a cut for its end.
+	// A client that reads only the existing events must not mistake a cut connection for the end of the stream.
 	proxy.left.Store(20)
 	if got, err = collect(ctx, c, web.StreamOptions{}, 0); err != nil {
 		t.Fatal(err)
@@ -219,7 +219,7 @@ func TestASlowReaderIsCutOffAndKeepsNobodyWaiting(t *testing.T) {
 	are(t, got, numbers(1, all, nil))
 	until(t, "the slow reader to be cut off", func() bool { return daemon.streaming.Load() == 0 && r.server.OpenStreams() == 0 })
 	until(t, "the log to tell of it", func() bool { return strings.Contains(log.String(), "cut off") })
-	// What it did not read in time has no proper end.
+	// The response that the slow client did not read in time is truncated.
 	answer, err := http.ReadResponse(bufio.NewReader(slow), nil)
 	if err != nil {
 		t.Fatal(err)

@@ -36,14 +36,14 @@ func (r *recorder) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// since is what was written after so many bytes, and in how many writes in all.
+// since returns the output after the first n bytes, and the total number of writes.
 func (r *recorder) since(n int) (string, int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.text.String()[n:], r.frames
 }
 
-// await waits until a text was written after so many bytes, and returns all of what was.
+// await waits until text appears after the given offset, and returns all output from that offset.
 func (r *recorder) await(t *testing.T, after int, text string) string {
 	t.Helper()
 	timeout := time.After(20 * time.Second)
@@ -60,7 +60,7 @@ func (r *recorder) await(t *testing.T, after int, text string) string {
 	}
 }
 
-// showing is a board of so many nodes on a recorder of 120x50.
+// showing starts a board with the given number of nodes on a 120x50 recorder.
 func showing(t *testing.T, nodes int, change func(*Options)) (*Board, *recorder, func() (End, error)) {
 	t.Helper()
 	r := newRecorder()
@@ -97,7 +97,7 @@ func event(node int, message string) store.Event {
 	return store.Event{Time: noon.Add(-time.Minute), Run: "r", Cluster: "demo", Node: fmt.Sprintf("node-%05d", node), State: "Booting", Previous: "Booting", Message: message}
 }
 
-// A screen of 200 nodes is written once; then only what changes is.
+// A screen of 200 nodes is written once. After that, only changes are written.
 func TestOnlyWhatChangesIsWritten(t *testing.T) {
 	t.Parallel()
 	b, r, end := showing(t, 200, nil)
@@ -129,7 +129,7 @@ func TestOnlyWhatChangesIsWritten(t *testing.T) {
 	}
 }
 
-// Who has 10,000 nodes pays for those that are on the screen.
+// With 10,000 nodes, the board formats only those that are on the screen.
 func TestOnlyWhatIsSeenIsFormatted(t *testing.T) { //nolint:paralleltest // it counts allocations
 	few, all := many(100), many(10_000)
 	cost := func(m *model) float64 { return testing.AllocsPerRun(20, func() { m.view(noon) }) }
@@ -152,7 +152,7 @@ func TestNoColorMeansNoColor(t *testing.T) {
 	}
 }
 
-// keyboard gives keys to a board, and then nothing.
+// keyboard returns an input for a board, and a function that types keys into it.
 func keyboard(t *testing.T) (io.Reader, func(string)) {
 	t.Helper()
 	in, keys := io.Pipe()
@@ -199,7 +199,7 @@ func TestWhoWatchesLeaves(t *testing.T) {
 	}
 }
 
-// What is known of a node elsewhere is looked up when somebody looks at it.
+// The board looks up further facts about a node when the user opens the node.
 func TestFactsAreLookedUpWhenANodeIsOpened(t *testing.T) {
 	t.Parallel()
 	in, press := keyboard(t)
@@ -228,7 +228,7 @@ func TestFactsAreLookedUpWhenANodeIsOpened(t *testing.T) {
 	}
 }
 
-// blocked is a terminal that takes nothing.
+// blocked is a terminal whose writes block.
 type blocked struct{ until chan struct{} }
 
 func (b blocked) Write(p []byte) (int, error) {
@@ -236,7 +236,7 @@ func (b blocked) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A terminal that hangs holds up nobody who has something to show.
+// A terminal that hangs does not block callers that send updates.
 func TestNobodyWaitsForTheTerminal(t *testing.T) {
 	t.Parallel()
 	out := blocked{make(chan struct{})}
@@ -256,7 +256,7 @@ func TestNobodyWaitsForTheTerminal(t *testing.T) {
 	}
 }
 
-// A mistake in the drawing costs the board and nothing else.
+// A bug in the drawing code ends only the board.
 func TestAMistakeOfTheBoardIsAnErrorAndNotACrash(t *testing.T) {
 	t.Parallel()
 	calls := 0 // under the lock of the board

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Whoever watches sees since when nobody tells of the work, and how it ended: the clocks stand still then.
+// The board shows since when the daemon has been silent, or how the work ended. In both cases its clocks stop.
 func TestTheClocksStandStillWhenNobodyTellsOfTheWork(t *testing.T) {
 	t.Parallel()
 	m := newModel(Options{Title: "run r1 of demo, watching", Began: noon.Add(-time.Minute), Nodes: []Node{{Cluster: "demo", Name: "node-01", State: "Booting", Since: noon.Add(-time.Minute)}}})

@@ -35,7 +35,7 @@ func TestFormsDoWhatTheySay(t *testing.T) {
 	if diff := cmp.Diff(want, holds[len(holds)-1]); len(holds) != 2 || diff != "" {
 		t.Errorf("the hold (-want +got):\n%s", diff)
 	}
-	// The page that follows shows it, however fresh the picture before was.
+	// The next page shows the hold, even if the previous snapshot is still fresh.
 	if said := words(p.get("/nodes/k8s-prod/node-01?done=held")); !strings.Contains(said, "Held. No run touches this node") || !strings.Contains(said, "on hold a new disk by token") {
 		t.Errorf("the page after a hold says: %s", said)
 	}
@@ -61,7 +61,7 @@ func TestAnUpgradeIsStoppedWhereTheDaemonWorksOnIt(t *testing.T) {
 	data := ofTwelve()
 	data.Upgrades = []web.UpgradeInfo{
 		{ID: "u1", Cluster: "k8s-prod", Target: "v1.14.0", Started: moment, Active: true, By: "token"},
-		{ID: "u2", Cluster: "k8s-stage", Target: "v1.14.0", Started: moment}, // another process does
+		{ID: "u2", Cluster: "k8s-stage", Target: "v1.14.0", Started: moment}, // another process runs this upgrade
 	}
 	p := serve(t, data, nil)
 	for id, form := range map[string]bool{"u1": true, "u2": false} {

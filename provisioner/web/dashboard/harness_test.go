@@ -17,13 +17,13 @@ import (
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
-// moment is when the fleets of these tests are.
+// moment is the current time for the fleets in these tests.
 var moment = time.Date(2026, 11, 30, 21, 30, 0, 0, time.UTC)
 
-// patience bounds every wait of these tests: one that needs it has failed.
+// patience limits every wait in these tests. A test that reaches the limit fails.
 const patience = time.Minute
 
-// pages are a server of the pages for one viewer.
+// pages is a dashboard server for one viewer.
 type pages struct {
 	t       *testing.T
 	control *dashboardtest.Control
@@ -36,7 +36,7 @@ func admin(context.Context) dashboard.Viewer {
 
 func reader(context.Context) dashboard.Viewer { return dashboard.Viewer{Name: "read token"} }
 
-// serve serves the pages of what a daemon knows; change may set other options.
+// serve starts a dashboard for the given daemon data. change may set other options.
 func serve(t *testing.T, data dashboardtest.Data, change func(*dashboard.Options)) *pages {
 	t.Helper()
 	o := dashboard.Options{
@@ -63,16 +63,16 @@ func ofTwelve() dashboardtest.Data {
 	return dashboardtest.Fleet(dashboardtest.Size{Clusters: 2, Nodes: 12}, moment)
 }
 
-// direct follows no redirect: a test looks at it.
+// direct does not follow redirects, so that tests can inspect them.
 var direct = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
-// answer is what comes before a page.
+// answer is a response without its body.
 type answer struct {
 	StatusCode int
 	Header     http.Header
 }
 
-// do asks for something, and reads the answer.
+// do sends a request and reads the response.
 func (p *pages) do(method, path, form string) (answer, string) {
 	p.t.Helper()
 	r, err := http.NewRequestWithContext(p.t.Context(), method, p.url+path, strings.NewReader(form))
@@ -106,12 +106,12 @@ func (p *pages) get(path string) string {
 
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// words is what a page says, without its tags.
+// words returns the text of a page without its tags.
 func words(html string) string {
 	return strings.Join(strings.Fields(tags.ReplaceAllString(html, " ")), " ")
 }
 
-// nodesIn are the nodes of a table, in order.
+// nodesIn returns the nodes of a table, in order.
 func nodesIn(html string) (ids []string) {
 	for _, m := range regexp.MustCompile(`data-node="([^"]*)"`).FindAllStringSubmatch(html, -1) {
 		ids = append(ids, m[1])
@@ -122,7 +122,7 @@ func nodesIn(html string) (ids []string) {
 // follower reads the stream of a page.
 type follower struct {
 	t        *testing.T
-	messages chan string // what each update holds; closed at the end
+	messages chan string // the content of each update; closed at the end
 	cancel   context.CancelFunc
 	status   int
 }
@@ -168,7 +168,7 @@ func (p *pages) follow(page string) *follower {
 	return f
 }
 
-// next is the next update.
+// next returns the next update.
 func (f *follower) next() string {
 	f.t.Helper()
 	select {
@@ -183,7 +183,7 @@ func (f *follower) next() string {
 	return ""
 }
 
-// news is the next update that is more than a heartbeat.
+// news returns the next update that is not a heartbeat.
 func (f *follower) news() string {
 	f.t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
@@ -222,7 +222,7 @@ func newClock(at time.Time) *clock {
 func (c *clock) now() time.Time      { return time.Unix(0, c.at.Load()) }
 func (c *clock) add(d time.Duration) { c.at.Add(int64(d)) }
 
-// ended is the context of a request whose asker is gone: a stream sends what there is, and ends.
+// ended is the context of a request whose client has left. With it, a stream sends the current data and ends.
 var ended = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
-// change brings a node into a state, and tells of it.
+// change moves a node to a state and publishes the event.
 func change(p *pages, i int, state, message string) {
 	p.control.Change(func(d *dashboardtest.Data) {
 		d.Nodes[i].State, d.Nodes[i].Message, d.Nodes[i].Error = state, message, ""
@@ -28,7 +28,7 @@ func (p *pages) event(i int, state, message string) store.Event {
 
 var swapIDs = regexp.MustCompile(`<template><[a-z0-9]+ hx-swap-oob="true" id="([^"]*)"`)
 
-// changed are the ids of the elements of an update, but for the time and the counts of the navigation.
+// changed returns the IDs of the elements in an update, except the time and the navigation counts.
 func changed(message string) (ids []string) {
 	for _, m := range swapIDs.FindAllStringSubmatch(message, -1) {
 		if m[1] != "beat" && !strings.HasPrefix(m[1], "nav-count") {
@@ -53,7 +53,7 @@ func TestARowThatChangesIsSentAlone(t *testing.T) {
 	if !strings.Contains(m, `id="nodes-bar"`) || strings.Contains(m, `id="nodes-counts"`) {
 		t.Errorf("the bar is to follow at once, and what is read aloud calmly: %v", changed(m))
 	}
-	// Another cluster's node is no news here.
+	// A change to a node of another cluster does not update this page.
 	change(p, 8, "Booting", "elsewhere")
 	for range 3 {
 		if m := f.next(); strings.Contains(m, "elsewhere") || len(nodesIn(m)) > 0 {
@@ -104,7 +104,7 @@ func TestEachPageIsFollowed(t *testing.T) {
 		"/unknown": "unknown-rows", "/collisions": "collision-list", "/inventory": "77", "/runs/upgrade-1": "Rebooting",
 	} {
 		m := streams[path].news()
-		for !strings.Contains(m, want) { // patience is in news
+		for !strings.Contains(m, want) { // news enforces the timeout
 			m = streams[path].news()
 		}
 	}
@@ -125,7 +125,7 @@ func TestAStormOfEventsIsOneUpdateAPace(t *testing.T) {
 	for i := range 300 {
 		change(p, i%90, "Booting", fmt.Sprintf("step %d", i))
 		if i%10 == 0 {
-			time.Sleep(10 * time.Millisecond) // events come over time: it is what is tested
+			time.Sleep(10 * time.Millisecond) // the test needs events that are spread over time
 		}
 	}
 	last := fmt.Sprintf("step %d", 299)
@@ -139,7 +139,7 @@ func TestAStormOfEventsIsOneUpdateAPace(t *testing.T) {
 		}
 		most = max(most, updates)
 	}
-	// The picture is taken once for all viewers, at most every 400 ms.
+	// The snapshot is taken once for all viewers, at most every 400 ms.
 	took := time.Since(began)
 	if limit := int(took/pace) + 2; most > limit {
 		t.Errorf("%d updates in %s, want at most %d", most, took, limit)
@@ -149,14 +149,14 @@ func TestAStormOfEventsIsOneUpdateAPace(t *testing.T) {
 	}
 }
 
-// A picture of the fleet that is shared may be older than the event that a viewer was told of.
+// The shared snapshot of the fleet may be older than the event that a viewer received.
 func TestWhatIsShownIsNotOlderThanItsEvent(t *testing.T) {
 	t.Parallel()
 	p := serve(t, ofTwelve(), func(o *dashboard.Options) { o.Heartbeat = time.Hour })
 	f := p.follow("/clusters/k8s-prod")
 	f.next()
 	for i := range 3 {
-		p.get("/") // which has a fresh picture taken
+		p.get("/") // this request takes a fresh snapshot
 		change(p, 0, "Booting", fmt.Sprintf("step %d", i))
 		if m := f.news(); !strings.Contains(m, fmt.Sprintf("step %d", i)) {
 			t.Errorf("after event %d the viewer is told %v", i, changed(m))
