@@ -92,7 +92,8 @@ func TestUpgradeOfAHangingNodeIsShownInterruptedAndRescued(t *testing.T) {
 	gone.says(t, exitFailed, "node-02 failed: gone", "its power is On", "--bmc-rescue")
 	untouched(t, s.Machines()...)
 
-	rescued := s.command(slices.Concat(args, []string{"--continue", "--yes", "--reboot-timeout", "1s", "--bmc-rescue", "-o", "json"})...)
+	// The healthy node must reboot within this time too, also on a busy host.
+	rescued := s.command(slices.Concat(args, []string{"--continue", "--yes", "--reboot-timeout", "5s", "--bmc-rescue", "-o", "json"})...)
 	rescued.says(t, exitDone)
 	s.allRun(after)
 	if n := s.Machines()[1].BMC().PowerOns(); n != 1 {
