@@ -64,7 +64,7 @@ func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Ev
 			return nil
 		})
 		if follow && ctx.Err() != nil {
-			return nil // Ctrl-C is how a person stops following
+			return nil //nolint:nilerr // Ctrl-C is how a person stops following
 		}
 		return err
 	})

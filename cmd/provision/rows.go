@@ -30,9 +30,9 @@ func plannedRows(p provisioner.Plan, records []store.Node) []board.Node {
 		if n.Action == provisioner.ActionSkip {
 			continue
 		}
-		row := board.Node{
-			Cluster: n.Cluster, Name: n.Node, State: string(provisioner.Pending), Goal: string(n.Until.State()),
-			Message: n.Reason, Facts: planFacts(n),
+		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(provisioner.Pending), Message: n.Reason, Facts: planFacts(n)}
+		if n.Until != "" {
+			row.Goal = string(n.Until.State())
 		}
 		r, begun := known[n.Node]
 		switch {
