@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -68,6 +70,11 @@ func TestALeaderThatWakesUpWithinAnOrderToABMCDoesNotGiveIt(t *testing.T) {
 		Method: http.MethodGet, Path: "/redfish/v1/Systems/1/ResetActionInfo", Times: 1,
 		Action: redfishtest.Call(func(*redfishtest.Service) {
 			leader.signal(syscall.SIGSTOP)
+			// On a busy host, some threads run on after the signal, and would still read this answer.
+			var info unix.Siginfo
+			if err := unix.Waitid(unix.P_PID, leader.process.Process.Pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil); err != nil {
+				t.Errorf("wait until the leader has stopped: %v", err)
+			}
 			close(stopped)
 		}),
 	})
