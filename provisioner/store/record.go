@@ -65,6 +65,10 @@ type Node struct {
 	TalosVersion string `json:"talosVersion,omitempty"`
 	// TalosFacts are what Talos reported about the machine when it was last confirmed.
 	TalosFacts identity.Facts `json:"talosFacts,omitzero"`
+	// BootMAC belongs to the card that last asked for the install script. All runs keep this value.
+	BootMAC string `json:"bootMAC,omitempty"`
+	// Hardware is nil until the machine was seen in maintenance. All runs keep this value.
+	Hardware *Hardware `json:"hardware,omitempty"`
 
 	// Usual is how long machines of its model stay in State. A daemon tells it of nodes that are worked on;
 	// it is never stored.
