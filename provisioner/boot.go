@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // bootStage is how far a node has booted since it was powered on. Its own requests show that (I4).
@@ -205,114 +202,6 @@ func (n *node) followBoot() transition {
 		message = "has rebooted after its wipe, and boots again to be installed: " + message
 	}
 	return transition{State: Booting, Step: step(seen.stage), Message: message}
-}
-
-// noteSource stores the address from DHCP of a node that is not confirmed yet. Otherwise a
-// controller that continues would not know where the node is.
-func (n *node) noteSource(r *store.Node) {
-	if n.IP == "" && !r.SeenInMaintenance && n.seen.source.IsValid() {
-		r.Address = n.seen.source.String()
-	}
-}
-
-// host returns where the Talos API of the node is asked. This is its static address, or else the
-// address of its latest request.
-func (n *node) host() string {
-	if n.IP != "" {
-		return n.IP
-	}
-	if source := n.observed().source; source.IsValid() {
-		return source.String()
-	}
-	return n.snapshot().Address
-}
-
-// lastHost returns where the Talos API of a node is asked that may not be part of a run. Without a static
-// address, this is the last one that is known, or "".
-func (c *Controller) lastHost(n inventory.Node) string {
-	if n.IP != "" {
-		return n.IP
-	}
-	if working := c.lookup(n.ID()); working != nil {
-		return working.host()
-	}
-	if c.opts.Store != nil {
-		if record, found, err := c.opts.Store.Node(n.Cluster, n.Name); err == nil && found && record.Address != "" {
-			return record.Address
-		}
-	}
-	return leasedTo(c.leases(), n.MACs)
-}
-
-// hosts returns where the Talos API of an installed node may be. Without a static address, there
-// are two places: its latest lease, and the address where it was confirmed. Talos identifies itself
-// to DHCP differently than iPXE, and may get another address (siderolabs/talos#11661, #10909).
-func (n *node) hosts() []string {
-	if n.IP != "" {
-		return []string{n.IP}
-	}
-	var hosts []string
-	if source := n.observed().source; source.IsValid() {
-		hosts = append(hosts, source.String())
-	}
-	if known := n.snapshot().Address; known != "" && !slices.Contains(hosts, known) {
-		hosts = append(hosts, known)
-	}
-	return hosts
-}
-
-// rememberAddress notes where the node answered, and in which version.
-func (n *node) rememberAddress(host, version string) {
-	n.amend(func(r *store.Node) { r.Address, r.TalosVersion = host, version })
-}
-
-// probe asks the Talos API of the node once. The zero transition means that the node is not up yet.
-func (n *node) probe(ctx context.Context) (transition, error) {
-	host := n.host()
-	if host == "" {
-		return transition{}, nil
-	}
-	o := n.c.opts.Prober.Probe(ctx, host)
-	if err := ctx.Err(); err != nil {
-		return transition{}, err
-	}
-	switch o.State {
-	case talos.Maintenance:
-		if n.bootedOver && n.c.confirm(n.Node, o) == "" {
-			return transition{}, failed(CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance at %s. Nothing was written", host)
-		}
-		if n.lastObstacle = n.c.confirm(n.Node, o); n.lastObstacle != "" {
-			return transition{}, nil
-		}
-		n.takeBackBoot(ctx)
-		n.rememberAddress(host, o.Version)
-		n.amend(func(r *store.Node) { r.SeenInMaintenance, r.TalosFacts = true, o.Facts })
-		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
-	case talos.Configured:
-		if n.runsFetchedConfig(ctx, host) {
-			return n.mayHaveFetched(), nil
-		}
-		loaded := stages[n.observed().stage].rank >= stages[stageInitramfs].rank
-		if n.bootedOver && loaded {
-			n.rememberAddress(host, n.TalosVersion)
-			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
-		}
-		if loaded {
-			return n.cameUpConfigured()
-		}
-		n.lastObstacle = "a configured Talos answers at " + host + ", and it is not known whose"
-	case talos.Unreachable:
-		return transition{}, n.checkOtherAddress(ctx)
-	}
-	return transition{}, nil
-}
-
-// confirmation is the message for a confirmed node.
-func confirmation(host string, o talos.Observation) string {
-	if o.Version == "" {
-		return "Talos is up in maintenance at " + host
-	}
-	return fmt.Sprintf("Talos %s is up in maintenance at %s", o.Version, host)
 }
 
 // bootFailed decides what happens after the boot timeout. The node gets another attempt if its
