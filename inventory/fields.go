@@ -100,6 +100,10 @@ var fields = []field{
 		doc: "Serial of the motherboard (SMBIOS type 2). It tells the boards of one chassis apart.",
 	},
 	{
+		path: "bootTimeout", format: timeoutFormat, example: "30m", set: func(n *Node, v value) { n.BootTimeout = v.text },
+		doc: "How long each stage of this machine's boot may take, its self-test included. It replaces budgets.bootTimeout of provision.yaml.",
+	},
+	{
 		path: "cluster", format: clusterFormat, example: "k8s-prod", set: func(n *Node, v value) { n.Cluster = v.text },
 		doc: "Cluster of the node, when it is not the first folder of its path.",
 	},

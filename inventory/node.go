@@ -55,6 +55,9 @@ type Node struct {
 
 	// LocalBoot is how iPXE sends the machine to its own disk. "" means auto.
 	LocalBoot string `json:"localBoot,omitempty"`
+	// BootTimeout limits each stage of a boot, in the form of time.ParseDuration. "" means the limit
+	// of the controller.
+	BootTimeout string `json:"bootTimeout,omitempty"`
 
 	// MachineConfig, ConfigPatches and Talosconfig are paths as they are written.
 	// provisioner/machineconfig reads the files.

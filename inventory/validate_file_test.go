@@ -18,7 +18,9 @@ type fileCase struct{ content, want string }
 // fileCases have errors that a single file shows.
 var fileCases = map[string]fileCase{
 	"unknown key in bmc":                    {"bmc: {addresss: 10.0.0.1}", "1:7: error: unknown key bmc.addresss; did you mean bmc.address?"},
-	"unknown key, near none":                {"colour: red", "1:1: error: unknown key colour; the keys here are arch, bmc, boardSerial, cluster, configPatches, dns0, dns1, gateway, install, interface, ip, kernelArgs, kubernetesVersion, labels, localBoot, mac, machineConfig, macs, netmask, ntp, schematic, schematicID, secureBoot, serial, talosVersion, talosconfig, upgrade, uuid, vlan"},
+	"boot timeout":                          {"bootTimeout: 1h30m", ""},
+	"boot timeout without a unit":           {"bootTimeout: 30", `1:14: error: bootTimeout "30" is not a timeout; write a duration from 1s to 24h, like 30m`},
+	"unknown key, near none":                {"colour: red", "1:1: error: unknown key colour; the keys here are arch, bmc, boardSerial, bootTimeout, cluster, configPatches, dns0, dns1, gateway, install, interface, ip, kernelArgs, kubernetesVersion, labels, localBoot, mac, machineConfig, macs, netmask, ntp, schematic, schematicID, secureBoot, serial, talosVersion, talosconfig, upgrade, uuid, vlan"},
 	"key of a section":                      {"passwordEnv: BMC_PASSWORD", "1:1: error: unknown key passwordEnv; did you mean bmc.passwordEnv? Write passwordEnv below bmc:"},
 	"dotted key":                            {"bmc.address: 10.0.0.1", "1:1: error: unknown key bmc.address; did you mean bmc.address? Write address below bmc:"},
 	"key outside of bmc":                    {"bmc: {vlan: 1}", "1:7: error: unknown key bmc.vlan; did you mean vlan? It belongs outside of bmc"},
