@@ -5,7 +5,6 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
-	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // bootsKept limits the record of a machine that boots again and again.
@@ -80,7 +79,7 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	booted := Booted{Target: boot.Target, URI: boot.HTTPBootURI}
 	nth := m.beginBoot()
 	delays := m.fleet.config.random(drawBoot, m.index, nth)
-	if clock.Sleep(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
+	if m.post.pass(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
 		return false
 	}
 	silent := m.silent(nth)
@@ -103,7 +102,7 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if booted.Source == "" {
 		return false
 	}
-	if clock.Sleep(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
+	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
 		return false
 	}
 	return m.runTalos(ctx, booted)

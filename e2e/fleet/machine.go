@@ -63,6 +63,8 @@ type Machine struct {
 	ledger  ledger
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
+	// post and kernel are where a test can pause a boot.
+	post, kernel gate
 
 	mu      sync.Mutex
 	off     context.CancelFunc // set while the power is on

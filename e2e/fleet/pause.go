@@ -1,0 +1,70 @@
+package fleet
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+)
+
+// PausePOST keeps the machine in its self-test, on every boot, until resume is called. A test that
+// acts during a self-test uses it instead of a long Config.POST, which a busy host outlasts.
+func (m *Machine) PausePOST() (resume func()) { return m.post.pause() }
+
+// PauseKernel does the same between the start of the kernel and the start of the Talos API.
+func (m *Machine) PauseKernel() (resume func()) { return m.kernel.pause() }
+
+// PausePOST keeps all machines in their self-tests until resume is called.
+func (f *Fleet) PausePOST() (resume func()) {
+	machines := f.Machines()
+	for _, m := range machines {
+		m.post.pause()
+	}
+	return func() {
+		for _, m := range machines {
+			m.post.resume()
+		}
+	}
+}
+
+// gate is the end of a stage of a boot. The zero value is open.
+type gate struct {
+	mu     sync.Mutex
+	opened chan struct{} // nil unless the stage is paused
+}
+
+func (g *gate) pause() (resume func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.opened == nil {
+		g.opened = make(chan struct{})
+	}
+	return g.resume
+}
+
+func (g *gate) resume() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.opened != nil {
+		close(g.opened)
+		g.opened = nil
+	}
+}
+
+// pass waits for the duration of the stage, and then for as long as the stage is paused.
+func (g *gate) pass(ctx context.Context, duration time.Duration) error {
+	if err := clock.Sleep(ctx, duration); err != nil {
+		return err
+	}
+	g.mu.Lock()
+	opened := g.opened
+	g.mu.Unlock()
+	if opened != nil {
+		select {
+		case <-opened:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
