@@ -1,4 +1,5 @@
-// Package needs decides what a test does if the host lacks something that it needs.
+// Package needs marks the tests that need more than Go, an ordinary user and a few seconds.
+// `make test` sets -short, which skips them on every host, and `make e2e` runs them.
 package needs
 
 import (
@@ -8,7 +9,15 @@ import (
 	"testing"
 )
 
-// Lacking skips the test because this host lacks something. With E2E=required, which `make test`
+// E2E leaves the test to `make e2e`. The reason completes the sentence "The test ...".
+func E2E(t testing.TB, reason string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("left to `make e2e`: the test %s", reason)
+	}
+}
+
+// Lacking skips the test because this host lacks something. With E2E=required, which `make e2e`
 // sets, the test fails, because a silent skip would look like a pass.
 func Lacking(t testing.TB, format string, args ...any) {
 	t.Helper()
@@ -18,15 +27,25 @@ func Lacking(t testing.TB, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
-// Program finds a program in the PATH, in the folders where Debian keeps programs for the
-// administrator, or in the given folders. If there is none, it calls Lacking.
+// Root leaves the test to `make e2e`, and calls Lacking if the user is not root.
+func Root(t testing.TB) {
+	t.Helper()
+	E2E(t, "needs root")
+	if os.Geteuid() != 0 {
+		Lacking(t, "the test needs root")
+	}
+}
+
+// Program leaves the test to `make e2e`. It finds a program in the PATH, in the folders where Debian
+// keeps programs for the administrator, or in the given folders. If there is none, it calls Lacking.
 func Program(t testing.TB, name string, folders ...string) string {
 	t.Helper()
+	E2E(t, "needs "+name)
 	for _, folder := range append([]string{"", "/usr/sbin", "/sbin"}, folders...) {
 		if found, err := exec.LookPath(filepath.Join(folder, name)); err == nil {
 			return found
 		}
 	}
-	Lacking(t, "%s is missing: run e2e/deps.sh", name)
+	Lacking(t, "%s is missing: run `make deps`", name)
 	return ""
 }
