@@ -51,6 +51,14 @@ func checkIP(v string) *problem {
 	return nil
 }
 
+// checkAddress accepts an address with or without a prefix length.
+func checkAddress(v string) *problem {
+	if prefix, err := netip.ParsePrefix(v); err == nil && prefix.Bits() > 0 || checkIP(v) == nil {
+		return nil
+	}
+	return wrong(RuleInvalid, "write it like 192.168.100.1, 192.168.100.1/24 or fd00::1/64", "%q is not an IP address", v)
+}
+
 // checkNetmask accepts a dotted mask or a number of bits, as Talos does.
 func checkNetmask(v string) *problem {
 	if _, ok := MaskBits(v); !ok {
@@ -94,10 +102,36 @@ func checkVLAN(v string) *problem {
 	return nil
 }
 
-func checkInterface(v string) *problem {
+// Every IPv4 host must take packets of 576 bytes (RFC 791), and none is longer than 65,535.
+const minMTU, maxMTU = 576, 65535
+
+func checkMTU(v string) *problem {
+	mtu, err := strconv.Atoi(v)
+	if err != nil || mtu < minMTU || mtu > maxMTU || strconv.Itoa(mtu) != v {
+		return wrong(RuleInvalid, "write a number from 576 to 65535, like 9000", "%q is not an MTU", v)
+	}
+	return nil
+}
+
+var diskPattern = regexp.MustCompile(`^/dev/[!-~]+$`)
+
+func checkDisk(v string) *problem {
+	if diskPattern.MatchString(v) {
+		return nil
+	}
+	return wrong(RuleInvalid, "write its path, like /dev/sda or /dev/disk/by-id/…", "%q is not a disk", v)
+}
+
+var macPattern = regexp.MustCompile(`^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$`)
+
+// checkCard accepts the name of a link or a MAC.
+func checkCard(v string) *problem {
+	if macPattern.MatchString(v) {
+		return checkMAC(v)
+	}
 	const longest = 15 // IFNAMSIZ without its NUL
-	if v == "" || len(v) > longest || strings.ContainsFunc(v, unicode.IsSpace) || strings.ContainsAny(v, ":/") {
-		return wrong(RuleInvalid, "write the name that Linux gives it, like ens1 or enx0cc47a000001", "%q is not a network interface", v)
+	if v == "" || len(v) > longest || strings.ContainsFunc(v, unicode.IsSpace) || strings.ContainsAny(v, ":/,") {
+		return wrong(RuleInvalid, "write the name that Linux gives it, like ens1, or its MAC", "%q is not a network interface", v)
 	}
 	return nil
 }

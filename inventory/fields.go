@@ -1,6 +1,9 @@
 package inventory
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
@@ -99,6 +102,15 @@ var fields = []field{
 		path: "boardSerial", format: serialFormat, example: "ZM123S000004", set: func(n *Node, v value) { n.BoardSerial = v.text },
 		doc: "Serial of the motherboard (SMBIOS type 2). It tells the boards of one chassis apart.",
 	},
+	{path: "bond", kind: section, example: "{members: [ens1f0, ens1f1], mode: 802.3ad}", doc: "Several cards that carry ip together. The bond is called bond0, unless interface gives it another name that begins with bond."},
+	{
+		path: "bond.members", kind: list, format: cardFormat, example: "[ens1f0, 0c:c4:7a:00:00:02]", set: func(n *Node, v value) { n.Bond.Members = v.list },
+		doc: "Cards of the bond, each by its name or its MAC.",
+	},
+	{
+		path: "bond.mode", format: bondModeFormat, example: "active-backup", set: func(n *Node, v value) { n.Bond.Mode = v.text },
+		doc: "Mode of the bond as Linux names it. The default is 802.3ad, which is LACP.",
+	},
 	{
 		path: "bootTimeout", format: timeoutFormat, example: "30m", set: func(n *Node, v value) { n.BootTimeout = v.text },
 		doc: "How long each stage of this machine's boot may take, its self-test included. It replaces budgets.bootTimeout of provision.yaml.",
@@ -128,12 +140,16 @@ var fields = []field{
 		doc: "Whether the node may be installed. A run never powers a node without it, and the node boots its own disk.",
 	},
 	{
-		path: "interface", format: interfaceFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },
-		doc: "Network interface that gets ip, as Linux names it. Without it Talos takes the first.",
+		path: "installDisk", format: diskFormat, example: "/dev/nvme0n1", set: func(n *Node, v value) { n.InstallDisk = v.text },
+		doc: "Disk on which Talos is installed. The node patch of `provision cluster init` puts it into the machine config.",
 	},
 	{
-		path: "ip", format: ipFormat, example: "10.20.0.11", set: func(n *Node, v value) { n.IP = v.text },
-		doc: "Address of the node, without a mask. Without it the node boots with DHCP.",
+		path: "interface", format: cardFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },
+		doc: "Network card that gets ip, by its name in Linux or its MAC. The default is the card that booted.",
+	},
+	{
+		path: "ip", format: addressFormat, example: "10.20.0.11", set: func(n *Node, v value) { n.IP, n.Netmask, _ = strings.Cut(v.text, "/") },
+		doc: "Address of the node. A prefix length, as in 10.20.0.11/24, takes the place of netmask. Without an address the node boots with DHCP.",
 	},
 	{
 		path: "kernelArgs", format: argsFormat, example: "talos.platform=metal slab_nomerge pti=on console=tty0", set: func(n *Node, v value) { n.KernelArgs = v.text },
@@ -164,7 +180,11 @@ var fields = []field{
 		doc: "Several MACs of the host's network cards. mac adds one more.",
 	},
 	{
-		path: "netmask", format: netmaskFormat, example: "255.255.255.0", set: func(n *Node, v value) { n.Netmask = v.text },
+		path: "mtu", format: mtuFormat, example: "9000", set: func(n *Node, v value) { n.MTU = v.text },
+		doc: "MTU of the card or bond that gets ip, and of its VLAN.",
+	},
+	{
+		path: "netmask", format: netmaskFormat, example: "255.255.255.0", set: func(n *Node, v value) { n.Netmask = cmp.Or(n.Netmask, v.text) },
 		doc: "Netmask of ip, dotted or as a number of bits.",
 	},
 	{
@@ -204,8 +224,12 @@ var fields = []field{
 		doc: "SMBIOS UUID of the machine, in either byte order.",
 	},
 	{
+		path: "vip", format: ipFormat, example: "10.20.0.10", set: func(n *Node, v value) { n.VIP = v.text },
+		doc: "Virtual IP that the control planes share, in the network of ip. Workers ignore it.",
+	},
+	{
 		path: "vlan", format: vlanFormat, example: "1234", set: func(n *Node, v value) { n.VLAN = v.text },
-		doc: "VLAN of ip on interface, from 1 to 4094.",
+		doc: "Tagged VLAN of ip on its card or bond, from 1 to 4094.",
 	},
 }
 

@@ -27,12 +27,15 @@ var (
 	archFormat     = enumerated("amd64", "arm64")
 	bootFormat     = enumerated("pxe", "uefi-http", "virtual-media")
 	bootModeFormat = enumerated("uefi", "legacy")
+	bondModeFormat = enumerated("802.3ad", "active-backup", "balance-rr", "balance-xor", "broadcast", "balance-tlb", "balance-alb")
 	// localBootFormat lists the methods of the boot scripts.
 	localBootFormat = enumerated("auto", "exit1", "exit0", "sanboot", "http404", "poweroff")
 
 	ipFormat         = format{checkIP, pattern(`^(` + ipv4 + `|` + ipv6 + `)$`)}
 	hostFormat       = format{checkHost, schema{Type: anyScalar, Pattern: `^(` + host + `|` + ipv6 + `)$`}}
-	interfaceFormat  = format{checkInterface, schema{Type: anyScalar, Pattern: `^[^\s:/]{1,15}$`}}
+	addressFormat    = format{checkAddress, pattern(`^(` + ipv4 + `(/([1-9]|[12][0-9]|3[0-2]))?|` + ipv6 + `(/[1-9][0-9]{0,2})?)$`)}
+	cardFormat       = format{checkCard, schema{Type: anyScalar, Pattern: `^([^\s:/,]{1,15}|([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2})$`}}
+	diskFormat       = format{checkDisk, pattern(diskPattern.String())}
 	pathFormat       = format{checkPath, schema{Type: anyScalar, Pattern: `^[^\s]([^\r\n]*[^\s])?$`}}
 	clusterFormat    = format{checkCluster, schema{Type: anyScalar, Pattern: `^[^\s/\\]+$`}}
 	schematicFormat  = format{checkSchematic, pattern(`^[0-9a-f]{64}$`)}
@@ -54,6 +57,7 @@ var (
 		{Enum: dottedMasks()},
 		pattern(`^` + ipv6 + `$`),
 	}}}
+	mtuFormat  = format{checkMTU, schema{AnyOf: []schema{{Type: "integer", Minimum: minMTU, Maximum: maxMTU}, pattern(`^[1-9][0-9]{2,4}$`)}}}
 	vlanFormat = format{checkVLAN, schema{AnyOf: []schema{
 		{Type: "integer", Minimum: 1, Maximum: 4094},
 		pattern(`^([1-9][0-9]{0,2}|[123][0-9]{3}|40[0-8][0-9]|409[0-4])$`),

@@ -29,6 +29,7 @@ type Node struct {
 	KernelArgs        string `json:"kernelArgs,omitempty"`
 	Arch              string `json:"arch"` // amd64 (default) or arm64
 
+	// IP is a bare address. A prefix length that the file gives with it is in Netmask.
 	IP        string `json:"ip,omitempty"`
 	Netmask   string `json:"netmask,omitempty"`
 	Gateway   string `json:"gateway,omitempty"`
@@ -37,6 +38,13 @@ type Node struct {
 	DNS0      string `json:"dns0,omitempty"`
 	DNS1      string `json:"dns1,omitempty"`
 	NTP       string `json:"ntp,omitempty"`
+	Bond      Bond   `json:"bond,omitzero"`
+	MTU       string `json:"mtu,omitempty"`
+	// VIP is the address that the control planes share. Workers ignore it.
+	VIP string `json:"vip,omitempty"`
+
+	// InstallDisk is the path of the disk that the generated node patch installs on.
+	InstallDisk string `json:"installDisk,omitempty"`
 
 	Serial      string   `json:"serial,omitempty"`
 	BoardSerial string   `json:"boardSerial,omitempty"`
@@ -86,6 +94,12 @@ func (n Node) Equal(other Node) bool {
 // Facts returns the values that identify the machine.
 func (n Node) Facts() identity.Facts {
 	return identity.Facts{Serial: n.Serial, BoardSerial: n.BoardSerial, UUID: n.UUID, MACs: n.MACs}
+}
+
+// Bond joins several network cards into one link.
+type Bond struct {
+	Members []string `json:"members,omitempty"` // names or MACs
+	Mode    string   `json:"mode,omitempty"`    // "" means 802.3ad
 }
 
 // BMC describes how to reach a node's baseboard management controller. It never contains the

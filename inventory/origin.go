@@ -1,6 +1,9 @@
 package inventory
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Origin is the place from which a value came.
 type Origin struct {
@@ -23,6 +26,9 @@ func (o Origin) String() string {
 // Origin returns where the effective value of a field came from. The fields of bmc and labels have
 // a dot: "bmc.address". It is zero for a field that no file sets.
 func (n Node) Origin(field string) Origin {
+	if ip := n.values.leaf("ip"); field == "netmask" && ip != nil && strings.Contains(ip.value.text, "/") {
+		return ip.origin
+	}
 	if l := n.values.leaf(field); l != nil {
 		return l.origin
 	}
@@ -55,6 +61,9 @@ func (n Node) Origins() map[string]Origin {
 		default:
 			origins[l.path] = l.origin
 		}
+	}
+	if n.Netmask != "" {
+		origins["netmask"] = n.Origin("netmask")
 	}
 	if n.values.labels != nil {
 		for _, l := range n.values.labels.leaves {

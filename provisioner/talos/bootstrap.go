@@ -22,7 +22,7 @@ func (a Admin) confirm(ctx context.Context, c *session, host string) error {
 	if err := readSystem(ctx, c, &facts); err != nil {
 		return callError(ctx, "reading the identity", host, err)
 	}
-	if err := readLinks(ctx, c, &facts); err != nil {
+	if err := readMACs(ctx, c, &facts); err != nil {
 		return callError(ctx, "reading the identity", host, err)
 	}
 	if err := a.Confirm(facts); err != nil {

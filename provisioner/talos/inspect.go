@@ -57,7 +57,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		},
 		r.readSystemVolume,
 		func(ctx context.Context, c *session) error { return readSystem(ctx, c, &r.Facts) },
-		func(ctx context.Context, c *session) error { return readLinks(ctx, c, &r.Facts) },
+		func(ctx context.Context, c *session) error { return readMACs(ctx, c, &r.Facts) },
 		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readEtcd,
 	} {
 		if err := part(ctx, c); err != nil {

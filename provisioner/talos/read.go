@@ -10,7 +10,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
-	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -27,7 +26,7 @@ func read(ctx context.Context, c *session, o *Observation) error {
 	}
 	version, err := readVersion(ctx, c)
 	o.Version = version
-	if err := errors.Join(err, readSystem(ctx, c, &o.Facts), readLinks(ctx, c, &o.Facts)); err != nil {
+	if err := errors.Join(err, readSystem(ctx, c, &o.Facts), readMACs(ctx, c, &o.Facts)); err != nil {
 		return fmt.Errorf("%s is in maintenance mode but did not report everything; try again: %w", o.Host, err)
 	}
 	return nil
@@ -67,23 +66,14 @@ func readSystem(ctx context.Context, c *session, facts *identity.Facts) error {
 	return nil
 }
 
-func readLinks(ctx context.Context, c *session, facts *identity.Facts) error {
-	list, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+func readMACs(ctx context.Context, c *session, facts *identity.Facts) error {
+	links, err := readLinks(ctx, c)
 	if err != nil {
 		return unlessAbsent("the links", err)
 	}
-	for link := range list.All() {
-		spec := link.TypedSpec()
-		if !spec.Physical() {
-			continue
-		}
-		// A bond gives its own address to its members, but their permanent addresses stay.
-		mac := spec.PermanentAddr
-		if isZero(mac) {
-			mac = spec.HardwareAddr
-		}
-		if !isZero(mac) {
-			facts.MACs = append(facts.MACs, mac.String())
+	for _, link := range links {
+		if link.Physical && link.MAC != "" {
+			facts.MACs = append(facts.MACs, link.MAC)
 		}
 	}
 	slices.Sort(facts.MACs)
