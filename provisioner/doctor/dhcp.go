@@ -38,7 +38,8 @@ func checkDHCP(ctx context.Context, h *host, name string) []Finding {
 		if h.Mode == ModeServer {
 			message += "; a server with the rights of this user leases addresses without checking whether they are in use"
 		}
-		return []Finding{warn(link.Name, message, "run provision doctor, and the server, as root or with CAP_NET_RAW")}
+		f := warn(link.Name, message, "run provision doctor, and the server, as root or with CAP_NET_RAW")
+		return []Finding{needsRoot(f, "look for another DHCP server on "+link.Name+" (which was not done here)")}
 	case err != nil:
 		return []Finding{warn(link.Name, fmt.Sprintf("could not look for another DHCP server: %v", err), "try again; see `ip -s link show "+link.Name+"`")}
 	}

@@ -34,6 +34,8 @@ type Finding struct {
 	Message string `json:"message"`
 	// Hint says what to do. It is empty if the result is ok.
 	Hint string `json:"hint,omitempty"`
+
+	rootOnly string // see needsRoot
 }
 
 // Mode says who gives addresses to machines.
@@ -131,7 +133,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	}
 	all.Wait()
 	found[len(checks)] = named("clock", checkClock(h))
-	return slices.Concat(found...)
+	return foldRights(slices.Concat(found...))
 }
 
 func newHost(o Options) *host {

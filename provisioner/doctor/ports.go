@@ -67,7 +67,7 @@ func tryPort(ctx context.Context, subject string, p Port) Finding {
 	case err == nil:
 		return ok(subject, "free")
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		return fail(subject, "free, but this user may not use it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW")
+		return needsRoot(fail(subject, "free, but this user may not use it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"), "open "+subject)
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return fail(subject, fmt.Sprintf("no interface has the address %s", p.Listen.Addr()), "correct the listen address in provision.yaml; `ip -br address` lists what is here")
 	}

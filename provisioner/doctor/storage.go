@@ -63,7 +63,11 @@ func room(dir string, least, little uint64, setting string) Finding {
 		return fail(dir, err.Error(), "choose another folder with "+setting)
 	}
 	if err := unix.Access(existing, unix.W_OK|unix.X_OK); err != nil {
-		return fail(dir, fmt.Sprintf("%s cannot be written to: %v", existing, err), "run as root, change the owner of the folder, or choose another with "+setting)
+		f := fail(dir, fmt.Sprintf("%s cannot be written to: %v", existing, err), "run as root, or correct the folder's owner or its mount")
+		if errors.Is(err, fs.ErrPermission) && existing != filepath.Clean(dir) {
+			return needsRoot(f, "create "+dir)
+		}
+		return f
 	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(existing, &disk); err != nil {
