@@ -39,7 +39,9 @@ const (
 type boot struct {
 	machine Machine
 	profile profile
-	mac     net.HardwareAddr
+	nics    []*nic
+	open    []*nic           // in the order in which they were opened
+	mac     net.HardwareAddr // of the port that was configured last
 	relay   *Relay
 	lease   lease
 	http    *http.Client
@@ -60,6 +62,9 @@ func (m Machine) NetworkBoot(ctx context.Context, r *Relay) (Outcome, error) {
 
 // boot limits the duration of a boot of any kind.
 func (m Machine) boot(ctx context.Context, r *Relay, run func(*boot, context.Context) error) (Outcome, error) {
+	if m.MAC == "" && len(m.Ports) > 0 {
+		m.MAC = m.Ports[0].MAC
+	}
 	b, err := m.newBoot(r)
 	if err != nil {
 		return Outcome{}, fmt.Errorf("network boot of %s: %w", m.MAC, err)
@@ -91,17 +96,18 @@ func (m Machine) newBoot(r *Relay) (*boot, error) {
 	if !ok {
 		return nil, fmt.Errorf("no firmware is emulated for platform %q on %q; there are efi on amd64 and arm64, and pcbios on amd64", m.Platform, m.Arch)
 	}
-	mac, err := net.ParseMAC(m.MAC)
+	nics, err := m.nics()
 	if err != nil {
 		return nil, err
 	}
 	if m.Log == nil {
 		m.Log = slog.New(slog.DiscardHandler)
 	}
+	mac := nics[0].mac
 	seed := fnv.New64a()
 	_, _ = seed.Write(mac)
 	b := &boot{
-		machine: m, profile: p, mac: mac, relay: r,
+		machine: m, profile: p, nics: nics, mac: mac, relay: r,
 		random: rand.New(rand.NewPCG(seed.Sum64(), m.Faults.Seed)),
 		log:    m.Log.With("mac", mac.String()),
 	}
@@ -110,7 +116,7 @@ func (m Machine) newBoot(r *Relay) (*boot, error) {
 }
 
 func (b *boot) run(ctx context.Context) error {
-	err := b.dhcp(ctx, b.rom())
+	err := b.dhcpAsROM(ctx, b.rom())
 	if err == nil && b.machine.Faults.StopAfterLease {
 		b.step("stopped after the lease, as asked")
 		return nil
@@ -132,7 +138,7 @@ func (b *boot) dhcp(ctx context.Context, c client) error {
 	if err != nil {
 		return err
 	}
-	b.lease, b.outcome.Leased = l, l.address
+	b.lease, b.outcome.Leased, b.outcome.MAC = l, l.address, b.mac.String()
 	b.served(Served{Lease: l.address})
 	return nil
 }
@@ -162,6 +168,7 @@ func (b *boot) loadProgram(ctx context.Context, server netip.AddrPort, name stri
 // folder, if there is one, before it opens any interface. Otherwise it uses DHCP and boots what the
 // answer names.
 func (b *boot) runIPXE(ctx context.Context, server netip.AddrPort) error {
+	b.probeNICs()
 	if b.machine.Platform == EFI {
 		name := path.Join(path.Dir(b.outcome.NetworkProgram.Name), autoexec)
 		if script := b.fetchAutoexec(ctx, server, name); script != "" {

@@ -41,7 +41,7 @@ func commands() map[string]command {
 		"echo":     {[]string{"n"}, succeed},
 		"exit":     {nil, exitCommand},
 		"goto":     {nil, gotoCommand},
-		"ifclose":  {nil, succeed},
+		"ifclose":  {nil, ifcloseCommand},
 		"ifconf":   {[]string{"configurator=", "timeout="}, dhcpCommand},
 		"ifopen":   {nil, succeed},
 		"ifstat":   {nil, succeed},
@@ -205,8 +205,13 @@ func rebootCommand(_ context.Context, v *interpreter, _ *frame, _ arguments) err
 	return v.fatal(errors.New("the script reboots the machine"))
 }
 
-func dhcpCommand(ctx context.Context, v *interpreter, _ *frame, _ arguments) error {
-	return v.host.dhcpAsIPXE(ctx)
+func dhcpCommand(ctx context.Context, v *interpreter, _ *frame, args arguments) error {
+	return v.host.ifconf(ctx, args.rest)
+}
+
+func ifcloseCommand(_ context.Context, v *interpreter, _ *frame, args arguments) error {
+	v.host.ifclose(args.rest)
+	return nil
 }
 
 // sanbootCommand boots a local disk by its BIOS number. UEFI has no such numbers (ipxe#447).

@@ -43,6 +43,9 @@ func (b *boot) newHTTPClient() *http.Client {
 
 // fetch downloads at most limit bytes from a URL into w, by HTTP or TFTP.
 func (b *boot) fetch(ctx context.Context, u *url.URL, w io.Writer, limit int64) (Image, error) {
+	if !b.routed() {
+		return Image{}, fmt.Errorf("fetching %s: the network is unreachable", u)
+	}
 	switch u.Scheme {
 	case "http":
 		return b.fetchHTTP(ctx, u, w, limit)

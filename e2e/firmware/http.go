@@ -27,7 +27,7 @@ func (b *boot) runHTTP(ctx context.Context, uri string) error {
 	if b.machine.Platform != EFI {
 		return fmt.Errorf("HTTP boot is a thing of UEFI: platform %s has none", b.machine.Platform)
 	}
-	err := b.dhcp(ctx, b.httpROM(uri))
+	err := b.dhcpAsROM(ctx, b.httpROM(uri))
 	if uri == "" {
 		uri = b.lease.file
 	}
@@ -105,6 +105,7 @@ func (b *boot) loadByHTTP(ctx context.Context, from *url.URL) (linux bool, err e
 
 // runIPXEFrom runs an iPXE that came by HTTP. Its autoexec script is in the same folder.
 func (b *boot) runIPXEFrom(ctx context.Context, from *url.URL) error {
+	b.probeNICs()
 	beside := *from
 	beside.Path = path.Join(path.Dir(from.Path), autoexec)
 	var script bytes.Buffer

@@ -21,8 +21,9 @@ const (
 
 // host is the part of the machine that a script uses.
 type host interface {
-	// dhcpAsIPXE gets a lease.
-	dhcpAsIPXE(ctx context.Context) error
+	// ifconf gets a lease on one of the named ports, and ifclose closes them. No name means all ports.
+	ifconf(ctx context.Context, names []string) error
+	ifclose(names []string)
 	// fetch downloads at most limit bytes.
 	fetch(ctx context.Context, u *url.URL, w io.Writer, limit int64) (Image, error)
 	// sleep waits as long as the machine would by its own clock.

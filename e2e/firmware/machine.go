@@ -27,6 +27,8 @@ const (
 type Machine struct {
 	// MAC is the address of the interface that boots, in any notation that net.ParseMAC accepts.
 	MAC string
+	// Ports replaces MAC for a machine with several ports. The firmware tries them in this order.
+	Ports []Port
 	// UUID, Serial, Manufacturer and Product are values of SMBIOS type 1, BoardSerial is of type 2,
 	// and Asset is the chassis' asset tag (type 3). An empty one expands to an empty text in a
 	// script.
@@ -82,6 +84,8 @@ type Faults struct {
 type Outcome struct {
 	// Leased is the last address that a DHCP server assigned.
 	Leased netip.Addr
+	// MAC is the address of the port that got this lease, with colons.
+	MAC string
 	// LocalBoot means that the network boot ended and the firmware continues with the local disk,
 	// either because a script wanted it or because something failed. The last Steps show the
 	// reason.

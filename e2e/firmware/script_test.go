@@ -23,7 +23,9 @@ type fakeHost struct {
 	fetched []string
 }
 
-func (h *fakeHost) dhcpAsIPXE(context.Context) error { return h.dhcpErr }
+func (h *fakeHost) ifconf(context.Context, []string) error { return h.dhcpErr }
+
+func (*fakeHost) ifclose([]string) {}
 
 func (h *fakeHost) fetch(_ context.Context, u *url.URL, w io.Writer, limit int64) (Image, error) {
 	h.fetched = append(h.fetched, u.String())
@@ -61,7 +63,7 @@ func runScript(t *testing.T, h *fakeHost, platform, script string) (result, *int
 	s := &settings{set: map[string]string{}, look: func(name string) (string, bool) {
 		value, ok := map[string]string{
 			"serial": "SN 0001/A", "board-serial": "BRD#1", "manufacturer": "Acme & Co", "asset": "",
-			"mac": "52:54:00:12:34:56", "platform": platform, "evil": "${serial} ${nothing}",
+			"mac": "52:54:00:12:34:56", "net0/mac": "52:54:00:12:34:56", "netX/mac": "52:54:00:12:34:56", "platform": platform, "evil": "${serial} ${nothing}",
 		}[name]
 		return value, ok
 	}}

@@ -28,10 +28,17 @@ func newSettings(b *boot) *settings {
 	return &settings{set: map[string]string{}, look: b.builtin}
 }
 
-// scopes are the prefixes of settings blocks. There is only one interface.
+// scopes are the prefixes of settings blocks. Of the settings of a port, only its MAC is emulated
+// for each port.
 var scopes = []string{"net0/", "netX/", "smbios/", "net0.dhcp/", "netX.dhcp/", "dhcp/"}
 
 func (b *boot) builtin(name string) (string, bool) {
+	if port, ok := strings.CutSuffix(name, "/mac"); ok {
+		if n := b.nic(port); n != nil {
+			return n.mac.String(), true
+		}
+		return "", false
+	}
 	m := b.machine
 	l := b.lease
 	value, ok := map[string]string{
@@ -74,7 +81,7 @@ func text(a interface {
 func splitName(reference string) (name, kind string) {
 	name, kind, _ = strings.Cut(reference, ":")
 	for _, scope := range scopes {
-		if rest, ok := strings.CutPrefix(name, scope); ok {
+		if rest, ok := strings.CutPrefix(name, scope); ok && rest != "mac" {
 			return rest, kind
 		}
 	}

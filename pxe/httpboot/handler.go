@@ -147,7 +147,7 @@ func (h *Handler) serveScript(w *response, r *http.Request) {
 	base := localURL(r)
 	if r.URL.RawQuery == "" {
 		// A BIOS iPXE uses the plain URL from its DHCP answer.
-		text(w, http.StatusOK, "#!ipxe\n"+ask(base))
+		text(w, http.StatusOK, afterDHCP(base))
 		return
 	}
 	req := ParseRequest(r.URL.RawQuery, source(r))

@@ -10,8 +10,8 @@ import (
 
 // Scripts use only commands that every iPXE build of the last ten years has. BIOS builds lack
 // params, vlan, ntp and others. The commands are: echo set isset iseq goto chain kernel initrd
-// imgargs imgfree boot exit sanboot dhcp ifopen ifstat sleep reboot prompt inc. A script ends at
-// the first command that fails.
+// imgargs imgfetch imgfree boot exit sanboot dhcp ifopen ifclose ifstat sleep reboot prompt inc clear.
+// A script ends at the first command that fails.
 
 const (
 	maxAttempts = 10  // to download kernel and initramfs
@@ -20,28 +20,12 @@ const (
 )
 
 // factsQuery sends the values that identify the machine. :uristring is needed because a space, # or
-// & in an SMBIOS string would end the query. ${mac} is the NIC that was opened last, from which the
+// & in an SMBIOS string would end the query. netX is the NIC that was opened last, from which the
 // machine boots. ${net0/mac} may be another one (matchbox#410).
 const factsQuery = "serial=${serial:uristring}&board-serial=${board-serial:uristring}" +
-	"&uuid=${uuid}&mac=${mac:hexhyp}&arch=${buildarch}&platform=${platform}" +
+	"&uuid=${uuid}&mac=${netX/mac:hexhyp}&arch=${buildarch}&platform=${platform}" +
 	"&manufacturer=${manufacturer:uristring}&product=${product:uristring}&asset=${asset:uristring}" +
 	"&nic=${net0/mac:hexhyp}&nic=${net1/mac:hexhyp}&nic=${net2/mac:hexhyp}&nic=${net3/mac:hexhyp}"
-
-// Autoexec is the script that an EFI iPXE loads by itself from the directory of its binary
-// (autoexec.ipxe, since 2022). It gets an address, and asks for the machine's own script. If there
-// is none, it ends with exit 1, because after exit 0 UEFI stops its boot order and opens its menu.
-// baseURL has no slash at its end.
-func Autoexec(baseURL string) string {
-	return "#!ipxe\n" +
-		"dhcp || dhcp || exit 1\n" +
-		ask(baseURL)
-}
-
-// ask is the end of a script that continues with the machine's own script.
-func ask(baseURL string) string {
-	return "chain --autofree " + baseURL + "/boot.ipxe?" + factsQuery + " || exit 1\n" +
-		"exit 0\n"
-}
 
 // script writes the script for an answer that was checked before.
 func script(a Answer, r Request, baseURL string) string {

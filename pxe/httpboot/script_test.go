@@ -21,18 +21,6 @@ func installed(args string) Answer {
 	return Answer{Kind: Install, Node: "node-01", Schematic: schematic, Version: "v1.13.9", Args: args}
 }
 
-func TestAutoexecIsTheScriptObservedToWork(t *testing.T) {
-	t.Parallel()
-	want := `#!ipxe
-dhcp || dhcp || exit 1
-chain --autofree http://127.0.0.1:8080/boot.ipxe?serial=${serial:uristring}&board-serial=${board-serial:uristring}&uuid=${uuid}&mac=${mac:hexhyp}&arch=${buildarch}&platform=${platform}&manufacturer=${manufacturer:uristring}&product=${product:uristring}&asset=${asset:uristring}&nic=${net0/mac:hexhyp}&nic=${net1/mac:hexhyp}&nic=${net2/mac:hexhyp}&nic=${net3/mac:hexhyp} || exit 1
-exit 0
-`
-	if diff := cmp.Diff(want, Autoexec(base)); diff != "" {
-		t.Error(diff)
-	}
-}
-
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -108,7 +96,7 @@ goto ask
 func TestScriptsUseOldCommandsOnly(t *testing.T) {
 	t.Parallel()
 	known := map[string]bool{}
-	for _, c := range strings.Fields("echo set isset iseq goto chain kernel initrd imgargs imgfree boot exit sanboot dhcp ifopen ifstat sleep reboot prompt inc") {
+	for _, c := range strings.Fields("echo set isset iseq goto chain kernel initrd imgargs imgfetch ifclose clear imgfree boot exit sanboot dhcp ifopen ifstat sleep reboot prompt inc") {
 		known[c] = true
 	}
 	r := Request{Arch: "amd64"}
