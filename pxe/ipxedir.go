@@ -2,18 +2,17 @@ package pxe
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/pxe/bootfile"
 )
 
-const getIPXE = "run `make deps`, or install Debian 13's package ipxe, and point ipxeDir at the folder"
+const getIPXE = "run `provision assets ipxe`, or let ipxeDir name a folder with your own binaries"
 
 // autoexecMarker is in EFI binaries that load autoexec.ipxe by themselves. Builds from before 2022,
 // such as Debian 12's, do not, and a UEFI machine would stop in iPXE without a script. BIOS
@@ -35,16 +34,16 @@ func CheckIPXEDir(dir string) error {
 	}
 	var old []string
 	for _, name := range bootfile.Names() {
-		if !strings.HasSuffix(name, ".efi") {
+		file := bootfile.Find(dir, name)
+		if !strings.HasSuffix(file, ".efi") || slices.Contains(old, file) {
 			continue
 		}
-		good, err := hasMarker(filepath.Join(dir, name))
+		good, err := hasMarker(filepath.Join(dir, file))
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return fmt.Errorf("check the iPXE binaries in %s: %w; %s", dir, err, getIPXE)
 		case !good:
-			old = append(old, name)
+			old = append(old, file)
 		}
 	}
 	if len(old) > 0 {
@@ -53,24 +52,13 @@ func CheckIPXEDir(dir string) error {
 	return nil
 }
 
-// needed lists the required binaries, each with its alternative names.
-func needed() [][]string {
-	return [][]string{bootfile.Files(bootfile.SNPOnly), {bootfile.Undionly}}
-}
-
 func checkNeeded(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
-	for _, names := range needed() {
-		found := false
-		for _, name := range names {
-			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-				found = true
-			}
-		}
-		if !found {
-			return fmt.Errorf("%s is missing", names[0])
+	for _, name := range []string{bootfile.SNPOnly, bootfile.Undionly} {
+		if bootfile.Find(dir, name) == "" {
+			return fmt.Errorf("%s is missing", name)
 		}
 	}
 	return nil

@@ -310,13 +310,15 @@ func TestCheckIPXEDir(t *testing.T) {
 		files map[string]string
 		want  []string
 	}{
-		"good":               {good, nil},
-		"another name":       {map[string]string{"snp.efi": "autoexec.ipxe", "undionly.kpxe": ""}, nil},
-		"no EFI":             {map[string]string{"undionly.kpxe": ""}, []string{"snponly.efi is missing", "make deps"}},
-		"no BIOS":            {map[string]string{"snponly.efi": "autoexec.ipxe"}, []string{"undionly.kpxe is missing", "make deps"}},
-		"Debian 12's build":  {map[string]string{"snponly.efi": "MZ iPXE 1.0.0", "ipxe.efi": "MZ", "undionly.kpxe": ""}, []string{"ipxe.efi, snponly.efi: too old", "Debian 13's package ipxe", "ipxeDir"}},
-		"an old arm64 build": {map[string]string{"snponly.efi": "autoexec.ipxe", "undionly.kpxe": "", "ipxe-arm64.efi": "MZ"}, []string{"ipxe-arm64.efi: too old"}},
-		"nothing":            {nil, []string{"snponly.efi is missing"}},
+		"good":                                 {good, nil},
+		"another name":                         {map[string]string{"snp.efi": "autoexec.ipxe", "undionly.kpxe": ""}, nil},
+		"Rocky Linux's names":                  {map[string]string{"ipxe-snponly-x86_64.efi": "autoexec.ipxe", "undionly.kpxe": ""}, nil},
+		"an old build with Rocky Linux's name": {map[string]string{"ipxe-snponly-x86_64.efi": "MZ", "undionly.kpxe": ""}, []string{"ipxe-snponly-x86_64.efi: too old"}},
+		"no EFI":                               {map[string]string{"undionly.kpxe": ""}, []string{"snponly.efi is missing", "provision assets ipxe"}},
+		"no BIOS":                              {map[string]string{"snponly.efi": "autoexec.ipxe"}, []string{"undionly.kpxe is missing", "provision assets ipxe"}},
+		"Debian 12's build":                    {map[string]string{"snponly.efi": "MZ iPXE 1.0.0", "ipxe.efi": "MZ", "undionly.kpxe": ""}, []string{"ipxe.efi, snponly.efi: too old", "provision assets ipxe", "ipxeDir"}},
+		"an old arm64 build":                   {map[string]string{"snponly.efi": "autoexec.ipxe", "undionly.kpxe": "", "ipxe-arm64.efi": "MZ"}, []string{"ipxe-arm64.efi: too old"}},
+		"nothing":                              {nil, []string{"snponly.efi is missing"}},
 	} {
 		dir := ipxeDir(t, tc.files)
 		err := CheckIPXEDir(dir)

@@ -21,7 +21,7 @@ func assetsCommand(a *app) *cobra.Command {
 		Long: `The program fetches boot files from the Image Factory once, checks them, and keeps them
 in a cache. Nodes get them from there (docs/assets.md).`,
 		Example: `  provision assets list --cluster k8s-prod`,
-	}, assetsPull(a), assetsList(a), assetsVerify(a), assetsImport(a), assetsPrune(a))
+	}, assetsPull(a), assetsList(a), assetsVerify(a), assetsImport(a), assetsPrune(a), assetsIPXE(a))
 }
 
 // assetsRun is a running `provision assets` command.

@@ -44,6 +44,7 @@ func (a *app) flagWords() map[string]cobra.CompletionFunc {
 		"kubeconfig":       anyFile,
 		"trace":            anyFile,
 		"out":              anyFile,
+		"from":             anyFile,
 		"inventory":        folder,
 		"state":            folder,
 		"tftp-root":        folder,

@@ -23,6 +23,7 @@ const environment = `
 - **PROVISION_TOKEN_FILE**: the file with the token for that daemon, as --token-file
 - **PROVISION_ADMIN_LISTEN**: the address of the admin API of the service, as admin.listen
 - **PROVISION_IPXE_DIR**: the folder of the iPXE binaries
+- **PROVISION_IPXE_FROM**: the source of the iPXE binaries, as --from of assets ipxe
 - **PROVISION_FACTORY**: the URL of the Image Factory
 - **PROVISION_CACHE**: the folder for the boot files of the Image Factory
 - **PROVISION_ETCD_USERNAME**: the user for an etcd with the state
@@ -35,7 +36,7 @@ const files = `
 - **./nodes/**: the inventory
 - **/var/lib/provision/**: the state: nodes, events, DHCP leases, the socket of a daemon
 - **/var/cache/provision/**: the boot files of the Image Factory
-- **/usr/lib/ipxe/**: the iPXE binaries for TFTP
+- **./ipxe/**: the iPXE binaries; without them, those in /usr/lib/ipxe/ are served
 `
 
 func manCommand() *cobra.Command {

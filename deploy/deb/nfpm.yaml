@@ -15,7 +15,8 @@ description: |
   the Talos API that the right machine came up. DHCP, TFTP, HTTP and iPXE are
   served by the same program.
   .
-  The service is installed, and neither enabled nor started.
+  The service is installed, and neither enabled nor started. The command
+  "provision assets ipxe" fetches the iPXE binaries.
 homepage: https://github.com/talos-provision/provision
 license: Apache-2.0
 mtime: ${DEB_MTIME}

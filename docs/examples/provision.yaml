@@ -19,7 +19,7 @@ dhcp:
 
 tftp: {listen: ":69"}
 http: {listen: ":8080", maxTransfers: 256}
-ipxeDir: /usr/lib/ipxe              # Debian 13's package ipxe
+# ipxeDir: /usr/lib/ipxe            # not needed after `provision assets ipxe`
 
 assets:
   factory: https://factory.talos.dev

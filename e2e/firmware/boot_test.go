@@ -35,7 +35,7 @@ func sum(s string) string {
 
 func (l *lab) installed(name string) firmware.Outcome {
 	return firmware.Outcome{
-		Leased:         netip.MustParseAddr("127.66.0.86"),
+		MAC: "52:54:00:12:34:56", Leased: netip.MustParseAddr("127.66.0.86"),
 		NetworkProgram: firmware.Image{Name: name, Size: int64(len(program)), SHA256: sum(program)},
 		Kernel: &firmware.Kernel{
 			Cmdline:    "initrd=initramfs.xz talos.platform=metal",

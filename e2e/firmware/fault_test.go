@@ -92,7 +92,7 @@ func TestMachineStopsAfterItsLease(t *testing.T) {
 	m := l.machine(firmware.EFI)
 	m.Faults.StopAfterLease = true
 	got, err := l.boot(m)
-	want := firmware.Outcome{Leased: netip.MustParseAddr("127.66.0.86")}
+	want := firmware.Outcome{MAC: "52:54:00:12:34:56", Leased: netip.MustParseAddr("127.66.0.86")}
 	if diff := cmp.Diff(want, got, withoutSteps, addresses); diff != "" || err != nil {
 		t.Errorf("error %v, outcome (-want +got):\n%s", err, diff)
 	}

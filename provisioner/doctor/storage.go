@@ -27,14 +27,14 @@ func checkIPXE(_ context.Context, h *host) []Finding {
 	if h.IPXEDir == "" {
 		return nil
 	}
-	const hint = "install Debian 13's package ipxe, or copy its files, and let ipxeDir point at the folder"
+	const hint = "run `provision assets ipxe`"
 	if err := pxe.CheckIPXEDir(h.IPXEDir); err != nil {
 		return []Finding{fail(h.IPXEDir, err.Error(), hint)}
 	}
 	found := []Finding{ok(h.IPXEDir, "the iPXE binaries are there and recent")}
 	// The check of the folder treats this file as optional.
 	if slices.Contains(h.Archs, "arm64") {
-		if _, err := os.Stat(filepath.Join(h.IPXEDir, bootfile.ARM64)); err != nil {
+		if bootfile.Find(h.IPXEDir, bootfile.ARM64) == "" {
 			found = append(found, fail(h.IPXEDir, "the inventory has arm64 nodes, and "+bootfile.ARM64+" is missing", hint))
 		}
 	}

@@ -2,6 +2,7 @@ package bootfile_test
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -24,8 +25,8 @@ func TestEveryNameIsServedByItsOwnFileFirst(t *testing.T) {
 			if path.Ext(file) != path.Ext(name) || strings.Contains(file, "arm64") != strings.Contains(name, "arm64") {
 				t.Errorf("%s may be served by %s", name, file)
 			}
-			if file != path.Base(file) || file != strings.ToLower(file) || !bootfile.Known(file) {
-				t.Errorf("%s is no plain name of the table", file)
+			if !filepath.IsLocal(file) || file != strings.ToLower(file) {
+				t.Errorf("%s is no plain path inside the folder", file)
 			}
 		}
 	}

@@ -253,7 +253,7 @@ func TestAPlainScriptURLAsksForTheMachinesFacts(t *testing.T) {
 	t.Parallel()
 	addr := start(t, Options{})
 	got := dial(t, addr).do("GET /boot.ipxe")
-	if want := "#!ipxe\nchain --autofree http://" + addr + "/boot.ipxe?serial="; !strings.HasPrefix(got.body, want) {
+	if got.body != afterDHCP("http://"+addr) {
 		t.Errorf("script is\n%s", got.body)
 	}
 }

@@ -13,8 +13,7 @@ import (
 type Options struct {
 	// Listen is the UDP address to serve, "0.0.0.0:69" when empty.
 	Listen string
-	// IPXEDir holds the iPXE binaries, such as /usr/lib/ipxe from Debian's package "ipxe". Requests
-	// for missing binaries get an error.
+	// IPXEDir holds the iPXE binaries. Requests for missing binaries get an error.
 	IPXEDir string
 	// Autoexec returns the script that UEFI iPXE loads first (autoexec.ipxe). local is the address
 	// of this host at which the request arrived, or invalid. If Autoexec is nil, there is no
@@ -56,7 +55,7 @@ func (o Options) withDefaults() (Options, error) {
 		return o, errors.New("no folder of iPXE binaries is configured: give the one that holds snponly.efi and undionly.kpxe")
 	}
 	if info, err := os.Stat(o.IPXEDir); err != nil || !info.IsDir() {
-		return o, fmt.Errorf("the folder of iPXE binaries %s cannot be read: %w; install the package ipxe or correct the folder", o.IPXEDir, errOr(err, errNoFolder))
+		return o, fmt.Errorf("the folder of iPXE binaries %s cannot be read: %w; run `provision assets ipxe` or correct the folder", o.IPXEDir, errOr(err, errNoFolder))
 	}
 	if o.MaxTransfers <= 0 {
 		o.MaxTransfers = defaultMaxTransfers

@@ -201,10 +201,10 @@ func TestBadOptionsAreExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, o := range map[string]Options{
-		"ADDRESS:PORT":        {Listen: "localhost", IPXEDir: t.TempDir()},
-		"no folder":           {},
-		"install the package": {IPXEDir: "/nonexistent/ipxe"},
-		"not a folder":        {IPXEDir: file},
+		"ADDRESS:PORT":          {Listen: "localhost", IPXEDir: t.TempDir()},
+		"no folder":             {},
+		"provision assets ipxe": {IPXEDir: "/nonexistent/ipxe"},
+		"not a folder":          {IPXEDir: file},
 	} {
 		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one about %q", err, want)

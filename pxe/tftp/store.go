@@ -51,7 +51,7 @@ func (s *store) readFile(path string) ([]byte, error) {
 		return k.content, nil
 	}
 	if !info.Mode().IsRegular() || info.Size() > largestFile {
-		return nil, fmt.Errorf("read iPXE binary %s: it is no regular file of at most %d bytes; install the package ipxe again", path, largestFile)
+		return nil, fmt.Errorf("read iPXE binary %s: it is no regular file of at most %d bytes; run `provision assets ipxe`", path, largestFile)
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {

@@ -122,7 +122,7 @@ func Default() File {
 		DHCP:      DHCP{Mode: ModeServer, Unknown: "boot", Listen: "0.0.0.0:67", RelayPort: 67},
 		TFTP:      TFTP{Listen: ":69"},
 		HTTP:      HTTP{Listen: ":8080", MaxTransfers: defaultMaxTransfers},
-		IPXEDir:   "/usr/lib/ipxe",
+		IPXEDir:   systemIPXE,
 		Assets:    Assets{Factory: "https://factory.talos.dev", Cache: "/var/cache/provision"},
 		Power:     Power{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second, RackLabel: "rack"},
 		Budgets:   Budgets{Attempts: 3, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
@@ -139,6 +139,7 @@ type Overrides struct {
 // Load reads the file, and applies the environment and the flags. Without a file, everything has its default.
 func Load(file string, flags Overrides) (File, error) {
 	c := Default()
+	c.IPXEDir = defaultIPXEDir(file)
 	places, err := c.readFile(file)
 	if err != nil {
 		return File{}, err
