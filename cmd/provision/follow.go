@@ -58,7 +58,8 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 	stop()
 	switch {
 	case streaming.Err() != nil:
-		return &statusError{exitInterrupted, fmt.Sprintf("no longer watched: %s goes on in the daemon. See it by `provision watch --cluster %[2]s` or `provision events --follow --cluster %[2]s`, end it by `provision stop --cluster %[2]s`", w.name, s.flags.cluster)}
+		return &statusError{exitInterrupted, fmt.Sprintf("no longer watched: %s goes on in the daemon. See it by `%s` or `%s`, end it by `%s`",
+			w.name, s.flags.propose("watch"), s.flags.propose("events", "--follow"), s.flags.propose("stop"))}
 	case err != nil:
 		return err
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,10 +102,14 @@ type flags struct {
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.
 	maxFailures string
+	// sudo means that the command line began with sudo.
+	sudo bool
 }
 
 func main() {
-	os.Exit(run(os.Args[1:], &app{in: os.Stdin, out: os.Stdout, errOut: os.Stderr, terminal: isTerminal(os.Stdin)}))
+	a := &app{in: os.Stdin, out: os.Stdout, errOut: os.Stderr, terminal: isTerminal(os.Stdin)}
+	a.flags.sudo = os.Getenv("SUDO_USER") != ""
+	os.Exit(run(os.Args[1:], a))
 }
 
 // run executes a command line and returns its exit status. The first SIGINT or SIGTERM ends it cleanly, and a
@@ -162,7 +167,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Version:       buildVersion(),
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
 			a.takeOutput(c)
-			return refuseIdle(c, args)
+			return cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c, args))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.flags.cluster == "" {
@@ -190,6 +195,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	root.InitDefaultCompletionCmd()
 	a.complete(root)
 	a.suggest(root)
+	guardLimits(root)
 	return root
 }
 

@@ -99,7 +99,7 @@ func (s *session) conclude(ended web.RunInfo) error {
 		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
 	}
 	if !s.asJSON {
-		outcome{summary, s.flags.cluster, s.flags.config, ended.Finished.Sub(ended.Started)}.print(s.out)
+		outcome{summary, s.flags, ended.Finished.Sub(ended.Started)}.print(s.out)
 	}
 	switch {
 	case ended.Stopped:

@@ -15,9 +15,8 @@ import (
 // outcome says how a run ended, for a person.
 type outcome struct {
 	provisioner.Summary
-	cluster string
-	config  string // the value of --config
-	took    time.Duration
+	flags flags // of the run
+	took  time.Duration
 }
 
 // ending says how a node ended. Nodes with the same ending are printed together.
@@ -42,21 +41,17 @@ func (o outcome) print(w io.Writer) {
 
 // next returns a sentence with the command that is useful now.
 func (o outcome) next() string {
-	what, command := "See the nodes", "status --cluster "+o.cluster
 	switch ready := string(provisioner.Ready); {
 	case len(o.Unfinished) > 0:
-		what, command = "To go on with it", "--cluster "+o.cluster
+		return "To go on with it: " + o.flags.propose("")
 	case len(o.Failed) > 0:
-		what, command = "When that is fixed, try again", "--cluster "+o.cluster
+		return "When that is fixed, try again: " + o.flags.propose("")
 	case len(o.Held) > 0:
-		what, command = "What would be done now", "plan --cluster "+o.cluster
+		return "What would be done now: " + o.flags.propose("plan")
 	case len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != ready }):
-		what, command = "See how the cluster is", "cluster health "+o.cluster
+		return "See how the cluster is: " + o.flags.propose("cluster health", o.flags.cluster)
 	}
-	if o.config != "" {
-		command += " --config " + quotedWords([]string{o.config})
-	}
-	return what + ": provision " + command
+	return "See the nodes: " + o.flags.propose("status")
 }
 
 // endingsOf returns a function that returns the ending of a node. If endings differ only in the

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// limitingFlags say which machines a command works on, or how far. Losing a value of one of them
+// would let the command do more than was asked (I16). The value is true for lists, which add up.
+var limitingFlags = map[string]bool{
+	"node": true, "exclude": true, "selector": true, "reinstall": true, "canary": true, "control-planes": true,
+	"cluster": false, "until": false, "system": false,
+}
+
+// limitingValue is the value of one of the limitingFlags.
+type limitingValue struct {
+	pflag.Value
+	list  bool
+	given []string
+}
+
+// Set refuses an empty value, which usually is a variable that a script has not set.
+func (v *limitingValue) Set(text string) error {
+	switch {
+	case strings.Trim(text, ", \t\r\n") == "":
+		return errors.New("the value is empty: give one, or leave the flag out")
+	case slices.Contains(v.given, text):
+		return nil
+	case len(v.given) > 0 && !v.list:
+		return fmt.Errorf("the flag is also given as %q: give it once", v.given[0])
+	}
+	v.given = append(v.given, text)
+	return v.Value.Set(strings.Join(v.given, ","))
+}
+
+// guardLimits applies the rules of limitingFlags to every command.
+func guardLimits(root *cobra.Command) {
+	guard := func(f *pflag.Flag) {
+		list, limits := limitingFlags[f.Name]
+		if _, guarded := f.Value.(*limitingValue); limits && !guarded {
+			f.Value = &limitingValue{Value: f.Value, list: list}
+		}
+	}
+	eachCommand(root, func(c *cobra.Command) {
+		c.PersistentFlags().VisitAll(guard)
+		c.Flags().VisitAll(guard)
+	})
+}
+
+// refuseEmptyArguments returns an error for an empty argument, because an empty list of nodes would
+// select all of them.
+func refuseEmptyArguments(c *cobra.Command, args []string) error {
+	if !c.Hidden && slices.ContainsFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }) {
+		return usageError("an argument of `%s` is empty; write it like: %s", c.CommandPath(), c.UseLine())
+	}
+	return nil
+}
+
+// propose returns a command line for the person to run next. The command "" is a run. The line keeps
+// the flags of this one that limit the work or say where it is done, as far as that command takes
+// them. It never repeats a permission such as --yes or --reinstall (I15).
+func (f flags) propose(command string, args ...string) string {
+	words := slices.Concat([]string{"provision"}, strings.Fields(command), args)
+	if command == "" && f.sudo {
+		words = slices.Insert(words, 0, "sudo")
+	}
+	selects := func(flag string) bool { return slices.Contains(narrowedBy(command), flag) }
+	for _, kept := range []struct {
+		flag, value string
+		taken       bool
+	}{
+		{"cluster", f.cluster, selects("cluster")},
+		{"node", f.nodes, selects("node")},
+		{"selector", f.selector, selects("selector")},
+		{"exclude", f.exclude, selects("exclude")},
+		{"until", f.until, command == "" || command == "plan"},
+		{"max-failures", f.maxFailures, command == ""},
+		{"config", f.config, true},
+		{"inventory", f.inventory, true},
+		{"state", f.state, true},
+		{"server", f.server, true},
+		{"token-file", f.tokenFile, true},
+	} {
+		if kept.taken && kept.value != "" {
+			words = append(words, "--"+kept.flag, kept.value)
+		}
+	}
+	return quotedWords(words)
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+)
+
+func TestI16ListsOfNodesAddUp(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		args []string
+		want []int
+	}{
+		"excluded": {[]string{"--exclude", "node-01", "--exclude", "node-02"}, []int{0, 0, 1}},
+		"named":    {[]string{"--node", "node-01", "--node", "node-03"}, []int{1, 0, 1}},
+		"labelled": {[]string{"-l", "rack!=a", "-l", "rack!=b"}, []int{0, 0, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := startFleet(t, fleet.Config{Nodes: 3})
+			edit(t, f, "nodes/demo/node-01.yaml", "install:", "labels: {rack: a}\ninstall:")
+			edit(t, f, "nodes/demo/node-02.yaml", "install:", "labels: {rack: b}\ninstall:")
+			provision(t, append(tt.args, "--config", f.ConfigFile(), "--cluster", "demo", "--yes")...).says(t, exitDone)
+			if diff := cmp.Diff(tt.want, powerOns(f)); diff != "" {
+				t.Errorf("power-ons (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestI16AnEmptyOrContradictedLimitIsAnError(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Config{Nodes: 2})
+	for line, says := range map[string]string{
+		"bmc|power|on|--yes|--node|":              "empty",
+		"bmc|power|on|--yes|-l| ":                 "empty",
+		"--yes|--node|node-01|--node|":            "empty",
+		"--yes|--exclude|,":                       "empty",
+		"--yes|--until|":                          "empty",
+		"plan|--reinstall|":                       "empty",
+		"upgrade|--canary|":                       "empty",
+		"release|":                                "empty",
+		"hold||--reason|x":                        "empty",
+		"--yes|--cluster|other":                   `"other"`,
+		"--yes|--until|maintenance|--until|ready": `"maintenance"`,
+	} {
+		provision(t, append(strings.Split(line, "|"), "--config", f.ConfigFile(), "--cluster", "demo")...).says(t, exitUsage, says)
+	}
+	untouched(t, f.Machines()...)
+}
+
+func TestI16AProposedCommandKeepsTheLimitsAndNoPermission(t *testing.T) {
+	t.Parallel()
+	limits := flags{
+		cluster: "harbour", nodes: "silo-[1-2]", selector: "rack!=a", exclude: "silo-1", until: "maintenance", maxFailures: "1",
+		config: "c.yaml", inventory: "i", state: "s", server: "https://daemon", tokenFile: "t", output: "table", logLevel: "warn",
+	}
+	given := limits
+	given.yes, given.reinstall, given.acceptDataLoss = true, "silo-2", true
+	for _, command := range []string{"", "plan", "status", "cluster health"} {
+		_, line, _ := strings.Cut(strings.ReplaceAll(given.propose(command), "'", ""), "provision ")
+		a := &app{}
+		c, args, err := rootCommand(a).Find(strings.Fields(line))
+		if err != nil || c.ParseFlags(args) != nil || refuseIdle(c, nil) != nil {
+			t.Fatalf("the program does not accept %q", line)
+		}
+		if command == "" && a.flags != limits || a.flags.nodes != limits.nodes || a.flags.state != limits.state {
+			t.Errorf("%q means %+v", line, a.flags)
+		}
+	}
+}
