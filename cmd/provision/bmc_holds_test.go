@@ -90,9 +90,9 @@ func TestI11BMCCommandsHeedTheHoldsOfADaemon(t *testing.T) {
 	}
 }
 
-// A user must be able to switch machines on and off even if the state is damaged or cannot be
-// reached.
-func TestAStateThatCannotBeReadStopsNoPowerCommand(t *testing.T) {
+// A state that is damaged or cannot be reached lifts no hold (I14), but a person who is told so can
+// still switch machines on and off.
+func TestOnlyAPersonSwitchesMachinesWhileTheStateIsBroken(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1})
 	holdNode(t, f, "node-01", "memory is being replaced")
@@ -104,8 +104,13 @@ func TestAStateThatCannotBeReadStopsNoPowerCommand(t *testing.T) {
 		writeFile(t, file, strings.Repeat("not a state\n", 1000))
 	}
 	nobody := "etcd://" + f.Machines()[1].IP.String() + ":2379"
-	for _, args := range [][]string{onFleet(f, "node-01", "power", "on", "--yes"), onFleet(f, "node-02", "power", "on", "--yes", "--state", nobody)} {
-		provision(t, args...).says(t, exitDone, "cannot find out whether these machines are on hold")
+	for _, args := range [][]string{{"power", "cycle", "--yes"}, {"boot", "pxe"}} {
+		provision(t, onFleet(f, "", args...)...).says(t, exitRefused, "on hold", "without --yes")
+	}
+	provisionAt(t, strings.NewReader("no\n"), true, onFleet(f, "", "boot", "pxe")...).says(t, exitRefused, "MAY BE HELD")
+	untouched(t, f.Machines()...)
+	for _, args := range [][]string{onFleet(f, "node-01", "power", "on"), onFleet(f, "node-02", "power", "on", "--state", nobody)} {
+		provisionAt(t, strings.NewReader("yes\n"), true, args...).says(t, exitDone, "MAY BE HELD")
 	}
 	if diff := cmp.Diff([]string{"On", "On"}, powerStates(f)); diff != "" {
 		t.Errorf("power states (-want +got):\n%s", diff)

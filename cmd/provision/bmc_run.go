@@ -121,6 +121,9 @@ func describe(m *outofband.Machine) []string {
 		name += " at " + m.BMC.Address
 	}
 	name += fmt.Sprintf(" (%s, now %s)", strings.TrimPrefix(words, ", "), id.PowerState)
+	if m.HoldUnknown != nil {
+		return []string{name, "  MAY BE HELD: " + m.HoldUnknown.Error()}
+	}
 	if m.Hold != nil {
 		return []string{name, "  HELD: " + m.HeldText()}
 	}

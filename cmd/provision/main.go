@@ -12,11 +12,13 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
 )
 
@@ -76,6 +78,8 @@ type app struct {
 	warned      sync.Map // the warnings that were printed, by file or text
 	// bmcs sends each BMC one request at a time, from whatever part of this process (I10).
 	bmcs *bmc.Pool
+	// loaded is the first configuration that the command has read, or nil.
+	loaded atomic.Pointer[settings.File]
 }
 
 // flags has the flags of root. The environment and provision.yaml give the values of empty ones.
@@ -125,6 +129,7 @@ func run(args []string, a *app) int {
 	root.SetArgs(args)
 	root.SetOut(a.out)
 	root.SetErr(a.errOut)
+	defer a.restoreOwners()
 	return a.exitStatus(root.ExecuteContext(ctx))
 }
 

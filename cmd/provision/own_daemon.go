@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -61,12 +63,18 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
 	options := s.config.StoreOptions(s.log)
 	options.ReadOnly = !n.duty.Writes()
+	if n.duty.Writes() {
+		owner.Create(stateFolder(&s.config), 0o700)
+		defer s.restoreOwners()
+	}
 	state, err := store.Connect(ctx, s.config.StateLocation(), options)
 	switch {
 	case errors.Is(err, store.ErrNoState):
 		return store.None(), nil
 	case errors.Is(err, store.ErrInUse):
 		return nil, &statusError{cmp.Or(n.inUse, exitFailed), inUse(err)}
+	case errors.Is(err, fs.ErrPermission):
+		return nil, causedError{&statusError{exitFailed, err.Error()}, err}
 	}
 	return state, webStatus(err)
 }
@@ -119,6 +127,7 @@ func (s *session) serveGuests(ctx context.Context, own *daemon.Own) {
 		err = server.Listen(ctx)
 	}
 	if err == nil {
+		s.restoreOwners()
 		err = server.Run(ctx)
 	}
 	if err != nil && ctx.Err() == nil {

@@ -92,6 +92,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 		return &statusError{exitFailed, err.Error()}
 	}
 	defer func() { _ = admin.Close() }()
+	s.restoreOwners()
 	s.tellService(admin.Addr())
 	return s.serveAll(ctx, d, src, admin, hooks)
 }

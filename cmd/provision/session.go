@@ -109,7 +109,11 @@ func (a *app) reading() (asJSON bool, c settings.File, err error) {
 // loadConfig reads provision.yaml. Flags have priority over it.
 func (a *app) loadConfig() (settings.File, error) {
 	f := a.flags
-	return settings.Load(a.configFile(), settings.Overrides{Inventory: f.inventory, State: f.state, Server: f.server, TokenFile: f.tokenFile})
+	c, err := settings.Load(a.configFile(), settings.Overrides{Inventory: f.inventory, State: f.state, Server: f.server, TokenFile: f.tokenFile})
+	if err == nil {
+		a.loaded.CompareAndSwap(nil, &c)
+	}
+	return c, err
 }
 
 // configFile returns the path of provision.yaml, or "" if there is none.

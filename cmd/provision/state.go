@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -179,6 +180,7 @@ func restoreState(ctx context.Context, c settings.File, file, target string) err
 		if _, err := os.Lstat(target); err == nil { // refuse before the leases are written
 			return fmt.Errorf("restore into the state %s: %w: move it aside first: mv %s %s.aside", target, store.ErrTaken, target, target)
 		}
+		owner.Create(stateFolder(&c), 0o700)
 		if withLeases, err = restoreLeases(file, c.LeaseFile()); err != nil {
 			return err
 		}

@@ -2,7 +2,9 @@ package outofband
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -47,7 +49,7 @@ func (b *Batch) findHolds(ctx context.Context) {
 	defer cancel()
 	known, err := b.opts.Known(limited)
 	if err != nil {
-		b.opts.Log.WarnContext(ctx, "cannot find out whether these machines are on hold; the command goes on", "error", err)
+		b.assumeHeld(err)
 		return
 	}
 	for _, m := range b.remaining() {
@@ -63,16 +65,31 @@ func (b *Batch) findHolds(ctx context.Context) {
 	}
 }
 
+// assumeHeld treats all machines as if they were on hold, because the state cannot be read (I14). If it is
+// broken, a person can still confirm them. If only rights are missing, the person can find out instead.
+func (b *Batch) assumeHeld(err error) {
+	const why = "cannot find out whether it is on hold"
+	for _, m := range b.remaining() {
+		m.HoldUnknown = err
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			m.refuse(why, err.Error())
+		case b.opts.Confirm == nil:
+			m.refuse(why+": "+err.Error(), "to go on without the state, run this command at a terminal without --yes, and confirm it")
+		}
+	}
+}
+
 func (m *Machine) refuse(why, hint string) {
 	m.Result.Outcome, m.Result.Error = Refused, why+"; nothing was done; "+hint
 }
 
 // ToConfirm returns the machines that a person must confirm. These are all machines whose power is switched, the
-// ones on hold, and those at --address, because no inventory says which machine should be there. Before Run, the
+// ones that may be on hold, and those at --address, because no inventory says which machine should be there. Before Run, the
 // holds are not known.
 func (b *Batch) ToConfirm() []*Machine {
 	if b.Job.change == nil {
 		return nil
 	}
-	return slices.DeleteFunc(b.remaining(), func(m *Machine) bool { return b.Job.keepsPower && !m.AdHoc() && m.Hold == nil })
+	return slices.DeleteFunc(b.remaining(), func(m *Machine) bool { return b.Job.keepsPower && !m.AdHoc() && m.Hold == nil && m.HoldUnknown == nil })
 }

@@ -57,6 +57,8 @@ type Machine struct {
 	Target
 	Identity bmc.Identity
 	Hold     *store.Hold // nil if no hold is known
+	// HoldUnknown is why the holds could not be read, or nil.
+	HoldUnknown error
 	// Consoles and URL are set by the job Consoles. URL is that of the BMC.
 	Consoles []bmc.Console
 	URL      *url.URL

@@ -32,11 +32,11 @@ var _ database = (*boltDB)(nil)
 // openBolt opens a state file for writing, and creates it if there is none.
 func openBolt(path, controller string) (*boltDB, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("create the folder of the state %s: %w; give another place with --state", path, err)
+		return nil, fmt.Errorf("create the folder of the state %s: %w; %s", path, err, advice(path, err, "give another place with --state"))
 	}
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		if err := createBolt(path); err != nil {
-			return nil, fmt.Errorf("create the state %s: %w; give another place with --state", path, err)
+			return nil, fmt.Errorf("create the state %s: %w; %s", path, err, advice(path, err, "give another place with --state"))
 		}
 	}
 	db, err := openFile(path, false)
@@ -114,7 +114,8 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	case errors.Is(err, bbolterrors.ErrTimeout):
 		return nil, fmt.Errorf("open the state %s: %w by another provision; wait for it to end, or give another state with --state", path, ErrInUse)
 	case err != nil:
-		return nil, fmt.Errorf("open the state %s: %w; if the file is damaged, move it aside (nodes are then identified and probed again) or restore a copy", path, err)
+		return nil, fmt.Errorf("open the state %s: %w; %s", path, err,
+			advice(path, err, "if the file is damaged, move it aside and restore a copy; without one, holds end and installed nodes that are off count as new"))
 	}
 	return db, nil
 }

@@ -31,12 +31,14 @@ func Restore(ctx context.Context, backup io.Reader, location string, o Options) 
 
 func restoreFile(_ context.Context, backup io.Reader, location string, o Options) error {
 	taken := fmt.Errorf("%w: move it aside first: mv %s %s.aside", ErrTaken, location, location)
-	if _, err := os.Lstat(location); !errors.Is(err, os.ErrNotExist) {
-		return errors.Join(err, taken)
+	if _, err := os.Lstat(location); err == nil {
+		return taken
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w; %s", err, advice(location, err, "give another place with --state"))
 	}
 	folder := filepath.Dir(location)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return fmt.Errorf("create its folder: %w; give another place with --state", err)
+		return fmt.Errorf("create its folder: %w; %s", err, advice(location, err, "give another place with --state"))
 	}
 	fresh, err := unpack(backup, folder)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 )
@@ -18,7 +17,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 	if from.socket {
 		name := s.userName(from.uid)
 		// The mode of the socket already keeps other users out, but it can be changed.
-		if from.uid != os.Getuid() && from.uid != 0 {
+		if !s.admits(from.uid) {
 			return caller{name: name}, &Error{
 				Code: CodeForbidden, Message: "only the user of the daemon may use its socket", Hint: "run the command as that user, or use --server with a token",
 			}

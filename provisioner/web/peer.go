@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -63,14 +64,25 @@ func peerUID(c *net.UnixConn) (int, error) {
 }
 
 // socketUsers returns the names of the users who may use the socket: root and the daemon's own.
-func socketUsers() map[int]string {
-	names := map[int]string{}
-	for _, uid := range []int{0, os.Getuid()} {
+// A daemon of root also admits the owner of the socket's folder, whose state it works on.
+func socketUsers(socket string) map[int]string {
+	names := map[int]string{0: "", os.Getuid(): ""}
+	var folder unix.Stat_t
+	if os.Getuid() == 0 && unix.Stat(filepath.Dir(socket), &folder) == nil {
+		names[int(folder.Uid)] = ""
+	}
+	for uid := range names {
 		if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
 			names[uid] = u.Username
 		}
 	}
 	return names
+}
+
+// admits reports whether a user may use the socket.
+func (s *Server) admits(uid int) bool {
+	_, known := s.userNames[uid]
+	return known
 }
 
 // userName returns a user's name, or the uid if it is unknown.

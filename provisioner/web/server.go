@@ -54,7 +54,7 @@ func New(c Controller, o Options) (*Server, error) {
 	}
 	s := &Server{
 		control: c, opts: o, streams: make(chan struct{}, o.MaxStreams), lifetime: newLifetime(nil),
-		sessions: newSessions(o.SessionLife, o.SessionIdle), tickets: newTickets(), userNames: socketUsers(),
+		sessions: newSessions(o.SessionLife, o.SessionIdle), tickets: newTickets(), userNames: socketUsers(o.Socket),
 		logins: newLoginLimits(), guessLog: rate.Sometimes{Interval: time.Minute},
 	}
 	if o.Listen != "" {

@@ -3,6 +3,7 @@ package settings
 import (
 	"fmt"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -46,6 +47,7 @@ func (b *byteSize) UnmarshalText(text []byte) error {
 // AssetCache opens the cache of boot files.
 func (c *File) AssetCache(o assets.Options) (*assets.Cache, error) {
 	o.Dir, o.Factory, o.Quota = c.Assets.Cache, c.Assets.Factory, int64(c.Assets.Quota)
+	owner.Create(o.Dir, 0o755)
 	cache, err := assets.New(o)
 	if err != nil {
 		return nil, err
