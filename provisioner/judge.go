@@ -93,7 +93,7 @@ func (c *Controller) judgeTalos(p PlanNode, s survey, request Request) PlanNode 
 		return c.judgeConfigured(p, s)
 	case talos.Maintenance:
 		if miss := c.confirm(p.node, s.talos); miss == "" {
-			p.state = Maintenance
+			p.state, p.hardware = Maintenance, hardwareOf(s.talos, s.record.Hardware)
 			if p.Until.Installs() {
 				return p.decide(ActionConfigure, "already in maintenance at "+p.host+", confirmed by its identity; gets its machine config")
 			}

@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"sync"
@@ -103,7 +104,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
 		// are counted in one run (I7, I11).
 		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
-		Reinstall: p.Reinstall,
+		Reinstall: p.Reinstall, Hardware: cmp.Or(p.hardware, old.Hardware),
 	}
 	if p.Reinstall {
 		n.record.FormerSystem = p.system

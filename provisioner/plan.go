@@ -72,6 +72,8 @@ type PlanNode struct {
 	config machineconfig.Config
 	// talosFacts are what the Talos at host reported about its machine.
 	talosFacts identity.Facts
+	// hardware is nil unless the plan confirmed the node in maintenance.
+	hardware *store.Hardware
 	// state is the state that the node is in already. It is set for configure, follow and done.
 	state State
 	// failure is set for hold and fail.

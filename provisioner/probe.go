@@ -29,6 +29,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 		n.takeBackBoot(ctx)
 		n.rememberAddress(host, o.Version)
 		n.amend(func(r *store.Node) { r.SeenInMaintenance, r.TalosFacts = true, o.Facts })
+		n.noteHardware(o)
 		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
 	case talos.Configured:
 		if n.runsFetchedConfig(ctx, host) {

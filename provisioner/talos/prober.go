@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
-// defaultTimeout is generous for a LAN, where a handshake and five small calls take milliseconds.
+// defaultTimeout is generous for a LAN, where a handshake and a few small calls take milliseconds.
 const defaultTimeout = 5 * time.Second
 
 // Prober examines addresses without a client certificate. The zero value is ready to use, and safe
@@ -34,8 +34,14 @@ func (p Prober) probe(ctx context.Context, host string, patience time.Duration) 
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
 	o, session := p.open(ctx, host, patience)
-	if session != nil {
-		session.Close()
+	if session == nil {
+		return o
+	}
+	defer session.Close()
+	if o.Up() {
+		// Over this connection, the disks are those of the machine that Facts describe (I14). A node
+		// is up without them too.
+		o.Disks, _ = readDisks(ctx, session, host)
 	}
 	return o
 }

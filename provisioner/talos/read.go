@@ -26,7 +26,13 @@ func read(ctx context.Context, c *session, o *Observation) error {
 	}
 	version, err := readVersion(ctx, c)
 	o.Version = version
-	if err := errors.Join(err, readSystem(ctx, c, &o.Facts), readMACs(ctx, c, &o.Facts)); err != nil {
+	errSystem := readSystem(ctx, c, &o.Facts)
+	links, errLinks := readLinks(ctx, c)
+	if errLinks != nil {
+		errLinks = unlessAbsent("the links", errLinks)
+	}
+	o.Links, o.Facts.MACs = links, macsOf(links)
+	if err := errors.Join(err, errSystem, errLinks); err != nil {
 		return fmt.Errorf("%s is in maintenance mode but did not report everything; try again: %w", o.Host, err)
 	}
 	return nil
@@ -71,13 +77,19 @@ func readMACs(ctx context.Context, c *session, facts *identity.Facts) error {
 	if err != nil {
 		return unlessAbsent("the links", err)
 	}
+	facts.MACs = macsOf(links)
+	return nil
+}
+
+// macsOf returns the addresses of the cards, sorted.
+func macsOf(links []Link) (macs []string) {
 	for _, link := range links {
 		if link.Physical && link.MAC != "" {
-			facts.MACs = append(facts.MACs, link.MAC)
+			macs = append(macs, link.MAC)
 		}
 	}
-	slices.Sort(facts.MACs)
-	return nil
+	slices.Sort(macs)
+	return macs
 }
 
 // unlessAbsent ignores the errors of versions without a resource: PermissionDenied for an unknown
