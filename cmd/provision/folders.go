@@ -9,8 +9,8 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 )
 
-// stateFolder has the state file, the leases and the socket. With etcd, it has only the last two.
-func stateFolder(c *settings.File) string { return filepath.Dir(c.Socket()) }
+// localFolder has the state file, the leases and the socket. With etcd, it has only the last two.
+func localFolder(c *settings.File) string { return filepath.Dir(c.Socket()) }
 
 // restoreOwners gives what root has written into the state and the cache to the owners of these folders.
 // It is called when a command ends, and when it has opened the state and the socket, because a second
@@ -22,7 +22,7 @@ func (a *app) restoreOwners() {
 	}
 	schematicID := strings.Repeat("[0-9a-f]", 64)
 	err := errors.Join(
-		owner.Restore(stateFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*"),
+		owner.Restore(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*"),
 		owner.Restore(c.Assets.Cache, schematicID, "sha256", "versions.json"),
 	)
 	if err == nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -75,10 +76,15 @@ func TestOnlyTheRunNeedsSudo(t *testing.T) {
 
 	resume := person.f.PausePOST()
 	run := sudo.command("--cluster", "demo", "--yes")
-	if err := run.Start(); err != nil {
+	out, err := run.StdoutPipe()
+	if err := errors.Join(err, run.Start()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the person sees the run", func() bool { return strings.Contains(person.run("status").out, "PowerCycled") })
+	for lines := bufio.NewScanner(out); !strings.Contains(lines.Text(), "PowerCycled"); {
+		if !lines.Scan() {
+			t.Fatal("the run ended before it powered the node on")
+		}
+	}
 	works(append(reads, holds...)...)
 	resume()
 	if err := run.Wait(); err != nil {

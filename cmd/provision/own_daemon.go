@@ -64,7 +64,7 @@ func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
 	options := s.config.StoreOptions(s.log)
 	options.ReadOnly = !n.duty.Writes()
 	if n.duty.Writes() {
-		owner.Create(stateFolder(&s.config), 0o700)
+		owner.Create(localFolder(&s.config), 0o700)
 		defer s.restoreOwners()
 	}
 	state, err := store.Connect(ctx, s.config.StateLocation(), options)

@@ -180,7 +180,7 @@ func restoreState(ctx context.Context, c settings.File, file, target string) err
 		if _, err := os.Lstat(target); err == nil { // refuse before the leases are written
 			return fmt.Errorf("restore into the state %s: %w: move it aside first: mv %s %s.aside", target, store.ErrTaken, target, target)
 		}
-		owner.Create(stateFolder(&c), 0o700)
+		owner.Create(localFolder(&c), 0o700)
 		if withLeases, err = restoreLeases(file, c.LeaseFile()); err != nil {
 			return err
 		}
