@@ -48,6 +48,8 @@ type Config struct {
 	Releases []string
 	// Network is a /16 of 127.0.0.0/8 for all addresses of the fleet, by default 127.80.0.0/16.
 	Network netip.Prefix
+	// Nameservers are the only DNS servers that answer the nodes. If it is empty, every server does.
+	Nameservers []netip.Addr
 	// PowerLag is how long a BMC takes to switch the power. POST is the time until the machine's
 	// first DHCP packet. KernelTime is the time from the kernel's start to the Talos API. All may
 	// be 0.

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
@@ -140,13 +141,14 @@ func (m *Machine) start(ctx context.Context, boot redfishtest.Boot, booted *Boot
 	case (target == "Cd" || target == "UsbCd") && boot.Media != "":
 		// On a real medium the arguments are built in. Here they contain only the node's address.
 		booted.Version, booted.schematic, booted.Err = m.fleet.readMedium(ctx, boot.Media)
-		booted.Cmdline = "ip=" + m.IP.String() + "::"
+		booted.Cmdline = fmt.Sprintf("ip=%s::%s:%d::%s", m.IP, m.fleet.address(relayOffset), m.fleet.config.Network.Bits(), m.card(0).Name)
 		booted.Source = "medium"
 		if booted.Version != "" {
 			m.ledger.served(firmware.Served{Kernel: true})
 		}
 		return
 	}
+	m.keepLease(outcome)
 	booted.Program, booted.Leased = outcome.NetworkProgram.Name, outcome.Leased
 	if outcome.Kernel != nil {
 		booted.Cmdline = outcome.Kernel.Cmdline
@@ -157,7 +159,7 @@ func (m *Machine) start(ctx context.Context, boot redfishtest.Boot, booted *Boot
 // firmware returns the firmware for the nth boot, from 0.
 func (m *Machine) firmware(nth int) firmware.Machine {
 	return firmware.Machine{
-		MAC: m.Hardware.MACs[0], UUID: m.Hardware.UUID, Serial: m.Hardware.Serial, BoardSerial: m.Hardware.BoardSerial,
+		MAC: m.Hardware.MACs[0], Ports: m.ports(), UUID: m.Hardware.UUID, Serial: m.Hardware.Serial, BoardSerial: m.Hardware.BoardSerial,
 		Manufacturer: "Emulated", Product: m.Hardware.Model, Asset: m.Asset, Platform: m.Platform, SecureBoot: m.SecureBoot,
 		TFTPPort: tftpPort, TimeScale: m.fleet.config.TimeScale, Log: m.log, Faults: m.firmwareFaults(nth), OnServed: m.ledger.served,
 	}

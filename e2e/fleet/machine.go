@@ -1,11 +1,9 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
-	"strings"
 	"sync"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
@@ -61,6 +59,8 @@ type Machine struct {
 	bmcIP   netip.Addr
 	log     *slog.Logger
 	ledger  ledger
+	cards   []Card
+	lease   lease // only the running machine uses it
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
 	// post and kernel are where a test can pause a boot.
@@ -71,7 +71,6 @@ type Machine struct {
 	stopped chan struct{}      // closed when the machine's life has ended
 	begun   int                // boots
 	boots   []Booted
-	address string // of the last boot from the network, because a boot from disk uses the same
 }
 
 // Booted is one start of a machine and its result.
@@ -102,36 +101,6 @@ func (m *Machine) Boots() []Booted {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return append([]Booted(nil), m.boots...)
-}
-
-// address returns the address of Talos: the one in its command line, otherwise the one from DHCP,
-// which depends on the MAC.
-func (b Booted) address() string {
-	if static := staticAddress(b.Cmdline); static != "" || !b.Leased.IsValid() {
-		return static
-	}
-	return b.Leased.String()
-}
-
-// staticAddress returns the client address of the kernel argument ip=. As in Talos
-// (ParseCmdlineNetwork), every ip= is ignored if the time server in one of them is a name.
-func staticAddress(cmdline string) string {
-	const timeServer = 9 // its field in ip=
-	static := ""
-	for _, arg := range strings.Fields(cmdline) {
-		value, found := strings.CutPrefix(arg, "ip=")
-		if !found {
-			continue
-		}
-		fields := strings.Split(value, ":")
-		if len(fields) > timeServer && fields[timeServer] != "" {
-			if _, err := netip.ParseAddr(fields[timeServer]); err != nil {
-				return ""
-			}
-		}
-		static = cmp.Or(static, fields[0])
-	}
-	return static
 }
 
 func (m *Machine) close() error {

@@ -117,7 +117,7 @@ func (m *Machine) startByItself(ctx context.Context) error {
 // startConfigured switches on a machine that runs an unknown Talos.
 func (m *Machine) startConfigured(ctx context.Context) error {
 	config := m.talosConfig(Booted{Version: m.fleet.config.TalosVersion})
-	config.Address, config.Disk = m.IP.String(), nil
+	config.Disk = nil
 	node, err := talosnode.StartConfigured(ctx, config)
 	if err != nil {
 		return fmt.Errorf("start the installed system of %s: %w", m.Name, err)

@@ -8,7 +8,7 @@ import (
 )
 
 // boot starts what the machine was told to boot. The content of the disk decides between
-// maintenance mode and a configured node. It returns nil if the node halts.
+// maintenance mode and a configured node. It returns nil if the node halts or cannot be reached.
 func (n *Node) boot() (*system, error) {
 	s := &system{node: n, version: n.cfg.Version, schematic: n.cfg.Schematic, args: argsOf(n.cfg.Cmdline)}
 	if n.cfg.FromDisk {
@@ -43,6 +43,9 @@ func (n *Node) boot() (*system, error) {
 		if s.refusesConfig() {
 			s.mode, s.config = maintenance, nil
 		}
+	}
+	if reachable, err := n.connect(s, s.config); !reachable || err != nil {
+		return nil, err
 	}
 	if err := s.start(n.life); err != nil {
 		return nil, fmt.Errorf("starting the emulated Talos node at %s: %w", n.cfg.Address, err)

@@ -1,8 +1,11 @@
 package talosnode
 
 import (
+	"context"
 	"log/slog"
 	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
 // Link is a network interface of the emulated node.
@@ -32,6 +35,10 @@ type Config struct {
 	UUID, Serial, Manufacturer, Product string
 	// Links are the network interfaces. A loopback interface is always added.
 	Links []Link
+	// Connect, if set, sets up the network at each boot, and again when the node takes its config in
+	// maintenance mode. Until then cfg is nil. The result adds to Links, and replaces the host of
+	// Address.
+	Connect func(ctx context.Context, version, cmdline string, cfg config.Config) (Network, error)
 	// Devices are the block devices. If it is empty, a node with Disk has one virtual disk /dev/vda
 	// of 20 GiB, and a node without Disk has none.
 	Devices []Device

@@ -69,6 +69,9 @@ func (n *Node) installOnce(how ending) error {
 	if n.cfg.Faults.PullFails {
 		return fmt.Errorf("pulling the installer image %q: no such host", install.image)
 	}
+	if err := n.network.PullError; err != nil {
+		return fmt.Errorf("pulling the installer image %q: %w", install.image, err)
+	}
 	device, err := how.system.installDevice(install)
 	if err != nil {
 		return err
@@ -79,6 +82,9 @@ func (n *Node) installOnce(how ending) error {
 	version, schematic := installerImage(install.image, how.system.version, how.system.schematic)
 	if n.cfg.Faults.InstalledVersion != "" {
 		version = n.cfg.Faults.InstalledVersion
+	}
+	if !n.cfg.GRUB && quirks.New(version).UseSDBootForUEFI() {
+		install.extraArgs = nil // an image for systemd-boot has its own command line
 	}
 	return n.cfg.Disk.Update(func(s *DiskState) {
 		*s = DiskState{

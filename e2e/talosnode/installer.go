@@ -92,6 +92,9 @@ func (s *system) extraArgs() []string {
 // registryHas returns the error of a registry that does not have the image, for example because the
 // tag is not a published version.
 func (s *system) registryHas(image string) error {
+	if err := s.node.network.PullError; err != nil {
+		return fmt.Errorf("failed to pull image %q: %w", image, err)
+	}
 	_, tag, tagged := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
 	_, err := minorOf(tag)
 	all := len(s.node.cfg.Releases) == 0 || !strings.Contains(image, "installer") // Kubernetes has versions of its own

@@ -24,6 +24,8 @@ type Node struct {
 	cfg  Config
 	log  *slog.Logger
 	bare *bareConfig // set by StartConfigured
+	// network is the last result of Config.Connect.
+	network Network
 
 	life context.Context //nolint:containedctx // ends with Stop, because a node outlives the call that started it
 	// power is the context that was passed to Start. It outlasts a reset.
@@ -193,8 +195,14 @@ func (n *Node) leave(how ending) bool {
 		return false
 	case endsInstalling:
 		n.cfg.Cmdline = how.system.args.String()
+		// Talos applies the network of a config at once, before it pulls the installer.
+		reachable, err := n.connect(how.system, how.config)
+		if err != nil {
+			n.log.Error("emulated Talos node cannot apply its config", "address", n.cfg.Address, "error", err)
+			return false
+		}
 		install := n.installServing
-		if !how.system.act.apid || n.cfg.Disk.State().Installed() {
+		if !reachable || !how.system.act.apid || n.cfg.Disk.State().Installed() {
 			install = func(how ending) (bool, bool) { return n.install(how, func(runtime.UnattendedInstallPhase, error) {}) }
 		}
 		again, reset := install(how)

@@ -53,6 +53,9 @@ func (s *system) fill() error {
 		return err
 	}
 	all = append(all, links...)
+	for _, link := range s.node.network.Links {
+		all = append(all, link)
+	}
 	all = append(all, s.systemResources()...)
 	for _, r := range all {
 		if err := s.resources.Create(s.life, r); err != nil {

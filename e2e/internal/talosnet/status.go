@@ -1,0 +1,65 @@
+package talosnet
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+)
+
+// Statuses returns the links as the Talos API reports them, without the loopback interface.
+func (s *Settings) Statuses() []*network.LinkStatus {
+	all := make([]*network.LinkStatus, 0, len(s.Links))
+	for _, link := range s.Links {
+		all = append(all, s.status(link))
+	}
+	return all
+}
+
+func (s *Settings) status(link *Link) *network.LinkStatus {
+	status := network.NewLinkStatus(network.NamespaceName, link.Name)
+	spec := status.TypedSpec()
+	*spec = network.LinkStatusSpec{
+		Index: s.index(link), LinkIndex: s.index(link.Parent), MasterIndex: s.index(link.Master),
+		Type: nethelpers.LinkEther, Kind: link.Kind, Alias: link.alias, AltNames: link.altNames, MTU: link.EffectiveMTU(),
+		PermanentAddr: nethelpers.HardwareAddr(link.MAC), OperationalState: nethelpers.OperStateDown,
+		HardwareAddr: nethelpers.HardwareAddr{0x02, 0xb0, 0x4d, 0, 0, 0}, // Linux invents one for an empty bond
+	}
+	// A bond and all its members use the address of the first member.
+	if cards := s.Cards(cmp.Or(link.Master, link)); len(cards) > 0 {
+		spec.HardwareAddr = nethelpers.HardwareAddr(cards[0].MAC)
+	}
+	if link.Master != nil {
+		spec.SlaveKind = network.LinkKindBond
+	}
+	if link.Up {
+		spec.Flags = nethelpers.LinkFlags(nethelpers.LinkUp)
+	}
+	if link.Up && slices.ContainsFunc(s.Cards(link), func(card *Link) bool { return card.Up && card.Carrier }) {
+		spec.LinkState, spec.OperationalState = true, nethelpers.OperStateUp
+	}
+	spec.VLAN.VID, spec.BondMaster.Mode = link.VLAN, link.Mode
+	return status
+}
+
+// index returns the kernel's number of a link, or 0 for nil. The loopback interface has 1.
+func (s *Settings) index(link *Link) uint32 {
+	if link == nil {
+		return 0
+	}
+	return uint32(slices.Index(s.Links, link) + 2)
+}
+
+// EffectiveMTU returns the MTU that Linux gives the link. A member has that of its bond, and a VLAN
+// cannot exceed that of its parent.
+func (l *Link) EffectiveMTU() uint32 {
+	switch {
+	case l.Master != nil:
+		return l.Master.EffectiveMTU()
+	case l.Parent != nil:
+		limit := l.Parent.EffectiveMTU()
+		return min(cmp.Or(l.MTU, limit), limit)
+	}
+	return cmp.Or(l.MTU, 1500)
+}
