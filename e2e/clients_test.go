@@ -34,9 +34,7 @@ type wire struct {
 // newWire starts the boot services at 10.90.0.1. They lease addresses in the subnet.
 func newWire(t *testing.T, subnet string) *wire {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts programs in network namespaces: not in -short")
-	}
+	needs.E2E(t, "starts programs in network namespaces")
 	if err := qemu.Missing(); err != nil {
 		needs.Lacking(t, "%v", err)
 	}

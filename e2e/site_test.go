@@ -74,9 +74,7 @@ type site struct {
 // newSite creates an empty provisioning network with a local Image Factory.
 func newSite(t *testing.T) *site {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("boots machines in QEMU, which takes minutes: not in -short")
-	}
+	needs.E2E(t, "boots machines in QEMU")
 	if err := qemu.Missing(); err != nil {
 		needs.Lacking(t, "%v", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -17,9 +18,7 @@ import (
 // demo runs one of the scripts like make, with its own folder and network.
 func demo(t *testing.T, script string, env []string, args ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("the demos take minutes, which is too long for -short")
-	}
+	needs.E2E(t, "runs a demo")
 	program, err := programs.Plain("provision")
 	if err != nil {
 		t.Fatal(err)

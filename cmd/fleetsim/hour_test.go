@@ -86,9 +86,7 @@ func lateness(t *testing.T) func() time.Duration {
 
 // A newcomer who only follows the README gets nodes in maintenance, and then Ready nodes.
 func TestTheFirstCommandsOfTheReadmeAreNeverSilent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the demos take minutes, which is too long for -short")
-	}
+	needs.E2E(t, "runs a demo")
 	needs.Program(t, "make")
 	page, err := os.ReadFile("../../README.md")
 	if err != nil {

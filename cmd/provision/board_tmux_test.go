@@ -172,10 +172,11 @@ func (w *window) killChildren() {
 	}
 }
 
-// slow returns a fleet whose machines boot slowly, so that there is something to watch.
-func slow(t *testing.T, nodes int) *fleet.Fleet {
+// inPOST returns a fleet whose machines stay in their self-tests until resume is called.
+func inPOST(t *testing.T, nodes int) (f *fleet.Fleet, resume func()) {
 	t.Helper()
-	return startFleet(t, fleet.Config{Nodes: nodes, POST: 12 * time.Second})
+	f = startFleet(t, fleet.Config{Nodes: nodes})
+	return f, f.PausePOST()
 }
 
 // stuck returns a fleet of three machines. The last one never boots, so a run continues until it is
@@ -222,7 +223,7 @@ func TestTheBoardShowsARunAndAnswersKeys(t *testing.T) {
 
 func TestCtrlCOnTheBoardEndsTheRunAndLeavesASaneTerminal(t *testing.T) {
 	t.Parallel()
-	f := slow(t, 2)
+	f, resume := inPOST(t, 2)
 	w := openWindow(t, "xterm", 80, 24)
 	w.run("", "--config", f.ConfigFile(), "--cluster", "demo", "--yes")
 	w.await("node-02", "? help", "PowerCycled")
@@ -236,8 +237,9 @@ func TestCtrlCOnTheBoardEndsTheRunAndLeavesASaneTerminal(t *testing.T) {
 	// The key q closes the board, and the run continues with plain lines. Ctrl-C then works as it
 	// does without a board.
 	w.run("clear; ", "--config", f.ConfigFile(), "--cluster", "demo", "--yes")
-	w.await("node-02", "q plain lines")
+	w.await("node-02", "q plain lines", "PowerCycled")
 	w.press("q")
+	resume()
 	w.await("2 done, 0 failed", "status=0")
 	w.isSane()
 	for _, m := range f.Machines() {
@@ -251,7 +253,7 @@ func TestCtrlCOnTheBoardEndsTheRunAndLeavesASaneTerminal(t *testing.T) {
 // read the message of a crash.
 func TestAKilledBoardLeavesASaneTerminal(t *testing.T) {
 	t.Parallel()
-	f := slow(t, 1)
+	f, _ := inPOST(t, 1)
 	w := openWindow(t, "screen-256color", 80, 24)
 	statusFile := filepath.Join(w.dir, "status") // a file, because the shell may write while the terminal still shows the board
 	outcome := ""
@@ -286,12 +288,13 @@ func TestAKilledBoardLeavesASaneTerminal(t *testing.T) {
 // If the terminal is closed, the run continues to its end.
 func TestARunOutlivesItsTerminal(t *testing.T) {
 	t.Parallel()
-	f := slow(t, 2)
+	f, resume := inPOST(t, 2)
 	w := openWindow(t, "screen-256color", 80, 24)
 	w.run("", "--config", f.ConfigFile(), "--cluster", "demo", "--yes")
 	w.await("node-02", "? help", "PowerCycled")
 	pid := w.process()
 	w.must("kill-server")
+	resume()
 	gone := time.Now().Add(patience)
 	for syscall.Kill(pid, 0) == nil && time.Now().Before(gone) {
 		time.Sleep(100 * time.Millisecond)
@@ -378,7 +381,7 @@ func TestWatchShowsARunOfAnotherAndStopsNothing(t *testing.T) {
 // A run in the daemon has the same board as any other run, but Ctrl-C stops only the watching.
 func TestTheBoardOfARunInTheDaemonOnlyLooks(t *testing.T) {
 	t.Parallel()
-	f := slow(t, 2)
+	f, resume := inPOST(t, 2)
 	d := startDaemon(t, f)
 	w := openWindow(t, "screen-256color", 100, 24)
 	w.run("", "--config", f.ConfigFile(), "--cluster", "demo", "--yes")
@@ -388,6 +391,7 @@ func TestTheBoardOfARunInTheDaemonOnlyLooks(t *testing.T) {
 	w.press("C-c")
 	w.await("status=130", "no longer watched", "provision watch --cluster demo")
 	w.isSane()
+	resume()
 	w.run("clear; ", "watch", "--config", f.ConfigFile())
 	w.await("of demo, watching", "2 nodes:", "node-02", "2 Maintenance")
 	w.press("q")
@@ -403,14 +407,16 @@ func TestTheBoardOfARunInTheDaemonOnlyLooks(t *testing.T) {
 // An upgrade has the same board as a run. Ctrl-C stops the upgrade, and --continue resumes it.
 func TestTheBoardShowsAnUpgrade(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, InstallTime: 8 * time.Second})
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	resume := s.PausePOST()
 	args := append([]string{"upgrade", "--config", s.ConfigFile(), "--cluster", "prod", "--single-node", "--yes"}, withoutKubernetes...)
 	w := openWindow(t, "xterm", 100, 24)
 	w.run("", append(args, "--to", after)...)
-	w.await("node-02", "? help", "Drained", "from Talos "+before+" to "+after)
+	w.await("node-02", "? help", "Rebooting", "from Talos "+before+" to "+after)
 	w.press("C-c")
 	w.await("status=130", "carry the upgrade on with --continue", "1 on their way")
 	w.isSane()
+	resume()
 	w.run("clear; ", append(args, "--continue")...)
 	w.await("2 upgraded, 0 failed", "status=0")
 	w.isSane()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // completed returns what a shell gets for a command line whose last word is incomplete.
@@ -160,9 +162,7 @@ func TestTabIsQuietWhereTheInventoryIsBroken(t *testing.T) {
 
 // Tab must be answered quickly even for a large fleet, because the user waits for it.
 func TestTabIsQuickWith10000Nodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writing 10,000 files takes too long for -short")
-	}
+	needs.E2E(t, "writes 10,000 files")
 	t.Parallel()
 	dir := t.TempDir()
 	for cluster := range 10 {

@@ -18,9 +18,7 @@ import (
 // with these addresses, and is removed when the test ends.
 func ownNetwork(t *testing.T, addresses ...string) (name string) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		needs.Lacking(t, "needs root to make network namespaces")
-	}
+	needs.Root(t)
 	needs.Program(t, "ip")
 	name = fmt.Sprintf("host%d-%d", os.Getpid(), time.Now().UnixNano()%1_000_000_000)
 	if out, err := exec.CommandContext(t.Context(), "ip", "netns", "add", name).CombinedOutput(); err != nil {

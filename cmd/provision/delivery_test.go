@@ -19,11 +19,11 @@ import (
 )
 
 // newFetching returns a cluster of one node that fetches its machine config by URL.
-func newFetching(t *testing.T, kernelTime time.Duration, adjust func(*fleet.Machine)) *fleet.Fleet {
+func newFetching(t *testing.T, adjust func(*fleet.Machine)) *fleet.Fleet {
 	t.Helper()
 	f := startFleet(t, fleet.Config{
 		Clusters: []fleet.Cluster{one}, MachineConfigs: true, DeliverByURL: true, TimeScale: 0.01, Adjust: adjust,
-		KernelTime: kernelTime, InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond,
+		InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond,
 	})
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 2m\n  installTimeout: 2m\n  readyTimeout: 2m")
 	return f
@@ -61,7 +61,7 @@ func getFrom(t *testing.T, source, url string) (int, error) {
 
 func TestANodeThatFetchesItsConfigIsReadyAndNeverInMaintenance(t *testing.T) {
 	t.Parallel()
-	f := newFetching(t, 0, func(m *fleet.Machine) { m.Faults.BrokenDownloads = 2 })
+	f := newFetching(t, func(m *fleet.Machine) { m.Faults.BrokenDownloads = 2 })
 	r, last := provisionCluster(t, f, "prod")
 	if r.status != exitDone || last["node-01"].State != "Ready" {
 		t.Fatalf("status %d, last event %+v", r.status, last["node-01"])
@@ -78,7 +78,8 @@ func TestANodeThatFetchesItsConfigIsReadyAndNeverInMaintenance(t *testing.T) {
 // The token is valid for one download, and only from the node's own address.
 func TestTheURLOfAConfigIsGoodForItsNodeOnce(t *testing.T) {
 	t.Parallel()
-	f := newFetching(t, 3*time.Second, func(m *fleet.Machine) { m.Faults.PullFails = true }) // the node cannot finish its install, so the run continues
+	f := newFetching(t, func(m *fleet.Machine) { m.Faults.PullFails = true }) // the node cannot finish its install, so the run continues
+	resume := f.Machines()[0].PauseKernel()
 	run := startProcessOn(t, f, "prod")
 	run.await("the image", reaches("Booting", kernelLoaded))
 	m := f.Machines()[0]
@@ -93,6 +94,7 @@ func TestTheURLOfAConfigIsGoodForItsNodeOnce(t *testing.T) {
 		t.Errorf("from another address: status %d, %v; want 404", status, err)
 	}
 	run.await("the stranger's request", func(e store.Event) bool { return strings.Contains(e.Message, "127.0.0.1 asked for its machine config") })
+	resume()
 	run.await("the fetch", reaches("Configured", ""))
 	if status, err := getFrom(t, m.IP.String(), url); status != http.StatusNotFound {
 		t.Errorf("a second time, from the node's address: status %d, %v; want 404", status, err)
@@ -116,7 +118,11 @@ func TestI8AKilledDeliveryByURLGoesOn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFetching(t, 2*time.Second, nil)
+			f := newFetching(t, nil)
+			resume := f.Machines()[0].PauseKernel()
+			if name == "after the fetch" {
+				resume()
+			}
 			edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 12s")
 			first := startProcessOn(t, f, "prod")
 			first.await(name, tt.at)
@@ -124,6 +130,7 @@ func TestI8AKilledDeliveryByURLGoesOn(t *testing.T) {
 				t.Fatal(err)
 			}
 			first.end()
+			resume()
 			second := startProcessOn(t, f, "prod")
 			second.await("Ready", reaches("Ready", ""))
 			if status := second.end(); status != exitDone {
@@ -139,7 +146,7 @@ func TestI8AKilledDeliveryByURLGoesOn(t *testing.T) {
 // I9: the one-time token gives access to the config, so it is as secret as the config.
 func TestI9NoTokenAndNoSecretIsLoggedWhenAConfigIsFetched(t *testing.T) {
 	t.Parallel()
-	f := newFetching(t, 0, nil)
+	f := newFetching(t, nil)
 	dir := filepath.Dir(f.ConfigFile())
 	r, last := provisionCluster(t, f, "prod", "--log-level", "debug")
 	if last["node-01"].State != "Ready" {
@@ -183,7 +190,7 @@ func textsOf(t *testing.T, r result, state string) map[string]string {
 
 func TestArgumentsThatFetchAnotherConfigAreRefusedWithDeliveryByURL(t *testing.T) {
 	t.Parallel()
-	f := newFetching(t, 0, nil)
+	f := newFetching(t, nil)
 	edit(t, f, "nodes/_defaults.yaml", "pti=on", "pti=on talos.config=http://127.0.0.1/c.yaml")
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
@@ -203,7 +210,7 @@ func TestNodesThatTakeNoArgumentsGetTheirConfigsByTheAPI(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFetching(t, 0, adjust)
+			f := newFetching(t, adjust)
 			if f.Machines()[0].SecureBoot {
 				edit(t, f, "configs/prod/node-01.yaml", "metal-installer/", "metal-installer-secureboot/")
 			}

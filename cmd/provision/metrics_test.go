@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -140,7 +139,7 @@ func (s remoteSite) scrape(t *testing.T) scraped {
 func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	t.Parallel()
 	const up, imageSize, binarySize = 3, 256 << 10, 64 << 10
-	s := newRemoteSite(t, startFleet(t, fleet.Config{Nodes: up + 2, KernelTime: time.Second, Adjust: func(m *fleet.Machine) {
+	s := newRemoteSite(t, startFleet(t, fleet.Config{Nodes: up + 2, Adjust: func(m *fleet.Machine) {
 		if m.Name == "node-04" {
 			m.Password = "another-password"
 		}
@@ -151,6 +150,7 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	if status, _ := s.ask(t, boot, "/boot.ipxe?serial=STRANGER-1&mac=02-00-00-00-00-01&arch=x86_64&platform=efi", ""); status != http.StatusOK {
 		t.Errorf("the request of an unknown machine for a script is answered %d", status)
 	}
+	resume := s.fleet.Machines()[0].PauseKernel()
 	s.daemon.begin()
 	var during scraped
 	s.daemon.until("nodes to be on their way", func() bool {
@@ -160,6 +160,7 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	if n := during.sum("provision_runs_active"); n != 1 {
 		t.Errorf("%v runs are active, want 1", n)
 	}
+	resume()
 	s.daemon.finished()
 	after := s.scrape(t)
 	if n := after.sum("provision_node_longest_in_state_seconds"); n != 0 {
@@ -429,13 +430,15 @@ func TestI9NoMetricTellsAClustersSecrets(t *testing.T) {
 // because its own pause is not the boot time of a node.
 func TestARestartOfTheDaemonInventsNoDurations(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 1, KernelTime: 3 * time.Second})
+	f := startFleet(t, fleet.Config{Nodes: 1})
+	resume := f.Machines()[0].PauseKernel()
 	s := newRemoteSite(t, f)
 	events := s.daemon.watch()
 	s.daemon.begin()
 	await(t, events, "the node to boot", in("node-01", "Booting", kernelLoaded))
 	s.daemon.kill()
 	s.daemon = startDaemon(t, f)
+	resume()
 	s.daemon.until("the node to be up", func() bool { return s.daemon.node("node-01") == "Maintenance" })
 	scrape := s.scrape(t)
 	if n := scrape.sum("provision_step_duration_seconds_count"); n != 0 {

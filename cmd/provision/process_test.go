@@ -102,6 +102,28 @@ func reaches(state, message string) func(store.Event) bool {
 	return func(e store.Event) bool { return e.State == state && (message == "" || e.Message == message) }
 }
 
+// pauseAfter lets a machine boot until a run reports the event that at accepts, and keeps it from
+// going much further until resume is called.
+func pauseAfter(m *fleet.Machine, at func(store.Event) bool) (resume func()) {
+	switch {
+	case at(store.Event{State: "Maintenance"}):
+		return func() {}
+	case at(store.Event{State: "Booting", Message: kernelLoaded}):
+		return m.PauseKernel()
+	}
+	return m.PausePOST()
+}
+
+// resumeUntilUp resumes the machines at the first event of the process, by which time it serves
+// them. It returns the event with which a node reaches maintenance.
+func (p *process) resumeUntilUp(resume func()) store.Event {
+	p.t.Helper()
+	return p.await("Maintenance", func(e store.Event) bool {
+		resume()
+		return e.State == "Maintenance"
+	})
+}
+
 // I8: the controller can be killed at any point. If the run is started again, it finishes, and the
 // machine was power cycled once.
 func TestI8AKilledRunGoesOnWithoutAnotherPowerCycle(t *testing.T) {
@@ -117,17 +139,18 @@ func TestI8AKilledRunGoesOnWithoutAnotherPowerCycle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond, POST: 500 * time.Millisecond, KernelTime: 500 * time.Millisecond})
+			f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond})
+			resume := pauseAfter(f.Machines()[0], at)
 			first := startProcess(t, f)
 			first.await(name, at)
 			if err := first.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
-			if status := first.end(); status != -1 {
+			if status := first.end(); status != -1 && (name != "when up" || status != exitDone) { // a run whose node is up may end first
 				t.Fatalf("the killed process ended with status %d", status)
 			}
 			second := startProcess(t, f)
-			second.await("Maintenance", reaches("Maintenance", ""))
+			second.resumeUntilUp(resume)
 			if status := second.end(); status != exitDone {
 				t.Errorf("status %d after the restart, want %d", status, exitDone)
 			}
@@ -150,7 +173,8 @@ func TestCtrlCLeavesNoSessionAndNoMachineOff(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond, POST: 6 * time.Second})
+			f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond})
+			resume := f.PausePOST()
 			m := f.Machines()[0]
 			first := startProcess(t, f)
 			first.await(name, at)
@@ -165,7 +189,7 @@ func TestCtrlCLeavesNoSessionAndNoMachineOff(t *testing.T) {
 				t.Errorf("the machine was left off after %v", resets)
 			}
 			second := startProcess(t, f)
-			second.await("Maintenance", reaches("Maintenance", ""))
+			second.resumeUntilUp(resume)
 			if status := second.end(); status != exitDone {
 				t.Errorf("status %d after the restart, want %d", status, exitDone)
 			}
@@ -181,7 +205,8 @@ func TestCtrlCLeavesNoSessionAndNoMachineOff(t *testing.T) {
 // for others.
 func TestI8ARunOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 2, POST: 4 * time.Second})
+	f := startFleet(t, fleet.Config{Nodes: 2})
+	resume := f.PausePOST()
 	on := func(args ...string) result { return provision(t, append(args, "--config", f.ConfigFile())...) }
 	run := startProcess(t, f)
 	first := run.await("the power cycle", reaches("PowerCycled", ""))
@@ -197,7 +222,7 @@ func TestI8ARunOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	on("release", "node-02", "--cluster", "demo").says(t, exitDone, "released")
 
 	again := startProcess(t, f)
-	if e := again.await("the end", reaches("Maintenance", "")); e.Run != first.Run {
+	if e := again.resumeUntilUp(resume); e.Run != first.Run {
 		t.Errorf("the next command works on run %s, want the one that was stopped, %s", e.Run, first.Run)
 	}
 	if got := again.end(); got != exitDone {
@@ -212,13 +237,15 @@ func TestI8ARunOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 
 func TestStatusSeesARunWhileItLastsAndAfterIt(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 2, POST: 4 * time.Second})
+	f := startFleet(t, fleet.Config{Nodes: 2})
+	resume := f.PausePOST()
 	run := startProcess(t, f)
 	run.await("the power cycle", reaches("PowerCycled", ""))
 	during := status(t, f)
 	if len(during) != 2 || during["node-01"] == "" || during["node-01"] == "Maintenance" {
 		t.Errorf("during the run: %v, want both nodes on their way", during)
 	}
+	resume()
 	if got := run.end(); got != exitDone {
 		t.Errorf("the run ended with status %d", got)
 	}

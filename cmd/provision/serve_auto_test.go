@@ -139,7 +139,8 @@ func TestAFailedNodeIsTriedAgainWhenItsFilesChange(t *testing.T) {
 // A commit marks a node during a run of its cluster. The node waits for the end of that run.
 func TestWhatACommitMarksWaitsForTheRunOfItsCluster(t *testing.T) {
 	t.Parallel()
-	f := autoFleet(t, fleet.Config{Nodes: 2, POST: 2 * time.Second})
+	f := autoFleet(t, fleet.Config{Nodes: 2})
+	resume := f.PausePOST()
 	d := startDaemon(t, f)
 	d.until("the first look", func() bool { return d.marks()["demo/node-02"] == "off" })
 	events := d.watch()
@@ -149,6 +150,7 @@ func TestWhatACommitMarksWaitsForTheRunOfItsCluster(t *testing.T) {
 	if runs := d.runs(); len(runs) != 1 || !runs[0].Finished.IsZero() {
 		t.Fatalf("runs: %+v, want the first under way", runs)
 	}
+	resume()
 	alone := await(t, events, "the second node", in("node-02", "Maintenance", ""))
 	if alone.Run == byHand.ID {
 		t.Errorf("node-02 was taken into run %s", byHand.ID)

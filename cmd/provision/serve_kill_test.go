@@ -10,12 +10,16 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// slowFleet returns a fleet with one machine. The machine is slow at each step, so that a test can
-// act in between.
-func slowFleet(t *testing.T) (*fleet.Fleet, *fleet.Machine) {
+// pausedFleet returns a fleet with one machine. The machine reaches one of the steps, but does not
+// come up until resume is called.
+func pausedFleet(t *testing.T, step string) (f *fleet.Fleet, m *fleet.Machine, resume func()) {
 	t.Helper()
-	f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond, POST: time.Second, KernelTime: 300 * time.Millisecond})
-	return f, f.Machines()[0]
+	f = startFleet(t, fleet.Config{Nodes: 1, PowerLag: 200 * time.Millisecond})
+	m = f.Machines()[0]
+	if step == "booting" {
+		return f, m, m.PauseKernel()
+	}
+	return f, m, m.PausePOST()
 }
 
 // steps are moments in a run of node-01.
@@ -38,7 +42,7 @@ func TestI8AKilledDaemonsRunGoesOnByItself(t *testing.T) {
 		name := test.killed
 		t.Run(fmt.Sprintf("%s, renamed %t", name, test.renamed), func(t *testing.T) {
 			t.Parallel()
-			f, m := slowFleet(t)
+			f, m, resume := pausedFleet(t, name)
 			first := startDaemon(t, f)
 			events := first.watch()
 			run := first.begin()
@@ -52,6 +56,7 @@ func TestI8AKilledDaemonsRunGoesOnByItself(t *testing.T) {
 			// The machine asks what to boot before the next daemon has looked at its BMC.
 			m.BMC().Inject(redfishtest.Fault{Method: "GET", Path: "/redfish/v1/Systems/1", Times: 1, Action: redfishtest.Delay(1500 * time.Millisecond)})
 			second := startDaemon(t, f)
+			resume()
 			if ended := second.finished(); ended.ID != run.ID || ended.Error != "" || len(ended.Summary.Done) != 1 {
 				t.Errorf("ended as %+v, %+v; want run %s with its node done", ended, ended.Summary, run.ID)
 			}
@@ -71,7 +76,7 @@ func TestASIGTERMLeavesNoSessionAndNoMachineOff(t *testing.T) {
 	for _, name := range []string{"off", "booting"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, m := slowFleet(t)
+			f, m, resume := pausedFleet(t, name)
 			first := startDaemon(t, f)
 			events := first.watch()
 			run := first.begin()
@@ -84,6 +89,7 @@ func TestASIGTERMLeavesNoSessionAndNoMachineOff(t *testing.T) {
 				t.Errorf("the machine was left off after %v", m.BMC().Resets())
 			}
 			second := startDaemon(t, f)
+			resume()
 			if ended := second.finished(); ended.ID != run.ID || ended.Error != "" || len(ended.Summary.Done) != 1 {
 				t.Errorf("ended as %+v, %+v; want run %s with its node done", ended, ended.Summary, run.ID)
 			}

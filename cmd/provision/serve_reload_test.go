@@ -1,11 +1,12 @@
 package main
 
 import (
+	"context"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 )
 
@@ -13,7 +14,7 @@ import (
 // anything else has changed, or if the file cannot be read, the daemon refuses the whole file.
 func TestAReloadTakesOverBudgetsAndRefusesTheRest(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 2 * time.Second, Adjust: func(m *fleet.Machine) { m.Mute = true }})
+	f := startFleet(t, fleet.Config{Nodes: 1, Adjust: func(m *fleet.Machine) { m.Mute = true }})
 	d := startDaemon(t, f)
 	events := d.watch()
 	for _, refused := range []struct{ old, replacement, says string }{
@@ -31,6 +32,12 @@ func TestAReloadTakesOverBudgetsAndRefusesTheRest(t *testing.T) {
 		edit(t, f, "provision.yaml", refused.replacement, refused.old)
 	}
 
+	// The BMC does not answer the order to power on until the daemon has the new budgets.
+	reloaded, markReloaded := context.WithCancel(t.Context())
+	defer markReloaded()
+	f.Machines()[0].BMC().Inject(redfishtest.Fault{
+		Method: "POST", Path: "/redfish/v1/Systems/1/Actions/ComputerSystem.Reset", Action: redfishtest.Call(func(*redfishtest.Service) { <-reloaded.Done() }),
+	})
 	d.begin()
 	await(t, events, "the power-on", in("node-01", "Armed", "powering on"))
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 1s")
@@ -39,6 +46,7 @@ func TestAReloadTakesOverBudgetsAndRefusesTheRest(t *testing.T) {
 	if said := d.reload(); !strings.Contains(said, "the configuration was reloaded") {
 		t.Errorf("a change of budgets and power is answered by:\n%s", said)
 	}
+	markReloaded()
 	failed := await(t, events, "the end by the new budgets", in("node-01", "Failed", ""))
 	if failed.Message != "no DHCP seen" {
 		t.Errorf("failed as %+v", failed)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -110,7 +109,8 @@ func TestARunThroughTheDaemonIsLikeARunAlone(t *testing.T) {
 // run leaves. The run continues until somebody stops it. Later, somebody continues it.
 func TestARunOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 1, POST: 4 * time.Second})
+	f := startFleet(t, fleet.Config{Nodes: 1})
+	resume := f.PausePOST()
 	m := f.Machines()[0]
 	d := startDaemon(t, f)
 	var watchers [2]*process
@@ -149,9 +149,10 @@ func TestARunOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	})
 	provision(t, "stop", "--config", f.ConfigFile(), "--cluster", "demo").says(t, exitUsage, "no run of demo")
 
-	r, last := install(t, f)
-	if r.status != exitDone || last["node-01"].State != "Maintenance" || last["node-01"].Run != begun.Run {
-		t.Errorf("the continued run: status %d, %+v; want run %s done", r.status, last["node-01"], begun.Run)
+	again := startProcess(t, f)
+	last := again.resumeUntilUp(resume)
+	if status := again.end(); status != exitDone || last.Run != begun.Run {
+		t.Errorf("the continued run: status %d, %+v; want run %s done", status, last, begun.Run)
 	}
 	if n := m.BMC().PowerOns(); n != 1 {
 		t.Errorf("powered on %d times, want 1", n)
@@ -204,12 +205,13 @@ func TestAWatchedRunIsSeenToItsEndThroughARestart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, m := slowFleet(t)
+			f, m, resume := pausedFleet(t, "powering on")
 			first := startDaemon(t, f)
 			client, said := startTalking(t, "--config", f.ConfigFile(), "--cluster", "demo", "--yes", "-o", "json")
 			client.await("the power-on", reaches("PowerCycled", ""))
 			end(first)
 			startDaemon(t, f)
+			resume()
 			client.await("the end", reaches("Maintenance", ""))
 			if status := client.end(); status != exitDone {
 				t.Errorf("the client ended with status %d: %s", status, said)

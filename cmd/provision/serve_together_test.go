@@ -15,6 +15,7 @@ func TestI10APlanDuringARunAsksNoBMCAtTheSameTime(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1, PowerLag: 500 * time.Millisecond})
 	m := f.Machines()[0]
 	m.BMC().Inject(redfishtest.Fault{Action: redfishtest.Delay(30 * time.Millisecond)})
+	resume := f.PausePOST()
 	d := startDaemon(t, f)
 	run := d.begin()
 	plans := 0
@@ -23,7 +24,9 @@ func TestI10APlanDuringARunAsksNoBMCAtTheSameTime(t *testing.T) {
 		if err != nil || len(answer.Plan.Nodes) != 1 {
 			t.Errorf("a plan during the run: %+v, %v", answer.Plan, err)
 		}
-		plans++
+		if plans++; plans == 3 {
+			resume()
+		}
 		info, err := d.Run(t.Context(), run.ID)
 		return err == nil && !info.Finished.IsZero()
 	})
@@ -43,8 +46,9 @@ func TestI10APlanDuringARunAsksNoBMCAtTheSameTime(t *testing.T) {
 func TestRunsOfTwoClustersGoOnAtOnce(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{
-		Clusters: []fleet.Cluster{{Name: "north", Workers: 1}, {Name: "south", Workers: 1}}, POST: 2 * time.Second,
+		Clusters: []fleet.Cluster{{Name: "north", Workers: 1}, {Name: "south", Workers: 1}},
 	})
+	resume := f.PausePOST()
 	d := startDaemon(t, f)
 	clusters := []string{"north", "south"}
 	clients := map[string]*process{}
@@ -55,6 +59,7 @@ func TestRunsOfTwoClustersGoOnAtOnce(t *testing.T) {
 		runs := d.runs()
 		return len(runs) == 2 && runs[0].Finished.IsZero() && runs[1].Finished.IsZero()
 	})
+	resume()
 	for i, cluster := range clusters {
 		end := clients[cluster].await("the end of "+cluster, reaches("Maintenance", ""))
 		if end.Cluster != cluster || end.Node != f.Machines()[i].Name {

@@ -21,19 +21,14 @@ import (
 // inventory file that would add it.
 func TestAnUnknownMachineIsShownAsAnInventoryFile(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1, POST: time.Second, Adjust: func(m *fleet.Machine) {
+	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1, Adjust: func(m *fleet.Machine) {
 		m.NetworkFirst, m.Asset = m.Name == "node-02", "rack 7"
 	}})
 	stranger := f.Machines()[1]
 	if err := os.Remove(filepath.Join(filepath.Dir(f.ConfigFile()), "nodes/demo/node-02.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	if err := stranger.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
-		t.Fatal(err)
-	}
-	if r, _ := install(t, f); r.status != exitDone {
-		t.Fatalf("status %d: %s", r.status, r.err)
-	}
+	installBesideAStranger(t, f)
 	r := provision(t, "status", "--unknown", "--config", f.ConfigFile())
 	for _, want := range []string{"serial: S4EMU0000002\n", "boardSerial: ZM4EMU000002\n", "uuid: 7a1e0000-0000-4000-8000-0cc47a000002\n", "mac: 0c:c4:7a:00:00:02\n", "install: false\n", "arch: amd64\n",
 		"Emulated Quad-Node Emulator", "asset rack 7", "booted by efi", "asked 1 times"} {
@@ -103,22 +98,38 @@ func TestUnknownMachinesAreServedAsConfigured(t *testing.T) {
 	for _, policy := range []string{"lease", "silent"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1, POST: time.Second, Adjust: func(m *fleet.Machine) {
+			f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1, Adjust: func(m *fleet.Machine) {
 				m.NetworkFirst = m.Name == "node-02"
 			}})
 			edit(t, f, "provision.yaml", "mode: server", "mode: server\n  unknown: "+policy)
 			if err := os.Remove(filepath.Join(filepath.Dir(f.ConfigFile()), "nodes/demo/node-02.yaml")); err != nil {
 				t.Fatal(err)
 			}
-			if err := f.Machines()[1].PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
-				t.Fatal(err)
-			}
-			if r, _ := install(t, f); r.status != exitDone {
-				t.Errorf("status %d: %s", r.status, r.err)
-			}
+			installBesideAStranger(t, f)
 			if r := provision(t, "status", "--unknown", "--config", f.ConfigFile()); !strings.Contains(r.out, "no unknown machine") {
 				t.Errorf("the unknown machine got a boot script:\n%s", r.out)
 			}
 		})
+	}
+}
+
+// installBesideAStranger installs the first machine. The run lasts until the second one has tried
+// to boot from the network.
+func installBesideAStranger(t *testing.T, f *fleet.Fleet) {
+	t.Helper()
+	resume, stranger := f.Machines()[0].PausePOST(), f.Machines()[1]
+	run := startProcess(t, f)
+	run.await("the power cycle", reaches("PowerCycled", ""))
+	if err := stranger.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(patience); len(stranger.Boots()) == 0; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the boot of the unknown machine does not end")
+		}
+	}
+	resume()
+	if status := run.end(); status != exitDone {
+		t.Fatalf("the run ended with status %d", status)
 	}
 }

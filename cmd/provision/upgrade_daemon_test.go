@@ -3,7 +3,6 @@ package main
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -15,12 +14,14 @@ import (
 // itself. No node is installed or booted twice because of this.
 func TestI8AnUpgradeOfAKilledDaemonIsCarriedOn(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, InstallTime: 2 * time.Second})
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	resume := s.PausePOST()
 	d := startDaemon(t, s.Fleet)
 	args := slices.Concat([]string{"upgrade", "--config", s.ConfigFile(), "--cluster", "prod", "--to", after, "--yes", "-o", "json", "--single-node"}, withoutKubernetes)
 	first, _ := startTalking(t, args...)
 	begun := first.await("the first install", reaches("Drained", ""))
 	d.kill()
+	resume()
 	next := startDaemon(t, s.Fleet)
 	next.until("the next daemon to finish the upgrade", func() bool { return !next.upgrade().Finished.IsZero() })
 	if status := first.end(); status != exitDone {

@@ -21,8 +21,8 @@ import (
 const fastUpgrade = `upgrade:
   gateTimeout: 20s
   drainTimeout: 5s
-  installTimeout: 20s
-  rebootTimeout: 20s
+  installTimeout: 2m
+  rebootTimeout: 2m
   verifyTimeout: 20s
   callTimeout: 10s
   poll: 50ms

@@ -44,13 +44,15 @@ func TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice(t *testing.T) {
 		{"when its reboot was ordered", of(6, "Rebooting", "waits"), os.Interrupt, exitInterrupted},
 		{"when it is back", of(7, "Verifying", ""), syscall.SIGKILL, -1},
 	}
-	// A node takes long enough for the signal to arrive during its upgrade.
 	s := newUpgradeSite(t, fleet.Config{
-		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: len(instants)}}, POST: time.Second, InstallTime: 500 * time.Millisecond,
+		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: len(instants)}}, InstallTime: 500 * time.Millisecond,
 	})
 	args := slices.Concat(withoutKubernetes, []string{"--single-node"})
 	next := slices.Concat(args, []string{"--to", after})
-	for _, instant := range instants {
+	for i, instant := range instants {
+		// The upgrade cannot get past a node that stays in its self-test. The last worker must come
+		// back, so the control plane stays there instead.
+		resume := s.Machines()[(i+1)%len(instants)].PausePOST()
 		p := s.start(next...)
 		p.await(instant.name, instant.at)
 		if err := p.cmd.Process.Signal(instant.signal); err != nil {
@@ -59,6 +61,7 @@ func TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice(t *testing.T) {
 		if status := p.end(); status != instant.status {
 			t.Errorf("%s: the process ended with %d, want %d", instant.name, status, instant.status)
 		}
+		resume()
 		next = slices.Concat(args, []string{"--continue"})
 	}
 	s.start(next...).end()

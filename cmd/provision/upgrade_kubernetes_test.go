@@ -90,7 +90,8 @@ func (s upgradeSite) cordoned() []string {
 // another controller, and budgets.
 func TestUpgradeOverARealKubernetesAPI(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, POST: 300 * time.Millisecond})
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true})
+	resume := s.PausePOST()
 	api := s.Kubernetes("prod")
 	must := func(err error) {
 		t.Helper()
@@ -114,6 +115,7 @@ func TestUpgradeOverARealKubernetesAPI(t *testing.T) {
 	s.otherIsRefused()
 	must(first.cmd.Process.Signal(syscall.SIGKILL))
 	first.end()
+	resume()
 	r := s.command("--continue", "--yes", "-o", "json")
 	r.says(t, exitDone)
 	s.allRun(after)

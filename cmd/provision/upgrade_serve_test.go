@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
@@ -65,7 +64,8 @@ func TestAnUpgradeThroughTheDaemonIsLikeOneAlone(t *testing.T) {
 // refused too, because there is an unfinished one.
 func TestAnUpgradeOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}, InstallTime: 2 * time.Second})
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}})
+	resume := s.PausePOST()
 	d := startDaemon(t, s.Fleet)
 	args := slices.Concat([]string{"upgrade", "--config", s.ConfigFile(), "--cluster", "prod", "--to", after, "--yes", "-o", "json", "--single-node"}, withoutKubernetes)
 	first, said := startTalking(t, args...)
@@ -84,6 +84,7 @@ func TestAnUpgradeOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	if u, err := d.Upgrades(t.Context()); err != nil || len(u) != 1 || u[0].Active || u[0].Stopped == "" || !u[0].Finished.IsZero() {
 		t.Fatalf("after stop the upgrades are %+v, error %v", u, err)
 	}
+	resume()
 	provision(t, args...).says(t, exitRefused, "--continue")
 	provision(t, append(args, "--continue")...).says(t, exitDone)
 	s.allRun(after)
@@ -92,7 +93,8 @@ func TestAnUpgradeOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 
 func TestAnUnfinishedUpgradeIsAbandonedThroughTheDaemon(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, InstallTime: 2 * time.Second})
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	s.PausePOST()
 	startDaemon(t, s.Fleet)
 	args := slices.Concat([]string{"upgrade", "--config", s.ConfigFile(), "--cluster", "prod", "--to", after, "--yes", "-o", "json", "--single-node"}, withoutKubernetes)
 	first, _ := startTalking(t, args...)
@@ -114,7 +116,8 @@ func TestAnUnfinishedUpgradeIsAbandonedThroughTheDaemon(t *testing.T) {
 // I8: a command carries out an upgrade. Another terminal stops it, and it is continued afterwards.
 func TestI8AnUpgradeOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	t.Parallel()
-	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, InstallTime: 2 * time.Second})
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	resume := s.PausePOST()
 	args := slices.Concat([]string{"upgrade", "--config", s.ConfigFile(), "--cluster", "prod", "--to", after, "--yes", "-o", "json", "--single-node"}, withoutKubernetes)
 	first, _ := startTalking(t, args...)
 	first.await("the first install", reaches("Drained", ""))
@@ -122,6 +125,7 @@ func TestI8AnUpgradeOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	if status := first.end(); status != exitInterrupted {
 		t.Errorf("the upgrade that was stopped ends with status %d, want %d", status, exitInterrupted)
 	}
+	resume()
 	s.throughDaemon("--single-node", "--yes").says(t, exitRefused, "is unfinished")
 	s.throughDaemon("--single-node", "--yes", "--continue").says(t, exitDone, "2 upgraded, 0 failed")
 }

@@ -126,12 +126,13 @@ func TestI8AnOverrideThatItsBMCKeepsIsTakenBackAfterAKill(t *testing.T) {
 	t.Parallel()
 	p := redfishtest.Supermicro()
 	p.Boot.AlwaysContinuous = true
-	for _, state := range []string{"Armed", "PowerCycled", "Booting"} {
+	for state, message := range map[string]string{"Armed": "", "PowerCycled": "", "Booting": kernelLoaded} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
-			f := startFleet(t, fleet.Config{Nodes: 1, Profile: p, POST: 500 * time.Millisecond, KernelTime: 500 * time.Millisecond})
+			f := startFleet(t, fleet.Config{Nodes: 1, Profile: p})
+			resume := pauseAfter(f.Machines()[0], reaches(state, message))
 			first := startProcess(t, f)
-			first.await(state, reaches(state, ""))
+			first.await(state, reaches(state, message))
 			if err := first.cmd.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
@@ -141,7 +142,7 @@ func TestI8AnOverrideThatItsBMCKeepsIsTakenBackAfterAKill(t *testing.T) {
 				t.Errorf("the override of the killed run is %+v", o)
 			}
 			second := startProcess(t, f)
-			second.await("Maintenance", reaches("Maintenance", ""))
+			second.resumeUntilUp(resume)
 			if status := second.end(); status != exitDone || bmc.PowerOns() != 1 || bmc.Override().Enabled != "Disabled" {
 				t.Errorf("status %d, %d power-ons, and the override is %+v", status, bmc.PowerOns(), bmc.Override())
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 )
 
@@ -47,9 +48,7 @@ const dense = "bmc-auth=0.04,bmc-down=0.04,lying-override=0.04,silent-power=0.04
 // - No node is power-cycled more often than its limit.
 // - No BMC session stays open.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a storm takes a minute, which is too long for -short")
-	}
+	needs.E2E(t, "takes a minute")
 	hard := storm{nodes: 30, kills: 6, attempts: 4, bootTimeout: 14 * time.Second, patience: 5 * time.Second, faults: dense}
 	seeds := []uint64{uint64(time.Now().UnixNano())} //nolint:gosec // the seed is printed if the test fails
 	if text := os.Getenv("CHAOS_SEEDS"); text != "" {

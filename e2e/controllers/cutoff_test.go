@@ -22,16 +22,16 @@ func TestI6ALeaderThatIsCutOffFromTheStateGivesUp(t *testing.T) {
 	for _, m := range some(moments(), 1) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
-			m.post += 12 * time.Second // it must not need the boot services while nobody leads
 			l := newLab(t, m.machine())
 			way, at := newWire(t, l.at)
 			leader, other := l.controller(0, map[string]any{"state": "etcd://" + at + "/fleet"}), l.controller(1, nil)
 			leader.start()
 			leader.awaitLead()
+			resume := m.pause(l)
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			way.cut()
-			l.goesOnWithout(leader, other, way.heal)
+			l.goesOnWithout(leader, other, resume, way.heal)
 			l.state.awaitFinished(run)
 			l.well(m.powerOns())
 		})
@@ -41,7 +41,7 @@ func TestI6ALeaderThatIsCutOffFromTheStateGivesUp(t *testing.T) {
 // goesOnWithout checks a leader that was just cut off, and another controller that takes over. The
 // other one is started when the first has stopped its work. Requests that BMCs get before that are
 // from the first.
-func (l *lab) goesOnWithout(cut, other *controller, heal func()) {
+func (l *lab) goesOnWithout(cut, other *controller, resume, heal func()) {
 	l.t.Helper()
 	began := time.Now()
 	await(l.t, cut.name+" gives its site up", func() bool { return lost(cut) })
@@ -59,6 +59,7 @@ func (l *lab) goesOnWithout(cut, other *controller, heal func()) {
 	}
 	other.start()
 	other.awaitLead()
+	resume()
 	await(l.t, "the machines are up", l.allUp)
 	l.heals(cut, heal)
 }
@@ -97,9 +98,9 @@ func TestTheRunGoesOnWhenEtcdIsBack(t *testing.T) {
 	for _, m := range some(moments(), 1) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
-			m.post += outage // it must not need the boot services while nobody leads
 			l := newLab(t, m.machine())
 			one, two := l.pair()
+			resume := m.pause(l)
 			run := one.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			back := time.After(outage)
@@ -118,6 +119,7 @@ func TestTheRunGoesOnWhenEtcdIsBack(t *testing.T) {
 				second, _ := two.standing()
 				return first != second
 			})
+			resume()
 			l.state.awaitFinished(run)
 			l.well(m.powerOns())
 		})

@@ -38,7 +38,6 @@ func TestAPartitionedLeaderIsReplaced(t *testing.T) {
 	}
 	for _, m := range some(moments()[1:], 1) { // one after the other, because there is one network
 		t.Run(m.name, func(t *testing.T) {
-			m.post += 6 * time.Second // it must not need the boot services while nobody leads
 			config := m.machine()
 			config.Network = netip.MustParsePrefix(machines)
 			way := newNamespaces(t)
@@ -49,10 +48,12 @@ func TestAPartitionedLeaderIsReplaced(t *testing.T) {
 			leader.awaitLead()
 			standby.start()
 			standby.awaitStandby()
+			resume := m.pause(l)
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			way.cut()
 			l.awaitTakeover(standby, time.Now())
+			resume()
 			l.state.awaitFinished(run)
 			await(t, "the first has ended its work", func() bool {
 				return lost(leader) && strings.Contains(leader.log(), "the site is not led by this controller")
@@ -68,9 +69,7 @@ func again(t *testing.T) {
 	t.Helper()
 	needs.Program(t, "ip")
 	needs.Program(t, "nsenter")
-	if os.Geteuid() != 0 {
-		needs.Lacking(t, "network namespaces need root")
-	}
+	needs.Root(t)
 	self := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	self.Env = append(os.Environ(), inside+"=yes")
 	runtime.LockOSThread() // Pdeathsig takes this thread for the parent

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"gopkg.in/yaml.v3"
 
@@ -40,7 +39,9 @@ func TestEachSiteInstallsItsOwnNodes(t *testing.T) {
 		t.Error("the state has other leaders")
 	}
 
+	resume := a.fleet.PausePOST()
 	ofA, ofB := atA.run(web.RunRequest{Cluster: "demo"}), atB.run(web.RunRequest{Cluster: "demo"})
+	resume()
 	a.state.awaitFinished(ofA, ofB)
 	runs, err := a.state.store().Runs()
 	if err != nil {
@@ -64,7 +65,7 @@ func TestEachSiteInstallsItsOwnNodes(t *testing.T) {
 func siteOf(site string) fleet.Config {
 	count := 0
 	return fleet.Config{
-		Nodes: 3, POST: time.Second, KernelTime: time.Second,
+		Nodes: 3,
 		Adjust: func(m *fleet.Machine) {
 			count++
 			m.Name = site + "-0" + strconv.Itoa(count)

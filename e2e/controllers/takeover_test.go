@@ -18,11 +18,19 @@ const takeoverLimit = 15 * time.Second
 type moment struct {
 	name string
 	at   func(store.Event) bool
-	// post is how long the machine's self-test takes.
-	post time.Duration
+	// stage pauses the machine after this moment. By default it stays in its self-test.
+	stage func(*fleet.Machine) (resume func())
 	// cutShort means that the boot cannot continue without the boot services and needs another
 	// power-on.
 	cutShort bool
+}
+
+// pause keeps the machine that is installed from coming up until resume is called.
+func (m moment) pause(l *lab) (resume func()) {
+	if m.stage != nil {
+		return m.stage(l.fleet.Machines()[0])
+	}
+	return l.fleet.Machines()[0].PausePOST()
 }
 
 // powerOns returns how often the machine may be switched on.
@@ -36,27 +44,27 @@ func (m moment) powerOns() int {
 // moments returns the points that every test of this package uses, or all points in long tests.
 func moments() []moment {
 	some := []moment{
-		{name: "while off", at: reaches("Armed", "is off"), post: time.Second},
-		{name: "after power-on", at: reaches("PowerCycled", ""), post: 4 * time.Second},
-		{name: "when the kernel was loaded", at: reaches("Booting", "kernel and initramfs were downloaded"), post: time.Second},
+		{name: "while off", at: reaches("Armed", "is off")},
+		{name: "after power-on", at: reaches("PowerCycled", "")},
+		{name: "when the kernel was loaded", at: reaches("Booting", "kernel and initramfs were downloaded"), stage: (*fleet.Machine).PauseKernel},
 	}
 	if long() {
 		some = append(some,
-			moment{name: "when armed", at: reaches("Armed", ""), post: time.Second},
-			moment{name: "while powering on", at: reaches("Armed", "powering on"), post: 4 * time.Second},
-			moment{name: "when up", at: reaches("Maintenance", ""), post: time.Second},
+			moment{name: "when armed", at: reaches("Armed", "")},
+			moment{name: "while powering on", at: reaches("Armed", "powering on")},
+			moment{name: "when up", at: reaches("Maintenance", ""), stage: func(*fleet.Machine) func() { return func() {} }},
 		)
 	}
 	return some
 }
 
-// machine returns a fleet with one machine to install, which is slow at each step. There is also
+// machine returns a fleet with one machine to install. There is also
 // one that must not be installed, and one that is in no inventory and boots from the network again
 // and again.
 func (m moment) machine() fleet.Config {
 	wrong := [][]fleet.Fault{nil, {fleet.NotInPlan}, {fleet.Stranger}}
 	config := fleet.Config{
-		Nodes: len(wrong), PowerLag: 300 * time.Millisecond, POST: m.post, KernelTime: time.Second,
+		Nodes: len(wrong), PowerLag: 300 * time.Millisecond, POST: time.Second,
 		Adjust: func(machine *fleet.Machine) {
 			machine.Wrong, wrong = wrong[0], wrong[1:]
 			if m.cutShort {
@@ -74,19 +82,21 @@ func (m moment) machine() fleet.Config {
 // power-cycled again.
 func TestI8AnotherControllerGoesOnAfterTheLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	kills := append(some(moments(), 3), moment{name: "while powering off", at: reaches("Armed", "powering off"), post: time.Second})
+	kills := append(some(moments(), 3), moment{name: "while powering off", at: reaches("Armed", "powering off")})
 	if long() {
-		kills = append(kills, moment{name: "while it loads its kernel", at: reaches("Booting", "its install script was served"), post: time.Second, cutShort: true})
+		kills = append(kills, moment{name: "while it loads its kernel", at: reaches("Booting", "its install script was served"), stage: (*fleet.Machine).PauseKernel, cutShort: true})
 	}
 	for _, m := range kills {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, m.machine())
 			leader, standby := l.pair()
+			resume := m.pause(l)
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.kill()
 			l.awaitTakeover(standby, time.Now())
+			resume()
 			l.state.awaitFinished(run)
 			l.well(m.powerOns())
 			l.knowsLeases()

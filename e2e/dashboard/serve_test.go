@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // signIn signs in with a token and returns the status.
@@ -24,6 +25,7 @@ func (p *tab) signIn(url, token string) int {
 // All parts use one daemon and one fleet. Each part leaves them in a state that the next one can
 // use.
 func TestDashboardOfARealDaemon(t *testing.T) {
+	needs.Program(t, "chromium")
 	d := startDaemon(t, fleet.Config{
 		Nodes: 6, PowerLag: 300 * time.Millisecond, POST: 700 * time.Millisecond, KernelTime: 800 * time.Millisecond,
 		Adjust: func(m *fleet.Machine) {

@@ -33,9 +33,7 @@ const noConfig = "/nonexistent/provision.yaml"
 // right number of arguments.
 func TestEveryCommandOfTheDocumentationParses(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("building the programs takes too long for -short")
-	}
+	needs.E2E(t, "builds the programs")
 	parsed := map[string]bool{}
 	for _, page := range pages(t) {
 		for _, s := range snippets(t, page) {
@@ -128,9 +126,7 @@ func (c *tally) add(name string) {
 // proven as its rule says. A command without a rule fails the test.
 func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("provisioning a fleet for each page takes too long for -short")
-	}
+	needs.E2E(t, "provisions a fleet for each page")
 	for _, program := range []string{"bash", "dnsmasq", "wget"} {
 		needs.Program(t, program)
 	}

@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // foreign are top-level keys of YAML for other programs. Such a snippet must only be valid YAML.
@@ -32,9 +34,7 @@ var missing = regexp.MustCompile(`no such file or directory`)
 // files must at least be valid.
 func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("building the programs takes too long for -short")
-	}
+	needs.E2E(t, "builds the programs")
 	count := map[string]int{}
 	keys := topKeys(t)
 	for _, page := range pages(t) {
@@ -69,9 +69,7 @@ func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 // nothing.
 func TestASnippetWithAnUnknownKeyDoesNotLoad(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("building the programs takes too long for -short")
-	}
+	needs.E2E(t, "builds the programs")
 	for _, text := range []string{"dhcp: {mode: server, modus: x}\n", "serial: S1\nbmc: {host: 10.0.0.1}\n"} {
 		kind, err := loadYAML(t, snippet{text: text, lang: "yaml"}, topKeys(t))
 		if err == nil || !strings.Contains(err.Error(), "modus") && !strings.Contains(err.Error(), "host") {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // composed contains the parts of a compose file that the test checks.
@@ -31,6 +33,7 @@ type composed struct {
 
 func TestComposeGivesTheContainerTwoCapabilitiesAndTwoVolumes(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "builds the parser of Compose")
 	reader := filepath.Join(t.TempDir(), "compose")
 	output(t, filepath.Join(repository(t), "tools/compose"), "go", "build", "-o", reader, ".")
 	folder := t.TempDir()

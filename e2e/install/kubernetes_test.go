@@ -26,12 +26,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // rendered returns the objects that kustomize creates from a folder.
 func rendered(t testing.TB, folder string) []*unstructured.Unstructured {
 	t.Helper()
+	needs.E2E(t, "builds kustomize")
 	text := output(t, repository(t), "go", "tool", "-modfile=tools/kustomize/go.mod", "kustomize", "build", folder)
 	decoder := yaml.NewYAMLOrJSONDecoder(strings.NewReader(text), 4096)
 	var objects []*unstructured.Unstructured

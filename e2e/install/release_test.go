@@ -40,6 +40,7 @@ func TestTheReleaseRunsOnlyWhatIsPinnedAndThere(t *testing.T) {
 
 func TestActionlintHasNothingToSayAgainstTheRelease(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "builds actionlint")
 	lint := func(file string) ran {
 		return try(t, repository(t), "go", "tool", "-modfile=tools/actionlint/go.mod", "actionlint", "-no-color", file)
 	}

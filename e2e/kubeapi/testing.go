@@ -10,9 +10,7 @@ import (
 // E2E=required, missing programs are an error.
 func Need(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("it starts etcd and kube-apiserver, which takes too long for -short")
-	}
+	needs.E2E(t, "starts etcd and kube-apiserver")
 	if _, err := findPrograms(""); err != nil {
 		needs.Lacking(t, "%v", err)
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 	"github.com/pin/tftp/v3"
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // This is a minimal boot server. It gives every client one address and the files of one folder. It
@@ -156,6 +158,6 @@ func dhcpReply(request *dhcpv4.DHCPv4) (*dhcpv4.DHCPv4, error) {
 func copyInto(ctx context.Context, t *testing.T, dir, path string) {
 	t.Helper()
 	if text, err := exec.CommandContext(ctx, "cp", "-L", path, dir).CombinedOutput(); err != nil {
-		t.Skipf("%s is missing, run e2e/deps.sh: %s", path, text)
+		needs.Lacking(t, "%s is missing, run e2e/deps.sh: %s", path, text)
 	}
 }

@@ -18,9 +18,7 @@ const bootTimeout = 3 * time.Minute
 // need skips the test with a reason if machines cannot run here.
 func need(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("boots machines, which takes too long for -short")
-	}
+	needs.E2E(t, "boots machines in QEMU")
 	if err := Missing(); err != nil {
 		needs.Lacking(t, "%v", err)
 	}

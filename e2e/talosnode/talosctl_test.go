@@ -24,6 +24,7 @@ type talosctl struct {
 // an error.
 func realTalosctl(t *testing.T, node string) talosctl {
 	t.Helper()
+	needs.E2E(t, "needs talosctl")
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package doctor
 import (
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -18,16 +17,14 @@ import (
 // boot returns a network namespace with the bridge br0 and the address 10.98.0.1/24.
 func boot(t *testing.T, addresses ...string) *qemu.Network {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	needs.Root(t)
 	config := qemu.NetworkConfig{}
 	for _, a := range addresses {
 		config.Addresses = append(config.Addresses, netip.MustParsePrefix(a))
 	}
 	network, err := qemu.NewNetwork(t.Context(), config)
 	if err != nil {
-		t.Skipf("cannot make a network namespace here: %v", err)
+		needs.Lacking(t, "cannot make a network namespace here: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := network.Close(); err != nil {

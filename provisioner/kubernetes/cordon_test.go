@@ -23,8 +23,12 @@ import (
 
 var nodeScenarios = []scenario{
 	{"tells the version of the server", func(t *testing.T, l lab) {
+		want, err := l.api.Client.Discovery().ServerVersion()
+		if err != nil {
+			t.Fatal(err)
+		}
 		version, err := l.cluster.ServerVersion(t.Context())
-		if err != nil || version != "v1.37.2" {
+		if err != nil || version != want.GitVersion {
 			t.Errorf("the version is %q (%v)", version, err)
 		}
 	}},

@@ -59,6 +59,7 @@ func TestMain(m *testing.M) {
 // etcdLocation returns an empty state in the shared etcd.
 func etcdLocation(t testing.TB) string {
 	t.Helper()
+	needs.E2E(t, "needs etcd")
 	s := &sharedEtcd
 	s.once.Do(func() { s.endpoint, s.etcd, s.err = storetest.Launch(context.Background(), s.dir) })
 	switch {

@@ -206,9 +206,7 @@ func TestAPageOfAnotherSiteCannotAsk(t *testing.T) {
 
 func TestTheSocketIsForItsOwnerWhateverItsMode(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		needs.Lacking(t, "only root can be another user: run as root")
-	}
+	needs.Root(t)
 	daemon := newFake()
 	r := serve(t, daemon, web.Options{Socket: socket(t)})
 	for _, mode := range []struct {

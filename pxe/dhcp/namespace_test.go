@@ -29,9 +29,7 @@ const labInterface = "eth0" // in both namespaces
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	if os.Getuid() != 0 {
-		needs.Lacking(t, "needs root to make network namespaces")
-	}
+	needs.Root(t)
 	needs.Program(t, "ip")
 	// The name must be unique to this process and test. ip limits it to a valid file name.
 	name := fmt.Sprintf("dhcp%d-%d", os.Getpid(), time.Now().UnixNano()%1_000_000_000)

@@ -58,6 +58,7 @@ func TestPackInitramfsHoldsInitAndModulesInOrder(t *testing.T) {
 // This uses the real kernel in the cache. Each module must come after its dependencies.
 func TestResolveOrdersModulesOfTheRealKernel(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "needs a Linux kernel")
 	options := FromEnvironment(os.Getenv)
 	kernel, err := findKernel(filepath.Join(options.Cache, "kernel"))
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 // must be unchanged.
 func TestAUKIHoldsItsPartsAsSections(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "needs systemd's EFI stub")
 	stub, err := FromEnvironment(os.Getenv).Stub()
 	if err != nil {
 		needs.Lacking(t, "%v", err)

@@ -54,6 +54,7 @@ const startTimeout = 30 * time.Second
 // etcd://host:port. If the host has no etcd, the test is skipped, or fails with E2E=required.
 func StartEtcd(t testing.TB, options ...Option) (endpoint string, etcd *Etcd) {
 	t.Helper()
+	needs.E2E(t, "needs etcd")
 	s := settings{address: "127.0.0.1", dir: t.TempDir()}
 	for _, o := range options {
 		o(&s)
