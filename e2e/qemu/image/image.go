@@ -121,7 +121,7 @@ func Build(ctx context.Context, dir string, o Options) (Image, error) {
 	if err != nil {
 		return Image{}, err
 	}
-	if err := writeInitramfs(image.Initramfs, program, modules); err != nil {
+	if err := writeInitramfs(ctx, image.Initramfs, program, modules); err != nil {
 		return Image{}, err
 	}
 	if o.Log != nil {

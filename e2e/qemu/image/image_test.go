@@ -2,7 +2,6 @@ package image
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"io"
 	"os"
@@ -24,12 +23,8 @@ func TestPackInitramfsHoldsInitAndModulesInOrder(t *testing.T) {
 	if err := packInitramfs(&packed, []byte("#!program"), modules); err != nil {
 		t.Fatal(err)
 	}
-	plain, err := gzip.NewReader(&packed)
-	if err != nil {
-		t.Fatal(err)
-	}
 	got := map[string]string{}
-	for archive := cpio.NewReader(plain); ; {
+	for archive := cpio.NewReader(&packed); ; {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break

@@ -1,31 +1,35 @@
 package image
 
 import (
-	"compress/gzip"
+	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 
 	"github.com/cavaliergopher/cpio"
 )
 
 // writeInitramfs packs the init and the modules into a compressed cpio archive of the "newc"
-// format. The modules are numbered in loading order.
-func writeInitramfs(path string, program []byte, modules []module) error {
-	file, err := os.Create(path)
+// format. The modules are numbered in loading order. The program gzip compresses it, because
+// compress/gzip takes over a second for each megabyte under the race detector.
+func writeInitramfs(ctx context.Context, path string, program []byte, modules []module) error {
+	var archive bytes.Buffer
+	if err := packInitramfs(&archive, program, modules); err != nil {
+		return fmt.Errorf("packing the initramfs: %w", err)
+	}
+	gzip := exec.CommandContext(ctx, "gzip")
+	gzip.Stdin = &archive
+	compressed, err := gzip.Output()
 	if err != nil {
-		return fmt.Errorf("writing the initramfs: %w", err)
+		return fmt.Errorf("compressing the initramfs with gzip: %w", err)
 	}
-	if err := packInitramfs(file, program, modules); err != nil {
-		_ = file.Close()
-		return fmt.Errorf("writing the initramfs %s: %w", path, err)
-	}
-	return file.Close()
+	return os.WriteFile(path, compressed, 0o644)
 }
 
 func packInitramfs(w io.Writer, program []byte, modules []module) error {
-	compressed := gzip.NewWriter(w)
-	archive := cpio.NewWriter(compressed)
+	archive := cpio.NewWriter(w)
 	for _, dir := range []string{"dev", "proc", "sys", "lib", "lib/modules"} {
 		if err := archive.WriteHeader(&cpio.Header{Name: dir, Mode: cpio.TypeDir | 0o755}); err != nil {
 			return err
@@ -39,10 +43,7 @@ func packInitramfs(w io.Writer, program []byte, modules []module) error {
 			return err
 		}
 	}
-	if err := archive.Close(); err != nil {
-		return err
-	}
-	return compressed.Close()
+	return archive.Close()
 }
 
 func addFile(archive *cpio.Writer, name string, mode cpio.FileMode, data []byte) error {
