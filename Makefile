@@ -11,14 +11,17 @@ STATIC    := CGO_ENABLED=0 GOFLAGS=-trimpath
 FUZZTIME  ?= 30s
 CACHE     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/talos-provision
 LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragments --no-progress
-# The end-to-end tests boot machines; on two cores they take minutes. They build the
-# program themselves, which the test cache does not see: -count=1.
-# Many tests wait for machines and timers rather than for a processor: -parallel 4, -p 3.
-TESTFLAGS ?= -race -count=1 -timeout 20m -parallel 4 -p 3
-# Emulated servers on a busy machine can be too slow for a test. Up to six tests that
-# fail are run once more, and named at the end; a data race is never run again.
-GOTESTSUM := go tool -modfile=tools/gotestsum/go.mod gotestsum --format standard-quiet --rerun-fails=1 \
-  --rerun-fails-max-failures 6 --rerun-fails-run-root-test --rerun-fails-abort-on-data-race
+# Tests build the program themselves, which the test cache does not see: -count=1. `make lint` runs vet.
+GOTEST    := -count=1 -vet=off -timeout 60m
+# Most tests wait for timers rather than for a processor, so several of them share one.
+SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
+# The packages that boot machines in QEMU run one after the other, when all others have ended.
+QEMU      := ./e2e ./e2e/qemu
+# By default, each process with the race detector sleeps for a second before it exits. The tools that
+# tests build need no cgo, and so they share their compiled packages with the other targets.
+RACE      := CGO_ENABLED=1 GOFLAGS=-trimpath GORACE=atexit_sleep_ms=0 E2E=required
+RACETEST  := -race -exec 'env CGO_ENABLED=0' $(GOTEST)
+GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
 .PHONY: help build test unit e2e e2e-talos chaos lint fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-check deps clean
 
@@ -28,27 +31,31 @@ help: ## Show this list
 build: ## Build bin/provision and bin/fleetsim, static
 	@$(STATIC) bash tools/build.sh -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
-test: deps ## Run every test with the race detector, the end-to-end ones in QEMU among them
-	E2E=required $(GOTESTSUM) --packages ./... -- $(TESTFLAGS)
+test: ## Run the tests that need only Go, whole installations of emulated fleets among them
+	$(STATIC) go test -short $(GOTEST) $(SHARED) $(TESTFLAGS) ./...
+	@echo 'Passed. Left to `make e2e`: the race detector, the slow tests, and those that need root or'
+	@echo 'other programs (QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
-unit: ## Run the tests that need no QEMU and no root
-	go test -race -short ./...
+unit: ## The same with the race detector, which needs a C compiler
+	$(RACE) go test -short $(RACETEST) $(SHARED) $(TESTFLAGS) ./...
 
-e2e: deps ## Run the end-to-end tests alone: real firmware in QEMU
-	E2E=required go test $(TESTFLAGS) -v ./e2e/...
+e2e: deps ## Run all tests with the race detector, also those that need root, QEMU or other programs
+	@mkdir -p bin/tests
+	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/e2e.json -- $(RACETEST) $(SHARED) $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list $(QEMU))")
+	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
 
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); five minutes a seed
 	CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	CHAOS_SEEDS=all go test -count=1 -run TestNeverLosesQuorum ./provisioner/upgrade
 
 # Needs root. Under TCG each boot takes minutes: E2E_ACCEL=kvm where KVM works.
-e2e-talos: ## The same on real Talos files: TALOS_KERNEL=... TALOS_INITRAMFS=... [TALOS_VERSION=v1.13.9] [E2E_ACCEL=kvm]
+e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_INITRAMFS=... [TALOS_VERSION=v1.13.9] [E2E_ACCEL=kvm]
 	@for file in "$(TALOS_KERNEL)" "$(TALOS_INITRAMFS)"; do \
 	  [ -f "$$file" ] || { echo "e2e-talos: there is no file '$$file'. Set TALOS_KERNEL and TALOS_INITRAMFS to kernel-amd64 and initramfs-amd64.xz" \
 	    "of the Image Factory's schematic without any customization, and TALOS_VERSION to their version (v1.13.9 when it is not set)" >&2; exit 2; }; \
 	done
 	$(MAKE) deps
-	E2E=required TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(TESTFLAGS) -timeout 120m -v ./e2e
+	$(RACE) TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) -timeout 120m $(TESTFLAGS) -v ./e2e
 
 lint: ## Run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
 	$(STATIC) $(GOTOOL) golangci-lint run ./...
@@ -100,13 +107,13 @@ image: ## Build the container image with buildah, podman or docker; without a re
 	VERSION='$(VERSION)' bash deploy/image/build.sh talos-provision:$(VERSION) talos-provision:latest
 
 deb: ## Build the Debian package into dist/
-	VERSION='$(VERSION)' bash deploy/deb/build.sh dist
+	$(STATIC) VERSION='$(VERSION)' bash deploy/deb/build.sh dist
 
 release-check: ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
 	sh deploy/image/deps.sh
-	VERSION='$(VERSION)' bash deploy/release/dist.sh dist
+	$(STATIC) VERSION='$(VERSION)' bash deploy/release/dist.sh dist
 	$(MAKE) image
-	INSTALL=required E2E=required VERSION='$(VERSION)' go test -count=1 -timeout 20m -v ./e2e/install
+	$(STATIC) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
 
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel); quick when it is all here
 	bash e2e/deps.sh

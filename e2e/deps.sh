@@ -16,7 +16,7 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/talosctl/      talosctl, built from e2e/talosctl/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/etcd/          etcd
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    promtool, which checks metrics and alert rules
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver, built from e2e/kubernetes/go.mod
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver, from conda-forge or built from e2e/kubernetes/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 set -eu
 
@@ -36,6 +36,7 @@ AXE=$CACHE/axe
 AXE_VERSION=4.14.1
 AXE_SUM=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
 KUBE=$CACHE/kube-apiserver/kube-apiserver
+KUBE_CONDA_VERSION=1.34.3
 KUBE_MODULE=$(cd "$(dirname "$0")" && pwd)/kubernetes
 
 # iPXE comes from Debian 13, because older builds support neither autoexec.ipxe nor arm64.
@@ -52,6 +53,12 @@ ovmf /usr/share/OVMF/OVMF_CODE*.fd
 seabios /usr/share/seabios/bios-256k.bin
 ipxe-qemu /usr/lib/ipxe/qemu/pxe-virtio.rom
 iproute2 ip
+nftables nft
+sudo sudo
+gcc gcc
+libc6-dev /usr/include/stdlib.h
+git git
+openssh-client ssh-keygen
 dosfstools mkfs.vfat
 mtools mcopy
 xz-utils xz
@@ -111,10 +118,10 @@ talosctl_good() {
 	[ -x "$TALOSCTL" ] && "$TALOSCTL" version --client 2>/dev/null | grep -qF "$version"
 }
 
-# kube_good succeeds if kube-apiserver exists and has the version in go.mod.
+# kube_good succeeds if kube-apiserver exists and has the version of one of its two sources.
 kube_good() {
 	kube_version=$(awk '/k8s.io\/kubernetes v/ { sub(/^require /, ""); print $2 }' "$KUBE_MODULE/go.mod")
-	[ -x "$KUBE" ] && [ "$("$KUBE" --version 2>/dev/null)" = "Kubernetes $kube_version" ]
+	[ -x "$KUBE" ] && "$KUBE" --version 2>/dev/null | grep -qxF -e "Kubernetes $kube_version" -e "Kubernetes v$KUBE_CONDA_VERSION"
 }
 
 # axe_good succeeds if axe-core exists and is the file that the tests were written for.
@@ -277,7 +284,7 @@ fetch_axe() {
 }
 
 # build_talosctl builds talosctl from source, in a separate module. The first build takes about five
-# minutes of processor time.
+# minutes of processor time. Debian has no talosctl, and conda-forge's is older than the API under test.
 build_talosctl() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build talosctl with: install the version that go.mod names"
 	say "building talosctl $version"
@@ -289,11 +296,22 @@ build_talosctl() {
 	mv "$TALOSCTL.new" "$TALOSCTL"
 }
 
+# fetch_kube takes a ready-made kube-apiserver from conda-forge, if this machine has micromamba.
+fetch_kube() {
+	present micromamba || return 1
+	say "downloading kube-apiserver $KUBE_CONDA_VERSION"
+	work=$(mktemp -d "$CACHE/fetch.XXXXXX")
+	micromamba create -q -y -p "$work/env" -c conda-forge --no-deps "kubernetes-server=$KUBE_CONDA_VERSION" >&2 &&
+		install -D "$work/env/bin/kube-apiserver" "$KUBE"
+	rm -rf "$work"
+	kube_good
+}
+
 # build_kube builds kube-apiserver from source, in a separate module. The first build takes longer
 # than all other steps together. The program gets its version only from a linker flag.
 build_kube() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build kube-apiserver with: install the version that go.mod names"
-	say "building kube-apiserver $kube_version"
+	say "building kube-apiserver $kube_version, which takes ten minutes or more; micromamba would download one instead"
 	mkdir -p "${KUBE%/*}"
 	(cd "$KUBE_MODULE" && CGO_ENABLED=0 go build -trimpath \
 		-ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$kube_version" \
@@ -330,7 +348,7 @@ main() {
 	present "$PROMETHEUS/usr/bin/promtool" || fetch_unpacked prometheus "$PROMETHEUS"
 	axe_good || fetch_axe
 	talosctl_good || build_talosctl
-	kube_good || build_kube
+	kube_good || fetch_kube || build_kube
 	report
 }
 

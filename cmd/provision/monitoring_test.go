@@ -24,6 +24,7 @@ const monitoring = "../../docs/examples/monitoring"
 // nothing wrong.
 func promtool(t *testing.T, input string, args ...string) string {
 	t.Helper()
+	needs.E2E(t, "needs promtool")
 	program := "promtool"
 	if cache, err := os.UserCacheDir(); err == nil {
 		unpacked := filepath.Join(cache, "talos-provision/prometheus/usr/bin/promtool")

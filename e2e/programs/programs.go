@@ -30,7 +30,7 @@ var (
 		return build("plain", "CGO_ENABLED=0", "-trimpath", "./cmd/provision", "./cmd/fleetsim")
 	})
 	race = sync.OnceValues(func() (string, error) {
-		return build("race", "CGO_ENABLED=1", "-race", "./cmd/provision", "./e2e/bench/bootserver")
+		return build("race", "CGO_ENABLED=1", "-race", "-trimpath", "./cmd/provision", "./e2e/bench/bootserver")
 	})
 )
 
@@ -53,7 +53,7 @@ func build(kind, environment string, args ...string) (folder string, err error) 
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("wait for another package that builds programs for its tests: %w", err)
 	}
-	command := exec.CommandContext(context.Background(), "go", append([]string{"build", "-o", folder + "/"}, args...)...)
+	command := exec.CommandContext(context.Background(), "go", append([]string{"build", "-ldflags=-w", "-o", folder + "/"}, args...)...)
 	command.Dir = root
 	command.Env = append(command.Environ(), environment)
 	if out, err := command.CombinedOutput(); err != nil {

@@ -23,7 +23,7 @@ import (
 
 var nodeScenarios = []scenario{
 	{"tells the version of the server", func(t *testing.T, l lab) {
-		want, err := l.api.Client.Discovery().ServerVersion()
+		want, err := l.Client.Discovery().ServerVersion()
 		if err != nil {
 			t.Fatal(err)
 		}
