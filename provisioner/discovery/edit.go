@@ -44,12 +44,12 @@ func isEmpty(value *yaml.Node) bool {
 	return value.Kind == yaml.ScalarNode && value.Tag == "!!null" && value.Value == ""
 }
 
-// addToBMC adds keys to the section bmc.
-func (e *editor) addToBMC(fields []Field) error {
-	key, section := find(e.root, "bmc")
+// addToSection adds keys to a section, such as bmc.
+func (e *editor) addToSection(title string, fields []Field) error {
+	key, section := find(e.root, title)
 	pairs := make([]string, len(fields))
 	for i, f := range fields {
-		name := strings.TrimPrefix(f.Name, sectionBMC)
+		name := strings.TrimPrefix(f.Name, title+".")
 		if known, _ := find(section, name); known != nil {
 			return fmt.Errorf("it has a value for %s already", f.Name)
 		}
@@ -60,14 +60,14 @@ func (e *editor) addToBMC(fields []Field) error {
 	}
 	switch {
 	case key == nil && e.root != nil && e.root.Style&yaml.FlowStyle != 0:
-		return e.insertFlow(e.root, "bmc: {"+strings.Join(pairs, ", ")+"}")
+		return e.insertFlow(e.root, title+": {"+strings.Join(pairs, ", ")+"}")
 	case key == nil:
-		e.insert(e.end(), e.indent+"bmc:"+e.lineBreak+lines(e.indent+"  "))
+		e.insert(e.end(), e.indent+title+":"+e.lineBreak+lines(e.indent+"  "))
 		return nil
 	case isEmpty(section):
 		return e.fill(key, "{"+strings.Join(pairs, ", ")+"}")
 	case section.Kind != yaml.MappingNode || len(section.Content) == 0:
-		return errors.New("its section bmc is not a mapping with keys")
+		return fmt.Errorf("its section %s is not a mapping with keys", title)
 	case section.Style&yaml.FlowStyle != 0:
 		return e.insertFlow(section, strings.Join(pairs, ", "))
 	}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -14,19 +16,20 @@ import (
 
 // Field is a key of a node file with its value.
 type Field struct {
-	// Name is serial, boardSerial, uuid, macs, bmc.address, or another key of bmc.
+	// Name is a key such as serial, or a key of a section such as bmc.address.
 	Name string `json:"name"`
-	// Values contains one value, or all items of a list.
+	// Values contains one value, or all items of a list. Without any, the key is null.
 	Values []string `json:"values"`
 }
 
 // anchors are the keys after which new ones are inserted, in the order of a file.
 var anchors = []string{"serial", "boardSerial", "uuid", "mac", "macs"}
 
-const sectionBMC = "bmc."
+// lists are the keys whose values are lists.
+var lists = []string{"macs", "bmc.passwordCommand", "bond.members", "configPatches"}
 
 // isList and isFlag report whether the value is not a text.
-func (f Field) isList() bool { return f.Name == "macs" || f.Name == "bmc.passwordCommand" }
+func (f Field) isList() bool { return slices.Contains(lists, f.Name) && len(f.Values) > 0 }
 func (f Field) isFlag() bool { return f.Name == "bmc.insecure" }
 
 // addFields adds missing fields to a file. Every other byte stays as it is. Writing the parsed
@@ -41,18 +44,18 @@ func addFields(content []byte, fields []Field) ([]byte, error) {
 	if bytes.Contains(content, []byte("\r\n")) {
 		e.lineBreak = "\r\n"
 	}
-	var section []Field
+	sections := map[string][]Field{}
 	for _, f := range fields {
-		if strings.HasPrefix(f.Name, sectionBMC) {
-			section = append(section, f)
+		if title, _, within := strings.Cut(f.Name, "."); within {
+			sections[title] = append(sections[title], f)
 			continue
 		}
 		if err := e.add(f); err != nil {
 			return nil, err
 		}
 	}
-	if len(section) > 0 {
-		if err := e.addToBMC(section); err != nil {
+	for _, title := range slices.Sorted(maps.Keys(sections)) {
+		if err := e.addToSection(title, sections[title]); err != nil {
 			return nil, err
 		}
 	}
@@ -105,15 +108,15 @@ func verify(before, after []byte, fields []Field) error {
 		want = map[string]any{}
 	}
 	for _, f := range fields {
-		name, inBMC := strings.CutPrefix(f.Name, sectionBMC)
-		if !inBMC {
-			want[name] = f.value()
+		title, name, within := strings.Cut(f.Name, ".")
+		if !within {
+			want[f.Name] = f.value()
 			continue
 		}
-		section, ok := want["bmc"].(map[string]any)
+		section, ok := want[title].(map[string]any)
 		if !ok {
 			section = map[string]any{}
-			want["bmc"] = section
+			want[title] = section
 		}
 		section[name] = f.value()
 	}
@@ -126,6 +129,8 @@ func verify(before, after []byte, fields []Field) error {
 // value returns the expected value after parsing.
 func (f Field) value() any {
 	switch {
+	case len(f.Values) == 0:
+		return nil
 	case f.isFlag():
 		return f.Values[0] == "true"
 	case f.isList():
@@ -141,6 +146,8 @@ func (f Field) value() any {
 // flow returns a value on one line.
 func flow(f Field) string {
 	switch {
+	case len(f.Values) == 0:
+		return "null"
 	case f.isFlag():
 		return f.Values[0]
 	case f.isList():
