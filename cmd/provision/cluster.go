@@ -13,7 +13,7 @@ func clusterCommand(a *app) *cobra.Command {
 		Short: "Make the configs of a cluster, get its kubeconfig, check its health",
 		Long: `The nodes of a cluster are installed with machine configs. init makes them, or you bring
 your own (docs/clusters.md).`,
-		Example: `  provision cluster init k8s-prod --endpoint https://10.20.0.11:6443`,
+		Example: `  provision cluster init k8s-prod`,
 	}, clusterInitCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a))
 }
 

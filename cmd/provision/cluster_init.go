@@ -2,20 +2,22 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"io"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
 )
-
-// roleLabel is the label that says which machine config a node gets. Its values are the names of the files.
-const roleLabel = "role"
 
 type clusterInitFlags struct {
 	endpoint, kubernetes, talos, out, disk, secrets, schematic, pods, services string
@@ -24,27 +26,40 @@ type clusterInitFlags struct {
 func clusterInitCommand(a *app) *cobra.Command {
 	var f clusterInitFlags
 	c := &cobra.Command{
-		Use:   "init NAME --endpoint https://HOST:6443",
-		Short: "Make the secrets, talosconfig and machine configs of a new cluster",
-		Long: `init writes secrets.yaml, talosconfig, controlplane.yaml, worker.yaml and
-node.yaml.tmpl. The last one is a patch that gives each node its name and network.
-Only you can read the files. init writes all of them or none, and overwrites nothing.
-talosVersion, schematicID, secureBoot and the addresses in the talosconfig come from
-the cluster's nodes in the inventory.
+		Use:   "init NAME",
+		Short: "Give the nodes of a cluster their roles, addresses, disks and machine configs",
+		Long: `init asks for the control planes, a range of addresses and a virtual IP, and proposes
+the install disk from what the nodes have reported in maintenance. Each question has
+a flag. It writes the answers into the inventory, and the secrets, the talosconfig and
+the machine configs into configs/NAME. Git ignores the files with keys.
 
-Exit status: 0 done; 2 usage, configuration or inventory error; 3 a file exists.`,
-		Example: `  provision cluster init k8s-prod --endpoint https://10.20.0.11:6443
-  provision cluster init k8s-prod --endpoint https://10.20.0.11:6443 --talos-version v1.14.1 --install-disk /dev/nvme0n1 --out configs/k8s-prod`,
+Run it again to correct an answer or to add nodes. It keeps the cluster's keys, and
+changes no value of a node that is installed. It touches no machine.
+
+With --endpoint, and no flag for roles or the network, it only writes the configs and
+overwrites nothing. That form is for scripts that write the inventory themselves.
+
+Exit status: 0 done; 1 the state or the daemon is unavailable; 2 usage, configuration
+or inventory error; 3 it would replace keys, edits or values of an installed node.`,
+		Example: `  provision cluster init k8s-prod
+  provision cluster init k8s-prod --control-planes 'node-[01-03]' --addresses 10.40.0.11-10.40.0.60 --vip 10.40.0.10
+  provision cluster init k8s-prod --install-disk /dev/nvme0n1`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.clusterWords,
-		RunE:              func(_ *cobra.Command, args []string) error { return a.clusterInit(args[0], f) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := a.clusterInit(cmd.Context(), args[0], f, cmd.Flags())
+			if errors.Is(err, layout.ErrRefused) || errors.Is(err, machineconfig.ErrExists) {
+				return &statusError{exitRefused, err.Error()}
+			}
+			return err
+		},
 	}
 	p := c.Flags()
-	p.StringVar(&f.endpoint, "endpoint", "", "URL of the cluster's Kubernetes API: a control plane node, a virtual IP or a load balancer")
+	addQuestionFlags(p, clusterQuestions)
+	p.StringVar(&f.endpoint, "endpoint", "", "URL of the cluster's Kubernetes API, such as that of a load balancer (default: the virtual IP, or else the first control plane)")
 	p.StringVar(&f.talos, "talos-version", "", "version of Talos (default: talosVersion of the cluster's nodes)")
 	p.StringVar(&f.kubernetes, "kubernetes-version", "", "version of Kubernetes (default: one that the version of Talos supports)")
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
-	p.StringVar(&f.disk, "install-disk", "", "path of the disk to install on, such as /dev/sda or /dev/disk/by-id/…; without it, name the disk in a patch")
 	p.StringVar(&f.pods, "pod-subnet", "", "subnet of the pods, which must not contain a machine (default: 10.244.0.0/16)")
 	p.StringVar(&f.services, "service-subnet", "", "subnet of the services, which must not contain a machine (default: 10.96.0.0/12)")
 	p.StringVar(&f.out, "out", "", "folder to write to (default: configs/NAME beside the inventory)")
@@ -53,55 +68,140 @@ Exit status: 0 done; 2 usage, configuration or inventory error; 3 a file exists.
 	return c
 }
 
-func (a *app) clusterInit(name string, f clusterInitFlags) error {
-	asJSON, err := a.json()
+func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, given *pflag.FlagSet) error {
+	s, err := a.open()
 	if err != nil {
 		return err
 	}
-	if f.endpoint == "" {
-		return usageError("give the URL of the cluster's Kubernetes API: --endpoint https://HOST:6443")
+	if s.tree, err = a.growingInventory(s.config); err != nil {
+		return err
 	}
-	c, err := a.loadConfig()
+	dir := cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(s.config.Inventory)), "configs", name))
+	if err := checkOutside(s.config.Inventory, dir); err != nil {
+		return err
+	}
+	configs, err := layout.OpenConfigs(dir)
 	if err != nil {
 		return err
 	}
-	tree, err := a.growingInventory(c)
+	// Scripts that give --endpoint add to the inventory themselves, which would then have keys twice.
+	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool { return q.flag != diskFlag && given.Changed(q.flag) })
+	if f.endpoint != "" && !laysOut {
+		f.disk = given.Lookup(diskFlag).Value.String()
+		return s.initConfigs(name, f, configs)
+	}
+	answers, err := s.askLayout(ctx, name, &f, configs, given)
 	if err != nil {
 		return err
 	}
-	cluster, err := f.cluster(name, membersOf(tree, name))
-	if err != nil {
-		return err
-	}
-	result := initResult{cluster: cluster, inventory: c.Inventory}
-	result.dir = cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(c.Inventory)), "configs", name))
-	if err := checkOutside(c.Inventory, result.dir); err != nil {
-		return err
-	}
-	if result.files, err = cluster.Generate(); err != nil {
-		return &statusError{exitUsage, err.Error()}
-	}
-	switch err := result.files.Write(result.dir); {
-	case errors.Is(err, machineconfig.ErrExists):
-		return &statusError{exitRefused, err.Error()}
-	case err != nil:
-		return &statusError{exitUsage, err.Error()}
-	}
-	if asJSON {
-		return a.printJSON(result.json())
-	}
-	_, err = io.WriteString(a.out, result.text())
-	return err
+	return s.initCluster(answers, f, configs)
 }
 
-func membersOf(tree *inventory.Tree, cluster string) []inventory.Node {
-	return slices.DeleteFunc(slices.Clone(tree.Nodes), func(n inventory.Node) bool { return n.Cluster != cluster })
+// initConfigs writes the configs, and leaves the inventory alone.
+func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.Configs) error {
+	cluster, err := f.cluster(layout.New(s.tree, name, nil), s.config.Upgrade.Registry)
+	if err != nil {
+		return err
+	}
+	files, err := s.generate(cluster)
+	if err != nil {
+		return err
+	}
+	if err := configs.Create(cluster, files); errors.Is(err, machineconfig.ErrExists) {
+		return fmt.Errorf("%w; to change this cluster and keep its keys, leave out --endpoint or add --control-planes", err)
+	} else if err != nil {
+		return err
+	}
+	result := newInitResult(s.config.Inventory, configs, cluster, files.Names())
+	if s.asJSON {
+		return s.printJSON(result)
+	}
+	result.printFiles(s.out)
+	result.printInstructions(s.out)
+	return nil
+}
+
+// askLayout has the questions answered, and sets the endpoint that follows from the answers.
+func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlags, configs *layout.Configs, given *pflag.FlagSet) (*clusterAnswers, error) {
+	if _, err := s.tree.Select(inventory.Selection{Cluster: name}); err != nil {
+		return nil, fmt.Errorf("%w; `provision inventory discover` writes the files of new nodes", err)
+	}
+	records, err := askDaemon(ctx, s, func(d client) ([]store.Node, error) { return d.Nodes(ctx, name) })
+	if err != nil {
+		return nil, err
+	}
+	c := &clusterAnswers{
+		Layout: layout.New(s.tree, name, records), site: layout.Site{Subnets: s.config.DHCP.Subnets},
+		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag),
+	}
+	for _, prefixes := range ports() {
+		for _, p := range prefixes {
+			c.site.Host = append(c.site.Host, p.Addr())
+		}
+	}
+	if was := configs.From.Endpoint; was != c.Endpoint() || c.Runs() { // a person chose it, or nodes depend on it
+		f.endpoint = cmp.Or(f.endpoint, was)
+	}
+	if err := askQuestions(ctx, s.app, clusterQuestions, c, given); err != nil {
+		return nil, err
+	}
+	err = c.finish()
+	f.endpoint = cmp.Or(f.endpoint, c.Endpoint())
+	return c, err
+}
+
+// initCluster writes the configs, and then the inventory that names them. Everything that can be
+// checked without the files is checked first.
+func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *layout.Configs) error {
+	dir := s.config.Inventory
+	changes, err := c.Changes(dir, configs.Dir)
+	if err != nil {
+		return err
+	}
+	findings, err := discovery.Check(dir, changes)
+	if err != nil {
+		return err
+	}
+	if s.printFindings(findings); findings.HasErrors() {
+		return usageError("with these answers the inventory would have the errors above: nothing was written")
+	}
+	cluster, err := f.cluster(c.Layout, s.config.Upgrade.Registry)
+	if err != nil {
+		return err
+	}
+	cluster.KubernetesVersion = cmp.Or(cluster.KubernetesVersion, c.Nodes[0].KubernetesVersion)
+	if cluster, err = configs.Complete(cluster, c.Runs()); err != nil {
+		return err
+	}
+	files, err := s.generate(cluster)
+	if err != nil {
+		return err
+	}
+	written, err := configs.Update(cluster, files)
+	if err != nil {
+		return err
+	}
+	result := newInitResult(dir, configs, cluster, written)
+	if result.InventoryFiles, err = writeNodeFiles(dir, changes); err != nil {
+		return err
+	}
+	if s.asJSON {
+		return s.printJSON(result)
+	}
+	result.printFiles(s.out)
+	return result.printLayout(s.out, c, s.flags)
+}
+
+func (s *session) generate(cluster machineconfig.Cluster) (files machineconfig.Files, err error) {
+	s.meanwhile(func() string { return "making the keys and configs of " + cluster.Name }, func() { files, err = cluster.Generate() })
+	return files, err
 }
 
 // cluster returns the cluster that the flags and its nodes describe.
-func (f clusterInitFlags) cluster(name string, nodes []inventory.Node) (machineconfig.Cluster, error) {
+func (f clusterInitFlags) cluster(l *layout.Layout, registry string) (machineconfig.Cluster, error) {
+	nodes := l.Nodes
 	c := machineconfig.Cluster{
-		Name: name, Endpoint: f.endpoint, TalosVersion: f.talos, KubernetesVersion: f.kubernetes,
+		Name: l.Name, Endpoint: f.endpoint, TalosVersion: f.talos, KubernetesVersion: f.kubernetes, Registry: registry,
 		InstallDisk: f.disk, Schematic: f.schematic, Secrets: f.secrets, PodSubnet: f.pods, ServiceSubnet: f.services,
 	}
 	var err error
@@ -126,7 +226,7 @@ func (f clusterInitFlags) cluster(name string, nodes []inventory.Node) (machinec
 			continue
 		}
 		c.Nodes = append(c.Nodes, n.IP)
-		if n.Labels[roleLabel] == "controlplane" {
+		if n.IsControlPlane() {
 			c.Endpoints = append(c.Endpoints, n.IP)
 		}
 	}
@@ -134,9 +234,9 @@ func (f clusterInitFlags) cluster(name string, nodes []inventory.Node) (machinec
 }
 
 // commonValue returns the value that all nodes have, or an error if they have different ones.
-func commonValue[T comparable](nodes []inventory.Node, field, hint string, of func(inventory.Node) T) (value T, err error) {
+func commonValue[T comparable](nodes []*layout.Node, field, hint string, of func(inventory.Node) T) (value T, err error) {
 	for i, n := range nodes {
-		switch v := of(n); {
+		switch v := of(n.Node); {
 		case i == 0:
 			value = v
 		case v != value:
@@ -148,7 +248,7 @@ func commonValue[T comparable](nodes []inventory.Node, field, hint string, of fu
 
 // checkOutside returns an error if the inventory would read files in the folder as nodes.
 func checkOutside(inventoryDir, dir string) error {
-	inside, err := relativePath(inventoryDir, dir)
+	inside, err := layout.RelativePath(inventoryDir, dir)
 	if err != nil || !filepath.IsLocal(inside) {
 		return err
 	}

@@ -1,92 +1,94 @@
 package main
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
+	"io"
 	"path/filepath"
 	"strings"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // initResult has what `cluster init` has written.
 type initResult struct {
-	cluster   machineconfig.Cluster
-	files     machineconfig.Files
-	dir       string // of the files
-	inventory string
+	Cluster           string            `json:"cluster"`
+	Dir               string            `json:"dir"`
+	Files             []string          `json:"files"` // in Dir
+	TalosVersion      string            `json:"talosVersion"`
+	KubernetesVersion string            `json:"kubernetesVersion"`
+	Image             string            `json:"image"`
+	Endpoint          string            `json:"endpoint"`
+	Inventory         layout.References `json:"inventory"`
+	// InventoryFiles are the files that were changed, relative to the inventory.
+	InventoryFiles []string `json:"inventoryFiles,omitempty"`
+
+	from     machineconfig.Cluster
+	defaults string // the path of the cluster's _defaults.yaml
 }
 
-// clusterDefaults has the fields that the cluster's _defaults.yaml needs for the files.
-type clusterDefaults struct {
-	MachineConfig string   `json:"machineConfig"`
-	ConfigPatches []string `json:"configPatches"`
-	Talosconfig   string   `json:"talosconfig"`
-}
-
-// defaultsFile returns the path of the cluster's _defaults.yaml.
-func (r initResult) defaultsFile() string {
-	return filepath.Join(r.inventory, r.cluster.Name, "_defaults.yaml")
-}
-
-func (r initResult) defaults() clusterDefaults {
-	dir, err := relativePath(filepath.Dir(r.defaultsFile()), r.dir)
-	if err != nil {
-		dir = r.dir
-	}
-	path := func(name string) string { return filepath.ToSlash(filepath.Join(dir, name)) }
-	return clusterDefaults{
-		MachineConfig: path("{{ .labels." + roleLabel + " }}.yaml"),
-		ConfigPatches: []string{path(machineconfig.NodePatchFile)},
-		Talosconfig:   path(machineconfig.TalosconfigFile),
+func newInitResult(inventoryDir string, configs *layout.Configs, from machineconfig.Cluster, written []string) initResult {
+	defaults := filepath.Join(inventoryDir, from.Name, "_defaults.yaml")
+	return initResult{
+		Cluster: from.Name, Dir: configs.Dir, Files: append([]string{}, written...), TalosVersion: from.TalosVersion,
+		KubernetesVersion: configs.From.KubernetesVersion, Image: from.Image(), Endpoint: from.Endpoint,
+		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults,
 	}
 }
 
-// relativePath returns how a path is written in a file of the folder.
-func relativePath(folder, path string) (string, error) {
-	folder, errFolder := filepath.Abs(folder)
-	path, errPath := filepath.Abs(path)
-	if err := errors.Join(errFolder, errPath); err != nil {
-		return "", err
+// printFiles lists the files, and says what they install.
+func (r initResult) printFiles(w io.Writer) {
+	for _, name := range r.Files {
+		say(w, "wrote %s\n", filepath.Join(r.Dir, name))
 	}
-	return filepath.Rel(folder, path)
+	if len(r.InventoryFiles) > 0 {
+		say(w, "wrote %d files of the inventory\n", len(r.InventoryFiles))
+	} else if len(r.Files) == 0 {
+		say(w, "All files are up to date.\n")
+	}
+	say(w, "\nTalos %s with Kubernetes %s, installed from %s\n", r.TalosVersion, r.KubernetesVersion, r.Image)
+	if r.from.Secrets == "" {
+		say(w, "\n%s controls the cluster: whoever has it owns every node, and without it you cannot add nodes.\nGit ignores it and the other files with keys, so keep an encrypted copy elsewhere.\n", machineconfig.SecretsFile)
+	}
 }
 
-func (r initResult) json() any {
-	return struct {
-		Cluster           string          `json:"cluster"`
-		Dir               string          `json:"dir"`
-		Files             []string        `json:"files"`
-		TalosVersion      string          `json:"talosVersion"`
-		KubernetesVersion string          `json:"kubernetesVersion"`
-		Image             string          `json:"image"`
-		Inventory         clusterDefaults `json:"inventory"`
-	}{r.cluster.Name, r.dir, r.files.Names(), r.cluster.TalosVersion, r.files.KubernetesVersion, r.image(), r.defaults()}
+// printInstructions says what the inventory needs, if the command has left it alone.
+func (r initResult) printInstructions(w io.Writer) {
+	d := r.Inventory
+	say(w, "\nPut this into %s:\n\n", r.defaults)
+	say(w, "machineConfig: %s\nconfigPatches:\n- %s\ntalosconfig: %s\n", d.MachineConfig, d.ConfigPatches[0], d.Talosconfig)
+	say(w, "\nand the role of each node into its file, controlplane or worker:\n\nlabels: {%s: controlplane}\n\n", layout.RoleLabel)
+	if r.from.InstallDisk == "" {
+		say(w, "No disk is named yet: set installDisk in the inventory.\n")
+	}
+	if len(r.from.Endpoints) == 0 {
+		say(w, "The talosconfig has no endpoints yet: no node of the inventory has an ip and the label role: controlplane.\n")
+	}
+	say(w, "Or run the command again without --endpoint, and it writes the inventory for you.\n")
 }
 
-func (r initResult) image() string {
-	return machineconfig.InstallerImage(r.cluster.TalosVersion, r.cluster.Schematic, r.cluster.SecureBoot)
-}
-
-// text lists the files, and says what to do next.
-func (r initResult) text() string {
-	var out strings.Builder
-	for _, name := range r.files.Names() {
-		fmt.Fprintf(&out, "wrote %s\n", filepath.Join(r.dir, name))
+// printLayout shows what each node becomes, and the command that installs them.
+func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) error {
+	say(w, "\n")
+	err := tableOf(w, []string{"NODE", "ROLE", "ADDRESS", "LINK", "INSTALL DISK"}, c.Nodes, func(n *layout.Node) []string {
+		link := cmp.Or(n.Interface, "boot card")
+		if len(n.Bond.Members) > 0 {
+			link = "bond of " + strings.Join(n.Bond.Members, " ")
+		}
+		if n.VLAN != "" {
+			link += ", VLAN " + n.VLAN
+		}
+		disk := cmp.Or(n.InstallDisk, r.from.InstallDisk)
+		if reported, found := n.Disk(disk); found {
+			disk = diskSummary(reported)
+		}
+		return []string{n.Name, n.Role(), orDash(n.IP), link, orDash(disk)}
+	})
+	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
+	next.cluster, next.sudo = r.Cluster, next.server == ""
+	if open := c.withoutDisk(); len(open) > 0 {
+		next.exclude = foldNames(layout.Names(open))
+		say(w, "No disk is known for %s. Run this command again after a run with --until maintenance has booted them.\n", next.exclude)
 	}
-	d := r.defaults()
-	fmt.Fprintf(&out, "\nTalos %s with Kubernetes %s, installed from %s\n", r.cluster.TalosVersion, r.files.KubernetesVersion, r.image())
-	fmt.Fprintf(&out, "\nPut this into %s:\n\n", r.defaultsFile())
-	fmt.Fprintf(&out, "machineConfig: %s\nconfigPatches:\n- %s\ntalosconfig: %s\n", d.MachineConfig, d.ConfigPatches[0], d.Talosconfig)
-	fmt.Fprintf(&out, "\nand the role of each node into its file, controlplane or worker:\n\nlabels: {%s: controlplane}\n\n", roleLabel)
-	if r.cluster.InstallDisk == "" {
-		out.WriteString("No disk is named yet: set machine.install.disk or diskSelector in a patch, or use --install-disk.\n")
-	}
-	if len(r.cluster.Endpoints) == 0 {
-		out.WriteString("The talosconfig has no endpoints yet: no node of the inventory has an ip and the label role: controlplane.\n")
-	}
-	if r.cluster.Secrets == "" {
-		out.WriteString(machineconfig.SecretsFile + " controls the cluster: whoever has it owns every node, and without it you cannot add nodes. Keep an encrypted copy, and never put the file into git unencrypted.\n")
-	}
-	return out.String()
+	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("")))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -80,6 +81,12 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 	if err != nil {
 		return &statusError{exitFailed, fmt.Sprintf("merge into %s: %v", f.out, err)}
 	}
+	if err := os.MkdirAll(filepath.Dir(f.out), 0o700); err != nil { // a new account has no ~/.kube
+		return fmt.Errorf("write %s: %w", f.out, err)
+	}
+	if err := gitignore.AddInProject(f.out); err != nil {
+		say(a.errOut, "warning: %v\n", err)
+	}
 	if err := replaceFile(f.out, merged); err != nil {
 		return fmt.Errorf("write %s: %w", f.out, err)
 	}
@@ -89,12 +96,8 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 	return tell(a.out, "wrote %s\n", f.out)
 }
 
-// replaceFile writes a file that only its owner can read. It replaces an existing one at once, and makes
-// the folder if it is missing, such as ~/.kube on a new account.
+// replaceFile writes a file that only its owner can read. It replaces an existing one at once.
 func replaceFile(file string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
 	w, err := renameio.TempFile(filepath.Dir(file), file)
 	if err != nil {
 		return err

@@ -2,8 +2,8 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
+	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
@@ -22,6 +24,8 @@ import (
 // setup has the answers to the questions of init. The files are written from it.
 type setup struct {
 	Interface, Address, Subnet, Range, Gateway string
+	Netmask                                    string
+	DNS                                        []string
 	Proxy                                      bool // another DHCP server gives the addresses
 	Username, PasswordFile                     string
 	Inventory, TalosVersion, Schematic         string
@@ -30,6 +34,8 @@ type setup struct {
 	password      string       // written only into PasswordFile
 	host          netip.Prefix // this host's address in the provisioning network
 	cluster, bmcs string       // for the command that init shows at the end
+	attended      bool         // a person answers
+	fetchesIPXE   bool
 }
 
 func initCommand(a *app) *cobra.Command {
@@ -39,9 +45,9 @@ func initCommand(a *app) *cobra.Command {
 		Short: "Ask some questions, and write provision.yaml and the first defaults",
 		Long: `init asks for the port to the servers, for their network, and for the account of their
 BMCs. It proposes answers from what it finds on this host. Then it writes
-provision.yaml and the inventory's _defaults.yaml, runs the doctor, and shows the next
-command. Each question has a flag. Without a terminal, init uses the flags and its
-proposals. It overwrites no file.
+provision.yaml and the inventory's _defaults.yaml, keeps the password out of git,
+offers to fetch iPXE, runs the doctor, and shows the next command. Each question has a
+flag. Without a terminal, init uses the flags and its proposals. It overwrites no file.
 
 Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.`,
 		Example: `  provision init
@@ -50,17 +56,24 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s := &setup{
 				file:         cmp.Or(a.flags.config, settings.DefaultFile),
-				TalosVersion: gendata.VersionTag, Schematic: schematic.Vanilla,
+				TalosVersion: gendata.VersionTag, Schematic: schematic.Vanilla, attended: a.terminal,
 			}
 			s.Inventory = cmp.Or(a.flags.inventory, filepath.Join(filepath.Dir(s.file), settings.Default().Inventory))
 			if err := checkNewConfig(s.file); err != nil { // before anybody answers questions in vain
 				return err
 			}
-			if err := a.askQuestions(cmd.Context(), s, cmd.Flags()); err != nil {
+			if err := askQuestions(cmd.Context(), a, questions, s, cmd.Flags()); err != nil {
 				return err
 			}
 			if err := a.writeSetup(s); err != nil {
 				return err
+			}
+			if s.fetchesIPXE {
+				if err := a.installIPXE(cmd.Context(), "", ""); errors.Is(err, context.Canceled) {
+					return err
+				} else if err != nil { // the files are good without it
+					say(a.errOut, "%v\nTry it again with: %s\n", err, a.flags.propose("assets ipxe"))
+				}
 			}
 			if !noDoctor {
 				say(a.out, "\n")
@@ -69,19 +82,15 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 					return err
 				}
 			}
-			return tell(a.out, "\nNext: %s\n", s.next())
+			if s.PasswordFile == "" {
+				say(a.out, "\nExport BMC_PASSWORD, and pass it on to a run with `sudo --preserve-env=BMC_PASSWORD`.\n")
+			}
+			return tell(a.out, "\nNext: %s\n", a.flags.propose("inventory discover", "--cluster", s.cluster, "--bmc", cmp.Or(s.bmcs, "FIRST-BMC,SECOND-BMC"), "--install", "--write"))
 		},
 	}
-	for _, q := range questions {
-		c.Flags().String(q.flag, "", q.help)
-	}
+	addQuestionFlags(c.Flags(), questions)
 	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "do not check the host and the network afterwards")
 	return c
-}
-
-// next returns the command that fills the inventory.
-func (s *setup) next() string {
-	return fmt.Sprintf("provision inventory discover --cluster %s --bmc %s --install --write", s.cluster, cmp.Or(s.bmcs, "FIRST-BMC,SECOND-BMC"))
 }
 
 // configTemplate is the text of provision.yaml.
@@ -103,6 +112,12 @@ dhcp:
 {{- if .Gateway}}
     gateway: {{.Gateway}}
 {{- end}}
+{{- if .DNS}}
+    dns:
+{{- range .DNS}}
+    - {{.}}
+{{- end}}
+{{- end}}
 {{- end}}
 `
 
@@ -113,6 +128,14 @@ schematicID: {{.Schematic}} # the image without extensions
 kernelArgs: >-
   talos.platform=metal console=tty0 init_on_alloc=1 slab_nomerge pti=on consoleblank=0 nvme_core.io_timeout=4294967295
   printk.devkmsg=on selinux=1 module.sig_enforce=1 proc_mem.force_override=never
+# The network of nodes that have an ip.
+netmask: {{.Netmask}}
+{{- if .Gateway}}
+gateway: {{.Gateway}}
+{{- end}}
+{{- range $i, $server := .DNS}}
+dns{{$i}}: {{$server}}
+{{- end}}
 bmc:
   username: {{yaml .Username}}
 {{- if .PasswordFile}}
@@ -178,6 +201,13 @@ func (a *app) writeSetup(s *setup) error {
 		if err := checkNew(f.path); err != nil {
 			return err
 		}
+	}
+	ignored := []string{"ipxe"} // downloads do not belong into the repository
+	if inside, err := layout.RelativePath(filepath.Dir(s.file), s.PasswordFile); s.PasswordFile != "" && err == nil && filepath.IsLocal(inside) {
+		ignored = append(ignored, inside)
+	}
+	if err := gitignore.Add(filepath.Dir(s.file), ignored...); err != nil {
+		return err
 	}
 	for i, f := range files {
 		if err := writeNew(f.path, f.text, f.mode); err != nil {

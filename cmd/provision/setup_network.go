@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
@@ -58,6 +59,7 @@ func setPort(s *setup, answer string) error {
 		return fmt.Errorf("%q is not a port with an IPv4 address; this host has %s", answer, strings.Join(known, ", "))
 	}
 	s.Interface, s.host, s.Subnet = answer, prefixes[0], prefixes[0].Masked().String()
+	s.Netmask = layout.Netmask(s.host)
 	if len(prefixes) > 1 {
 		s.Address = s.host.Addr().String()
 	}
@@ -107,11 +109,11 @@ func likelyGateway(s *setup) string {
 	if _, gateway := defaultRoute(); s.host.Masked().Contains(gateway) {
 		return gateway.String()
 	}
-	return "none"
+	return noneAnswer
 }
 
 func setGateway(s *setup, answer string) error {
-	if answer == "none" {
+	if answer == noneAnswer {
 		return nil
 	}
 	gateway, err := netip.ParseAddr(answer)
@@ -119,6 +121,38 @@ func setGateway(s *setup, answer string) error {
 		return fmt.Errorf("%q is not an address in %s", answer, s.host.Masked())
 	}
 	s.Gateway = gateway.String()
+	return nil
+}
+
+// likelyDNS returns the DNS servers of this host that other machines can use. With systemd-resolved,
+// only the second file names them.
+func likelyDNS(*setup) string {
+	for _, file := range []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"} {
+		var servers []string
+		content, _ := os.ReadFile(file) // without the file, there is nothing to propose
+		for line := range strings.Lines(string(content)) {
+			if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "nameserver" && isDNS(fields[1]) {
+				servers = append(servers, fields[1])
+			}
+		}
+		if len(servers) > 0 {
+			return strings.Join(servers[:min(2, len(servers))], ",")
+		}
+	}
+	return noneAnswer
+}
+
+// isDNS reports whether DHCP can tell other machines of this DNS server.
+func isDNS(text string) bool {
+	a, err := netip.ParseAddr(text)
+	return err == nil && a.Is4() && a.IsGlobalUnicast()
+}
+
+func setDNS(s *setup, answer string) error {
+	s.DNS = strings.Fields(strings.ReplaceAll(unlessNone(answer), ",", " "))
+	if len(s.DNS) > 2 || slices.ContainsFunc(s.DNS, func(server string) bool { return !isDNS(server) }) {
+		return fmt.Errorf("%q is not one or two IPv4 addresses that other machines can reach", answer)
+	}
 	return nil
 }
 

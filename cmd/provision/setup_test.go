@@ -16,15 +16,15 @@ import (
 // a person or the flags gave the answers.
 func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 	t.Parallel()
-	given := []string{"--interface", "lo", "--range", "127.80.0.100-127.80.0.199", "--gateway", "none", "--bmc", "127.80.128.0/28", "--bmc-username", "op: 1"}
+	given := []string{"--interface", "lo", "--range", "127.80.0.100-127.80.0.199", "--gateway", "127.0.0.9", "--dns", "192.0.2.1,192.0.2.2", "--bmc", "127.80.128.0/28", "--bmc-username", "op: 1"}
 	for name, tt := range map[string]struct {
 		typed string // "" if there is no person
 		args  []string
 		next  string
 	}{
 		"by flags":    {"", given, "--cluster k8s-prod --bmc 127.80.128.0/28 --install --write"},
-		"by a person": {"nothing\nlo\n\n127.80.0.100-127.80.0.199\nnone\nharbour\n127.80.128.0/28\nop: 1\ns3cret: word\n", nil, "--cluster harbour --bmc 127.80.128.0/28 --install --write"},
-		"a proxy":     {"", append([]string{"--other-dhcp", "yes"}, given[:2]...), "--cluster k8s-prod --bmc FIRST-BMC,SECOND-BMC --install --write"},
+		"by a person": {"nothing\nlo\n\n127.80.0.100-127.80.0.199\n127.0.0.9\n127.0.0.53\n192.0.2.1, 192.0.2.2\nharbour\n127.80.128.0/28\nop: 1\ns3cret: word\nno\n", nil, "--cluster harbour --bmc 127.80.128.0/28 --install --write"},
+		"a proxy":     {"", append([]string{"--other-dhcp", "yes"}, given[:8]...), "--cluster k8s-prod --bmc FIRST-BMC,SECOND-BMC --install --write"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -51,6 +51,16 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			tree, findings, err := inventory.Load(c.Inventory)
 			if err != nil || len(findings) > 0 {
 				t.Fatalf("%v, findings %v", err, findings)
+			}
+			n := tree.Nodes[0]
+			if diff := cmp.Diff([]string{"255.0.0.0", "127.0.0.9", "192.0.2.1", "192.0.2.2"}, []string{n.Netmask, n.Gateway, n.DNS0, n.DNS1}); diff != "" {
+				t.Errorf("the network of a node (-want +got):\n%s", diff)
+			}
+			if name != "a proxy" && len(c.DHCP.Subnets[0].DNS) != 2 {
+				t.Errorf("DHCP names the DNS servers %v", c.DHCP.Subnets[0].DNS)
+			}
+			if ignored := textOf(t, filepath.Join(dir, ".gitignore")); strings.Contains(ignored, "/bmc-password\n") != (tt.typed != "") {
+				t.Errorf("git ignores %q", ignored)
 			}
 			want := inventory.BMC{Address: "127.80.128.1", Username: "op: 1", PasswordEnv: "BMC_PASSWORD", Insecure: true}
 			if name == "a proxy" {

@@ -1,19 +1,12 @@
 package docs
 
-// fieldsOfInit does what `cluster init` tells its user to do. afterInit also brings the nodes to
-// Ready.
-const (
-	fieldsOfInit = `printf '%s\n' 'machineConfig: ../../configs/k8s-prod/{{ .labels.role }}.yaml' 'configPatches:' '- ../../configs/k8s-prod/node.yaml.tmpl' \
-  'talosconfig: ../../configs/k8s-prod/talosconfig' >>nodes/k8s-prod/_defaults.yaml`
-	afterInit = fieldsOfInit + ` && provision --cluster k8s-prod`
-	initLine  = `provision cluster init k8s-prod .*`
-)
-
 // rules are the proofs of all commands. Questions are answered with "yes".
 var rules = []rule{
 	// The reference is generated from the program, with examples for each command. The program must
 	// understand them. Other pages execute them.
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
+
+	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
 	// Replaced programs stand for those that would change the host during the installation.
 	{page: "docs/install.md", match: re(`sha256sum --check .*|tar -xzf provision_VERSION_linux_amd64\.tar\.gz`), way: excused, by: "a downloaded release"},
@@ -101,10 +94,10 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision inventory schema > nodes/inventory\.schema\.json`), way: executed, after: `grep -q talosVersion nodes/inventory.schema.json`},
 
 	// Clusters.
-	{page: "README.md", match: re(initLine), way: executed, says: `wrote \S*configs/k8s-prod/talosconfig`, after: afterInit},
-	{page: "docs/first-rack.md", match: re(initLine), way: executed, says: `wrote \S*configs/k8s-prod/talosconfig`, after: fieldsOfInit},
-	{match: re(initLine), way: executed, before: `mv configs configs.fleet`,
-		says: `wrote \S*configs/k8s-prod/talosconfig`, after: `rm -r configs && mv configs.fleet configs`},
+	// Nodes on loopback addresses need an endpoint of their own.
+	{page: "docs/first-rack.md", match: re(`provision cluster init k8s-prod`), way: executed, says: `node-04 +worker .*/dev/vda`,
+		as: `${0} --control-planes 'node-[01-03]' --endpoint https://k8s.example.com:6443 --install-disk auto`},
+	{match: re(`provision cluster init k8s-prod`), way: elsewhere, by: "TestClusterInitProposesEveryAnswer"},
 	{match: re(`provision cluster kubeconfig k8s-prod --out ~/\.kube/config --merge`), way: executed, before: `mkdir -p ~/.kube`},
 	{match: re(`provision cluster kubeconfig k8s-prod( --out -)?`), way: executed},
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},

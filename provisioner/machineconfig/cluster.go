@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -32,6 +33,8 @@ type Cluster struct {
 	// Schematic and SecureBoot select the image to install.
 	Schematic  string
 	SecureBoot bool
+	// Registry is where nodes pull that image from. "" means the public Image Factory.
+	Registry string
 	// PodSubnet and ServiceSubnet are for Kubernetes. "" means the defaults of Talos.
 	PodSubnet, ServiceSubnet string
 	// Endpoints and Nodes are the addresses in the talosconfig.
@@ -60,7 +63,7 @@ func (c Cluster) Generate() (Files, error) {
 	}
 	input, err := generate.NewInput(c.Name, c.Endpoint, kube,
 		generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
-		generate.WithInstallDisk(c.InstallDisk), generate.WithInstallImage(InstallerImage(c.TalosVersion, c.Schematic, c.SecureBoot)),
+		generate.WithInstallDisk(c.InstallDisk), generate.WithInstallImage(c.Image()),
 		generate.WithEndpointList(c.Endpoints),
 	)
 	if err != nil {
@@ -86,6 +89,7 @@ func (c Cluster) Generate() (Files, error) {
 		if err != nil {
 			return Files{}, fmt.Errorf("generate %s of %s: %w", name, c.Name, err)
 		}
+		content[name] = append(content[name], c.installerDocument(contract)...)
 	}
 	talosconfig, err := input.Talosconfig()
 	if err != nil {
@@ -96,6 +100,21 @@ func (c Cluster) Generate() (Files, error) {
 		return Files{}, fmt.Errorf("write the talosconfig of %s: %w", c.Name, err)
 	}
 	return Files{kube, &held{content}}, nil
+}
+
+// Image returns the installer that the configs name.
+func (c Cluster) Image() string {
+	public, path, _ := strings.Cut(InstallerImage(c.TalosVersion, c.Schematic, c.SecureBoot), "/")
+	return cmp.Or(strings.TrimSuffix(c.Registry, "/"), public) + "/" + path
+}
+
+// installerDocument names an installer of another registry where Talos' generator names none. Since
+// 1.14, that leaves out the whole installation if there is no disk.
+func (c Cluster) installerDocument(contract *config.VersionContract) string {
+	if c.InstallDisk != "" || !contract.UnattendedInstallConfig() || c.Image() == InstallerImage(c.TalosVersion, c.Schematic, c.SecureBoot) {
+		return ""
+	}
+	return fmt.Sprintf("---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\ninstaller:\n    image: %q\nprovisioning:\n    wipe: false\n", c.Image())
 }
 
 // check returns errors in the request before keys are made, and the version of Kubernetes.

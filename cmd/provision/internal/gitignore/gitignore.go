@@ -1,0 +1,69 @@
+// Package gitignore keeps files with secrets out of git.
+package gitignore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// literal escapes the characters that have a meaning in a pattern.
+var literal = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, " ", `\ `)
+
+// Add makes git ignore files of a folder, by lines in that folder's .gitignore. Callers add a file
+// before they write it, so that no interruption leaves it unprotected. The folder need not be in a
+// repository yet. A file stays in git if a person has put "!" before its line.
+func Add(dir string, names ...string) error {
+	file := filepath.Join(dir, ".gitignore")
+	if err := add(file, names); err != nil {
+		return fmt.Errorf("keep %s out of git: %w", strings.Join(names, ", "), err)
+	}
+	return nil
+}
+
+func add(file string, names []string) error {
+	content, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	lines := strings.Split(strings.ReplaceAll(string(content), "\r\n", "\n"), "\n")
+	added := ""
+	for _, name := range names {
+		if line := "/" + literal.Replace(name); !slices.Contains(lines, line) && !slices.Contains(lines, "!"+line) {
+			added += line + "\n"
+		}
+	}
+	if added == "" {
+		return nil
+	}
+	if lines[len(lines)-1] != "" {
+		added = "\n" + added
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(added)
+	return errors.Join(err, f.Close())
+}
+
+// AddInProject is like Add for a file that may be anywhere. It leaves folders such as ~/.kube alone,
+// which are neither in a repository nor below a provision.yaml.
+func AddInProject(file string) error {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return err
+	}
+	for dir := filepath.Dir(file); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		for _, mark := range []string{".git", "provision.yaml"} {
+			if _, err := os.Lstat(filepath.Join(dir, mark)); err == nil {
+				return Add(filepath.Dir(file), filepath.Base(file))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+package layout
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/talos-provision/provision/cmd/provision/settings"
+)
+
+// Site has the addresses that are in use beside those of the inventory.
+type Site struct {
+	Subnets []settings.Subnet
+	// Host has the addresses of this host.
+	Host []netip.Addr
+}
+
+// Pool is a range of addresses for nodes, and their network.
+type Pool struct {
+	settings.Range
+	Network netip.Prefix
+}
+
+func contains(r settings.Range, a netip.Addr) bool {
+	return a.IsValid() && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0
+}
+
+// address returns the zero value for a text that is not an address.
+func address(text string) netip.Addr {
+	a, _ := netip.ParseAddr(text)
+	return a
+}
+
+// Netmask returns the mask of a network as the inventory writes it.
+func Netmask(network netip.Prefix) string {
+	if network.Addr().Is4() {
+		return net.IP(net.CIDRMask(network.Bits(), 32)).String()
+	}
+	return strconv.Itoa(network.Bits())
+}
+
+// networkAround returns the network of an address, or an invalid one if either value is missing.
+func networkAround(ip, netmask string) netip.Prefix {
+	if mask := address(netmask); mask.IsValid() {
+		bits, _ := net.IPMask(mask.AsSlice()).Size()
+		netmask = strconv.Itoa(bits)
+	}
+	network, _ := netip.ParsePrefix(ip + "/" + netmask)
+	return network.Masked()
+}
+
+// networks returns the networks that are known, the most likely one for new nodes first.
+func (l *Layout) networks(site Site) []netip.Prefix {
+	known := make([]netip.Prefix, 0, 2*len(l.Nodes)+len(site.Subnets))
+	for _, n := range l.Nodes {
+		known = append(known, networkAround(n.IP, n.Netmask), networkAround(n.Gateway, n.Netmask))
+	}
+	for _, s := range site.Subnets {
+		known = append(known, s.CIDR.Masked())
+	}
+	return slices.DeleteFunc(known, func(p netip.Prefix) bool { return !p.IsValid() })
+}
+
+// ParsePool reads FIRST-LAST or FIRST-LAST/BITS. Only a network that is not known yet needs BITS.
+func (l *Layout) ParsePool(text string, site Site) (Pool, error) {
+	var p Pool
+	span, bits, hasBits := strings.Cut(text, "/")
+	if err := p.UnmarshalText([]byte(span)); err != nil {
+		return p, err
+	}
+	known := l.networks(site)
+	switch i := slices.IndexFunc(known, func(k netip.Prefix) bool { return k.Contains(p.First) }); {
+	case hasBits:
+		p.Network = networkAround(p.First.String(), bits)
+	case i >= 0:
+		p.Network = known[i]
+	default:
+		return p, fmt.Errorf("the network of %s is not known: add its prefix length, as in %s/24", p.First, span)
+	}
+	if !p.Network.Contains(p.Last) || p.Last.Less(p.First) {
+		return p, fmt.Errorf("%s is not a range in one network: write it like 10.40.0.11-10.40.0.60/24", text)
+	}
+	for _, s := range site.Subnets {
+		if contains(s.Range, p.First) || contains(p.Range, s.Range.First) {
+			return p, fmt.Errorf("DHCP gives %s-%s to any machine: choose addresses outside of that range", s.Range.First, s.Range.Last)
+		}
+	}
+	return p, nil
+}
+
+// free returns up to count addresses of a pool that nothing is known to have.
+func (l *Layout) free(p Pool, site Site, count int) []netip.Addr {
+	taken := map[netip.Addr]bool{p.Network.Addr(): true}
+	take := func(texts ...string) {
+		for _, text := range texts {
+			taken[address(text)] = true
+		}
+	}
+	for _, n := range l.tree.Nodes {
+		bmc, _, _ := strings.Cut(strings.TrimPrefix(n.BMC.Address, "https://"), ":")
+		take(n.IP, n.VIP, n.Gateway, n.DNS0, n.DNS1, n.NTP, strings.TrimSuffix(bmc, "/"))
+	}
+	for _, n := range l.Nodes {
+		take(n.VIP, n.Gateway)
+	}
+	var found []netip.Addr
+	// The last address of a network is that of its broadcasts.
+	for a := p.First; contains(p.Range, a) && p.Network.Contains(a.Next()) && len(found) < count; a = a.Next() {
+		if !taken[a] && !site.uses(a) {
+			found = append(found, a)
+		}
+	}
+	return found
+}
+
+func (s Site) uses(a netip.Addr) bool {
+	return slices.Contains(s.Host, a) || slices.ContainsFunc(s.Subnets, func(n settings.Subnet) bool { return contains(n.Range, a) })
+}
+
+// LacksAddress reports whether the node is to be installed and has no address.
+func (n *Node) LacksAddress() bool { return n.IsPending() && n.IP == "" }
+
+// LikelyPool returns a range for the nodes without an address, or "". It leaves the first ten
+// addresses of the network to routers and the like.
+func (l *Layout) LikelyPool(site Site) string {
+	known, count := l.networks(site), len(l.Where((*Node).LacksAddress))
+	if len(known) == 0 || count == 0 {
+		return ""
+	}
+	p := Pool{Range: settings.Range{First: known[0].Addr(), Last: address("255.255.255.255")}, Network: known[0]}
+	for range 11 {
+		p.First = p.First.Next()
+	}
+	free := l.free(p, site, count)
+	if len(free) < count {
+		return ""
+	}
+	return fmt.Sprintf("%s-%s", free[0], free[count-1])
+}
+
+// Assign gives an address of the pool to each node that is to be installed and has none of them.
+// Control planes get the first ones.
+func (l *Layout) Assign(p Pool, site Site) error {
+	moves := func(n *Node) bool { return n.IsPending() && (!contains(p.Range, address(n.IP)) || n.IP == n.VIP) }
+	nodes := slices.Concat(
+		l.Where(func(n *Node) bool { return moves(n) && n.IsControlPlane() }),
+		l.Where(func(n *Node) bool { return moves(n) && !n.IsControlPlane() }),
+	)
+	free := l.free(p, site, len(nodes))
+	if len(free) < len(nodes) {
+		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: give a larger range", p.First, p.Last, len(free), len(nodes))
+	}
+	for i, n := range nodes {
+		n.IP = free[i].String()
+	}
+	for _, n := range l.Where((*Node).IsPending) {
+		if networkAround(n.IP, n.Netmask) != p.Network {
+			n.Netmask = Netmask(p.Network)
+		}
+	}
+	return nil
+}
+
+// NeedsGateway reports whether the gateway that the nodes have is in another network than the pool.
+func (l *Layout) NeedsGateway(p Pool) bool {
+	return p.Network.IsValid() && slices.ContainsFunc(l.Nodes, func(n *Node) bool {
+		return n.IsPending() && n.Gateway != "" && !p.Network.Contains(address(n.Gateway))
+	})
+}
+
+// CheckShared returns an error if an address cannot be the gateway or the virtual IP of the pool. The
+// pool may be zero.
+func (p Pool) CheckShared(text string) error {
+	switch a := address(text); {
+	case !a.IsValid():
+		return fmt.Errorf("%q is not an IP address", text)
+	case p.Network.IsValid() && !p.Network.Contains(a):
+		return fmt.Errorf("%s is not in the nodes' network %s", a, p.Network)
+	}
+	return nil
+}
+
+// SetVIP gives the cluster a virtual IP. "" removes it.
+func (l *Layout) SetVIP(text string, p Pool, site Site) error {
+	if text != "" {
+		if err := p.CheckShared(text); err != nil {
+			return err
+		}
+		if site.uses(address(text)) || slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.Gateway == text || n.DNS0 == text }) {
+			return fmt.Errorf("%s belongs to this host, its DHCP range, the gateway or the DNS server: give a free address", text)
+		}
+	}
+	for _, n := range l.Nodes {
+		n.VIP = text
+	}
+	return nil
+}

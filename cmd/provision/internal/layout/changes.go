@@ -1,0 +1,170 @@
+package layout
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// key is a key of the inventory that a layout decides.
+type key struct {
+	name string
+	// shared means that the value belongs into the cluster's defaults, so that later nodes get it too.
+	shared bool
+	of     func(inventory.Node) string
+}
+
+// keys join the items of a list with spaces. No value contains one.
+var keys = []key{
+	{"ip", false, func(n inventory.Node) string { return n.IP }},
+	{"installDisk", false, func(n inventory.Node) string { return n.InstallDisk }},
+	{"labels." + RoleLabel, false, func(n inventory.Node) string { return n.Labels[RoleLabel] }},
+	{"bond.mode", false, func(n inventory.Node) string { return n.Bond.Mode }},
+	{"bond.members", false, func(n inventory.Node) string { return strings.Join(n.Bond.Members, " ") }},
+	{"netmask", true, func(n inventory.Node) string { return n.Netmask }},
+	{"gateway", true, func(n inventory.Node) string { return n.Gateway }},
+	{"vlan", true, func(n inventory.Node) string { return n.VLAN }},
+	{"mtu", true, func(n inventory.Node) string { return n.MTU }},
+	{"vip", true, func(n inventory.Node) string { return n.VIP }},
+}
+
+// editor collects the fields to set in each file of the inventory.
+type editor struct {
+	*Layout
+	dir string // of the inventory
+	// defaults is the cluster's file of defaults, or "" if the cluster has no folder to itself.
+	defaults string
+	fields   map[string][]discovery.Field
+}
+
+// Changes returns what must change in the inventory in dir, so that it describes the layout and uses
+// the machine configs in the folder configs.
+func (l *Layout) Changes(dir, configs string) ([]discovery.Change, error) {
+	e := editor{Layout: l, dir: dir, defaults: l.defaultsFile(dir), fields: map[string][]discovery.Field{}}
+	for _, k := range keys {
+		if err := e.setKey(k); err != nil {
+			return nil, err
+		}
+	}
+	if err := e.useConfigs(configs); err != nil {
+		return nil, err
+	}
+	changes := make([]discovery.Change, 0, len(e.fields))
+	for _, file := range slices.Sorted(maps.Keys(e.fields)) {
+		change, err := discovery.SetFields(dir, file, e.fields[file])
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, change)
+	}
+	return changes, nil
+}
+
+func (l *Layout) defaultsFile(dir string) string {
+	for _, n := range l.tree.Nodes {
+		if strings.HasPrefix(n.File, l.Name+"/") != (n.Cluster == l.Name) {
+			return ""
+		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, l.Name, "_defaults.yml")); err == nil {
+		return l.Name + "/_defaults.yml"
+	}
+	return l.Name + "/_defaults.yaml"
+}
+
+func (e *editor) set(file, name string, values ...string) {
+	if !slices.ContainsFunc(e.fields[file], func(f discovery.Field) bool { return f.Name == name }) {
+		e.fields[file] = append(e.fields[file], discovery.Field{Name: name, Values: values})
+	}
+}
+
+// fileFor returns the cluster's defaults if a value there would reach the node, and else its own file.
+func (e *editor) fileFor(n *Node, name string) string {
+	if from := n.Origin(name).File; e.defaults != "" && (from == e.defaults || path.Dir(from) == ".") {
+		return e.defaults
+	}
+	return n.File
+}
+
+func (e *editor) setKey(k key) error {
+	common := k.shared && !slices.ContainsFunc(e.Nodes, func(n *Node) bool { return k.of(n.Node) != k.of(e.Nodes[0].Node) })
+	for _, n := range e.Nodes {
+		before, after := k.of(n.before), k.of(n.Node)
+		switch {
+		case before == after:
+		case n.Installed:
+			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not follow: keep that value", ErrRefused, n.Name, k.name, before, after)
+		case common:
+			e.set(e.fileFor(n, k.name), k.name, strings.Fields(after)...)
+		default:
+			e.set(n.File, k.name, strings.Fields(after)...)
+		}
+	}
+	return nil
+}
+
+// References are the values by which a file of the inventory names the generated configs.
+type References struct {
+	MachineConfig string   `json:"machineConfig"`
+	ConfigPatches []string `json:"configPatches"`
+	Talosconfig   string   `json:"talosconfig"`
+}
+
+// ReferencesIn returns the references for a file, to the configs in a folder.
+func ReferencesIn(file, configs string) References {
+	if relative, err := RelativePath(filepath.Dir(file), configs); err == nil {
+		configs = relative
+	}
+	in := func(name string) string { return filepath.ToSlash(filepath.Join(configs, name)) }
+	return References{in("{{ .labels." + RoleLabel + " }}.yaml"), []string{in(machineconfig.NodePatchFile)}, in(machineconfig.TalosconfigFile)}
+}
+
+// RelativePath returns how a path is written in a file of the folder.
+func RelativePath(folder, target string) (string, error) {
+	folder, errFolder := filepath.Abs(folder)
+	target, errTarget := filepath.Abs(target)
+	if err := errors.Join(errFolder, errTarget); err != nil {
+		return "", err
+	}
+	return filepath.Rel(folder, target)
+}
+
+// useConfigs lets the nodes use the generated configs. The generated patch goes before those that a
+// node has, so that these have the last word.
+func (e *editor) useConfigs(configs string) error {
+	in := func(file string) References { return ReferencesIn(filepath.Join(e.dir, file), configs) }
+	for _, n := range e.Nodes {
+		if from := n.Origin("machineConfig"); n.MachineConfig != "" {
+			if n.MachineConfig != in(from.File).MachineConfig {
+				return fmt.Errorf("%w: %s gives %s another machineConfig than those in %s: name its folder with --out if this command wrote it, or remove that line", ErrRefused, from, n.Name, configs)
+			}
+			continue
+		}
+		file := e.fileFor(n, "machineConfig")
+		e.set(file, "machineConfig", in(file).MachineConfig)
+		file = e.fileFor(n, "talosconfig")
+		e.set(file, "talosconfig", in(file).Talosconfig)
+		file = e.fileFor(n, "configPatches")
+		patches := in(file).ConfigPatches
+		for _, patch := range n.ConfigPatches {
+			moved, err := filepath.Rel(path.Dir(file), path.Join(path.Dir(n.Origin("configPatches").File), patch))
+			if err != nil || path.IsAbs(patch) {
+				moved = patch
+			}
+			if !slices.Contains(patches, moved) {
+				patches = append(patches, moved)
+			}
+		}
+		e.set(file, "configPatches", patches...)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package layout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// minDisk is the size in bytes below which a disk is not proposed for Talos and its images.
+const minDisk = 10_000_000_000
+
+// LikelyDisk returns the disk that has Talos already, because Talos would stay there. Otherwise it
+// returns the smallest one, because servers keep their data on the larger ones. USB sticks, memory
+// cards and the virtual media of BMCs are never proposed.
+func (n *Node) LikelyDisk() (disk store.Disk, found bool) {
+	if n.Hardware == nil {
+		return disk, false
+	}
+	if i := slices.IndexFunc(n.Hardware.Disks, func(d store.Disk) bool { return d.System }); i >= 0 {
+		return n.Hardware.Disks[i], true
+	}
+	disks := slices.DeleteFunc(slices.Clone(n.Hardware.Disks), func(d store.Disk) bool {
+		return d.ReadOnly || d.Size < minDisk || d.Type == "sd" || d.Transport == "usb" || d.Transport == "iscsi"
+	})
+	if len(disks) == 0 {
+		return disk, false
+	}
+	return slices.MinFunc(disks, func(a, b store.Disk) int { return cmp.Compare(a.Size, b.Size) }), true
+}
+
+// Disk returns the reported disk with a path.
+func (n *Node) Disk(path string) (store.Disk, bool) {
+	if n.Hardware != nil && path != "" {
+		for _, d := range n.Hardware.Disks {
+			if d.Path == path || d.StablePath == path {
+				return d, true
+			}
+		}
+	}
+	return store.Disk{}, false
+}
+
+// SetDisk chooses the install disk by its path, or the likely one for "". A disk among several is
+// noted by its stable name, because Linux may number them differently at the next boot.
+func (n *Node) SetDisk(path string) error {
+	disk, found := n.Disk(path)
+	if path == "" {
+		disk, found = n.LikelyDisk()
+	}
+	switch {
+	case found && disk.ReadOnly:
+		return fmt.Errorf("%s of %s cannot be written: `provision describe %[2]s` shows its disks", path, n.Name)
+	case found && len(n.Hardware.Disks) > 1:
+		n.InstallDisk = cmp.Or(disk.StablePath, disk.Path)
+	case found:
+		n.InstallDisk = disk.Path
+	case path == "":
+	case !strings.HasPrefix(path, "/dev/"):
+		return fmt.Errorf("%q is not a disk: write its path, like /dev/sda", path)
+	case n.Hardware == nil || len(n.Hardware.Disks) == 0 || strings.HasPrefix(path, "/dev/disk/"):
+		n.InstallDisk = path // the run compares it with the machine
+	default:
+		has := make([]string, len(n.Hardware.Disks))
+		for i, d := range n.Hardware.Disks {
+			has[i] = d.Path
+		}
+		return fmt.Errorf("%s has no disk %s: it has %s", n.Name, path, strings.Join(has, ", "))
+	}
+	return nil
+}
+
+// SetBond bonds the named cards of a node. Without names, it keeps the members that the node has, or
+// takes the two cards with a cable. More of them may lead to different networks, so a person must
+// choose. The mode "" removes the bond.
+func (n *Node) SetBond(mode string, members []string) error {
+	if mode == "" {
+		n.Bond = inventory.Bond{}
+		return nil
+	}
+	if len(members) == 0 {
+		members = n.Bond.Members
+	}
+	if len(members) == 0 {
+		if n.Hardware == nil {
+			return fmt.Errorf("the cards of %s are not known: take it to maintenance first, or name them with --bond-members", n.Name)
+		}
+		var names []string
+		for _, c := range n.Hardware.Cards {
+			if c.Carrier {
+				members, names = append(members, c.MAC), append(names, c.Name)
+			}
+		}
+		if len(members) != 2 {
+			return fmt.Errorf("the cards of %s with a cable are %q, which is not a pair: check the cables, or name the cards with --bond-members", n.Name, names)
+		}
+	}
+	n.Bond = inventory.Bond{Mode: mode, Members: members}
+	return nil
+}
+
+// Bond returns the bond that new nodes take over from the others. It has no members if these are
+// MACs, which belong to one machine.
+func (l *Layout) Bond() inventory.Bond {
+	for _, n := range l.Nodes {
+		if len(n.Bond.Members) == 0 {
+			continue
+		}
+		bond := inventory.Bond{Mode: cmp.Or(n.Bond.Mode, "802.3ad")}
+		if !strings.Contains(strings.Join(n.Bond.Members, ""), ":") {
+			bond.Members = n.Bond.Members
+		}
+		return bond
+	}
+	return inventory.Bond{}
+}
+
+// IsNew reports whether the node is to be installed, and had no address before.
+func (n *Node) IsNew() bool { return n.IsPending() && n.before.IP == "" }
