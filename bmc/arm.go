@@ -84,7 +84,7 @@ func (c *Client) armURI(ctx context.Context, want aim, dhcp bool) (BootOverride,
 		return BootOverride{}, err
 	}
 	now, err := c.changeFrom(ctx, m, sys, want.change(m))
-	if err == nil || ctx.Err() != nil || !errors.Is(err, ErrOverrideRefused) && !errors.Is(err, ErrOverrideNotKept) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, ErrMustBeOff) || !errors.Is(err, ErrOverrideRefused) && !errors.Is(err, ErrOverrideNotKept) {
 		return now, err
 	}
 	if !dhcp && m.vendor.bootURI.attribute == "" {

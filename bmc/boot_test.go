@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -182,35 +181,6 @@ func TestUnwritableModeIsLeftOut(t *testing.T) {
 				t.Errorf("error is %v", err)
 			}
 		})
-	}
-}
-
-// T14: a BMC can be busy while the machine starts.
-func TestWriteDuringPOSTWaits(t *testing.T) {
-	t.Parallel()
-	post := reply{status: 400, body: `{"error":{"code":"iLO.0.10.ExtendedInfo","@Message.ExtendedInfo":[{"MessageArgs":["BootSourceOverrideTarget"],"MessageId":"iLO.2.37.UnableToModifyDuringSystemPOST"}]}}`}
-	s := newScript(t, one(machineShowing("HPE", restingUEFI, ""), nil))
-	refuse, keep := first(3, post), s.keeps(machineShowing("HPE", `"BootSourceOverrideEnabled":"Once","BootSourceOverrideMode":"UEFI","BootSourceOverrideTarget":"Pxe"`, ""))
-	s.on[patchOne] = func(b string, h http.Header) *reply {
-		if r := refuse(b, h); r != nil {
-			return r
-		}
-		return keep(b, h)
-	}
-	if _, err := arm(t, s); err != nil {
-		t.Error(err)
-	}
-	if n := s.count(patchOne); n != 4 {
-		t.Errorf("%d writes, want 4", n)
-	}
-
-	s = newScript(t, one(machineShowing("HPE", restingUEFI, ""), nil))
-	s.on[patchOne] = func(string, http.Header) *reply { return &post }
-	cfg := s.config(t)
-	cfg.Timeouts.Operation, cfg.Timeouts.Poll = 2*time.Second, 100*time.Millisecond
-	_, err := dial(t, cfg).ArmNetworkBoot(t.Context())
-	if !errors.Is(err, ErrOverrideRefused) || !strings.Contains(err.Error(), "UnableToModifyDuringSystemPOST") || !strings.Contains(err.Error(), "gave up after 2s") {
-		t.Errorf("error is %v", err)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // The cases T10 to T19 test boot overrides. Requests are compared in order, and script checks that
@@ -105,19 +104,19 @@ func TestT14WriteDuringPOSTIsRepeatedWithinTheBudget(t *testing.T) {
 		"PATCH /Systems/1", "GET /Systems/1", "PATCH /Systems/1", "GET /Systems/1",
 		"PATCH /Systems/1", "GET /Systems/1", "PATCH /Systems/1", "GET /Systems/1")...)
 
-	s = newScript(t, one(machineShowing("HPE", restingUEFI, ""), nil))
+	// A machine that is on may stay in its firmware for ever.
+	s = newScript(t, one(strings.Replace(machineShowing("HPE", restingUEFI, ""), `"Off"`, `"On"`, 1), nil))
 	s.on[patchOne] = func(string, http.Header) *reply { return &post }
 	cfg := s.config(t)
-	cfg.Timeouts.Operation, cfg.Timeouts.Poll = 2*time.Second, 200*time.Millisecond
 	err := s.run(t, cfg, func(ctx context.Context, c *Client) error {
 		_, err := c.ArmNetworkBoot(ctx)
 		return err
 	})
-	if !errors.Is(err, ErrOverrideRefused) || !strings.Contains(err.Error(), "UnableToModifyDuringSystemPOST") || !strings.Contains(err.Error(), "gave up after 2s") {
+	if !errors.Is(err, ErrOverrideRefused) || !strings.Contains(err.Error(), "UnableToModifyDuringSystemPOST") || !errors.Is(err, ErrMustBeOff) {
 		t.Errorf("error is %v", err)
 	}
-	if n := s.count(patchOne); n < 2 || n > 11 {
-		t.Errorf("%d writes in 2 s at one each 200 ms", n)
+	if n := s.count(patchOne); n != 4 {
+		t.Errorf("%d writes, want 4", n)
 	}
 }
 

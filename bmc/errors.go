@@ -31,6 +31,9 @@ var (
 	ErrOverrideNotKept = errors.New("the BMC accepted the boot override but did not keep it")
 	// ErrOverrideRefused: every way to write the boot override was refused.
 	ErrOverrideRefused = errors.New("the BMC refused the boot override")
+	// ErrMustBeOff: the machine is in its firmware, and the BMC takes no boot override until it is off
+	// or runs an operating system. The error is also ErrOverrideRefused.
+	ErrMustBeOff = errors.New("the machine is in its firmware and must be off")
 	// ErrNoMedia: the BMC shows no virtual CD.
 	ErrNoMedia = errors.New("the BMC shows no virtual CD")
 	// ErrMediaRefused: the BMC refused all requests to insert or eject a medium, or accepted one
@@ -65,6 +68,7 @@ var hints = []struct {
 	{ErrPasswordChange, "give %q another password, on the BMC's own page or by a PATCH of Password to the account that the BMC names, and then correct the variable or file of bmc.passwordEnv or bmc.passwordFile"},
 	{ErrForbidden, "give %q the rights to read, to configure boot and to control power on the BMC's own page, or use another account; the password is fine"},
 	{ErrNotPermitted, "another controller may be working on the machine now"},
+	{ErrMustBeOff, "its power was left alone; switch it off with `provision bmc power off` and try again"},
 	{ErrOverrideNotKept, "the machine was not reset; set bmc.bootMode to the mode its BIOS uses, or check its boot settings and BMC firmware version"},
 	{ErrOverrideRefused, "the machine was not reset; check that the account may configure boot and that PXE is enabled in the BIOS"},
 	{ErrNoMedia, "virtual media may need a licence on this BMC (HPE iLO Advanced, Supermicro DCMS, Dell Enterprise); use bmc.boot: pxe otherwise"},

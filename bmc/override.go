@@ -20,6 +20,7 @@ type change struct {
 const (
 	maxWrites    = 12
 	maxReadBacks = 3
+	maxPOSTWaits = 3
 )
 
 // attempt is the state of a change: which resource, which body and which form of ETag it tries. No
@@ -40,6 +41,8 @@ type attempt struct {
 	star      bool // the BMC demands a precondition, but has refused all forms of the ETag
 	needsMode bool // a body was refused because it had no mode
 	writes    int
+	postWaits int
+	off       bool // the machine was off when the change began
 
 	last        error // the last refusal
 	modeRefused error
@@ -58,7 +61,7 @@ func (c *Client) changeBoot(ctx context.Context, wish func(*machine) change) (Bo
 
 // changeFrom is changeBoot with a recent reading of the system.
 func (c *Client) changeFrom(ctx context.Context, m *machine, sys *systemDocument, want change) (BootOverride, error) {
-	a := &attempt{c: c, m: m, want: want, fresh: map[string]*systemDocument{sys.path: sys}, firmware: sys.Boot.value.Mode}
+	a := &attempt{c: c, m: m, want: want, fresh: map[string]*systemDocument{sys.path: sys}, firmware: sys.Boot.value.Mode, off: powerState(sys.PowerState) == Off}
 	if err := a.plan(ctx, sys); err != nil {
 		return BootOverride{}, err
 	}

@@ -38,7 +38,9 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 		}
 	case r.status == http.StatusPreconditionFailed || r.says("PreconditionFailed"):
 		a.tag++
-	case r.says("UnableToModifyDuringSystemPOST"), r.busy():
+	case r.says("UnableToModifyDuringSystemPOST"):
+		return a.awaitEndOfPOST(ctx, r)
+	case r.busy():
 		a.writes-- // the time of the operation limits this
 		return a.waitFor(ctx, r.after)
 	case r.status >= 500 && r.status != http.StatusNotImplemented:
@@ -59,6 +61,16 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 		a.body++
 	}
 	return nil
+}
+
+// awaitEndOfPOST waits only for a short time, because POST never ends on a machine with nothing to
+// boot. If the machine is off, its BMC has not caught up yet, and gets all the time of the operation.
+func (a *attempt) awaitEndOfPOST(ctx context.Context, r *refusal) error {
+	a.writes--
+	if a.postWaits++; a.postWaits > maxPOSTWaits && !a.off {
+		return fmt.Errorf("%w: %w: %w", ErrOverrideRefused, ErrMustBeOff, r)
+	}
+	return a.waitFor(ctx, r.after)
 }
 
 // busy reports whether the BMC may accept the same request later. This is not the case for an error

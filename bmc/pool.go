@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"sync"
@@ -16,6 +17,9 @@ import (
 // are behind the BMC. An address gets one request at a time, one session for each account, and one
 // attempt with a password (I10). The zero Pool is ready to use. A nil Pool shares nothing.
 type Pool struct {
+	// DialContext opens the connections, as in http.Transport. nil means TCP.
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+
 	mu        sync.Mutex
 	endpoints map[string]*endpoint // by host and port
 }
@@ -175,6 +179,9 @@ func (p *Pool) account(address *url.URL, cfg Config) (*account, error) {
 		transport, err := newTransport(cfg)
 		if err != nil {
 			return nil, err
+		}
+		if p.DialContext != nil {
+			transport.DialContext = p.DialContext
 		}
 		a = &account{key: key, at: at, gate: at.gate, transport: transport, secrets: newSecrets(cfg.Username, cfg.Password)}
 		at.accounts[key] = a

@@ -28,6 +28,8 @@ type vendor struct {
 	enclosureBox []string
 	// adapters are links to further collections of network adapters.
 	adapters []source
+	// progress replaces BootProgress.LastState.
+	progress []source
 	// mode says when a boot override must name the boot mode.
 	mode modeHabit
 	// kept are values, besides Pxe, that the BMC shows for an override that it has kept.

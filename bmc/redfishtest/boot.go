@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 )
 
 const (
@@ -131,11 +130,6 @@ func (s *Service) patchBoot(x *exchange, resource string, keys []string) Answer 
 		s.dropNext = s.dropNext || dropped
 		s.revision++
 	})
-}
-
-// inPOST reports whether the firmware is in its self-test. The caller holds the lock.
-func (s *Service) inPOST() bool {
-	return !s.onAt.IsZero() && time.Since(s.onAt) < s.config.POST && s.machine.Powered()
 }
 
 // parseBoot returns the Boot properties of a PATCH body by name.

@@ -83,6 +83,7 @@ func (s *Service) getSystem(*exchange) Answer {
 		"PowerState":         s.PowerState(),
 		"Status":             Document{"State": "Enabled", "Health": "OK"},
 		"Boot":               s.bootDocument(false),
+		"BootProgress":       s.bootProgress(),
 		"EthernetInterfaces": link(path + "/EthernetInterfaces"),
 		"Links": Document{
 			"Chassis":   []Document{link(s.chassisPath())},

@@ -40,7 +40,7 @@ func HPE() Profile {
 	p.Patched, p.Session.Deleted = iloSuccess(), iloSuccess()
 	p.Decorate = map[Resource]func(Hardware, Document){
 		ResourceSystem: func(h Hardware, d Document) {
-			d["Oem"] = Document{"Hpe": Document{"PCASerialNumber": h.BoardSerial, "PostState": "FinishedPost"}}
+			d["Oem"] = Document{"Hpe": Document{"PCASerialNumber": h.BoardSerial, "PostState": takePostState(d)}}
 		},
 	}
 	return p

@@ -92,8 +92,8 @@ type BootRules struct {
 	// URIAttribute is the BIOS setting with the URI for UEFI HTTP boot, on machines whose BMC has
 	// no HttpBootUri (NVIDIA/libredfish#75, #76). It may be empty.
 	URIAttribute string
-	// DuringPOST answers boot writes for [Config].POST after each power-on (metal-operator#997).
-	// Zero accepts them.
+	// DuringPOST answers boot writes from a power-on until a kernel runs (metal-operator#997), see
+	// [ProgressReporter]. Zero accepts them.
 	DuringPOST Answer
 	// HideAllowable shows the allowed values only at the settings resource.
 	HideAllowable bool
