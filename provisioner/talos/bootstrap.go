@@ -57,11 +57,10 @@ func mayBootstrap(ctx context.Context, c *session, host string) error {
 	if r.Role == machinetype.TypeWorker.String() {
 		return fmt.Errorf("bootstrapping %s: %w; bootstrap a control plane", host, ErrNotControlPlane)
 	}
-	etcd, err := readEtcd(ctx, c)
-	if err != nil {
+	if err := r.readServices(ctx, c); err != nil {
 		return callError(ctx, "reading the etcd service", host, err)
 	}
-	switch {
+	switch etcd := r.Etcd; {
 	case etcd.Waiting:
 		return nil
 	case etcd.State == "Running":

@@ -58,7 +58,14 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		r.readSystemVolume,
 		func(ctx context.Context, c *session) error { return readSystem(ctx, c, &r.Facts) },
 		func(ctx context.Context, c *session) error { return readMACs(ctx, c, &r.Facts) },
-		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readEtcd,
+		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes,
+		func(ctx context.Context, c *session) error {
+			if err := r.readServices(ctx, c); err != nil {
+				return unlessAbsent("the services", err)
+			}
+			return nil
+
+		},
 	} {
 		if err := part(ctx, c); err != nil {
 			failed = append(failed, err)
@@ -167,14 +174,5 @@ func (r *Running) readKubernetes(ctx context.Context, c *session) error {
 	r.Kubernetes.Registered = true
 	r.Kubernetes.Ready = status.TypedSpec().NodeReady
 	r.Kubernetes.Unschedulable = status.TypedSpec().Unschedulable
-	return nil
-}
-
-func (r *Running) readEtcd(ctx context.Context, c *session) error {
-	etcd, err := readEtcd(ctx, c)
-	if err != nil {
-		return unlessAbsent("the services", err)
-	}
-	r.Etcd = etcd
 	return nil
 }

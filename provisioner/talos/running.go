@@ -46,6 +46,8 @@ type Running struct {
 	Kubernetes Node
 	// Etcd is the etcd service. It is empty on a worker.
 	Etcd Etcd
+	// Crashes are the services that have crashed and not recovered.
+	Crashes []Crash
 }
 
 // Install is an installation by an UnattendedInstallConfig, since Talos 1.14.

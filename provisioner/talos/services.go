@@ -1,25 +1,64 @@
 package talos
 
-import "context"
+import (
+	"context"
+	"slices"
+	"strings"
 
-// readEtcd returns the etcd service. In the state Preparing, it looks for members to join. If there
-// are none, it waits for its bootstrap.
-func readEtcd(ctx context.Context, c *session) (Etcd, error) {
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+)
+
+// Crash is a service that has failed or was restarted, and has not been healthy since.
+type Crash struct {
+	Service string
+	// Message is in Talos' words. It usually has the exit code and the last line of the service's log.
+	Message string
+}
+
+func listServices(ctx context.Context, c *session) ([]*machine.ServiceInfo, error) {
 	answer, err := c.ServiceList(ctx)
-	if err != nil {
-		return Etcd{}, err
+	if err != nil || len(answer.GetMessages()) == 0 {
+		return nil, err
 	}
-	for _, message := range answer.GetMessages() {
-		for _, s := range message.GetServices() {
-			if s.GetId() != "etcd" {
-				continue
+	return answer.GetMessages()[0].GetServices(), nil // there is one message for each node that was asked
+}
+
+// readServices reads the etcd service and all crashes. In the state Preparing, etcd looks for members
+// to join. If there are none, it waits for its bootstrap.
+func (r *Running) readServices(ctx context.Context, c *session) error {
+	services, err := listServices(ctx, c)
+	var redact *redactor
+	for _, s := range services {
+		message, crashed := lastEvent(s)
+		if crashed {
+			if redact == nil {
+				redact = redactorFor(ctx, c, "")
 			}
-			etcd := Etcd{State: s.GetState(), Waiting: s.GetState() == "Preparing"}
-			if events := s.GetEvents().GetEvents(); len(events) > 0 {
-				etcd.Message = events[len(events)-1].GetMsg() // the newest event is the last one
-			}
-			return etcd, nil
+			message = redact.clean(message) // a log may repeat parts of the config (I9)
+			r.Crashes = append(r.Crashes, Crash{Service: s.GetId(), Message: message})
+		}
+		if s.GetId() == "etcd" {
+			r.Etcd = Etcd{State: s.GetState(), Message: message, Waiting: s.GetState() == "Preparing"}
 		}
 	}
-	return Etcd{}, nil
+	return err
+}
+
+// lastEvent returns the crash from which a service has not recovered, or else its newest event. A
+// service that crashes again and again is Running for a moment in between (Talos'
+// internal/app/machined/pkg/system/runner/restart).
+func lastEvent(s *machine.ServiceInfo) (message string, crashed bool) {
+	events := s.GetEvents().GetEvents()
+	if len(events) == 0 {
+		return "", false
+	}
+	for _, e := range slices.Backward(events) {
+		if e.GetState() == "Failed" || strings.Contains(e.GetMsg(), "going to restart") {
+			return e.GetMsg(), true
+		}
+		if e.GetState() != "Running" || e.GetMsg() == "Health check successful" {
+			break
+		}
+	}
+	return events[len(events)-1].GetMsg(), false
 }
