@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -18,14 +18,9 @@ const powerTimeout = 12 * time.Minute
 const ejectTimeout = 3 * time.Minute
 
 // arm is the handler of Identified. It sets the one-time network boot and reads it back. If the BMC
-// does not keep the setting, the node fails before its power is touched (I4).
+// does not keep the setting, the node fails before its power is touched (I4). Only a machine that must be
+// off for the setting goes on without it, and rearm checks it.
 func arm(ctx context.Context, n *node) (transition, error) {
-	if err := n.awaitInterval(ctx); err != nil {
-		return transition{}, err
-	}
-	if err := n.takeCycleSlot(ctx); err != nil {
-		return transition{}, err
-	}
 	if err := n.mayPower(ctx); err != nil {
 		return transition{}, err
 	}
@@ -33,6 +28,10 @@ func arm(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	}
 	override, err := n.armBoot(ctx)
+	if errors.Is(err, bmc.ErrMustBeOff) {
+		n.wasOn = true
+		return transition{State: Armed, Message: "is in its firmware, where its BMC takes no one-time boot; it is set when the machine is off"}, nil
+	}
 	if err != nil {
 		return transition{}, err
 	}
@@ -45,7 +44,7 @@ func arm(ctx context.Context, n *node) (transition, error) {
 func powerCycle(ctx context.Context, n *node) (transition, error) {
 	at := step(n.snapshot().Step)
 	if at == stepNone {
-		return awaitTurn(ctx, n)
+		return beginCycle(ctx, n)
 	}
 	if err := ctx.Err(); err != nil && at == stepPoweringOff {
 		return transition{}, err // the BMC was not asked to power off yet
@@ -86,62 +85,8 @@ func (n *node) recheck() transition {
 	return transition{}
 }
 
-// awaitInterval waits until the node may be power cycled again (I7). No BMC session is open
-// meanwhile, because BMCs end idle sessions after some minutes.
-func (n *node) awaitInterval(ctx context.Context) error {
-	record, budgets := n.snapshot(), n.c.budgets()
-	if record.Attempts >= budgets.Attempts {
-		return failed(CauseBudget, "it was power cycled %d times in this run, which is its budget", record.Attempts)
-	}
-	wait := remaining(record.LastPowerOn, budgets.MinRebootInterval)
-	if wait <= 0 {
-		return nil
-	}
-	n.closeBMC(ctx)
-	if err := n.tell(fmt.Sprintf("waits %s: it was powered on at %s", wait.Round(time.Second), record.LastPowerOn.Local().Format(time.TimeOnly))); err != nil {
-		return err
-	}
-	return clock.Sleep(ctx, wait)
-}
-
-// takeCycleSlot waits until few enough nodes are between arming and power-on. Nodes that wait have
-// no BMC session and no boot override.
-func (n *node) takeCycleSlot(ctx context.Context) error {
-	if n.hasCycleSlot || n.c.cycleSlots.TryAcquire(1) {
-		n.hasCycleSlot = true
-		return nil
-	}
-	n.closeBMC(ctx)
-	if err := n.c.cycleSlots.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	n.hasCycleSlot = true
-	return nil
-}
-
-// freeCycleSlot lets another node be armed.
-func (n *node) freeCycleSlot() {
-	if n.hasCycleSlot {
-		n.hasCycleSlot = false
-		n.c.cycleSlots.Release(1)
-	}
-}
-
-// awaitTurn waits until the power window admits the node (I10).
-func awaitTurn(ctx context.Context, n *node) (transition, error) {
-	if err := n.awaitInterval(ctx); err != nil {
-		return transition{}, err
-	}
-	if err := n.takeCycleSlot(ctx); err != nil {
-		return transition{}, err
-	}
-	groups := n.powerGroups()
-	if !n.c.powerCycles.Free(groups...) {
-		n.closeBMC(ctx)
-	}
-	if err := n.c.powerCycles.Wait(ctx, groups...); err != nil {
-		return transition{}, err
-	}
+// beginCycle is the first step of powerCycle.
+func beginCycle(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayPower(ctx); err != nil {
 		return transition{}, err
 	}
@@ -182,16 +127,15 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	_, err := n.armBoot(ctx)
-	if err == nil {
-		// The power-ons have a window of their own, because the power-offs took different times
-		// (I10).
-		err = n.c.powerOns.Wait(ctx, n.powerGroups()...)
+	if _, err := n.armBoot(ctx); err != nil {
+		return transition{}, n.refusedWhileOff(ctx, err)
 	}
-	if err != nil {
+	// The power-ons have a window of their own, because the BMCs took different times (I10).
+	if err := n.c.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
 		return transition{}, n.powerBackOn(ctx, err)
 	}
 	n.forgetRequests()
+	n.lastObstacle = ""
 	n.renewToken()
 	n.amend(func(r *store.Node) {
 		r.Attempts++
@@ -201,6 +145,20 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 		r.LastPowerOn = time.Now()
 	})
 	return transition{State: Armed, Step: stepPoweringOn, Message: "powering on"}, nil
+}
+
+// refusedWhileOff ends a power cycle in which the machine could not be armed. It replaces the usual
+// hints for an override, because they say that the power was not touched.
+func (n *node) refusedWhileOff(ctx context.Context, err error) error {
+	if !errors.Is(err, bmc.ErrOverrideRefused) && !errors.Is(err, bmc.ErrOverrideNotKept) {
+		return n.powerBackOn(ctx, err)
+	}
+	if told, ok := errors.AsType[*bmc.Error](err); ok {
+		told.Hint = ""
+	}
+	f := classify(n.powerBackOn(ctx, err))
+	f.Hint = "this happened while it was off, and a machine that was on before is switched back on; check that network boot is enabled in the BIOS set-up, bmc.bootMode, and the BMC's firmware version"
+	return f
 }
 
 // powerOn is a step of powerCycle.

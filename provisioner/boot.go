@@ -2,7 +2,6 @@ package provisioner
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -61,6 +60,8 @@ type requests struct {
 
 	wipe    wipeStep
 	rearmed bool // the network boot after the wipe was set
+
+	overrideRead, overrideGone bool // while its kernel started
 
 	progress *store.Progress // of a download, if it is not an event yet
 	told     toldProgress
@@ -137,8 +138,8 @@ func (n *node) observed() requests {
 // awaitMaintenance is the handler of PowerCycled and Booting. It follows the node's requests and
 // polls its Talos API, until this confirms the node (I5) or the boot timeout is over.
 func awaitMaintenance(ctx context.Context, n *node) (transition, error) {
-	deadline := time.NewTimer(remaining(n.bootSince(), n.c.budgets().BootTimeout))
-	defer deadline.Stop()
+	check := time.NewTimer(time.Until(n.nextSilenceCheck()))
+	defer check.Stop()
 	poll := time.NewTicker(n.pace())
 	defer poll.Stop()
 	for {
@@ -150,16 +151,16 @@ func awaitMaintenance(ctx context.Context, n *node) (transition, error) {
 				return next, nil
 			}
 		}
+		n.readOverrideEarly(ctx)
 		select {
 		case <-ctx.Done():
 			return transition{}, ctx.Err()
 		case <-n.notify:
-		case <-deadline.C:
-			// The node is asked once more. It may have come up while no controller was there (I8).
-			if next, err := n.probe(ctx); err != nil || next.State != "" {
+		case <-check.C:
+			if next, err := n.checkSilence(ctx); err != nil || next.State != "" {
 				return next, err
 			}
-			return n.bootFailed()
+			check.Reset(time.Until(n.nextSilenceCheck()))
 		case <-poll.C:
 			if next, err := n.probe(ctx); err != nil || next.State != "" {
 				return next, err
@@ -197,48 +198,10 @@ func (n *node) followBoot() transition {
 		return transition{}
 	}
 	n.amend(n.noteSource)
+	n.amend(beginStage)
 	message := stages[seen.stage].message
 	if recorded == stageWiping {
 		message = "has rebooted after its wipe, and boots again to be installed: " + message
 	}
 	return transition{State: Booting, Step: step(seen.stage), Message: message}
-}
-
-// bootFailed decides what happens after the boot timeout. The node gets another attempt if its
-// budget allows it (I7). Otherwise it fails with the last thing that was seen.
-func (n *node) bootFailed() (transition, error) {
-	if n.observed().handedOut {
-		return n.mayHaveFetched(), nil
-	}
-	cause, reason := n.stuck()
-	attempts, budget := n.snapshot().Attempts, n.c.budgets().Attempts
-	if attempts < budget {
-		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; it is tried again", attempts, budget, reason)}, nil
-	}
-	if !n.snapshot().ToldToWipe.IsZero() {
-		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
-	}
-	return transition{}, failed(cause, "%s, in %d attempts of %s", reason, attempts, n.c.budgets().BootTimeout)
-}
-
-// stuck says how far the node came, and which cause this points to.
-func (n *node) stuck() (Cause, string) {
-	if n.lastObstacle != "" {
-		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), n.lastObstacle)
-	}
-	seen := n.observed()
-	stage := seen.stage
-	switch {
-	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
-		return CauseIdentity, "a machine that asked for its install script was sent to its own disk: " + seen.refused
-	case bootKind(n.Node) == bmc.BootMedia:
-		return CauseMedium, "its Talos API never answered after it was started from the virtual medium"
-	case n.SecureBoot && signedStuck[stage] != "":
-		return signedStuck[stage], "the last thing seen was that " + stages[stage].message
-	case stage == stageNone && seen.noAddress != "":
-		return CauseNoAddress, seen.noAddress
-	case stage == stageNone:
-		return stages[stage].stuck, "no request of it reached the boot services"
-	}
-	return stages[stage].stuck, "the last thing seen was that " + stages[stage].message
 }

@@ -82,3 +82,28 @@ func (n *node) takeBackBoot(ctx context.Context) {
 		n.amend(func(r *store.Node) { r.OverrideLasts = false })
 	}
 }
+
+// readOverride reads what the machine will boot next.
+func (n *node) readOverride(ctx context.Context) (override bmc.BootOverride, err error) {
+	err = n.readBMC(ctx, func(b BMC) error {
+		override, err = b.BootOverride(ctx)
+		return err
+	})
+	return override, err
+}
+
+// readOverrideEarly checks while the kernel starts that the boot has used up the override, so that the
+// machine config does not have to wait for the BMC. Anything else is left to leaveNetworkBoot.
+func (n *node) readOverrideEarly(ctx context.Context) {
+	seen := n.observed()
+	sendsConfig := n.goal.Installs() && n.currentToken() == ""
+	if !sendsConfig || seen.overrideRead || stages[seen.stage].rank < stages[stageInitramfs].rank {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, bootReadTimeout)
+	defer cancel()
+	override, err := n.readOverride(ctx)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.seen.overrideRead, n.seen.overrideGone = true, err == nil && !override.Armed()
+}

@@ -13,18 +13,21 @@ import (
 // followed to their end. The others are held, and say why.
 func TestTooManyFailuresStopARunBeforeTheNextPowerOn(t *testing.T) {
 	t.Parallel()
-	for limit, stops := range map[string]bool{"": false, "1": true, "2": true, "3": false, "30%": true, "34%": false, "100%": false} {
+	for limit, held := range map[string]int{"": 0, "1": 4, "2": 3, "3": 0, "30%": 3, "34%": 0, "100%": 0} {
 		t.Run("limit "+limit, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, nodeOf("a", 1), nodeOf("a", 2), nodeOf("a", 3), nodeOf("a", 4), nodeOf("a", 5), nodeOf("a", 6))
 				l.power = Power{Parallel: 1, Window: 2 * time.Minute}
-				for _, m := range l.w.machines[4:] {
-					m.refuses = bmc.ErrOverrideNotKept
-				}
+				turns := map[*machine]bool{}
 				l.w.hook = func(what string, m *machine) {
-					if what == "arm" && m.refuses != nil {
-						time.Sleep(30 * time.Second) // in fake time; one of the others boots by then
+					l.w.mu.Lock()
+					defer l.w.mu.Unlock()
+					if what != "arm" || turns[m] {
+						return
+					}
+					if turns[m] = true; len(turns) == 2 || len(turns) == 3 { // the first one boots
+						m.refuses = bmc.ErrOverrideNotKept
 					}
 				}
 				request := l.request("a")
@@ -37,13 +40,11 @@ func TestTooManyFailuresStopARunBeforeTheNextPowerOn(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer l.close()
-				done, held := 4, 0
-				if stops {
-					done, held = 1, 3
-				}
-				if len(summary.Done) != done || len(summary.Held) != held || len(summary.Failed) != 2 || len(summary.Unfinished) != 0 {
-					t.Errorf("%d done, %d held, %d failed, %d unfinished; want %d, %d, 2, 0",
-						len(summary.Done), len(summary.Held), len(summary.Failed), len(summary.Unfinished), done, held)
+				done := max(1, 4-held)
+				failures := len(l.nodes) - done - held
+				if len(summary.Done) != done || len(summary.Held) != held || len(summary.Failed) != failures || len(summary.Unfinished) != 0 {
+					t.Errorf("%d done, %d held, %d failed, %d unfinished; want %d, %d, %d, 0",
+						len(summary.Done), len(summary.Held), len(summary.Failed), len(summary.Unfinished), done, held, failures)
 				}
 				for _, r := range summary.Held {
 					if Cause(r.Cause) != CauseTooManyFailures || r.Hint == "" {

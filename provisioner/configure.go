@@ -121,20 +121,17 @@ func refusedConfig(ctx context.Context, what string, err error) error {
 // leaveNetworkBoot ensures that the next boot is from the disk. If the BMC kept the one-time
 // override, the node would boot from the network again after its installation.
 func (n *node) leaveNetworkBoot(ctx context.Context) error {
-	if n.BMC.Address == "" {
+	if n.BMC.Address == "" || n.State() == Maintenance && n.observed().overrideGone {
 		return nil
+	}
+	override, err := n.readOverride(ctx)
+	if err != nil || !override.Armed() {
+		return err
 	}
 	if err := n.openBMC(ctx); err != nil {
 		return err
 	}
 	defer n.closeBMC(ctx)
-	override, err := n.client.BootOverride(ctx)
-	if err != nil {
-		return err
-	}
-	if !override.Armed() {
-		return nil
-	}
 	if err := n.client.Disarm(ctx); err != nil {
 		return err
 	}

@@ -132,8 +132,12 @@ func (c *Controller) ofOtherSite(n inventory.Node) bool {
 	return c.opts.Site != "" && n.Labels[SiteLabel] != c.opts.Site
 }
 
-// bmcParallel is how many BMCs are read at the same time. This needs sockets, and no power.
-const bmcParallel = 64
+// bmcParallel is how many BMCs are read at the same time. It stays well below the 1,024 neighbours
+// that Linux keeps by default, because each node needs two of them.
+const bmcParallel = 256
+
+// minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
+const minCycleSlots = 128
 
 // Controller plans and carries out runs, and decides for the boot services what a machine may boot.
 // Several runs can work at the same time, on different clusters. It is safe for concurrent use.
@@ -143,10 +147,10 @@ type Controller struct {
 	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits
 	// how many of them are then powered on.
 	powerCycles, powerOns *PowerWindow
-	// bmcReads limits how many nodes are identified at the same time. cycleSlots limits how many
-	// nodes are between arming and power-on.
-	bmcReads, cycleSlots *semaphore.Weighted
-	moves                moveSet
+	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
+	cycleSlots *semaphore.Weighted
+	dhcp       dhcpActivity
+	moves      moveSet
 	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
 	saveRecord func(store.Node, store.Event, ...store.Machine) error
 
@@ -188,8 +192,7 @@ func New(opts Options) (*Controller, error) {
 		fleet:       NewFleet(opts.Inventory.Nodes),
 		powerCycles: NewPowerWindow(opts.Power),
 		powerOns:    NewPowerWindow(opts.Power.steady()),
-		bmcReads:    semaphore.NewWeighted(bmcParallel),
-		cycleSlots:  semaphore.NewWeighted(int64(max(bmcParallel, 4*opts.Power.Parallel))),
+		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
 		moves:       allowedMoves(),
 		saveRecord:  opts.Store.Record,
 

@@ -28,6 +28,7 @@ func newCrash(t *testing.T) *crash {
 	leased.IP = ""
 	k := &crash{lab: newLab(t, 1, nodeOf("a", 1), leased)}
 	k.power.Parallel = 1
+	k.w.machines[1].mustBeOff = true
 	k.onRecord = func(write func() error, _ store.Node) error {
 		if k.requests || !k.isIt() {
 			return write()
@@ -137,12 +138,12 @@ func (k *crash) dieAndGoOn(away time.Duration) (died bool) {
 }
 
 // strandedNodes returns the nodes that were switched on and could not boot in time.
-func (k *crash) strandedNodes(away time.Duration) map[string]int {
-	k.w.mu.Lock()
-	defer k.w.mu.Unlock()
+func (l *lab) strandedNodes(away time.Duration) map[string]int {
+	l.w.mu.Lock()
+	defer l.w.mu.Unlock()
 	again := map[string]int{}
-	for _, m := range k.w.machines {
-		if m.launched && m.talos != inMaintenance && away > k.budgets.BootTimeout {
+	for _, m := range l.w.machines {
+		if m.launched && m.talos != inMaintenance && away > l.budgets.BootTimeout {
 			again[m.name] = 1
 		}
 	}

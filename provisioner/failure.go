@@ -66,7 +66,7 @@ var hints = map[Cause]string{
 	CauseBMC:               "look at the BMC's own log; a BMC reset often helps",
 	CauseOverrideNotKept:   "no power cycle followed; check the boot mode (UEFI or legacy) in the BIOS set-up, bmc.bootMode, and the BMC's firmware version",
 	CausePower:             "look at the BMC's power state and its event log",
-	CauseNoDHCP:            "check that the node's first network port is in the provisioning network, untagged, with portfast, and that network boot is enabled in its BIOS",
+	CauseNoDHCP:            "check that a port of the node is in the provisioning network, untagged, with portfast, that its BIOS has network boot enabled for this port, and that this host's firewall lets UDP port 67 in",
 	CauseNoAddress:         "widen the range in dhcp.subnets or shorten its lease, or give the node an ip and its mac in the inventory; the machine did ask, its cable is fine",
 	CauseNoScript:          "the firmware got an address and never ran iPXE: look at the server's console, and for another DHCP server in this network",
 	CauseImageNotFinished:  "look at the server's console and at the network's error counters; the download was begun and never completed",

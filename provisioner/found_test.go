@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,7 +137,8 @@ func TestI7AttemptsFollowAMachine(t *testing.T) {
 				if _, err := l.run(l.open(), l.request(l.nodes[0].Cluster)); err != nil {
 					t.Fatal(err)
 				}
-				if ons := len(l.deeds("a/node-1", didOn)); ons != l.budgets.Attempts {
+				// A run that continues may ask for the power-on of a machine that is on.
+				if ons := len(slices.DeleteFunc(l.deeds("a/node-1", didOn), func(e entry) bool { return !e.changed })); ons != l.budgets.Attempts {
 					t.Errorf("it was switched on %d times, with a budget of %d", ons, l.budgets.Attempts)
 				}
 				l.close()

@@ -12,16 +12,9 @@ import (
 // identify is the handler of Pending. The BMC must belong to this node and no other (I1), and no
 // configured Talos may run there (I2). The plan has checked both already, but some time ago.
 func identify(ctx context.Context, n *node) (transition, error) {
-	if err := n.mayPower(ctx); err != nil {
+	if err := n.awaitTurn(ctx); err != nil {
 		return transition{}, err
 	}
-	if err := n.awaitEtcdTurn(ctx); err != nil {
-		return transition{}, err
-	}
-	if err := n.c.bmcReads.Acquire(ctx, 1); err != nil {
-		return transition{}, err
-	}
-	defer n.c.bmcReads.Release(1)
 	id, err := n.connect(ctx)
 	if err != nil {
 		return transition{}, err
@@ -38,14 +31,15 @@ func identify(ctx context.Context, n *node) (transition, error) {
 }
 
 // connect opens a session with the BMC, if none is open, and checks that the machine is the node
-// (I1). It returns what the BMC reported.
-func (n *node) connect(ctx context.Context) (bmc.Identity, error) {
-	if n.client == nil {
-		client, err := n.c.opts.Dial(ctx, n.Node)
+// (I1). It returns what the BMC reported. A session stays open only with the right machine.
+func (n *node) connect(ctx context.Context) (_ bmc.Identity, err error) {
+	defer func() {
 		if err != nil {
-			return bmc.Identity{}, err
+			n.closeBMC(ctx)
 		}
-		n.client = client
+	}()
+	if err := n.dial(ctx); err != nil {
+		return bmc.Identity{}, err
 	}
 	id, err := n.client.Identify(ctx)
 	if err != nil {
@@ -73,6 +67,28 @@ func (n *node) openBMC(ctx context.Context) error {
 		return nil
 	}
 	_, err := n.connect(ctx)
+	return err
+}
+
+// readBMC lets read ask the BMC, and logs out afterwards. It saves the many requests that identify the
+// machine, so read must not change anything (I1).
+func (n *node) readBMC(ctx context.Context, read func(BMC) error) error {
+	if err := n.dial(ctx); err != nil {
+		return err
+	}
+	defer n.closeBMC(ctx)
+	return read(n.client)
+}
+
+// dial logs in to the BMC if no session is open.
+func (n *node) dial(ctx context.Context) error {
+	if n.client != nil {
+		return nil
+	}
+	client, err := n.c.opts.Dial(ctx, n.Node)
+	if err == nil {
+		n.client = client
+	}
 	return err
 }
 

@@ -94,6 +94,10 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 		return transition{}, nil
 	}
 	if waits := notInstalled(running); waits != "" {
+		if n.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
+			n.noteSighting(sighting{what: n.waiting.withCrashes(waits)})
+			return transition{}, n.tellWaiting(waits)
+		}
 		if news := n.noteSighting(sighting{what: waits}); news {
 			return transition{}, n.tell("installs itself: " + waits)
 		}

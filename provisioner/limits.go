@@ -12,8 +12,8 @@ type Budgets struct {
 	// MinRebootInterval is the minimum time between two power cycles of a node by this program, in
 	// all runs. The default is 5 minutes.
 	MinRebootInterval time.Duration
-	// BootTimeout is how long a node may take from power-on to maintenance. The default is 15
-	// minutes.
+	// BootTimeout is how long each stage of a boot may take, unless the inventory sets it for the
+	// node. The default is 15 minutes.
 	BootTimeout time.Duration
 	// InstallTimeout is how long a node may take from its machine config until it answers from its
 	// disk. The default is 30 minutes.

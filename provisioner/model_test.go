@@ -106,7 +106,7 @@ func (m *model) character(nodes []inventory.Node, i int, of *machine) {
 	of.lag = time.Duration(m.rng.IntN(3)) * 20 * time.Second
 	of.dropsOverride, of.keepsOverride = m.rng.IntN(3) == 0, m.rng.IntN(6) == 0
 	of.hangs, of.faults = float64(m.rng.IntN(3))*0.2, float64(m.rng.IntN(3))*0.02
-	of.on = m.rng.IntN(5) > 0
+	of.on, of.mustBeOff = m.rng.IntN(5) > 0, i%3 == 1
 	switch m.rng.IntN(15) {
 	case 0: // the BMC of another machine is behind the node's address
 		of.reports.BoardSerial, of.reports.UUID, of.frozen, of.faults = "OTHER", "", "not the node's", 0

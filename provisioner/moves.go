@@ -31,14 +31,14 @@ type move struct {
 // docs/architecture.md is made from this table. In addition, every state can end in Failed or Held.
 func moves() []move {
 	return []move{
-		{Pending, "its BMC belongs to this node only, and no configured Talos answers", "log in to the BMC", Identified},
+		{Pending, "it was powered on too recently, or the power window is full", "wait for its turn", Pending},
+		{Pending, "its BMC belongs to this node only, and no configured Talos answers", "keep the BMC session until the power-on", Identified},
 
-		{Identified, "it was powered on too recently", "wait for the reboot interval", Identified},
-		{Identified, "it may be power cycled, and few enough others are being prepared", "set the one-time network boot and read it back", Armed},
+		{Identified, "it may be power cycled", "set the one-time network boot and read it back", Armed},
+		{Identified, "its BMC takes the one-time boot only while the machine is off", "leave that to the power cycle", Armed},
 
-		{Armed, "it was powered on too recently", "wait for the reboot interval", Armed},
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
-		{Armed, "the power window admits it", "power off, arm again and power on, each as a step", Armed},
+		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
 
 		{PowerCycled, "its firmware or iPXE sends a request", "answer it", Booting},
@@ -47,7 +47,7 @@ func moves() []move {
 		{PowerCycled, "its machine config was handed out", "wait for its installation", Configured},
 		{PowerCycled, "Talos runs from the network over its installation", "confirm it", Installed},
 		{PowerCycled, "the boot timeout is over, and attempts are left", "start again", Pending},
-		{PowerCycled, "DHCP reports a problem", "publish it as an event", PowerCycled},
+		{PowerCycled, "DHCP reports a problem, or the node is silent", "publish it as an event", PowerCycled},
 
 		{Booting, "it sends a later request, or a download makes progress", "answer it", Booting},
 		{Booting, "it asks for its script, and must be wiped", "store that it wipes its disk, then tell it to", Booting},
@@ -56,6 +56,7 @@ func moves() []move {
 		{Booting, "its machine config was handed out", "wait for its installation", Configured},
 		{Booting, "Talos runs from the network over its installation", "confirm it", Installed},
 		{Booting, "the boot timeout is over, and attempts are left", "start again", Pending},
+		{Booting, "it must be off to be armed after its wipe, and attempts are left", "start again, without the wipe", Pending},
 		{Booting, "it was told to wipe its disk but runs the old installation, and attempts are left", "start again, with the wipe", Pending},
 
 		{Maintenance, "the boot override is gone, the disk exists, and a dry run succeeds", "store that the machine config is being sent", Maintenance},

@@ -65,6 +65,8 @@ type node struct {
 	resumeStep step
 	// lastObstacle says why the node did not go on when it was last asked.
 	lastObstacle string
+	silence      silence
+	waiting      waiting
 	configsSent  int
 	lastSighting sighting
 	otherAddress otherAddress
@@ -88,9 +90,11 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	if p.Action == ActionResume {
 		n.record, n.resumed = p.record, true
 		n.record.LastPowerOn, n.record.Since = past(p.record.LastPowerOn), past(p.record.Since)
-		n.seen.stage = bootStage(p.record.Step)
+		n.record.StageSince, n.record.ToldToWipe = past(p.record.StageSince), past(p.record.ToldToWipe)
 		if n.State() == Armed {
 			n.resumeStep = step(p.record.Step)
+		} else {
+			n.seen.stage = bootStage(p.record.Step)
 		}
 		return n, nil
 	}
@@ -114,7 +118,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		return nil, err
 	}
 	if continued {
-		n.record.Attempts, n.record.ToldToWipe = old.Attempts, old.ToldToWipe
+		n.record.Attempts, n.record.ToldToWipe = old.Attempts, past(old.ToldToWipe)
 	}
 	return n, nil
 }

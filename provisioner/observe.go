@@ -10,6 +10,7 @@ import (
 
 // ObserveLease notes that DHCP gave an address to a machine.
 func (c *Controller) ObserveLease(l dhcp.Lease) {
+	c.dhcp.noteLease()
 	stage := stageDHCP
 	switch l.Class {
 	case dhcp.ClassIPXE:

@@ -18,7 +18,7 @@ type Power struct {
 	// Window is the length of the time window. With 0 there is no limit.
 	Window time.Duration
 	// Jitter is the maximum random delay of a power-on. It keeps fans from starting at the same
-	// moment.
+	// moment, and does not make the window longer.
 	Jitter time.Duration
 	// PerChassis and PerRack limit the power-ons in one Window among the nodes of one chassis, and
 	// among the nodes with the same value of RackLabel. With 0 there is no limit.
@@ -44,7 +44,7 @@ type PowerGroup struct {
 type PowerWindow struct {
 	mu      sync.Mutex
 	limits  Power
-	recent  []time.Time            // admissions in the last span, oldest first
+	recent  []time.Time            // admissions in the last window, oldest first
 	grouped map[string][]time.Time // the same, by group
 	waiting *list.List             // of *powerTurn, in order of arrival
 	wakeup  *time.Timer            // calls admit when the next place may be free; nil before the first wait
@@ -54,6 +54,9 @@ type PowerWindow struct {
 type powerTurn struct {
 	groups   []PowerGroup
 	admitted chan struct{}
+	// delay is the jitter. Only a node that finds a free place has one. The others take over places
+	// that are spread out already.
+	delay time.Duration
 }
 
 // NewPowerWindow makes a window without any admissions.
@@ -76,9 +79,13 @@ func (w *PowerWindow) SetLimits(limits Power) {
 func (w *PowerWindow) Wait(ctx context.Context, groups ...PowerGroup) error {
 	turn := &powerTurn{groups: groups, admitted: make(chan struct{})}
 	w.mu.Lock()
+	now := time.Now()
+	w.admit(now)
+	if w.limits.Jitter > 0 && w.free(w.recent, w.limits.Parallel) && w.groupsFree(groups) {
+		turn.delay = rand.N(w.limits.Jitter) //nolint:gosec // it spreads load, and protects no secret
+	}
 	place := w.waiting.PushBack(turn)
-	w.admit(time.Now())
-	jitter := w.limits.Jitter
+	w.admit(now)
 	w.mu.Unlock()
 	select {
 	case <-turn.admitted:
@@ -88,10 +95,10 @@ func (w *PowerWindow) Wait(ctx context.Context, groups ...PowerGroup) error {
 		w.mu.Unlock()
 		return ctx.Err()
 	}
-	if jitter <= 0 {
+	if turn.delay == 0 {
 		return ctx.Err()
 	}
-	return clock.Sleep(ctx, rand.N(jitter)) //nolint:gosec // it spreads load, and protects no secret
+	return clock.Sleep(ctx, turn.delay)
 }
 
 // Free reports whether a node of these groups would be admitted without waiting.
@@ -110,9 +117,14 @@ func (w *PowerWindow) Note(at time.Time, groups ...PowerGroup) {
 	if at.After(now) { // it was noted before the clock was set back
 		at = now
 	}
-	if now.Sub(at) >= w.span() {
+	if now.Sub(at) >= w.limits.Window {
 		return
 	}
+	w.count(at, groups)
+}
+
+// count takes a place in the window and in each group.
+func (w *PowerWindow) count(at time.Time, groups []PowerGroup) {
 	w.recent = insertTime(w.recent, at)
 	for _, g := range groups {
 		w.grouped[g.Name] = insertTime(w.grouped[g.Name], at)
@@ -124,10 +136,6 @@ func insertTime(times []time.Time, at time.Time) []time.Time {
 	return slices.Insert(times, i, at)
 }
 
-// span is how long an admission counts. Jitter can delay the power-on, so the admission counts for
-// that much longer.
-func (w *PowerWindow) span() time.Duration { return w.limits.Window + w.limits.Jitter }
-
 // admit admits every node that may go now. For the others, it sets the timer to when the next place
 // is free.
 func (w *PowerWindow) admit(now time.Time) {
@@ -136,10 +144,7 @@ func (w *PowerWindow) admit(now time.Time) {
 		next := e.Next()
 		if turn, ok := e.Value.(*powerTurn); ok && w.groupsFree(turn.groups) {
 			w.waiting.Remove(e)
-			w.recent = append(w.recent, now)
-			for _, g := range turn.groups {
-				w.grouped[g.Name] = append(w.grouped[g.Name], now)
-			}
+			w.count(now.Add(turn.delay), turn.groups)
 			close(turn.admitted)
 		}
 		e = next
@@ -148,7 +153,7 @@ func (w *PowerWindow) admit(now time.Time) {
 		return
 	}
 	// The oldest admission is the first to free a place, in all groups.
-	delay := w.recent[0].Add(w.span()).Sub(now)
+	delay := w.recent[0].Add(w.limits.Window).Sub(now)
 	if w.wakeup == nil {
 		w.wakeup = time.AfterFunc(delay, w.wake)
 		return
@@ -164,7 +169,7 @@ func (w *PowerWindow) wake() {
 
 // expire removes admissions that no longer count.
 func (w *PowerWindow) expire(now time.Time) {
-	expired := func(at time.Time) bool { return now.Sub(at) >= w.span() }
+	expired := func(at time.Time) bool { return now.Sub(at) >= w.limits.Window }
 	w.recent = slices.DeleteFunc(w.recent, expired)
 	for name, times := range w.grouped {
 		if times = slices.DeleteFunc(times, expired); len(times) == 0 {

@@ -32,6 +32,9 @@ func TestI10PowerOnsPerWindowAreBounded(t *testing.T) {
 				for range nodes {
 					times = append(times, <-admitted)
 				}
+				if took, most := times[nodes-1].Sub(times[0]), time.Duration((nodes-1)/limits.Parallel)*limits.Window+limits.Jitter; took > most {
+					t.Errorf("they took %s, want at most %s: the jitter lies inside the window", took, most)
+				}
 				for i := limits.Parallel; i < nodes; i++ {
 					if gap := times[i].Sub(times[i-limits.Parallel]); gap < limits.Window {
 						t.Errorf("power-ons %d and %d are %s apart: %d in a window of %s", i-limits.Parallel, i, gap, limits.Parallel+1, limits.Window)

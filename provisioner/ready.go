@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,12 +26,13 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		if !running.Reached {
 			continue
 		}
+		n.waiting.crashes = running.Crashes
 		if n.defaultGoal && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf(
 				"runs as %s in Kubernetes, which has no network plug-in, as the machine configs say: install the network plug-in now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
 		}
 		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
-			return transition{}, nil
+			return transition{}, n.tellWaiting(cmp.Or(n.bootstrapWaits, n.lastObstacle))
 		}
 		n.rememberAddress(host, running.Version)
 		message := "is Ready in Kubernetes as " + running.Kubernetes.Name
@@ -40,7 +42,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		return transition{State: Ready, Message: message}, nil
 	}
 	n.lastObstacle = "its Talos API does not answer"
-	return transition{}, nil
+	return transition{}, n.tellWaiting(n.lastObstacle)
 }
 
 // notReady says why a running node is not Ready yet, or returns "".
@@ -86,10 +88,12 @@ func (n *node) readyFailed() (transition, error) {
 		return transition{}, nil
 	}
 	if waits := n.bootstrapWaits; waits != "" {
-		return transition{}, failed(CauseBootstrap, "etcd of the cluster was not bootstrapped in %s: %s", timeout, waits)
+		return transition{}, failed(CauseBootstrap, "etcd of the cluster was not bootstrapped in %s: %s", timeout, n.waiting.withCrashes(waits))
 	}
-	failure := failed(CauseNotReady, "after %s %s", timeout, n.lastObstacle)
-	if !n.c.bringsNetwork(n.Cluster) {
+	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
+	if crashes := n.waiting.crashes; len(crashes) > 0 {
+		failure.Hint = fmt.Sprintf("check the machine config for what Talos names; `talosctl logs %s --nodes %s` has the whole log; run again to continue waiting", crashes[0].Service, n.host())
+	} else if !n.c.bringsNetwork(n.Cluster) {
 		failure.Hint = "the machine configs install no network plug-in, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
 	}
 	return transition{}, failure

@@ -163,13 +163,14 @@ func TestI6NothingIsTouchedOnceTheStateIsOutOfReach(t *testing.T) {
 				}
 				l.kill()
 				l.onEvent = nil
+				again := l.strandedNodes(time.Hour)
 				summary, err := l.run(l.open(), l.request("a"))
 				if err != nil || len(summary.Done) != 3 {
 					t.Errorf("the next controller: %d done, %v", len(summary.Done), err)
 				}
 				l.close()
 				for _, n := range l.nodes {
-					if ons := l.deeds(n.ID(), didOn); len(ons) != 1 {
+					if ons := l.deeds(n.ID(), didOn); len(ons) != 1+again[n.ID()] {
 						t.Errorf("%s was switched on %d times", n.ID(), len(ons))
 					}
 				}

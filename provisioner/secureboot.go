@@ -57,7 +57,7 @@ func (n *node) armBoot(ctx context.Context) (bmc.BootOverride, error) {
 func (n *node) armOnce(ctx context.Context) (bmc.BootOverride, error) {
 	override, err := n.client.Arm(ctx, n.bootRequest())
 	refused := errors.Is(err, bmc.ErrOverrideRefused) || errors.Is(err, bmc.ErrOverrideNotKept)
-	if !refused || !n.SecureBoot || n.BMC.Boot != "" {
+	if !refused || errors.Is(err, bmc.ErrMustBeOff) || !n.SecureBoot || n.BMC.Boot != "" {
 		return override, err
 	}
 	n.c.opts.Log.Info("the BMC does not accept UEFI HTTP boot, so the firmware must choose it by itself", "node", n.ID(), "error", err)

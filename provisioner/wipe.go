@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -76,45 +77,48 @@ func (n *node) followWipe(ctx context.Context) (transition, error) {
 		n.setWipe(wipeAllowed)
 	case seen.wipe == wipeLoaded:
 		n.setWipe(wipeIdle)
+		n.amend(beginStage)
 		return transition{State: Booting, Step: step(stageWiping), Message: "wipes its system disk and reboots"}, nil
 	case seen.rearmed || !record.ToldToWipe.After(record.LastPowerOn):
 	case seen.stage == stageWiping, n.resumed && stages[seen.stage].rank < stages[stageInitramfs].rank: // the previous process may have missed the reboot
-		return transition{}, n.armAgain(ctx)
+		return n.armAgain(ctx)
 	}
 	return transition{}, nil
 }
 
+// wipeTime is how long a machine gets to start the kernel that it has loaded, and to wipe its disk.
+const wipeTime = 2 * time.Minute
+
 // armAgain sets the one-time network boot for the reboot after the wipe, because the first boot has
-// used up the earlier one. The power is not touched. If the BMC refuses, most firmware boots from
-// the network anyway, because the disk is empty. Otherwise the next attempt power cycles the
-// machine.
-func (n *node) armAgain(ctx context.Context) error {
+// used up the earlier one. A machine that must be off for that begins its next attempt. After any
+// other refusal, most firmware boots from the network anyway, because the disk is empty.
+func (n *node) armAgain(ctx context.Context) (transition, error) {
 	n.mu.Lock()
 	n.seen.rearmed = true
 	n.mu.Unlock()
 	if err := n.mayAct(ctx); err != nil {
-		return err
+		return transition{}, err
 	}
 	defer n.closeBMC(ctx)
 	err := n.openBMC(ctx)
 	if err == nil {
 		_, err = n.armBoot(ctx)
 	}
+	// Such a BMC also takes the override while the kernel runs, which may not have started yet.
+	inFirmware := func() bool { return errors.Is(err, bmc.ErrMustBeOff) && n.observed().stage == stageWiping }
+	for end := time.Now().Add(wipeTime); inFirmware() && time.Now().Before(end); {
+		if err = clock.Sleep(ctx, n.c.opts.PollInterval); err == nil && n.observed().stage == stageWiping {
+			_, err = n.armBoot(ctx)
+		}
+	}
+	if inFirmware() && n.snapshot().Attempts < n.c.budgets().Attempts {
+		return transition{State: Pending, Message: "is in its firmware after its wipe, where its BMC takes no one-time boot; it is power cycled"}, nil
+	}
 	if err != nil && ctx.Err() == nil {
 		n.c.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must choose it by itself",
 			"node", n.ID(), "bmc", n.BMC.Address, "error", err)
 	}
-	return ctx.Err()
-}
-
-// bootSince returns when the time to boot began. This is the last power-on, or the moment when the
-// node was told to wipe its disk, because it reboots after that.
-func (n *node) bootSince() time.Time {
-	record := n.snapshot()
-	if told := past(record.ToldToWipe); told.After(record.LastPowerOn) {
-		return told
-	}
-	return record.LastPowerOn
+	return transition{}, ctx.Err()
 }
 
 // cameUpConfigured decides about a node that booted from the network but runs the installation on

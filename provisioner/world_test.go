@@ -125,6 +125,7 @@ type machine struct {
 type habits struct {
 	dropsOverride bool          // when it is powered off
 	keepsOverride bool          // also after a boot
+	mustBeOff     bool          // it takes no override while it is on and runs no Talos
 	refuses       error         // the error for every override
 	dead          bool          // it never sends a DHCP request
 	lag           time.Duration // maximum delay of its power

@@ -142,6 +142,9 @@ func (b *board) Arm(ctx context.Context, _ bmc.BootRequest) (now bmc.BootOverrid
 		if b.m.refuses != nil {
 			return b.m.refuses
 		}
+		if b.m.mustBeOff && b.m.on && b.m.talos == nothing {
+			return bmc.ErrMustBeOff
+		}
 		now = bmc.BootOverride{Target: "Pxe", Enabled: "Once", Mode: "UEFI"}
 		b.m.override, b.m.armed = now, true
 		b.w.note(entry{what: didArm, m: b.m, run: b.run()})

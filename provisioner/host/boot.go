@@ -66,7 +66,11 @@ func (h *Host) answer(o *dhcp.Options, c *provisioner.Controller, nodes []invent
 	if o == nil {
 		return
 	}
-	o.OnLease, o.OnProblem, o.OnPacket = c.ObserveLease, c.ObserveProblem, h.opts.Metrics.DHCP
+	interfaces := o.Interfaces
+	if o.Interface != "" {
+		interfaces = []string{o.Interface}
+	}
+	o.OnLease, o.OnProblem, o.OnPacket = c.ObserveLease, c.ObserveProblem, each(h.opts.Metrics.DHCP, c.ObserveDHCP(interfaces...))
 	o.HTTPPath, o.Admit = c.HTTPPath, h.admit(c)
 	if o.Mode == dhcp.ModeServer {
 		o.Reservations, o.Taken = Reservations(o.Subnets, nodes, h.opts.Log), Taken(nodes)

@@ -32,6 +32,8 @@ type Node struct {
 	Attempts int `json:"attempts"`
 	// LastPowerOn is when the program last asked the BMC to power the node on (I7).
 	LastPowerOn time.Time `json:"lastPowerOn,omitzero"`
+	// StageSince is when the node reached its latest stage of a boot. The boot timeout counts from it.
+	StageSince time.Time `json:"stageSince,omitzero"`
 
 	// Facts are what the BMC reported about the machine.
 	Facts identity.Facts `json:"facts,omitzero"`
