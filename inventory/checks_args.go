@@ -96,15 +96,26 @@ func argConfig(arg string) *problem {
 	return nil
 }
 
+// schematicArgsFit checks the arguments that the schematic adds to the boot script.
+func schematicArgsFit(n Node) Findings {
+	if p := checkKernelArgs(strings.Join(n.schematicArgs(), " ")); p != nil && n.Install {
+		return n.report(p.rule, schematicPath, p.hint, "extraKernelArgs %s", p.message)
+	}
+	return nil
+}
+
 // bootLoaderArgs is the length of what the boot loader adds, including the NUL at the end.
 const bootLoaderArgs = len(" "+commandline.Initrd) + 1
 
 // commandLineFits checks the length of the whole command line.
 func commandLineFits(n Node) Findings {
-	if len(oneLine(n.KernelArgs)) < commandline.Max/2 {
+	if len(n.KernelArgs) < commandline.Max/2 && n.Schematic == nil {
 		return nil // the network arguments are much shorter than the rest
 	}
-	line, err := n.KernelCommandLine()
+	if _, err := n.Network(); err != nil {
+		return nil // another rule reports it
+	}
+	line, err := n.BootedFrom("02:00:00:00:00:01").KernelCommandLine() // every MAC takes the same room
 	if err == nil && len(line)+bootLoaderArgs > commandline.Max {
 		err = fmt.Errorf("kernel command line of %s has %d bytes, and with the %d of the boot loader more than the %d that the kernel takes: shorten kernelArgs",
 			n.Name, len(line), bootLoaderArgs, commandline.Max)

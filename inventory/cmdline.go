@@ -3,7 +3,10 @@ package inventory
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/meta"
 
 	"github.com/talos-provision/provision/inventory/commandline"
 )
@@ -12,9 +15,8 @@ import (
 //
 //	ip=IP::GATEWAY:NETMASK:HOSTNAME:INTERFACE.VLAN::DNS0:DNS1:NTP vlan=INTERFACE.VLAN:INTERFACE KERNELARGS
 //
-// Without a vlan, the interface stands alone, and there is no vlan=. Without an ip, both are
-// missing, and Talos uses DHCP. IPv6 addresses are in brackets, because colons separate the parts
-// (kernel: Documentation/admin-guide/nfs). Talos reads the same format.
+// A bond adds bond=, and the schematic adds its arguments and META values. Without an ip, Talos uses
+// DHCP. If the address goes to the card that boots, the line is complete only after BootedFrom.
 //
 // It returns "" for a node with secureBoot, because the signed image contains its arguments and
 // ignores others.
@@ -22,20 +24,23 @@ func (n Node) KernelCommandLine() (string, error) {
 	if n.SecureBoot {
 		return "", nil
 	}
-	var parts []string
-	if n.IP != "" {
-		network, err := n.networkArgs()
-		if err != nil {
-			return "", err
+	w, err := n.Network()
+	if err != nil {
+		return "", fmt.Errorf("kernel command line of %s: %w: correct it", n.Name, err)
+	}
+	parts := w.Args()
+	for _, arg := range parts {
+		// Each value must be one word. Otherwise it could add arguments.
+		if _, value, _ := strings.Cut(arg, "="); strings.ContainsAny(value, " \t\r\n") {
+			return "", fmt.Errorf("kernel command line of %s: %q contains white space: correct the field", n.Name, value)
 		}
-		parts = append(parts, network...)
 	}
 	if args := oneLine(n.KernelArgs); args != "" {
 		parts = append(parts, args)
 	}
-	line := strings.Join(parts, " ")
-	if len(line) > commandline.Max {
-		return "", fmt.Errorf("kernel command line of %s has %d bytes, the kernel takes %d: shorten kernelArgs", n.Name, len(line), commandline.Max)
+	line := strings.Join(append(parts, n.schematicArgs()...), " ")
+	if len(line) >= commandline.Max {
+		return "", fmt.Errorf("kernel command line of %s has %d bytes, the kernel takes %d: shorten kernelArgs", n.Name, len(line), commandline.Max-1)
 	}
 	return line, nil
 }
@@ -55,54 +60,40 @@ func (n Node) timeServerIsAddress() bool {
 	return err == nil
 }
 
-func (n Node) networkArgs() ([]string, error) {
-	device := n.Interface
-	if n.VLAN != "" {
-		if n.Interface == "" {
-			return nil, fmt.Errorf("kernel command line of %s: vlan %s has no interface: set interface", n.Name, n.VLAN)
-		}
-		device += "." + n.VLAN
+// imageArgs returns the arguments that the schematic adds to the installed image.
+func (n Node) imageArgs() string {
+	if n.Schematic == nil {
+		return ""
 	}
-	addresses := make(map[string]string)
-	for name, value := range map[string]string{"ip": n.IP, "gateway": n.Gateway, "dns0": n.DNS0, "dns1": n.DNS1} {
-		bracketed, err := bracket(value)
-		if err != nil {
-			return nil, fmt.Errorf("kernel command line of %s: %s: %w: correct it", n.Name, name, err)
-		}
-		addresses[name] = bracketed
-	}
-	ntp, err := bracket(n.NTP)
-	if err != nil {
-		ntp = n.NTP // a hostname
-	}
-	ip := strings.Join([]string{
-		addresses["ip"], "", addresses["gateway"], n.Netmask, n.Name, device, "", addresses["dns0"], addresses["dns1"], ntp,
-	}, ":")
-	// Each value in ip= must be one word. Otherwise it could add arguments.
-	if strings.ContainsAny(ip, " \t\r\n") {
-		return nil, fmt.Errorf("kernel command line of %s: %q contains white space: correct the field", n.Name, ip)
-	}
-	args := []string{"ip=" + ip}
-	if n.VLAN != "" {
-		args = append(args, "vlan="+device+":"+n.Interface)
-	}
-	return args, nil
+	return strings.Join(n.Schematic.Customization.ExtraKernelArgs, " ")
 }
 
-// bracket checks an address, and puts an IPv6 address into brackets. An empty address stays empty.
-func bracket(address string) (string, error) {
-	if address == "" {
-		return "", nil
+// schematicArgs returns what a boot script must add for the schematic, because the factory puts
+// neither arguments nor META values into a kernel or an initramfs. Its own script adds them in the
+// same form (buildCmdline in pkg/imager of Talos).
+func (n Node) schematicArgs() []string {
+	if n.Schematic == nil || n.SecureBoot || n.bootsISO() {
+		return nil
 	}
-	addr, err := netip.ParseAddr(address)
-	if err != nil {
-		return "", fmt.Errorf("%q is not an IP address", address)
+	var args []string
+	if given := n.Schematic.Customization.Meta; len(given) > 0 {
+		values := make(meta.Values, 0, len(given))
+		for _, m := range given {
+			values = append(values, meta.Value(m))
+		}
+		args = append(args, "talos.environment=INSTALLER_META_BASE64="+values.Encode(true))
 	}
-	if addr.Is6() {
-		return "[" + address + "]", nil
+	own := strings.Fields(n.KernelArgs)
+	for arg := range strings.FieldsSeq(n.imageArgs()) {
+		// A minus removes one of the factory's default arguments, and our script has none of those.
+		if !strings.HasPrefix(arg, "-") && !slices.Contains(own, arg) {
+			args = append(args, arg)
+		}
 	}
-	return address, nil
+	return args
 }
+
+func (n Node) bootsISO() bool { return n.BMC.Boot == "virtual-media" }
 
 // oneLine joins the lines of a block scalar. Spaces inside of a line stay.
 func oneLine(args string) string {

@@ -79,7 +79,8 @@ type Node struct {
 	// same.
 	Upgrade *maintenance.Policy `json:"upgrade,omitempty"`
 
-	values *values // for the origin of values; nil for a node that was not loaded from files
+	bootMAC string  // see BootedFrom
+	values  *values // for the origin of values; nil for a node that was not loaded from files
 }
 
 // ID returns "cluster/name".

@@ -53,7 +53,12 @@ const (
 	RuleTimeServerName Rule = "time-server-name"
 	RuleVLANUnused     Rule = "vlan-unused"
 	RuleVLANNowhere    Rule = "vlan-without-interface"
-	RuleVLANName       Rule = "vlan-name-too-long"
+	RuleVLANName       Rule = "vlan-name-too-long" // never reported, because Talos shortens such a name
+	RuleBond           Rule = "invalid-bond"
+	RuleBondUnused     Rule = "bond-unused"
+	RuleVIPTaken       Rule = "vip-taken"
+	RuleNoRoute        Rule = "no-route"
+	RuleCardRenamed    Rule = "card-renamed"
 	RuleUnidentified   Rule = "unidentified"
 	RuleUnbootableNode Rule = "not-bootable"
 	RuleTwoPasswords   Rule = "two-passwords"
@@ -82,6 +87,7 @@ const (
 	RuleConfigArgs     Rule = "config-kernel-args"
 	RuleConfigDisk     Rule = "config-install-disk"
 	RuleConfigAddress  Rule = "config-address"
+	RuleConfigLink     Rule = "config-link"
 	RuleConfigSubnets  Rule = "config-subnets"
 	RuleConfigPKI      Rule = "config-pki"
 	RuleConfigClient   Rule = "config-client-certificate"
@@ -134,7 +140,7 @@ var ruleInfos = []RuleInfo{
 	{RuleTalosConfig, Error, "talos.config= in kernelArgs has a form that Talos interprets differently than it seems."},
 	{RuleUnbootable, Error, "A kernel argument cannot be passed on by the boot loader."},
 	{RuleMissingArgument, Error, "kernelArgs lacks an argument without which this version of Talos does not boot on metal."},
-	{RuleCommandLine, Error, "The kernel command line cannot be made, or is longer than the 4,096 bytes that the kernel takes."},
+	{RuleCommandLine, Error, "The kernel command line cannot be made, or is longer than the 2,047 bytes that the kernel takes."},
 	{RuleHostname, Error, "A node's name is not a DNS label."},
 	{RuleName, Error, "The name of a cluster, or the key of a label, has characters on which a shell or a terminal may act."},
 	{RuleUnusualName, Warning, "The name of a cluster, or the key of a label, is one that Kubernetes does not take."},
@@ -147,8 +153,12 @@ var ruleInfos = []RuleInfo{
 	{RuleNoNetmask, Error, "A node has an ip without a netmask."},
 	{RuleTimeServerName, Warning, "ntp is a name: a run leaves it out of ip=, and in static files Talos drops ip= and vlan= for it."},
 	{RuleVLANUnused, Warning, "A node has a vlan without an ip and boots without the vlan."},
-	{RuleVLANNowhere, Error, "A node has a vlan without an interface."},
-	{RuleVLANName, Warning, "The name of the vlan's interface is longer than Linux takes."},
+	{RuleVLANNowhere, Error, "A node with Talos 1.9 has a vlan, and interface is not the name of a card."},
+	{RuleBond, Error, "A bond has no members, has a card twice, is described twice, or has a bond= that Talos cannot read."},
+	{RuleBondUnused, Warning, "A node has a bond without an ip and boots without the bond."},
+	{RuleVIPTaken, Error, "vip is the address of a node or of the gateway."},
+	{RuleNoRoute, Warning, "A node to install has a fixed address and no route, so it cannot pull its installer from another network."},
+	{RuleCardRenamed, Warning, "A card has a name like eth0 only while the node boots from the network, because the schematic lacks net.ifnames=0."},
 	{RuleUnidentified, Error, "A node to install has nothing that identifies its machine."},
 	{RuleUnbootableNode, Error, "A node to install lacks talosVersion, or both schematicID and schematic."},
 	{RuleTwoPasswords, Error, "A BMC has more than one source for its password."},
@@ -171,8 +181,9 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigImage, Error, "A machine config installs another Talos than talosVersion, schematicID and secureBoot say."},
 	{RuleConfigKube, Error, "A machine config has a Kubernetes version that the node's Talos does not run."},
 	{RuleConfigArgs, Error, "A machine config has kernel arguments that Talos refuses or ignores."},
-	{RuleConfigDisk, Error, "A machine config does not say on which disk to install."},
-	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, so the installed node gets its address by DHCP."},
+	{RuleConfigDisk, Error, "A machine config does not say on which disk to install, or names another one than installDisk."},
+	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, so the installed node gets its address by DHCP, or a control plane cannot use its vip."},
+	{RuleConfigLink, Error, "A machine config uses a bond without defining it, or gives a link a name that Linux refuses."},
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would not answer."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not one for clients."},

@@ -36,6 +36,8 @@ func link(target, name string) func(*testing.T, string) {
 
 const installable = "serial: S1\nschematicID: " + schematic + "\ntalosVersion: v1.13.9\nkernelArgs: " + metalArgs + "\n"
 
+const addressed = "ip: 10.0.0.1/24\n"
+
 const signedNode = "secureBoot: true\nmac: 0c:c4:7a:00:00:01\n"
 
 // ruleCases contains a case for every rule.
@@ -74,7 +76,7 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleMissingArgument: {
 		broken: one(strings.Replace(installable, "slab_nomerge", "", 1) + "install: true\n"), sound: one(installable + "install: true\n"),
 	},
-	inventory.RuleCommandLine: {broken: one("kernelArgs: " + strings.Repeat("x", 4076)), sound: one("kernelArgs: " + strings.Repeat("x", 4075))},
+	inventory.RuleCommandLine: {broken: one("kernelArgs: " + strings.Repeat("x", 2028)), sound: one("kernelArgs: " + strings.Repeat("x", 2027))},
 
 	inventory.RuleHostname:       {broken: map[string]string{"c/n_1.yaml": ""}, sound: map[string]string{"c/n-1.yaml": ""}},
 	inventory.RuleName:           {broken: map[string]string{"c;d/n1.yaml": ""}, sound: map[string]string{"c.d/n1.yaml": ""}},
@@ -88,9 +90,13 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleNoNetmask:      {broken: one("ip: 10.0.0.1\n"), sound: one("ip: 10.0.0.1\nnetmask: 24\n")},
 	inventory.RuleTimeServerName: {broken: one("ip: 10.0.0.1\nnetmask: 24\nntp: pool.ntp.org\n"), sound: one("ip: 10.0.0.1\nnetmask: 24\nntp: 10.0.0.254\n")},
 	inventory.RuleVLANUnused:     {broken: one("vlan: 7\ninterface: e\n"), sound: one("vlan: 7\ninterface: e\nip: 10.0.0.1\nnetmask: 24\n")},
-	inventory.RuleVLANNowhere:    {broken: one("vlan: 7\nip: 10.0.0.1\nnetmask: 24\n"), sound: one("vlan: 7\ninterface: e\nip: 10.0.0.1\nnetmask: 24\n")},
-	inventory.RuleVLANName: {
-		broken: one("vlan: 1234\ninterface: enp129s0f0n\nip: 10.0.0.1\nnetmask: 24\n"), sound: one("vlan: 1234\ninterface: enp129s0f0\nip: 10.0.0.1\nnetmask: 24\n"),
+	inventory.RuleVLANNowhere:    {broken: one(addressed + "vlan: 7\ntalosVersion: v1.9.5\n"), sound: one(addressed + "vlan: 7\ntalosVersion: v1.10.0\n")},
+	inventory.RuleBond:           {broken: one(addressed + "bond: {members: [a, a]}\n"), sound: one(addressed + "bond: {members: [a, b]}\n")},
+	inventory.RuleBondUnused:     {broken: one("bond: {members: [a]}\n"), sound: one(addressed + "bond: {members: [a]}\n")},
+	inventory.RuleVIPTaken:       {broken: one(addressed + "vip: 10.0.0.1\n"), sound: one(addressed + "vip: 10.0.0.2\n")},
+	inventory.RuleNoRoute:        {broken: one(addressed + installable + "install: true\n"), sound: one(addressed + installable + "install: true\ngateway: 10.0.0.9\n")},
+	inventory.RuleCardRenamed: {
+		broken: one(addressed + "kernelArgs: net.ifnames=0\ninterface: eth0\n"), sound: one(addressed + "kernelArgs: net.ifnames=0\n"),
 	},
 	inventory.RuleUnidentified:   {broken: one(strings.Replace(installable, "serial: S1\n", "", 1) + "install: true\n"), sound: one(installable + "install: true\n")},
 	inventory.RuleUnbootableNode: {broken: one(strings.Replace(installable, "schematicID: "+schematic, "", 1) + "install: true\n"), sound: one(installable + "install: true\n")},

@@ -21,9 +21,7 @@ var signedArgs = []string{
 
 // signedHints say where else to write certain arguments, by prefix.
 var signedHints = []struct{ prefix, hint string }{
-	{"ip=", "let DHCP give the address (the node's mac and ip make a reservation), or put a network configuration into the schematic's meta, key 0x0a"},
-	{"vlan=", "put a network configuration into the schematic's meta, key 0x0a"},
-	{"bond=", "put a network configuration into the schematic's meta, key 0x0a"},
+	{"ip=", "let DHCP give the address (the node's mac and ip make a reservation)"},
 	{"talos.config", "apply the machine config to the node, or embed it in the schematic"},
 }
 
@@ -97,8 +95,10 @@ func argsAreSigned(n Node) (message, hint string) {
 	return fmt.Sprintf("%s has secureBoot, and its signed image ignores the kernel arguments %s", n.Name, strings.Join(ignored, " ")), strings.Join(hints, "; ")
 }
 
+// hasNetworkMeta reports whether the signed image has a network configuration. The factory puts
+// META values into an ISO, but not into a UKI (image-factory, internal/profile/profile.go).
 func (n Node) hasNetworkMeta() bool {
-	if n.Schematic == nil {
+	if n.Schematic == nil || !n.bootsISO() {
 		return false
 	}
 	for _, m := range n.Schematic.Customization.Meta {
@@ -110,11 +110,11 @@ func (n Node) hasNetworkMeta() bool {
 }
 
 func vlanIsSigned(n Node) (message, hint string) {
-	if n.VLAN == "" || n.hasNetworkMeta() {
+	if _, signed := argValue(n.imageArgs(), "vlan="); signed || n.VLAN == "" || n.hasNetworkMeta() {
 		return "", ""
 	}
 	return fmt.Sprintf("%s has secureBoot, and its signed image ignores the argument vlan=, so it would boot without vlan %s", n.Name, n.VLAN),
-		"unset it with \"vlan: null\" and make the VLAN the untagged one of its port, or put a network configuration into the schematic's meta, key 0x0a"
+		"unset it with \"vlan: null\" and make the VLAN the untagged one of its port, or put vlan= and ip=DEVICE:dhcp into the schematic's extraKernelArgs; its meta reaches only a virtual medium"
 }
 
 func bootIsUEFI(n Node) (message, hint string) {
@@ -128,7 +128,7 @@ func bootIsUEFI(n Node) (message, hint string) {
 // machineIsNamed requires a mac or uuid. The URL of the image must name the machine, because its
 // firmware sends nothing else. Virtual media does not need this.
 func machineIsNamed(n Node) (message, hint string) {
-	if len(n.MACs) > 0 || n.UUID != "" || n.BMC.Boot == "virtual-media" {
+	if len(n.MACs) > 0 || n.UUID != "" || n.bootsISO() {
 		return "", ""
 	}
 	return fmt.Sprintf("%s has secureBoot, but neither mac nor uuid, which identify its firmware when it requests its image", n.Name),
@@ -141,5 +141,5 @@ func addressIsGiven(n Node) (message, hint string) {
 		return "", ""
 	}
 	return fmt.Sprintf("%s has secureBoot, and its signed image ignores the argument ip=: it gets %s only if DHCP assigns it", n.Name, n.IP),
-		"give it a mac, for which ip is reserved, or put a network configuration into the schematic's meta, key 0x0a"
+		"give it a mac, for which ip is reserved"
 }

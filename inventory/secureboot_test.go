@@ -12,7 +12,7 @@ import (
 func TestWhatASignedImageWouldNotDoIsRefused(t *testing.T) {
 	t.Parallel()
 	const withArgs = "schematic: {customization: {extraKernelArgs: [net.ifnames=0, 'console=ttyS0,115200']}}\n"
-	const withNetwork = "schematic: {customization: {meta: [{key: 0x0a, value: 'addresses: []'}]}}\n"
+	const withNetwork = "bmc: {boot: virtual-media}\nschematic: {customization: {meta: [{key: 0x0a, value: 'addresses: []'}]}}\n"
 	for name, tc := range map[string]struct {
 		defaults, node string
 		want           []string // the place, and parts of the finding; empty for a valid node
@@ -23,7 +23,7 @@ func TestWhatASignedImageWouldNotDoIsRefused(t *testing.T) {
 		"one that is not":            {withArgs, signedNode + "kernelArgs: net.ifnames=0 quiet\n", []string{"c/n1.yaml:3:13: ", "n1 has secureBoot, and its signed image ignores the kernel arguments quiet;", "put it into the schematic's extraKernelArgs"}},
 		"the schematic is not known": {"schematicID: " + schematic + "\n", signedNode + "kernelArgs: net.ifnames=0\n", []string{"arguments net.ifnames=0;", "write the schematic itself in place of schematicID"}},
 		"from a _defaults.yaml":      {"kernelArgs: quiet\n", signedNode, []string{"_defaults.yaml:1:13: ", "n1 has secureBoot", "arguments quiet;"}},
-		"an address and a bond":      {"", signedNode + "kernelArgs: ip=10.0.0.2::10.0.0.1:255.255.255.0:n::off bond=bond0:eth0,eth1 quiet quiet\n", []string{"bond=bond0:eth0,eth1 quiet;", "let DHCP give the address", "meta, key 0x0a", "extraKernelArgs"}},
+		"an address and a bond":      {"", signedNode + "kernelArgs: ip=10.0.0.2::10.0.0.1:255.255.255.0:n::off bond=bond0:eth0,eth1 quiet quiet\n", []string{"bond=bond0:eth0,eth1 quiet;", "let DHCP give the address", "extraKernelArgs"}},
 		"a machine config":           {"", signedNode + "kernelArgs: talos.config=http://c/?token=hunter2\n", []string{"arguments talos.config=…; apply the machine config to the node"}},
 		"another value":              {"", signedNode + "kernelArgs: pti=off\n", []string{"pti=off"}},
 

@@ -34,14 +34,14 @@ func once(findings Findings) Findings {
 
 // rules check the existing values of a node.
 var rules = []func(Node) Findings{
-	hostnameIsLabel, addressFits, timeServerIsAddress, vlanFits, passwordOnce, commandLineFits, argsSuffice,
-	schematicOnce, secureBootFits,
+	hostnameIsLabel, addressFits, timeServerIsAddress, passwordOnce, commandLineFits, argsSuffice,
+	schematicOnce, schematicArgsFit, secureBootFits,
 }
 
 // completeness rules report missing values. They are skipped if a part of the node's files could
 // not be read, because the value may be there.
 var completeness = []func(Node) Findings{
-	inCluster, identifiable, bootable, argsGiven, addressComplete, bmcComplete,
+	inCluster, identifiable, bootable, argsGiven, addressComplete, networkFits, bmcComplete,
 }
 
 // report makes a finding at the place of a field. If the value comes from another file and is right
@@ -143,25 +143,6 @@ func addressComplete(n Node) Findings {
 		return nil
 	}
 	return n.report(RuleNoNetmask, "ip", "set netmask, here or in a _defaults.yaml", "%s has an ip but no netmask", n.Name)
-}
-
-func vlanFits(n Node) Findings {
-	const longest = 15 // IFNAMSIZ without its NUL
-	device := n.Interface + "." + n.VLAN
-	switch {
-	case n.VLAN == "" || n.SecureBoot: // secureBootFits checks that
-		return nil
-	case n.IP == "" && !n.values.damaged:
-		return n.report(RuleVLANUnused, "vlan", "set ip, or unset vlan with \"vlan: null\"", "%s has a vlan but no ip: it boots with DHCP and without the vlan", n.Name)
-	case n.IP == "":
-		return nil
-	case n.Interface == "" && !n.values.damaged:
-		return n.report(RuleVLANNowhere, "vlan", "set interface, here or in a _defaults.yaml", "%s has a vlan but no interface", n.Name)
-	case len(device) > longest:
-		return n.report(RuleVLANName, "vlan", "use a shorter name of the interface, like enx0cc47a000001 without a vlan, or net.ifnames=0 and eth0",
-			"the vlan interface %s of %s is longer than the %d characters that Linux takes", device, n.Name, longest)
-	}
-	return nil
 }
 
 // identifiable reports a node without identifying values, because every machine could be that node

@@ -16,8 +16,11 @@ func (n *node) noteSource(r *store.Node) {
 }
 
 // host returns where the Talos API of the node is asked. This is its static address, or else the
-// address of its latest request.
+// address of its latest request. A node in maintenance may not have its static address yet.
 func (n *node) host() string {
+	if former := n.formerHost(); former != "" && n.State() == Maintenance {
+		return former
+	}
 	if n.IP != "" {
 		return n.IP
 	}

@@ -20,9 +20,10 @@ const applyPatience = 20 * time.Second
 const maxApplies = 5
 
 // configure is the handler of Maintenance for a node that gets a config. It first checks everything
-// that can be checked without writing to the disk: the next boot, the disk for Talos, and the
-// config itself.
+// that can be checked without writing to the disk: the next boot, the disk for Talos, the
+// cards, and the config itself.
 func configure(ctx context.Context, n *node) (transition, error) {
+	n.followLease(ctx)
 	if step(n.snapshot().Step) == stepApplying {
 		return n.apply(ctx)
 	}
@@ -38,12 +39,19 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	if err != nil {
 		return transition{}, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err)
 	}
-	answer, err := n.c.opts.Prober.Apply(ctx, host, n.config.Data(), true, n.checkMachine)
+	config, warnings, err := n.checkCards(ctx, host)
+	if err != nil {
+		return transition{}, err
+	}
+	answer, err := n.c.opts.Prober.Apply(ctx, host, config.Data(), true, n.checkMachine)
 	if err != nil {
 		return transition{}, refusedConfig(ctx, "the node does not accept its machine config in a dry run; "+n.diskNote(), err)
 	}
 	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, disk.ID() })
 	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
+	if len(warnings) > 0 {
+		message += "; warning: of the cards in its config, " + strings.Join(warnings, " and ")
+	}
 	if len(answer.Warnings) > 0 {
 		message += "; Talos warns: " + strings.Join(answer.Warnings, "; ")
 	}
@@ -60,10 +68,14 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 	if n.configsSent > maxApplies {
 		return transition{}, failed(CauseTalos, "its machine config was sent %d times, and it stays in maintenance", maxApplies)
 	}
+	config, err := n.configToSend()
+	if err != nil {
+		return transition{}, err
+	}
 	patience := time.NewTimer(applyPatience)
 	defer patience.Stop()
 	for {
-		_, err := n.c.opts.Prober.Apply(ctx, n.host(), n.config.Data(), false, n.checkMachine)
+		_, err := n.c.opts.Prober.Apply(ctx, n.host(), config.Data(), false, n.checkMachine)
 		var refused *Failure
 		switch {
 		case err == nil:

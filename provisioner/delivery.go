@@ -86,10 +86,15 @@ func (c *Controller) HandOut(token string, source netip.Addr) (httpboot.Handout,
 		n.report(fmt.Sprintf("%s asked for its machine config and did not get it, because this is not known to be the node's address", source))
 		return httpboot.Handout{}, false
 	}
+	config, err := n.configToSend()
+	if err != nil {
+		n.report(err.Error())
+		return httpboot.Handout{}, false
+	}
 	if !n.takeToken(token) {
 		return httpboot.Handout{}, false
 	}
-	return httpboot.Handout{Data: n.config.Data(), Done: func(sent bool) { n.handedOut(token, sent) }}, true
+	return httpboot.Handout{Data: config.Data(), Done: func(sent bool) { n.handedOut(token, sent) }}, true
 }
 
 func (c *Controller) byToken(token string) *node {

@@ -99,8 +99,13 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 			return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: err.Error()}
 		}
 	}
+	args, err := n.argsFor(r)
+	if err != nil {
+		n.refuse(err.Error())
+		return local(id, err.Error())
+	}
 	install := httpboot.Answer{
-		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: n.args, SecureBoot: n.SecureBoot,
+		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: args, SecureBoot: n.SecureBoot,
 		ConfigToken: n.currentToken(), Reason: "it is armed: " + record.State,
 	}
 	stage := stageOf(r)
@@ -108,7 +113,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	case wipeAsked:
 		stage, install = stageBinary, httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "its system disk is about to be wiped"}
 	case wipeAllowed: // only the next boot installs, and needs the config
-		install.Args, install.ConfigToken, install.Reason = n.args+" "+wipeArg, "", "its system disk is wiped, and it reboots"
+		install.Args, install.ConfigToken, install.Reason = args+" "+wipeArg, "", "its system disk is wiped, and it reboots"
 	case wipeIdle, wipeLoaded:
 	}
 	if !r.Head { // a HEAD request is no boot

@@ -29,8 +29,8 @@ var (
 func atWork(t *testing.T, state State, at step) *Controller {
 	t.Helper()
 	nodes := []inventory.Node{
-		{Name: "node-1", Cluster: "a", IP: "10.0.0.1", Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s"},
-		{Name: "node-2", Cluster: "a", IP: "10.0.0.2", Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s"},
+		{Name: "node-1", Cluster: "a", IP: "10.0.0.1", Interface: "eth0", Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s"},
+		{Name: "node-2", Cluster: "a", IP: "10.0.0.2", Interface: "eth0", Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s"},
 		{Name: "node-3", Cluster: "a", Serial: "S1", BoardSerial: "B3"},
 	}
 	c, err := New(Options{

@@ -81,7 +81,7 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
-	return transition{}, nil
+	return n.lookAtFormerHost(ctx)
 }
 
 // certificateHint is the hint for a node whose certificate does not contain its address.

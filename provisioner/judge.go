@@ -8,7 +8,6 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -41,9 +40,6 @@ func (c *Controller) decideOn(n inventory.Node, s survey, request Request) PlanN
 	if err != nil {
 		return p.refuse(failed(CauseArguments, "render the kernel command line: %w", err))
 	}
-	if _, err := commandline.InScript(args); err != nil {
-		return p.refuse(failed(CauseArguments, "%w", err))
-	}
 	if slices.ContainsFunc(strings.Fields(args), isWipe) {
 		return p.refuse(failed(CauseArguments, "its kernelArgs have %s, with which Talos wipes its disk and reboots at every boot: take it out, and name the node with --reinstall", wipeArg))
 	}
@@ -54,6 +50,9 @@ func (c *Controller) decideOn(n inventory.Node, s survey, request Request) PlanN
 	}
 	if clash := c.checkDelivery(n, p.Until, args); clash != nil {
 		return p.refuse(clash)
+	}
+	if long := c.checkArgs(p); long != nil {
+		return p.refuse(long)
 	}
 	p.Was, p.installedBy = s.machine.Was(), s.machine.Installed()
 	p.controlPlane, p.runsTalos, p.system = s.wipe.controlPlane, s.talos.State == talos.Configured, s.running.SystemVolume
@@ -117,8 +116,11 @@ func judgeSilent(p PlanNode, s survey, request Request) PlanNode {
 		f.Hint = fmt.Sprintf("see whose machine it is; if it is to be installed, run provision --cluster %s --node %s", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
-	if p.Reinstall && (run != "" || s.wipe.controlPlane) {
+	if p.Reinstall && (run != "" || s.wipe.controlPlane || s.configuredAt != "") {
 		return judgeWipe(p, s, "whatever is on its disk will be wiped")
+	}
+	if run == "" && s.configuredAt != "" {
+		return p.refuse(held(CauseConfigured, "a configured Talos answers at %s, where it was before it got the ip %s", s.configuredAt, p.host))
 	}
 	if p.Reinstall || run == "" {
 		return p.decide(ActionInstall, fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power))

@@ -47,6 +47,8 @@ type node struct {
 	// token is needed to fetch the machine config at the next boot. It is empty if the node does not
 	// fetch its config.
 	token string
+	// newBootMAC belongs to the card that booted, if this process has learnt which one that is.
+	newBootMAC string
 	// notify wakes live after seen has changed. It has room for one value.
 	notify chan struct{}
 
@@ -108,7 +110,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
 		// are counted in one run (I7, I11).
 		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
-		Reinstall: p.Reinstall, Hardware: cmp.Or(p.hardware, old.Hardware),
+		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware),
 	}
 	if p.Reinstall {
 		n.record.FormerSystem = p.system
@@ -250,6 +252,7 @@ func (n *node) update(change func(*store.Node)) error {
 	before := n.snapshot()
 	record := before
 	record.Error, record.Hint, record.Cause, record.Progress = "", "", "", nil
+	record.BootMAC = n.bootMAC()
 	change(&record)
 	now := time.Now()
 	if record.State != before.State {

@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,7 +11,7 @@ import (
 
 // probe asks the Talos API of the node once. The zero transition means that the node is not up yet.
 func (n *node) probe(ctx context.Context) (transition, error) {
-	host := n.host()
+	host := cmp.Or(n.leaseInPlaceOfIP(ctx), n.host())
 	if host == "" {
 		return transition{}, nil
 	}

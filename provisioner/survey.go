@@ -26,6 +26,8 @@ type survey struct {
 	// unfinished is the id of the cluster's unfinished run, or empty.
 	unfinished string
 	wipe       wipeCheck // only of a machine that was named with --reinstall
+	// configuredAt is a former address of the node at which a configured Talos answers.
+	configuredAt string
 }
 
 // planInput is what is known before the nodes are asked.
@@ -77,6 +79,7 @@ func (c *Controller) survey(ctx context.Context, n inventory.Node, in planInput)
 			s.talos, s.running = talos.Observation{}, talos.Running{} // DHCP may have given the address to another machine
 		}
 	}
+	c.surveyFormerAddress(ctx, n, &s, in)
 	if in.request.Reinstall[n.ID()] && s.talos.State != talos.Maintenance {
 		s.wipe = c.checkWipe(ctx, n, s, in.request)
 	}

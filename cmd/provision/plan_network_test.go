@@ -29,7 +29,7 @@ func TestThePlanSaysWhereTalosWillHaveItsAddress(t *testing.T) {
 	}})
 	want := `
 n-[1-2]: Talos has its address on ens1.1234, and its time from 10.20.0.1
-n-3: Talos has its address on the first port, and its time from 10.20.0.1
+n-3: Talos has its address on the port that boots, and its time from 10.20.0.1
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("the output (-want +got):\n%s", diff)

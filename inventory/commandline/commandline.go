@@ -16,8 +16,9 @@ const (
 	// because it has no root (coreos/bugs#1239, typhoon#613). BIOS ignores it, so it is always
 	// added.
 	Initrd = "initrd=" + Initramfs
-	// Max is the longest command line that Linux and Talos read, in bytes.
-	Max = 4096
+	// Max is the room that Linux has for its command line, in bytes and with the NUL at the end
+	// (COMMAND_LINE_SIZE). The kernel cuts a longer line off.
+	Max = 2048
 )
 
 // operators are words that end a command.

@@ -74,7 +74,7 @@ func (v *interpreter) line(text string) {
 	}
 }
 
-var expansion = regexp.MustCompile(`\$\{([a-z-]+)(:hex)?\}`)
+var expansion = regexp.MustCompile(`\$\{([a-z-]+)(:hex|:hexraw)?\}`)
 
 func (v *interpreter) expand(word string) string {
 	return expansion.ReplaceAllStringFunc(word, func(s string) string {
@@ -82,6 +82,9 @@ func (v *interpreter) expand(word string) string {
 		value := v.settings[parts[1]]
 		if parts[2] == "" {
 			return value
+		}
+		if s == "${mac:hexraw}" {
+			return strings.ReplaceAll(value, ":", "")
 		}
 		var digits []string
 		for _, b := range []byte(value) {

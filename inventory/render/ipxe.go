@@ -194,10 +194,7 @@ func (w *scriptWriter) section(e entry) {
 		w.line("")
 		return
 	}
-	args, err := n.KernelCommandLine()
-	if err == nil {
-		args, err = commandline.InScript(args)
-	}
+	args, before, err := argsOf(n)
 	if err == nil {
 		err = bootable(n)
 	}
@@ -210,6 +207,9 @@ func (w *scriptWriter) section(e entry) {
 	}
 	if len(e.uuids) > 0 {
 		w.line("%s || goto conflict", joined(e.uuids, " || "))
+	}
+	for _, command := range before {
+		w.line("%s", command)
 	}
 	folder := fmt.Sprintf("%s/image/%s/%s", w.base, n.SchematicID, n.TalosVersion)
 	w.line("echo provision: %s boots Talos %s", e.label, n.TalosVersion)

@@ -19,7 +19,7 @@ func Owners(nodes []inventory.Node) map[netip.Addr]string {
 		bmc, _, _ := strings.Cut(n.BMC.Key(), " ")
 		for _, a := range []struct{ text, owner string }{
 			{n.Gateway, "a gateway"}, {n.DNS0, "a DNS server"}, {n.DNS1, "a DNS server"}, {n.NTP, "a time server"},
-			{bmc, "the BMC of " + n.ID()}, {n.IP, n.ID()},
+			{n.VIP, "the virtual IP of " + n.Cluster}, {bmc, "the BMC of " + n.ID()}, {n.IP, n.ID()},
 		} {
 			if ip, err := netip.ParseAddr(a.text); err == nil {
 				owners[ip] = a.owner
@@ -34,7 +34,15 @@ func Taken(nodes []inventory.Node) []netip.Addr {
 	return slices.SortedFunc(maps.Keys(Owners(nodes)), netip.Addr.Compare)
 }
 
-// Reservations reserves the address of each node for the first of its MACs, so that it boots at the
+// reservedCard returns the MAC in interface, or else the first of the node's MACs, or "".
+func reservedCard(n inventory.Node) string {
+	if w, _ := n.Network(); w.Card.MAC() != "" || len(n.MACs) == 0 {
+		return w.Card.MAC()
+	}
+	return n.MACs[0]
+}
+
+// Reservations reserves the address of each node for one of its cards, so that it boots at the
 // address that it will have. Its other ports get addresses from the range, because several ports may be
 // up at the same time. If two nodes claim a MAC or an address, neither gets a reservation.
 func Reservations(subnets []dhcp.Subnet, nodes []inventory.Node, log *slog.Logger) map[string]netip.Addr {
@@ -48,10 +56,10 @@ func Reservations(subnets []dhcp.Subnet, nodes []inventory.Node, log *slog.Logge
 	for _, n := range nodes {
 		ip, err := netip.ParseAddr(n.IP)
 		served := slices.ContainsFunc(subnets, func(s dhcp.Subnet) bool { return s.CIDR.Contains(ip) })
-		if err != nil || len(n.MACs) == 0 || !served {
+		if err != nil || !served {
 			continue
 		}
-		hardware, err := net.ParseMAC(n.MACs[0])
+		hardware, err := net.ParseMAC(reservedCard(n))
 		if err != nil {
 			continue
 		}

@@ -20,8 +20,8 @@ func (c Config) Check(n inventory.Node) inventory.Findings {
 }
 
 var checks = []func(*checker){
-	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).image, (*checker).kubernetes,
-	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).address, (*checker).overlap, (*checker).authority,
+	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
+	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 }
 
 type checker struct {

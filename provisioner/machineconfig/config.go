@@ -23,6 +23,7 @@ type text struct {
 	data   []byte
 	digest string
 	facts  facts
+	inputs *inputs // nil unless the config may depend on the card that boots
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid

@@ -322,8 +322,8 @@ func TestFilesAreWrittenAllOrNone(t *testing.T) {
 	}
 }
 
-// If a node's network card is unknown, no card gets its address. Otherwise all cards would.
-func TestTheNodePatchNeedsToKnowTheCard(t *testing.T) {
+// A node without MACs has a valid config before its boot, and the card that boots gets its address.
+func TestTheNodePatchWorksWithoutMACsWithIPv6AndWithDHCP(t *testing.T) {
 	t.Parallel()
 	patch := generated(t, machineconfig.Cluster{TalosVersion: "v1.13.9"})[machineconfig.NodePatchFile]
 	files := func(node string) map[string]string {
@@ -332,9 +332,13 @@ func TestTheNodePatchNeedsToKnowTheCard(t *testing.T) {
 			"c.yaml":            small, "node.yaml.tmpl": patch,
 		}
 	}
-	contains(t, newSite(t, files("ip: 10.0.0.2\nnetmask: 24\n")).refused(t), "k8s/n1 has no value for interface")
+	booted, err := newSite(t, files("ip: 10.0.0.2/24\n")).render(t).BootedFrom(secondCard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	contains(t, string(booted.Data()), "permanentAddr: "+secondCard)
 	mac := newSite(t, files("ip: fd00::2\nnetmask: 64\ngateway: fd00::1\nmac: 0c:c4:7a:00:00:01\ndns0: '2606:4700:4700::1111'\nntp: fd00::1\n")).render(t)
-	contains(t, string(mac.Data()), "hardwareAddr: 0c:c4:7a:00:00:01", "fd00::2/64", "::/0")
+	contains(t, string(mac.Data()), "permanentAddr: 0c:c4:7a:00:00:01", "fd00::2/64", "::/0")
 	dhcp := string(newSite(t, files("")).render(t).Data())
 	if strings.Contains(dhcp, "interfaces:") || !strings.Contains(dhcp, "hostname: n1") {
 		t.Errorf("a node that asks DHCP gets %s", dhcp)

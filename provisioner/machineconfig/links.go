@@ -3,55 +3,138 @@ package machineconfig
 import (
 	"net/netip"
 	"slices"
+	"strconv"
 
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
-
-	"github.com/talos-provision/provision/inventory"
 )
 
-// links are the addresses that a config gives to interfaces, VLANs, bonds and bridges. Shared
-// addresses are not included, because they move between nodes.
+// links is what a config says about cards, VLANs, bonds and bridges.
 type links struct {
+	all     []link
+	aliases map[string]string // the expression of each LinkAliasConfig, by its name
+	vips    []netip.Addr
+	dhcp    bool           // a link explicitly uses DHCP
+	routed  bool           // a route has a gateway, or routes are learnt by BGP
+	onLink  []netip.Prefix // the networks that are reached without a gateway
+}
+
+// link is one link of a config.
+type link struct {
+	linkRef
+	// virtual means that the config creates the link, on top of those in lower.
+	virtual   bool
+	bond      bool
+	lower     []linkRef
 	addresses []netip.Addr
-	dhcp      bool // a link explicitly uses DHCP
+}
+
+// linkRef means a link by its name or by a deviceSelector.
+type linkRef struct {
+	name     string
+	selector *yaml.Node
 }
 
 // linkKinds are the documents with the addresses of a link, since Talos 1.12.
 var linkKinds = []string{"LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DummyLinkConfig", "WireguardConfig", "VethConfig", "VRFConfig"}
 
 func (l *links) read(kind string, d *yaml.Node) {
+	name := scalar(d, "name")
 	switch {
 	case kind == mainKind:
 		for _, device := range items(find(d, "machine", "network", "interfaces")) {
 			l.readDevice(device)
-			for _, vlan := range items(find(device, "vlans")) {
-				l.readDevice(vlan)
-			}
 		}
 	case kind == "DHCPv4Config", kind == "DHCPv6Config":
 		l.dhcp = true
+		l.all = append(l.all, link{linkRef: linkRef{name: name}})
+	case kind == "BGPInstanceConfig":
+		l.routed = true
+	case kind == "Layer2VIPConfig":
+		l.addVIP(name)
+	case kind == "LinkAliasConfig":
+		if l.aliases == nil {
+			l.aliases = map[string]string{}
+		}
+		l.aliases[name] = scalar(d, "selector", "match")
 	case slices.Contains(linkKinds, kind):
-		for _, address := range items(find(d, "addresses")) {
-			l.add(scalar(address, "address"))
+		one := link{linkRef: linkRef{name: name}, virtual: kind != "LinkConfig", bond: kind == "BondConfig", lower: namedLinks(find(d, "links"))}
+		if parent := scalar(d, "parent"); parent != "" {
+			one.lower = append(one.lower, linkRef{name: parent})
+		}
+		l.add(one, d)
+	}
+}
+
+// readDevice reads an entry of machine.network.interfaces.
+func (l *links) readDevice(d *yaml.Node) {
+	if isTrue(scalar(d, "ignore")) {
+		return
+	}
+	has := func(key string) bool {
+		section := find(d, key)
+		return section != nil && section.Kind == yaml.MappingNode
+	}
+	one := link{
+		linkRef: linkRef{scalar(d, "interface"), find(d, "deviceSelector")},
+		virtual: has("bond") || has("bridge") || has("wireguard") || isTrue(scalar(d, "dummy")), bond: has("bond"),
+		lower: slices.Concat(namedLinks(find(d, "bond", "interfaces")), namedLinks(find(d, "bridge", "interfaces"))),
+	}
+	for _, selector := range items(find(d, "bond", "deviceSelectors")) {
+		one.lower = append(one.lower, linkRef{selector: selector})
+	}
+	l.add(one, d)
+	for _, vlan := range items(find(d, "vlans")) {
+		l.add(link{linkRef: linkRef{name: vlanName(one.name, scalar(vlan, "vlanId"))}, virtual: true, lower: []linkRef{one.linkRef}}, vlan)
+	}
+}
+
+// vlanName returns the name that Talos gives to a VLAN, or "" if that depends on the machine.
+func vlanName(parent, id string) string {
+	number, err := strconv.ParseUint(id, 10, 12)
+	if err != nil || parent == "" {
+		return ""
+	}
+	return nethelpers.VLANLinkName(parent, uint16(number))
+}
+
+// add adds a link with the addresses and routes in d, which may have either form of a config.
+func (l *links) add(one link, d *yaml.Node) {
+	l.dhcp = l.dhcp || isTrue(scalar(d, "dhcp"))
+	l.addVIP(scalar(d, "vip", "ip"))
+	address := func(text string) {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			one.addresses, l.onLink = append(one.addresses, prefix.Addr()), append(l.onLink, prefix)
+		} else if addr, err := netip.ParseAddr(text); err == nil {
+			one.addresses = append(one.addresses, addr)
 		}
 	}
+	address(scalar(d, "cidr"))
+	for _, item := range items(find(d, "addresses")) {
+		address(item.Value + scalar(item, "address"))
+	}
+	for _, route := range items(find(d, "routes")) {
+		if scalar(route, "gateway") != "" {
+			l.routed = true
+		} else if to, err := netip.ParsePrefix(scalar(route, "network") + scalar(route, "destination")); err == nil {
+			l.onLink = append(l.onLink, to)
+		}
+	}
+	l.all = append(l.all, one)
 }
 
-func (l *links) readDevice(device *yaml.Node) {
-	l.dhcp = l.dhcp || isTrue(scalar(device, "dhcp"))
-	l.add(scalar(device, "cidr"))
-	for _, address := range items(find(device, "addresses")) {
-		l.add(address.Value)
+func (l *links) addVIP(text string) {
+	if vip, err := netip.ParseAddr(text); err == nil {
+		l.vips = append(l.vips, vip)
 	}
 }
 
-// add adds an address with or without its prefix length.
-func (l *links) add(text string) {
-	if prefix, err := netip.ParsePrefix(text); err == nil {
-		l.addresses = append(l.addresses, prefix.Addr())
-	} else if addr, err := netip.ParseAddr(text); err == nil {
-		l.addresses = append(l.addresses, addr)
+func namedLinks(list *yaml.Node) []linkRef {
+	refs := make([]linkRef, 0, len(items(list)))
+	for _, name := range items(list) {
+		refs = append(refs, linkRef{name: name.Value})
 	}
+	return refs
 }
 
 func items(list *yaml.Node) []*yaml.Node {
@@ -61,13 +144,31 @@ func items(list *yaml.Node) []*yaml.Node {
 	return list.Content
 }
 
-// address compares the node's ip with the config. ip= and vlan= only apply to the boot from the
-// network. An installed node has the addresses of its config, or those from DHCP. If a config
-// explicitly uses DHCP, it relies on a reservation there.
-func (k *checker) address() {
-	ip, err := netip.ParseAddr(k.node.IP)
-	if l := k.of().facts.links; err != nil || l.dhcp || slices.Contains(l.addresses, ip) {
-		return
+// with returns the links that have an address.
+func (l *links) with(ip netip.Addr) []link {
+	return slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return !slices.Contains(one.addresses, ip) })
+}
+
+// below returns what some links rest on and the config does not create. The machine must have it.
+func (l *links) below(top []link) []linkRef {
+	var queue, found []linkRef
+	for _, one := range top {
+		if queue = append(queue, one.lower...); !one.virtual {
+			queue = append(queue, one.linkRef)
+		}
 	}
-	k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "gives its ip %s (%s) to no interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
+	seen := map[linkRef]bool{{}: true}
+	for ; len(queue) > 0; queue = queue[1:] {
+		ref := queue[0]
+		if seen[ref] {
+			continue
+		}
+		seen[ref] = true
+		if i := slices.IndexFunc(l.all, func(one link) bool { return one.virtual && one.linkRef == ref }); i >= 0 {
+			queue = append(queue, l.all[i].lower...)
+		} else {
+			found = append(found, ref)
+		}
+	}
+	return found
 }

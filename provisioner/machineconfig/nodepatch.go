@@ -1,115 +1,186 @@
 package machineconfig
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/cel"
+	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
 )
 
-// networkPatch is the part of the patch that every version accepts. ip= and vlan= only apply to the
-// boot from the network. Without this patch, a node would use DHCP after it has booted from its
-// disk. A node with an ip needs an interface or a mac for it, because Talos decides which card is
-// the first.
-const networkPatch = `machine:
-  network:
-{{- if has "dns0" }}
-    nameservers: ["{{ .dns0 }}"{{ if has "dns1" }}, "{{ .dns1 }}"{{ end }}]
-{{- end }}
-{{- if has "cidr" }}
-    interfaces:
-{{- if and (has "macs") (not (has "interface")) }}
-    - deviceSelector: {hardwareAddr: "{{ index .macs 0 }}"}
-{{- else }}
-    - interface: {{ .interface }}
-{{- end }}
-{{- if has "vlan" }}
-      vlans:
-      - vlanId: {{ .vlan }}
-        addresses: ["{{ .cidr }}"]
-{{- if has "gateway" }}
-        routes: [{network: "{{ .defaultRoute }}", gateway: "{{ .gateway }}"}]
-{{- end }}
-{{- else }}
-      addresses: ["{{ .cidr }}"]
-{{- if has "gateway" }}
-      routes: [{network: "{{ .defaultRoute }}", gateway: "{{ .gateway }}"}]
-{{- end }}
-{{- end }}
-{{- end }}
-{{- if has "ntp" }}
-  time:
-    servers: ["{{ .ntp }}"]
-{{- end }}
-`
-
-const hostnameOld = `    hostname: {{ .name }}
-`
-
-// Since Talos 1.12, the hostname has its own document.
-const hostnameNew = `---
-apiVersion: v1alpha1
-kind: HostnameConfig
-auto: "off"
-hostname: {{ .name }}
-`
-
-// Since Talos 1.14, the network is in documents too. Values in them must not also be in
-// machine.network. A card for which only the MAC is known gets a name for these documents.
-const networkDocuments = `{{- if has "dns0" }}---
-apiVersion: v1alpha1
-kind: ResolverConfig
-nameservers:
-- address: "{{ .dns0 }}"
-{{- if has "dns1" }}
-- address: "{{ .dns1 }}"
-{{- end }}
-{{ end }}
-{{- if has "cidr" }}{{ $link := "net0" }}---
-apiVersion: v1alpha1
-{{- if and (has "macs") (not (has "interface")) }}
-kind: LinkAliasConfig
-name: net0
-selector:
-  match: mac(link.permanent_addr) == "{{ index .macs 0 }}"
----
-apiVersion: v1alpha1
-{{- else }}{{ $link = .interface }}
-{{- end }}
-kind: LinkConfig
-name: {{ $link }}
-up: true
-{{- if has "vlan" }}
----
-apiVersion: v1alpha1
-kind: VLANConfig
-name: {{ $link }}.{{ .vlan }}
-vlanID: {{ .vlan }}
-parent: {{ $link }}
-up: true
-{{- end }}
-addresses:
-- address: "{{ .cidr }}"
-{{- if has "gateway" }}
-routes:
-- gateway: "{{ .gateway }}"
-{{- end }}
-{{ end }}
-{{- if has "ntp" }}---
-apiVersion: v1alpha1
-kind: TimeSyncConfig
-ntp:
-  servers: ["{{ .ntp }}"]
-{{ end }}`
-
-const patchHead = `# What differs from node to node, filled in from the inventory: name, address, DNS and time servers.
-`
-
-// nodePatch returns a patch template with the name and network of a node.
+// nodePatch returns a patch template with what differs between nodes. Kernel arguments only apply
+// to the boot from the network, so without this patch an installed node would use DHCP.
 func nodePatch(contract *config.VersionContract) []byte {
-	const network = "machine:\n  network:\n"
+	return fmt.Appendf(nil, `# This patch is made from the inventory for each node. It sets the hostname, the card or bond,
+# VLAN, MTU, address, gateway, virtual IP, DNS and time servers, and the install disk.
+# The version is the one that the configs beside it were generated for. An upgrade leaves it as it is.
+# Put your own settings into another file of configPatches.
+{{ nodePatch "v%d.%d" }}
+`, contract.Major, contract.Minor)
+}
+
+// generatedPatch collects the settings of one node. Talos moves them from the section machine into
+// documents of their own, version by version, and refuses a config that has one in both places.
+type generatedPatch struct {
+	Machine struct {
+		Network struct {
+			Hostname    string             `yaml:"hostname,omitempty"`
+			Nameservers []string           `yaml:"nameservers,omitempty"`
+			Interfaces  []*v1alpha1.Device `yaml:"interfaces,omitempty"`
+		} `yaml:"network,omitempty"`
+		Time struct {
+			Servers []string `yaml:"servers,omitempty"`
+		} `yaml:"time,omitempty"`
+		Install struct {
+			Disk     string `yaml:"disk,omitempty"`
+			Image    string `yaml:"image,omitempty"`
+			Selector struct {
+				Patch string `yaml:"$patch"`
+			} `yaml:"diskSelector,omitempty"`
+		} `yaml:"install,omitempty"`
+	} `yaml:"machine"`
+
+	documents []any
+}
+
+// generatePatch is the template function nodePatch. base is the config that will be patched.
+func generatePatch(n inventory.Node, base Config, version string) (string, error) {
+	contract, err := config.ParseContractFromVersion(version)
+	if err != nil {
+		return "", errors.New(`nodePatch takes a version of Talos, like "v1.14"`)
+	}
+	w, err := networkOf(n)
+	if err != nil {
+		return "", err
+	}
+	if !base.ControlPlane() {
+		w.VIP = netip.Addr{}
+	}
+	var p generatedPatch
+	p.hostname(n.Name, contract)
 	if contract.HostDNSMultidocConfig() {
-		return []byte(patchHead + networkDocuments + hostnameNew)
+		p.serverDocuments(w)
+		err = p.linkDocuments(w)
+	} else {
+		p.servers(w)
+		err = p.device(w)
 	}
-	if contract.MultidocNetworkConfigSupported() {
-		return []byte(patchHead + networkPatch + hostnameNew)
+	if err := errors.Join(err, p.installDisk(n, base, contract)); err != nil {
+		return "", err
 	}
-	return []byte(patchHead + network + hostnameOld + networkPatch[len(network):])
+	return p.encode()
+}
+
+func (p *generatedPatch) encode() (string, error) {
+	parts := make([][]byte, 0, 1+len(p.documents))
+	for _, d := range append([]any{p}, p.documents...) {
+		part, err := yaml.Marshal(d)
+		if err != nil {
+			return "", err
+		}
+		if string(part) != "machine: {}\n" {
+			parts = append(parts, part)
+		}
+	}
+	return string(bytes.Join(parts, []byte("---\n"))), nil
+}
+
+func (p *generatedPatch) hostname(name string, contract *config.VersionContract) {
+	if !contract.MultidocNetworkConfigSupported() {
+		p.Machine.Network.Hostname = name
+		return
+	}
+	d := network.NewHostnameConfigV1Alpha1()
+	d.ConfigAuto, d.ConfigHostname = new(nethelpers.AutoHostnameKindOff), name
+	p.documents = append(p.documents, d)
+}
+
+// servers sets the DNS and time servers up to Talos 1.13.
+func (p *generatedPatch) servers(w inventory.Network) {
+	for _, server := range w.DNS {
+		if server.IsValid() {
+			p.Machine.Network.Nameservers = append(p.Machine.Network.Nameservers, server.String())
+		}
+	}
+	if w.NTP != "" {
+		p.Machine.Time.Servers = []string{w.NTP}
+	}
+}
+
+// serverDocuments sets the DNS and time servers since Talos 1.14.
+func (p *generatedPatch) serverDocuments(w inventory.Network) {
+	resolver := network.NewResolverConfigV1Alpha1()
+	for _, server := range w.DNS {
+		if server.IsValid() {
+			resolver.ResolverNameservers = append(resolver.ResolverNameservers, network.NameserverConfig{Address: meta.Addr{Addr: server}})
+		}
+	}
+	if len(resolver.ResolverNameservers) > 0 {
+		p.documents = append(p.documents, resolver)
+	}
+	if w.NTP != "" {
+		d := network.NewTimeSyncConfigV1Alpha1()
+		d.TimeNTP = &network.NTPConfig{Servers: []string{w.NTP}}
+		p.documents = append(p.documents, d)
+	}
+}
+
+// installDisk sets the disk in the form that the base config uses. If that says nothing about the
+// installation, the installer is named too.
+func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *config.VersionContract) (err error) {
+	if n.InstallDisk == "" {
+		return nil
+	}
+	install, image := base.Install(), ""
+	if !install.Given {
+		image = InstallerImage(n.TalosVersion, n.SchematicID, n.SecureBoot)
+	}
+	d := runtime.NewUnattendedInstallConfigV1Alpha1()
+	switch {
+	case slices.Contains(base.Kinds(), d.Kind()):
+	case !install.Given && contract.UnattendedInstallConfig():
+		d.Installer.Image, d.ProvisioningSpec.Wipe = image, new(false) // as talosctl gen config writes it
+	default:
+		p.Machine.Install.Disk, p.Machine.Install.Image = n.InstallDisk, image
+		if install.Selector != nil { // it would have priority over the disk
+			p.Machine.Install.Selector.Patch = "delete"
+		}
+		return nil
+	}
+	d.ProvisioningSpec.DiskSelector.Match, err = cel.ParseBooleanExpression(matchOfPath(n.InstallDisk), celenv.DiskLocator())
+	p.documents = append(p.documents, d)
+	return err
+}
+
+// matchOfPath returns the expression that selects the disk with a path.
+func matchOfPath(path string) string {
+	if strings.HasPrefix(path, "/dev/disk/") {
+		return fmt.Sprintf("%q in disk.symlinks", path)
+	}
+	return fmt.Sprintf("disk.dev_path == %q", path)
+}
+
+// useNodePatch is the remedy for a config that lacks what the inventory says.
+const useNodePatch = `let the inventory set it: the whole of ` + NodePatchFile + ` can be {{ nodePatch "VERSION" }}, with the version of Talos that the configs were generated for`
+
+// inventoryDisk refuses a config that would overwrite another disk than the inventory names.
+func (k *checker) inventoryDisk() {
+	i, disk := k.Install(), k.node.InstallDisk
+	if disk == "" || !i.Given || i.Selector == nil && i.Disk == disk || i.Match == matchOfPath(disk) {
+		return
+	}
+	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, and installDisk is %s (%s)", i.says(), disk, k.node.Origin("installDisk"))
 }

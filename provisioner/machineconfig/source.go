@@ -17,7 +17,9 @@ type Source struct {
 	// contains them.
 	Inventory string
 
-	trace *trace // set when many nodes are checked
+	trace  *trace  // set when many nodes are checked
+	inputs *inputs // set when the files are kept for Config.BootedFrom
+	base   Config  // set while the patches for this config are read
 }
 
 // Render returns the config of a node, ready to be sent. It is the config from Read after the
@@ -28,7 +30,7 @@ type Source struct {
 // The error is a *Problem with the place of the error. Each call reads the files again. Compare
 // Digest to see whether they have changed.
 func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
-	c, parts, err := s.read(n)
+	c, parts, err := s.readKeeping(n)
 	if err != nil || len(parts) == 0 {
 		return Config{}, false, err
 	}
@@ -64,6 +66,7 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 		return Config{}, nil, problem(n, "machineConfig", inventory.RuleConfigSyntax, "", "%s: %w", filePlace(file, err), bare(err))
 	}
 	parts = []part{{"machineConfig", file, data}}
+	s.base = c
 	patches, err := s.patches(n)
 	if err == nil && len(patches) > 0 {
 		c, err = c.patch(n, patches)
@@ -91,7 +94,7 @@ func (s Source) Talosconfig(n inventory.Node) (path string, ok bool, err error) 
 func (s Source) path(n inventory.Node, field, written string) (string, error) {
 	name := written
 	if strings.Contains(written, "{{") {
-		filled, err := fill(field, []byte(written), n)
+		filled, err := fill(field, []byte(written), n, Config{})
 		if err != nil {
 			return "", problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "the path: %w", bare(err))
 		}
@@ -109,7 +112,7 @@ func (s Source) content(n inventory.Node, field, file string) ([]byte, error) {
 	if err != nil || filepath.Ext(file) != ".tmpl" {
 		return data, err
 	}
-	filled, err := s.trace.fill(file, data, n)
+	filled, err := s.trace.fill(file, data, forTemplate(n, data), s.base)
 	if err != nil {
 		return nil, problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "%s: %w", filePlace(file, err), bare(err))
 	}
@@ -118,7 +121,7 @@ func (s Source) content(n inventory.Node, field, file string) ([]byte, error) {
 
 // readPlain reads a file that a field names. It must not be encrypted.
 func (s Source) readPlain(n inventory.Node, field, file string) ([]byte, error) {
-	data, err := readFile(file)
+	data, err := s.inputs.readFile(file)
 	s.trace.read(file, data, err)
 	if err != nil {
 		return nil, problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)

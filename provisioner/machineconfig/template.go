@@ -43,10 +43,10 @@ func derive(values map[string]any, n inventory.Node) {
 		values["cidr"] = fmt.Sprintf("%s/%d", n.IP, bits)
 	}
 	if gateway, err := netip.ParseAddr(n.Gateway); err == nil {
-		values["defaultRoute"] = "0.0.0.0/0"
-		if gateway.Is6() {
-			values["defaultRoute"] = "::/0"
-		}
+		values["defaultRoute"] = defaultRoute(gateway)
+	}
+	if w, err := networkOf(n); err == nil && n.IP != "" {
+		values["link"] = w.Link()
 	}
 }
 
@@ -58,16 +58,21 @@ func labels(n inventory.Node) map[string]string {
 }
 
 // fill executes a template with a node's values. The error is an atLine, and only contains names
-// from the template.
-func fill(name string, text []byte, n inventory.Node) ([]byte, error) {
-	return fillWithin(newBudget(maxFilling), name, text, n)
+// from the template. For a patch, base is the config that it applies to.
+func fill(name string, text []byte, n inventory.Node, base Config) ([]byte, error) {
+	return fillWithin(newBudget(maxFilling), name, text, n, base)
 }
 
-func fillWithin(b *budget, name string, text []byte, n inventory.Node) ([]byte, error) {
+func fillWithin(b *budget, name string, text []byte, n inventory.Node, base Config) ([]byte, error) {
 	values := valuesOf(n)
 	functions := b.functions()
 	// has reports whether the inventory sets a value.
 	functions["has"] = func(key string) bool { _, there := values[key]; return there }
+	var patchErr error
+	functions["nodePatch"] = func(version string) (patch string, _ error) {
+		patch, patchErr = generatePatch(n, base, version)
+		return patch, patchErr
+	}
 	t, err := template.New(name).Option("missingkey=error").Funcs(functions).Parse(string(text))
 	if err == nil {
 		err = b.watch(t)
@@ -80,6 +85,9 @@ func fillWithin(b *budget, name string, text []byte, n inventory.Node) ([]byte, 
 	switch {
 	case b.spent != nil:
 		return nil, b.spent
+	case patchErr != nil:
+		line, _ := lineIn(name, err)
+		return nil, hinted{atLine{line, patchErr.Error()}, "correct or remove it"}
 	case err != nil:
 		return nil, misfilled(name, err, values, n)
 	}

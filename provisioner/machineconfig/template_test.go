@@ -31,7 +31,7 @@ func TestATemplateThatNeverEndsIsRefusedWithItsLine(t *testing.T) {
 	for name, text := range endless {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, err := fillWithin(newBudget(50*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"})
+			out, err := fillWithin(newBudget(50*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
 			var at atLine
 			if !errors.As(err, &at) || at.line != 2 || hintOf(err) != "correct the loop there" {
 				t.Errorf("%d bytes, %v; want it refused in line 2", len(out), err)
@@ -44,7 +44,7 @@ func TestWhatATemplateMakesMayBeAsLargeAsTalosTakesIt(t *testing.T) {
 	t.Parallel()
 	for size, want := range map[int]bool{maxConfig: true, maxConfig + 1: false} {
 		text := "{{ range 4 }}" + strings.Repeat("#", size/4) + "{{ end }}" + strings.Repeat("#", size%4)
-		out, err := fill("c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"})
+		out, err := fill("c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
 		if (err == nil) != want || want && len(out) != size {
 			t.Errorf("%d bytes: %d came out, %v", size, len(out), err)
 		}
@@ -75,7 +75,7 @@ func TestAFileThatIsNotReadIsToldWithWhatHelps(t *testing.T) {
 func TestFunctionsOfTemplatesMakeWhatTheyAreKnownFor(t *testing.T) {
 	t.Parallel()
 	const text = `{{ printf "%s-%03d %v %*d" .name 7 .macs 4 1 }} {{ print "a" 1 2 }} {{ html "<b>" }} {{ js "'" }} {{ urlquery "a b" }} {{ println "x" }}`
-	out, err := fill("x", []byte(text), inventory.Node{Name: "n1", MACs: []string{"52:54:00:00:00:01"}})
+	out, err := fill("x", []byte(text), inventory.Node{Name: "n1", MACs: []string{"52:54:00:00:00:01"}}, Config{})
 	if want := "n1-007 [52:54:00:00:00:01]    1 a1 2 &lt;b&gt; \\' a+b x\n"; err != nil || string(out) != want {
 		t.Errorf("%q, %v; want %q", out, err, want)
 	}
@@ -92,7 +92,7 @@ func FuzzTemplate(f *testing.F) {
 	n := inventory.Node{Name: "n1", Cluster: "k8s", MACs: []string{"52:54:00:00:00:01"}, Labels: map[string]string{"role": "x"}}
 	f.Fuzz(func(t *testing.T, text string) {
 		begun := time.Now()
-		out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n)
+		out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n, Config{})
 		if len(out) > maxConfig || err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%d bytes, %v", len(out), err)
 		}

@@ -3,9 +3,11 @@ package talos
 import (
 	"context"
 	"math"
+	"net/netip"
 	"slices"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 )
 
@@ -19,6 +21,10 @@ type Link struct {
 	MAC string
 	// Carrier means that the link is up and has a cable with a switch at its other end.
 	Carrier bool
+	// Down means that Talos has not switched the link on, so that its cable cannot be seen.
+	Down bool
+	// Addresses are filled in only by Prober.Links.
+	Addresses []netip.Addr
 	// Speed is in Mbit/s, or 0 if it is unknown.
 	Speed  int
 	Driver string
@@ -37,6 +43,9 @@ func (p Prober) Links(ctx context.Context, host string) ([]Link, error) {
 	}
 	defer session.Close()
 	links, err := readLinks(ctx, session)
+	if err == nil {
+		err = readAddresses(ctx, session, links)
+	}
 	if err != nil {
 		return nil, callError(ctx, "listing the links", host, err)
 	}
@@ -55,6 +64,20 @@ func (a Admin) Links(ctx context.Context, host string) ([]Link, error) {
 	return links, err
 }
 
+// readAddresses adds their addresses to the links.
+func readAddresses(ctx context.Context, c *session, links []Link) error {
+	list, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the addresses", err)
+	}
+	for r := range list.All() {
+		if i := slices.IndexFunc(links, func(l Link) bool { return l.Name == r.TypedSpec().LinkName }); i >= 0 {
+			links[i].Addresses = append(links[i].Addresses, r.TypedSpec().Address.Addr())
+		}
+	}
+	return nil
+}
+
 func readLinks(ctx context.Context, c *session) ([]Link, error) {
 	list, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
 	if err != nil {
@@ -66,6 +89,7 @@ func readLinks(ctx context.Context, c *session) ([]Link, error) {
 		link := Link{
 			Name: r.Metadata().ID(), AltNames: slices.Collect(network.AllLinkAliases(r)),
 			Carrier: spec.LinkState, Driver: spec.Driver, Physical: spec.Physical(),
+			Down: spec.Flags&nethelpers.LinkFlags(nethelpers.LinkUp) == 0,
 		}
 		if !isZero(spec.PermanentAddr) {
 			link.MAC = spec.PermanentAddr.String()

@@ -1,0 +1,89 @@
+package machineconfig
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/meta"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/schematic"
+)
+
+// network compares the config with the network that the node boots with. Kernel arguments only
+// apply to the boot from the network. An installed node has what its config says, or uses DHCP.
+func (k *checker) network() {
+	w, err := k.node.Network()
+	if err != nil {
+		return // the inventory reports it
+	}
+	l := &k.of().facts.links
+	k.address(w, l)
+	k.bonds(w, l)
+	k.vip(w, l)
+	const longest = 15 // IFNAMSIZ without its NUL
+	for _, one := range l.all {
+		if one.virtual && len(one.name) > longest {
+			k.fail(inventory.RuleConfigLink, "shorten it, or "+useNodePatch, "creates the link %s, whose name has more than the %d characters that Linux takes", one.name, longest)
+		}
+	}
+}
+
+// address checks the address and the route. A config that explicitly uses DHCP relies on a
+// reservation there.
+func (k *checker) address(w inventory.Network, l *links) {
+	switch {
+	case !w.Address.IsValid() || l.dhcp:
+	case len(l.with(w.Address.Addr())) == 0:
+		k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "gives its ip %s (%s) to no interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
+	case !l.routed && k.node.Install:
+		k.warn(inventory.RuleNoRoute, "set gateway in the inventory, or add a route to a config of your own", "has a fixed address and no route: the node cannot pull its installer from another network")
+	case l.routed && w.GatewayNeedsRoute() && !slices.ContainsFunc(l.onLink, func(p netip.Prefix) bool { return p.Contains(w.Gateway) }):
+		k.warn(inventory.RuleNoRoute, "add a route to "+hostRoute(w.Gateway).String()+", or "+useNodePatch, "has no route to the gateway %s, so Linux refuses the default route", w.Gateway)
+	}
+}
+
+var bondName = regexp.MustCompile(`^bond\d+(\.\d+)?$`)
+
+// bonds reports a bond that the installed node would not have.
+func (k *checker) bonds(w inventory.Network, l *links) {
+	if k.imageHasBond() {
+		return
+	}
+	const hint = "define the bond in the config, or describe it with the key bond and " + useNodePatch
+	report := k.fail
+	if id := k.node.SchematicID; w.Bond == nil && k.node.Schematic == nil && id != "" && id != schematic.Vanilla {
+		report = k.warn // only the factory knows the arguments of this image
+	}
+	for _, ref := range l.below(l.all) {
+		if bondName.MatchString(ref.name) || w.Bond != nil && ref.name == w.Bond.Name {
+			report(inventory.RuleConfigLink, hint, "uses %s without defining it: the installed node would have no network there", ref.name)
+			return
+		}
+	}
+	if w.Bond != nil && !slices.ContainsFunc(l.all, func(one link) bool { return one.bond }) {
+		k.warn(inventory.RuleConfigLink, hint, "has no bond, although the inventory gives the node %s", w.Bond.Name)
+	}
+}
+
+// imageHasBond reports whether the installed system may get a bond from elsewhere than its config.
+func (k *checker) imageHasBond() bool {
+	var image schematic.Customization
+	if k.node.Schematic != nil {
+		image = k.node.Schematic.Customization
+	}
+	return slices.ContainsFunc(image.Meta, func(m schematic.Meta) bool { return m.Key == meta.MetalNetworkPlatformConfig }) ||
+		slices.ContainsFunc(slices.Concat(k.Install().ExtraArgs, image.ExtraKernelArgs), func(arg string) bool { return strings.HasPrefix(arg, "bond=") })
+}
+
+func (k *checker) vip(w inventory.Network, l *links) {
+	switch {
+	case !w.VIP.IsValid() || !k.ControlPlane():
+	case !slices.Contains(l.vips, w.VIP):
+		k.warn(inventory.RuleConfigAddress, "add it to the config, or give the node an ip and "+useNodePatch, "lacks the virtual IP %s (%s)", w.VIP, k.node.Origin("vip"))
+	case w.Address.IsValid() && !w.Address.IsSingleIP() && !w.Address.Contains(w.VIP):
+		k.warn(inventory.RuleConfigAddress, "choose a free address in that network", "has the virtual IP %s (%s) outside of the node's network %s", w.VIP, k.node.Origin("vip"), w.Address.Masked())
+	}
+}
