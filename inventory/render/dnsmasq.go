@@ -22,6 +22,9 @@ type DNSMasq struct {
 	Subnets []Subnet
 	// TFTPRoot is the folder for dnsmasq with the iPXE binaries and the script.
 	TFTPRoot string
+	// TFTPSinglePort answers from port 69. TFTPBlockSize limits the blocks, unless it is 0.
+	TFTPSinglePort bool
+	TFTPBlockSize  int
 	// Script is the iPXE script, either as a file name below TFTPRoot or as an http:// URL.
 	Script string
 	// Authoritative refuses clients that ask for unknown addresses.
@@ -109,6 +112,13 @@ func (d DNSMasq) Render() (string, error) {
 	line("enable-tftp")
 	line("tftp-root=%s", d.TFTPRoot)
 	line("tftp-max=500")
+	if d.TFTPSinglePort {
+		line("tftp-single-port")
+	}
+	if d.TFTPBlockSize > 0 {
+		const headers = 32 // of IPv4, UDP and TFTP
+		line("tftp-mtu=%d", d.TFTPBlockSize+headers)
+	}
 	return b.String(), nil
 }
 

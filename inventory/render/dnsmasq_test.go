@@ -116,3 +116,12 @@ func TestWhatADNSMasqConfigurationCannotHoldIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDNSMasqGetsTheSettingsOfTFTP(t *testing.T) {
+	t.Parallel()
+	d := reference()
+	d.TFTPSinglePort, d.TFTPBlockSize = true, 1388
+	if got, err := d.Render(); !strings.Contains(got, "\ntftp-single-port\ntftp-mtu=1420\n") {
+		t.Errorf("%v\n%s", err, got)
+	}
+}

@@ -16,16 +16,6 @@ import (
 	"time"
 )
 
-// The opcodes of RFC 1350 and RFC 2347.
-const (
-	opRead    = 1
-	opWrite   = 2
-	opData    = 3
-	opAck     = 4
-	opError   = 5
-	opOptions = 6
-)
-
 // client is a TFTP client port. It builds and reads packets byte by byte.
 type client struct {
 	t    testing.TB
@@ -77,7 +67,7 @@ func (c *client) ack(block uint16) { c.t.Helper(); c.reply(opAck, block, "") }
 // receive waits for a packet and returns its opcode and the rest.
 func (c *client) receive(within time.Duration) (uint16, []byte, error) {
 	_ = c.conn.SetReadDeadline(time.Now().Add(within))
-	b := make([]byte, 70_000)
+	b := make([]byte, 2048)
 	n, from, err := c.conn.ReadFromUDPAddrPort(b)
 	if err != nil {
 		return 0, nil, err
@@ -183,7 +173,7 @@ func serve(t testing.TB, change ...func(*Options)) *boot {
 		}
 	}
 	o := Options{
-		Listen: "127.0.0.1:0", IPXEDir: b.folder, OnTransfer: func(t Transfer) { b.transfers <- t },
+		Listen: "127.0.0.1:0", SinglePort: true, IPXEDir: b.folder, OnTransfer: func(t Transfer) { b.transfers <- t },
 		Autoexec: func(local netip.Addr) string { return "#!ipxe\nchain http://" + local.String() + "/\n" },
 	}
 	for _, c := range change {

@@ -24,6 +24,12 @@ type Options struct {
 	// MaxPerClient limits the transfers at the same time to one address. 0 means 8. It does not
 	// apply to loopback, where many machines may share one address.
 	MaxPerClient int
+	// SinglePort answers from the port of Listen instead of a new one for each transfer. Such answers
+	// pass firewalls and NAT.
+	SinglePort bool
+	// BlockSize limits the blocks, in bytes. 0 means 1,468. The MTU of the interface limits them too, but
+	// never to less than 512.
+	BlockSize int
 	// Timeout is how long to wait before a packet is sent again. 0 means 1 s.
 	Timeout time.Duration
 	// OnTransfer is called at the end of every transfer, from several goroutines.
@@ -62,6 +68,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.MaxPerClient <= 0 {
 		o.MaxPerClient = defaultMaxPerClient
+	}
+	if o.BlockSize <= 0 || o.BlockSize > largestBlock {
+		o.BlockSize = largestBlock
 	}
 	if o.Timeout <= 0 {
 		o.Timeout = defaultTimeout

@@ -22,29 +22,28 @@ import (
 	"github.com/talos-provision/provision/pxe/bootfile"
 )
 
-// Server serves TFTP on one well-known port, and each file from its own port. Call New, Listen and
-// Serve in this order. Close is for a server that is not served.
+// Server serves TFTP on one well-known port. Call New, Listen and Serve in this order.
+// Close is for a server that is not served.
 type Server struct {
 	options  Options
 	store    store
 	places   places
 	refusals rate.Sometimes
+	silences *rate.Limiter // of warnings, which strangers can cause
 
 	mu   sync.Mutex
 	conn *net.UDPConn // the well-known port
 }
 
 const (
-	// largestBlock fills one Ethernet frame: 1,500 bytes without the IPv4, UDP and TFTP headers.
-	// Many PXE ROMs cannot handle fragments.
-	largestBlock = 1468
+	// frameOverhead is the size of the IPv4, UDP and TFTP headers.
+	frameOverhead = 20 + 8 + headerSize
+	// largestBlock fills one Ethernet frame. Many PXE ROMs cannot handle fragments.
+	largestBlock = 1500 - frameOverhead
 	// retries is how often a packet is repeated before the client counts as gone.
 	retries = 8
 	// socketBuffer is large enough for the requests of many machines that start at once.
 	socketBuffer = 4 << 20
-	// farewell is how long the server waits for transfers at its end. A transfer to a silent client
-	// ends later, after its last repetition.
-	farewell = time.Second
 )
 
 // The errors for clients. Strangers can read them, so they contain no path of this host.
@@ -65,6 +64,7 @@ func New(o Options) (*Server, error) {
 		store:    store{dir: o.IPXEDir},
 		places:   places{most: o.MaxTransfers, mostPerClient: o.MaxPerClient},
 		refusals: rate.Sometimes{Interval: 10 * time.Second},
+		silences: rate.NewLimiter(rate.Every(10*time.Second), 20),
 	}, nil
 }
 
@@ -125,45 +125,35 @@ func (s *Server) Serve(ctx context.Context) error {
 		return errors.New("serve TFTP: not listening; call Listen first")
 	}
 	s.options.Log.Info("TFTP is served", "address", conn.LocalAddr())
-	server := pin.NewServer(func(requested string, to io.ReaderFrom) error { return s.send(ctx, requested, to) }, nil)
-	server.SetTimeout(s.options.Timeout)
-	server.SetRetries(retries)
-	server.SetBackoff(func(int) time.Duration { return 0 }) // the timeout was long enough
-	server.SetBlockSize(largestBlock)
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(conn) }()
-	select {
-	case err := <-ended:
-		return errors.Join(fmt.Errorf("serve TFTP: the server ended by itself: %w; restart it", err), s.Close())
-	case <-ctx.Done():
+	serving, stop := context.WithCancel(ctx)
+	context.AfterFunc(serving, func() { _ = conn.SetReadDeadline(time.Now()) })
+	var running sync.WaitGroup
+	s.dispatch(serving, conn, &running)
+	stop()
+	running.Wait()
+	if ctx.Err() == nil {
+		return errors.New("serve TFTP: its port was closed; restart it")
 	}
-	quiet := make(chan struct{})
-	go func() {
-		defer close(quiet)
-		server.Shutdown()
-	}()
-	select {
-	case <-quiet:
-	case <-time.After(farewell):
-	}
-	return <-ended
+	return s.Close()
 }
 
 // send answers one read request, and tells how it ended.
-func (s *Server) send(ctx context.Context, requested string, to io.ReaderFrom) error {
-	client := to.(pin.OutgoingTransfer).RemoteAddr()
-	t := Transfer{Requested: printable(requested), Client: unmap(&client), Started: time.Now()}
-	if local, ok := netip.AddrFromSlice(to.(pin.RequestPacketInfo).LocalIP()); ok {
-		t.Local = local.Unmap()
+func (s *Server) send(ctx context.Context, c *session, requested string, to io.ReaderFrom) error {
+	t := Transfer{Requested: printable(requested), Client: c.client, Local: c.local, Started: time.Now()}
+	answer := s.transfer(&t, requested, to)
+	switch {
+	case answer != nil && ctx.Err() != nil:
+		t.Outcome, t.Error = Failed, errStopping.Error()
+	case t.Outcome == Failed:
+		t.Diagnosis = s.diagnosis(c.acknowledged.Load())
 	}
-	answer := s.transfer(ctx, &t, requested, to)
 	t.Duration = time.Since(t.Started)
 	s.tell(t)
 	return answer
 }
 
 // transfer sends the requested file. Its error is sent to the client.
-func (s *Server) transfer(ctx context.Context, t *Transfer, requested string, to io.ReaderFrom) error {
+func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error {
 	if !s.places.enter(t.Client.Addr()) {
 		t.Outcome, t.Error = Refused, "too many transfers at one time"
 		return errBusy
@@ -179,7 +169,7 @@ func (s *Server) transfer(ctx context.Context, t *Transfer, requested string, to
 	}
 	t.Size = int64(len(content))
 	to.(pin.OutgoingTransfer).SetSize(t.Size)
-	t.Sent, err = to.ReadFrom(&whileServed{bytes.NewReader(content), ctx.Done()})
+	t.Sent, err = to.ReadFrom(bytes.NewReader(content))
 	t.Outcome = outcome(t.Sent, err)
 	if err != nil {
 		t.Error = printable(err.Error())
@@ -197,21 +187,6 @@ func (s *Server) content(requested string, local netip.Addr) ([]byte, error) {
 		return []byte(s.options.Autoexec(local)), nil
 	}
 	return s.store.read(name)
-}
-
-// whileServed is a file whose transfer ends with the server.
-type whileServed struct {
-	io.Reader
-	stopping <-chan struct{}
-}
-
-func (r *whileServed) Read(b []byte) (int, error) {
-	select {
-	case <-r.stopping:
-		return 0, errStopping
-	default:
-		return r.Reader.Read(b)
-	}
 }
 
 func unmap(a *net.UDPAddr) netip.AddrPort {

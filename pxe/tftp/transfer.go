@@ -42,16 +42,18 @@ type Transfer struct {
 	Outcome    Outcome
 	// Error describes an outcome other than Done. It may be empty.
 	Error string
+	// Diagnosis says what to check if the client fell silent. Otherwise it is empty.
+	Diagnosis string
 }
 
-// outcome derives the result from the error. An error that is neither a timeout nor the end of the
-// server is an ERROR packet of the client.
+// outcome derives the result from the error. An error that is not a timeout is an ERROR packet
+// of the client.
 func outcome(sent int64, err error) Outcome {
 	var silence net.Error
 	switch {
 	case err == nil:
 		return Done
-	case errors.As(err, &silence), errors.Is(err, errStopping):
+	case errors.As(err, &silence):
 		return Failed
 	case sent == 0:
 		return Probed
@@ -59,18 +61,28 @@ func outcome(sent int64, err error) Outcome {
 	return Aborted
 }
 
+// diagnosis explains a transfer that timed out.
+func (s *Server) diagnosis(acknowledged bool) string {
+	switch {
+	case acknowledged:
+		return "a TFTP transfer began and then stalled: if a tunnel or a firewall on the way drops large packets, lower tftp.blockSize"
+	case s.options.SinglePort:
+		return "a TFTP request arrived, but the answer was never acknowledged: check the route back, and that each firewall lets UDP from port 69 through"
+	}
+	return "a TFTP request arrived, but the answer was never acknowledged: if a firewall or NAT is on the way, set tftp.singlePort to true"
+}
+
 // tell logs and reports a finished transfer.
 func (s *Server) tell(t Transfer) {
-	log := s.options.Log.Debug
-	if t.Outcome == Failed && t.Sent > 0 { // a client that never answered is not our failure
-		log = s.options.Log.Warn
+	if t.Diagnosis != "" && s.silences.Allow() {
+		s.options.Log.Warn(t.Diagnosis, "client", t.Client, "requested", t.Requested, "sent", t.Sent)
 	}
 	if t.Outcome == Refused {
 		s.refusals.Do(func() {
 			s.options.Log.Warn("TFTP requests are refused: too many transfers at one time; raise the limits if these are all real machines", "client", t.Client.Addr())
 		})
 	}
-	log("TFTP transfer", "client", t.Client, "requested", t.Requested, "outcome", t.Outcome, "sent", t.Sent, "size", t.Size, "duration", t.Duration, "error", t.Error)
+	s.options.Log.Debug("TFTP transfer", "client", t.Client, "requested", t.Requested, "outcome", t.Outcome, "sent", t.Sent, "size", t.Size, "duration", t.Duration, "error", t.Error)
 	if s.options.OnTransfer != nil {
 		s.options.OnTransfer(t)
 	}
