@@ -62,7 +62,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 			_, _ = w.Write([]byte(page))
 		}, 2, []string{"status 500 Internal Server Error", "try again later"}},
 		{"unknown schematic", http.NotFound, 1, []string{"status 404 Not Found", "check talosVersion and schematicID"}},
-		{"payment required", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusPaymentRequired) }, 1, []string{"status 402", "open the URL"}},
+		{"payment required", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusPaymentRequired) }, 1, []string{"status 402", "check assets.factory"}},
 		{"redirect to a login page", func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/login" {
 				http.Redirect(w, r, "/login?secret=1", http.StatusFound)

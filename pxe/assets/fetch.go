@@ -18,7 +18,7 @@ import (
 func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 	url := c.URL(ref)
 	start := time.Now()
-	delay := c.opts.RetryDelay
+	retry := backoff{attempts: c.opts.Attempts, delay: c.opts.RetryDelay}
 	for attempt := 1; ; attempt++ {
 		info, err := c.attempt(ctx, ref, url)
 		if errors.As(err, new(notFoundError)) {
@@ -31,7 +31,11 @@ func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 			return info.Size, nil
 		}
 		err = fmt.Errorf("fetch %s from %s: %w", ref.brief(), url, err)
-		if ctx.Err() != nil || attempt >= c.opts.Attempts || !mayPass(err) {
+		delay, again := retry.next(err)
+		if ctx.Err() != nil || !again {
+			if errors.As(err, new(notFoundError)) {
+				err = withBroken(ctx, c.opts.Client, c.opts.Factory, ref.Version, err)
+			}
 			return 0, err
 		}
 		c.log.Warn("fetching a boot file failed, trying again", "ref", ref.String(), "attempt", attempt, "in", delay, "err", err)
@@ -40,8 +44,24 @@ func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 		case <-ctx.Done():
 			return 0, err
 		}
-		delay *= 2
 	}
+}
+
+// backoff decides when a failed fetch is repeated.
+type backoff struct {
+	attempts         int
+	delay, postponed time.Duration
+}
+
+// next returns the wait before another attempt. One that the server has postponed does not count.
+func (b *backoff) next(err error) (wait time.Duration, again bool) {
+	if p, ok := errors.AsType[postponedError](err); ok {
+		b.postponed += p.wait
+		return p.wait, b.postponed <= maxPostponed
+	}
+	b.attempts--
+	wait, b.delay = b.delay, 2*b.delay
+	return wait, b.attempts > 0 && mayPass(err)
 }
 
 // URL is the address of the file at the factory.

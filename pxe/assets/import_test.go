@@ -191,10 +191,10 @@ func TestAMissingSchematicIsRegisteredOnce(t *testing.T) {
 		posts    int64
 	}{
 		"missing":              {&registry{id: honest}, version, "", 1},
-		"the version is wrong": {&registry{id: honest}, "v1.99.0", "status 404 Not Found; check talosVersion", 1},
+		"the version is wrong": {&registry{id: honest}, "v1.99.0", "status 404 Not Found: 404 page not found; check talosVersion", 1},
 		"another id":           {&registry{id: func([]byte) string { return plain }}, version, "the factory gives this schematic the id \"" + plain + "\"", 1},
 		"no id":                {&registry{id: func([]byte) string { return "" }}, version, "has no id", 1},
-		"refused":              {&registry{id: honest, fail: http.StatusBadRequest}, version, "status 400 Bad Request: \"no\\n\"", 1},
+		"refused":              {&registry{id: honest, fail: http.StatusBadRequest}, version, "status 400 Bad Request: no;", 1},
 		"broken for a while":   {&registry{id: honest, fail: http.StatusBadGateway}, version, "status 502", 2},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -79,24 +79,24 @@ func (c *Cache) register(ctx context.Context, id string, text []byte) error {
 		return fmt.Errorf("POST %s: %w", url, unreachable(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("POST %s: %w", url, refusal(resp))
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<20)) // it repeats the schematic
 	if err != nil {
 		return fmt.Errorf("POST %s: %w", url, unreachable(err))
 	}
-	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
-		err := fmt.Errorf("POST %s: status %s: %s", url, resp.Status, clip(string(body)))
-		if resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests {
-			return transientError{err}
-		}
-		return err
-	}
 	var answer struct {
-		ID string `json:"id"`
+		ID        string `json:"id"`
+		Schematic string `json:"schematic"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil || answer.ID == "" {
 		return errors.New("POST " + url + ": the answer has no id; is this an Image Factory?")
 	}
 	if answer.ID != id {
+		if stored, err := schematic.Parse([]byte(answer.Schematic)); err == nil && stored.Owner != "" && !bytes.HasPrefix(text, []byte("owner:")) {
+			return fmt.Errorf("the factory adds the account to the schematic, which changes its id to %s; add `owner: %s` to the schematic in the inventory", clip(answer.ID), clip(stored.Owner))
+		}
 		return fmt.Errorf("the factory gives this schematic the id %s, here it was computed as %s; set schematicID to the factory's if it is the image that you want", clip(answer.ID), id)
 	}
 	c.log.Info("registered a schematic", "id", id, "factory", c.opts.Factory)

@@ -3,6 +3,7 @@ package assets
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -32,27 +33,34 @@ func checkFactory(factory string) error {
 	if err != nil {
 		return fmt.Errorf("assets.factory: %w", err)
 	}
-	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+	if u.User != nil {
+		return errors.New("assets.factory is not a plain http or https URL, because it has an account; use assets.username and assets.passwordFile")
+	}
+	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		return fmt.Errorf("assets.factory %q is not a plain http or https URL; an example is %s", u.Redacted(), DefaultFactory)
 	}
 	return nil
+}
+
+func newTransport() *http.Transport {
+	return &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
+		TLSHandshakeTimeout: 10 * time.Second,
+		// When an image is requested for the first time, the factory builds it before it sends
+		// headers.
+		ResponseHeaderTimeout: 5 * time.Minute,
+		IdleConnTimeout:       90 * time.Second,
+		MaxIdleConnsPerHost:   4,
+		ForceAttemptHTTP2:     true,
+	}
 }
 
 // guarded returns a client with a limit for connecting, which refuses redirects from https to http.
 // The transfer itself has no limit.
 func guarded(client *http.Client) *http.Client {
 	if client == nil {
-		client = &http.Client{Transport: &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
-			TLSHandshakeTimeout: 10 * time.Second,
-			// When an image is requested for the first time, the factory builds it before it sends
-			// headers.
-			ResponseHeaderTimeout: 5 * time.Minute,
-			IdleConnTimeout:       90 * time.Second,
-			MaxIdleConnsPerHost:   4,
-			ForceAttemptHTTP2:     true,
-		}}
+		client = &http.Client{Transport: newTransport()}
 	}
 	guard := *client
 	inner := client.CheckRedirect
@@ -77,33 +85,26 @@ func unreachable(err error) error {
 	if errors.As(err, &wrapped) {
 		err = wrapped.Err
 	}
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(accessError)) {
 		return err
+	}
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return fmt.Errorf("%w; name the certificate of the factory's authority as assets.caFile", err)
 	}
 	return transientError{fmt.Errorf("%w; check assets.factory, the uplink and HTTPS_PROXY", err)}
 }
 
 // checkResponse refuses an answer that cannot be the file, before its body is read.
 func checkResponse(resp *http.Response, resumed bool) error {
-	where := ""
-	if from := resp.Request.URL; resp.Request.Response != nil {
-		where = " after a redirect to " + from.Scheme + "://" + from.Host + from.Path
-	}
-	switch code := resp.StatusCode; {
-	case code == http.StatusOK, code == http.StatusPartialContent && resumed:
-	case code == http.StatusNotFound:
-		return notFoundError{fmt.Errorf("status %s%s; check talosVersion and schematicID (a schematic must have been registered at this factory once)", resp.Status, where)}
-	case code >= 500, code == http.StatusTooManyRequests, code == http.StatusRequestTimeout:
-		return transientError{fmt.Errorf("status %s%s; the factory has a problem, try again later", resp.Status, where)}
-	default:
-		return fmt.Errorf("status %s%s; open the URL in a browser to see what the factory says", resp.Status, where)
+	if resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusPartialContent || !resumed) {
+		return refusal(resp)
 	}
 	if encoding := resp.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return fmt.Errorf("the answer is encoded as %s, which was not asked for; is there a proxy on the way?", clip(encoding))
 	}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // if the type cannot be read, the content decides
 	if pageTypes[kind] {
-		return notAFile(kind + where)
+		return notAFile(kind + redirected(resp))
 	}
 	if resp.ContentLength < 0 && resp.ProtoMajor == 1 && len(resp.TransferEncoding) == 0 {
 		return errors.New("the answer has no Content-Length, so a cut transfer could not be noticed; is there a proxy on the way?")

@@ -1,0 +1,135 @@
+package assets
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// explainTimeout limits each wait for something that only improves an error.
+	explainTimeout = 5 * time.Second
+	// maxPostponed limits the sum of the waits that Retry-After asks for, for one file.
+	maxPostponed = 5 * time.Minute
+)
+
+// advice says what to do about a status (image-factory, internal/frontend/http/http.go).
+var advice = map[int]string{
+	http.StatusBadRequest:      "correct the schematic or talosVersion",
+	http.StatusUnauthorized:    "check the credentials: assets.username with assets.passwordFile, or assets.tokenFile",
+	http.StatusForbidden:       "check the rights of the account; a factory with accounts only serves a schematic whose `owner` is that account",
+	http.StatusNotFound:        "check talosVersion and schematicID (a schematic must have been registered at this factory once)",
+	http.StatusTooManyRequests: "the factory or a proxy limits requests, try again later",
+}
+
+// postponedError is an answer with Retry-After.
+type postponedError struct {
+	error
+	wait time.Duration
+}
+
+// refusal returns the error for an answer whose status is not a success.
+func refusal(resp *http.Response) error {
+	code := resp.StatusCode
+	text := "status " + resp.Status + redirected(resp) + sentence(resp)
+	switch {
+	case code == http.StatusNotFound:
+		return notFoundError{fmt.Errorf("%s; %s", text, advice[code])}
+	case code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout:
+		return fmt.Errorf("%s; %s", text, cmp.Or(advice[code], "check assets.factory"))
+	}
+	hint := cmp.Or(advice[code], "the factory has a problem, try again later")
+	if wait := retryAfter(resp.Header.Get("Retry-After")); wait > 0 {
+		return postponedError{fmt.Errorf("%s, Retry-After %s; %s", text, wait, hint), wait}
+	}
+	return transientError{fmt.Errorf("%s; %s", text, hint)}
+}
+
+func redirected(resp *http.Response) string {
+	if from := resp.Request.URL; resp.Request.Response != nil {
+		return " after a redirect to " + from.Scheme + "://" + from.Host + from.Path
+	}
+	return ""
+}
+
+// sentence returns the server's own explanation as one printable line after a colon, or "" for a web page.
+func sentence(resp *http.Response) string {
+	defer time.AfterFunc(explainTimeout, func() { _ = resp.Body.Close() }).Stop()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10)) // a part of it is useful too
+	words := strings.FieldsFunc(withoutCredentials(string(body), resp.Request), func(r rune) bool { return r <= ' ' || r > '~' })
+	if len(words) == 0 || words[0][0] == '<' {
+		return ""
+	}
+	return fmt.Sprintf(": %.400s", strings.Join(words, " "))
+}
+
+// retryAfter reads seconds or a date (RFC 9110 10.2.3). It returns at least a second, or 0 for anything else.
+func retryAfter(header string) time.Duration {
+	if seconds, err := strconv.ParseUint(header, 10, 31); err == nil {
+		return max(time.Duration(seconds), 1) * time.Second
+	}
+	if date, err := http.ParseTime(header); err == nil {
+		return max(time.Until(date).Round(time.Second), time.Second)
+	}
+	return 0
+}
+
+// withBroken adds to a 404 that the factory has withdrawn the version, if it has (image-factory, docs/api.md).
+func withBroken(ctx context.Context, client *http.Client, factory, version string, notFound error) error {
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	lists := func(path string) bool {
+		resp, err := send(ctx, client, http.MethodGet, factory+path)
+		if err != nil {
+			return false
+		}
+		defer func() { _ = resp.Body.Close() }()
+		var versions []string
+		return json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&versions) == nil && slices.Contains(versions, version)
+	}
+	// An older factory or a static mirror ignores the query, and lists the good versions.
+	if !lists("/versions?broken=true") || lists("/versions") {
+		return notFound
+	}
+	return fmt.Errorf("%w; the factory has marked %s as broken, so choose another talosVersion", notFound, version)
+}
+
+func send(ctx context.Context, client *http.Client, method, url string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	return resp, nil
+}
+
+// Probe asks a factory for a file without downloading it or registering its schematic. It returns the
+// error that a download would have, and whether that is a 404.
+func Probe(ctx context.Context, client *http.Client, factory string, ref Ref) (notFound bool, err error) {
+	factory = strings.TrimRight(factory, "/")
+	for _, method := range []string{http.MethodHead, http.MethodGet} { // only the second gets an explanation
+		var resp *http.Response
+		if resp, err = send(ctx, client, method, factory+"/image/"+ref.String()); err != nil {
+			return false, err
+		}
+		notFound, err = resp.StatusCode == http.StatusNotFound, checkResponse(resp, false)
+		_ = resp.Body.Close()
+		if err == nil {
+			return false, nil
+		}
+	}
+	if notFound {
+		err = withBroken(ctx, client, factory, ref.Version, err)
+	}
+	return notFound, err
+}
