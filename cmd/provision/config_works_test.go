@@ -28,6 +28,7 @@ func TestAConfigurationThatCanNeverWorkIsRefusedAtOnce(t *testing.T) {
 		"no such interface":             {"  address: " + address + "\n", "  interface: eno7\n", "eno7: this host has no such interface"},
 		"an address of nobody":          {"  address: " + address + "\n", "  interface: lo\n  address: 192.0.2.9\n", "192.0.2.9, which is no address of this host: lo has 127.0.0.1"},
 		"HTTP where nobody is sent to":  {"http:\n  listen: ", "http:\n  listen: 127.0.0.1:8080 #", "nothing would listen"},
+		"TFTP where nobody is sent to":  {"tftp:\n  listen: ", "tftp:\n  listen: 127.0.0.1:69 #", "tftp.listen is"},
 		"an unknown way of delivery":    {"delivery: api", "delivery: post", "talos.delivery"},
 		"a TFTP address that is none":   {"tftp:\n  listen: ", "tftp:\n  listen: nonsense #", "nonsense"},
 	} {
@@ -96,7 +97,7 @@ func TestAnAddressThatMovesMayComeLater(t *testing.T) {
 	c := configOf(t, f.ConfigFile())
 	c.Network.Interface, c.Network.Address = "lo", c.Network.Address.Next()
 	c.DHCP.Mode, c.DHCP.Subnets = settings.ModeProxy, nil
-	c.HTTP.Listen = ":8080"
+	c.HTTP.Listen, c.TFTP.Listen = ":8080", ":69"
 	if err := c.Works(); err != nil {
 		t.Fatalf("an address of loopback: %v", err)
 	}

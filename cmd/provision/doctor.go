@@ -82,7 +82,7 @@ func doctorOptions(c *settings.File) (doctor.Options, error) {
 	o := doctor.Options{
 		Interfaces: c.Network.Interfaces, Address: c.Network.Address, Mode: doctor.Mode(c.DHCP.Mode), Assertive: c.DHCP.Assertive,
 		IPXEDir: c.IPXEDir, Factory: c.Assets.Factory, Cache: c.Assets.Cache, State: c.State,
-		AddressMoves: c.SharesState(),
+		AddressMoves: c.SharesState(), Client: c.Assets.Client(),
 	}
 	if c.Network.Interface != "" {
 		o.Interfaces = []string{c.Network.Interface}
@@ -133,6 +133,9 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 		if !slices.Contains(o.Archs, n.Arch) {
 			o.Archs = append(o.Archs, n.Arch)
 		}
+		if n.Schematic != nil && !slices.Contains(o.Schematics, n.SchematicID) {
+			o.Schematics = append(o.Schematics, n.SchematicID)
+		}
 		if n.BMC.Address != "" {
 			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: host.BMC(n.BMC)})
 		}
@@ -142,6 +145,8 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 		finding.Result = doctor.Fail
 		finding.Message += fmt.Sprintf("; %d errors", findings.Count(inventory.Error))
 		finding.Hint = "`provision inventory validate` lists them"
+	} else {
+		o.Images = host.Images(slices.DeleteFunc(slices.Clone(nodes), func(n inventory.Node) bool { return !n.Install }))
 	}
 	return slices.Concat([]doctor.Finding{finding}, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets))
 }

@@ -70,6 +70,7 @@ func (a *app) renderDNSMasq(f renderFlags) error {
 	d := render.DNSMasq{
 		Interfaces: c.Network.Interfaces, Address: c.Network.Address, Authoritative: c.DHCP.Authoritative,
 		TFTPRoot: f.tftpRoot, Script: f.script, Source: a.configName(),
+		TFTPSinglePort: c.TFTP.SinglePort, TFTPBlockSize: c.TFTP.BlockSize,
 	}
 	if c.Network.Interface != "" {
 		d.Interfaces = append([]string{c.Network.Interface}, d.Interfaces...)

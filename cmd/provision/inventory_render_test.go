@@ -44,7 +44,7 @@ func TestRenderWritesBothFilesOfABootServer(t *testing.T) {
 
 	dnsmasq := run("--format", "dnsmasq", "--tftp-root", "/srv/boot", "--script-url", "http://192.168.42.1/x.ipxe")
 	for _, line := range []string{
-		"interface=eth1\n", "dhcp-range=set:net0,192.168.42.100,192.168.42.200,255.255.255.0,3600\n", "tftp-root=/srv/boot\n", "dhcp-boot=tag:ipxe,http://192.168.42.1/x.ipxe\n",
+		"interface=eth1\n", "dhcp-range=set:net0,192.168.42.100,192.168.42.200,255.255.255.0,3600\n", "tftp-root=/srv/boot\n", "tftp-single-port\n", "dhcp-boot=tag:ipxe,http://192.168.42.1/x.ipxe\n",
 	} {
 		if dnsmasq.status != exitDone || !strings.Contains(dnsmasq.out, line) {
 			t.Errorf("status %d, no %q in:\n%s%s", dnsmasq.status, line, dnsmasq.out, dnsmasq.err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/pxe/assets"
 )
 
 // Result is the result of a check.
@@ -80,6 +81,9 @@ type Options struct {
 	// Factory is the URL of the Image Factory. Cache is the folder for its files, and State the
 	// folder of the state.
 	Factory, Cache, State string
+	// Images are the files to ask the factory for. Schematics are the ids that a run can register there.
+	Images     []assets.Ref
+	Schematics []string
 	// BMCs are the BMCs to check, through Pool.
 	BMCs []BMC
 	Pool *bmc.Pool

@@ -7,12 +7,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
-// ethernetMTU is required by PXE firmware. It asks TFTP for blocks that fill such a frame, and does
+// ethernetMTU is expected by PXE firmware. It asks TFTP for blocks that fill such a frame, and does
 // not reassemble fragments.
 const ethernetMTU = 1500
 
@@ -42,11 +43,27 @@ func (h *host) link(name string) (*net.Interface, error) {
 		return nil, err
 	}
 	for i := range all {
-		if _, has := prefixOf(addressesOf(&all[i]), h.Address); has || (all[i].Flags&net.FlagLoopback != 0 && h.Address.IsLoopback()) {
+		if hasAddress(&all[i], h.Address) || (all[i].Flags&net.FlagLoopback != 0 && h.Address.IsLoopback()) {
 			return &all[i], nil
 		}
 	}
 	return nil, fmt.Errorf("no interface has the address %s", h.Address)
+}
+
+func hasAddress(link *net.Interface, address netip.Addr) bool {
+	addresses, _ := link.Addrs()
+	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(address.AsSlice())
+	})
+}
+
+// forDHCP reports a problem that only stops the boot services if this host serves DHCP.
+func (h *host) forDHCP(subject, message, hint string) Finding {
+	if h.Mode == ModeOff {
+		return warn(subject, message, hint)
+	}
+	return fail(subject, message, hint)
 }
 
 // addressesOf returns an interface's IPv4 addresses, or none if they cannot be read.
@@ -57,7 +74,7 @@ func addressesOf(link *net.Interface) []netip.Prefix {
 
 func checkInterface(_ context.Context, h *host, name string) []Finding {
 	if name == "" && !h.Address.IsValid() {
-		return []Finding{fail("", "neither network.interface nor network.address is configured", "give one in provision.yaml, so that machines can be told where this host is in their network; `ip -br address` lists them")}
+		return []Finding{h.forDHCP("", "neither network.interface nor network.address is configured", "give one in provision.yaml, so that machines can be told where this host is in their network; `ip -br address` lists them")}
 	}
 	link, err := h.link(name)
 	if err != nil && name == "" && h.AddressMoves {
@@ -75,7 +92,7 @@ func checkInterface(_ context.Context, h *host, name string) []Finding {
 	}
 	found := []Finding{ok(link.Name, fmt.Sprintf("up, MTU %d", link.MTU))}
 	if link.MTU < ethernetMTU {
-		found = append(found, fail(link.Name, fmt.Sprintf("its MTU is %d; PXE firmware needs %d", link.MTU, ethernetMTU), fmt.Sprintf("`ip link set %s mtu %d`; a tunnel or an overlay cannot carry network boot", link.Name, ethernetMTU)))
+		found = append(found, warn(link.Name, fmt.Sprintf("its MTU is %d; PXE firmware expects %d", link.MTU, ethernetMTU), fmt.Sprintf("TFTP sends smaller blocks here; if this is no tunnel or overlay, run `ip link set %s mtu %d`", link.Name, ethernetMTU)))
 	}
 	if link.Flags&net.FlagLoopback != 0 {
 		found = append(found, warn(link.Name, "it is the loopback interface: only emulated machines are there", "for servers, name the port in their network as network.interface"))
@@ -92,6 +109,9 @@ func operState(name string) string {
 }
 
 func checkAddress(_ context.Context, h *host, name string) []Finding {
+	if h.Address.Unmap().Is6() {
+		return []Finding{h.forDHCP(h.Address.String(), "it is IPv6, but DHCP and TFTP need IPv4", "for PXE, let network.address be an IPv4 address of this host")}
+	}
 	link, err := h.link(name)
 	if err != nil || link.Flags&net.FlagLoopback != 0 {
 		return nil // the check of the interface reports this; 127.0.0.0/8 belongs to this host
@@ -103,9 +123,9 @@ func checkAddress(_ context.Context, h *host, name string) []Finding {
 	}
 	switch {
 	case len(addresses) == 0:
-		return []Finding{fail(link.Name, "it has no IPv4 address", fmt.Sprintf("give it a fixed one: `ip address add ADDRESS/24 dev %s`; it must not come from the DHCP server that this program is", link.Name))}
+		return []Finding{h.forDHCP(link.Name, "it has no IPv4 address, which DHCP and TFTP need", fmt.Sprintf("give it a fixed one: `ip address add ADDRESS/24 dev %s`; it must not come from the DHCP server that this program is", link.Name))}
 	case !own.IsValid() && len(addresses) > 1:
-		return []Finding{fail(link.Name, fmt.Sprintf("it has the addresses %s; the configuration does not say which of them machines must use", join(addresses)), "give network.address in provision.yaml")}
+		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("it has the addresses %s; the configuration does not say which of them machines must use", join(addresses)), "give network.address in provision.yaml")}
 	case !own.IsValid():
 		own = addresses[0].Addr()
 	}

@@ -54,6 +54,7 @@ func TestTheInterfaceAndItsAddresses(t *testing.T) {
 	ip(t, "-n", ns, "address", "add", "10.96.0.1/24", "dev", "two")
 	ip(t, "-n", ns, "address", "add", "10.96.0.2/24", "dev", "two")
 	ip(t, "-n", ns, "link", "set", "small", "mtu", "1400")
+	ip(t, "-n", ns, "address", "add", "fd00::2/64", "dev", "small", "nodad")
 	ip(t, "-n", ns, "address", "add", "10.95.0.1/24", "dev", "small")
 	ip(t, "-n", ns, "link", "add", "off", "type", "bridge")
 
@@ -71,8 +72,10 @@ func TestTheInterfaceAndItsAddresses(t *testing.T) {
 		"one of two":               {Options{Interfaces: []string{"two"}, Address: netip.MustParseAddr("10.96.0.1")}, []Result{OK, OK}, "10.96.0.1/24"},
 		"not its address":          {Options{Interfaces: []string{"two"}, Address: netip.MustParseAddr("10.96.0.9")}, []Result{OK, Fail}, "not among"},
 		"no address":               {Options{Interfaces: []string{"none"}}, []Result{OK, Fail}, "no IPv4 address"},
-		"small frames":             {Options{Interfaces: []string{"small"}}, []Result{OK, Fail, OK}, "its MTU is 1400"},
-		"in none of the subnets":   {Options{Interfaces: []string{"small"}, Mode: ModeServer, Subnets: other}, []Result{OK, Fail, OK, Warn}, "only relayed requests"},
+		"small frames":             {Options{Interfaces: []string{"small"}}, []Result{OK, Warn, OK}, "its MTU is 1400"},
+		"IPv6":                     {Options{Address: netip.MustParseAddr("fd00::2")}, []Result{OK, Warn, Fail}, "need IPv4"},
+		"IPv6 without DHCP":        {Options{Address: netip.MustParseAddr("fd00::2"), Mode: ModeOff}, []Result{OK, Warn, Warn}, "need IPv4"},
+		"in none of the subnets":   {Options{Interfaces: []string{"small"}, Mode: ModeServer, Subnets: other}, []Result{OK, Warn, OK, Warn}, "only relayed requests"},
 		"several interfaces":       {Options{Interfaces: []string{"two", "none"}, Address: netip.MustParseAddr("10.96.0.1")}, []Result{OK, OK, OK, Fail}, "no IPv4 address"},
 		"loopback":                 {Options{Interfaces: []string{"lo"}}, []Result{OK, Warn}, "loopback"},
 		"nobody has that address":  {Options{Address: netip.MustParseAddr("192.0.2.1")}, []Result{Fail}, "no interface has"},

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -27,44 +25,6 @@ type BMC struct {
 
 // bmcParallel limits the connections at the same time. Each BMC gets one (I10).
 const bmcParallel = 32
-
-// checkFactory sends any request to the Image Factory. An answer shows that names, routes, proxies
-// and certificates are right.
-func checkFactory(ctx context.Context, h *host) []Finding {
-	if h.Factory == "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, h.ConnectTime)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodHead, strings.TrimRight(h.Factory, "/")+"/", http.NoBody)
-	if err != nil {
-		return []Finding{fail(h.Factory, err.Error(), "correct assets.factory in provision.yaml")}
-	}
-	asked := h.Now()
-	response, err := h.Client.Do(request)
-	if err != nil {
-		var inside *url.Error
-		if errors.As(err, &inside) {
-			err = inside.Err // without the URL, which is the subject
-		}
-		return []Finding{h.noFactory(fmt.Sprintf("cannot be reached: %v", err))}
-	}
-	_ = response.Body.Close()
-	h.sample("the Image Factory", asked, h.Now(), response.Header.Get("Date"), true)
-	if response.StatusCode >= http.StatusInternalServerError {
-		return []Finding{h.noFactory("answers " + response.Status)}
-	}
-	return []Finding{ok(h.Factory, "reachable")}
-}
-
-// noFactory is only a warning if there are images already.
-func (h *host) noFactory(message string) Finding {
-	const hint = "check DNS, the route, and HTTPS_PROXY; without the Internet, import images (`provision assets import`) or point assets.factory at your own"
-	if entries, err := os.ReadDir(h.Cache); err == nil && len(entries) > 0 {
-		return warn(h.Factory, message+"; images that are in the cache can be used", hint)
-	}
-	return fail(h.Factory, message+", and the cache is empty", hint)
-}
 
 func checkBMCs(ctx context.Context, h *host) []Finding {
 	var mu sync.Mutex

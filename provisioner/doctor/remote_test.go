@@ -38,6 +38,7 @@ func TestTheFactoryIsAsked(t *testing.T) {
 	}{
 		"there":                       {status(200), "", OK, "reachable"},
 		"knows no such page":          {status(404), "", OK, "reachable"},
+		"wants a password":            {status(401), t.TempDir(), Fail, "401"},
 		"ill":                         {status(503), t.TempDir(), Fail, "503"},
 		"gone":                        {gone, t.TempDir(), Fail, "connection refused"},
 		"gone, but images are cached": {gone, full, Warn, "in the cache"},

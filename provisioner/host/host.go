@@ -6,6 +6,7 @@ package host
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync/atomic"
 
@@ -68,6 +69,8 @@ type Upgrades struct {
 	Config cluster.Config
 	// Factory is the URL of the Image Factory, and Releases the file with its list of versions.
 	Factory, Releases string
+	// FactoryClient sends the requests to the factory. It may be nil for a public one.
+	FactoryClient *http.Client
 	// Kubeconfig is used instead of the one that a control plane node gives. It may be empty.
 	Kubeconfig string
 	// Holder names this controller to others. It is the same for each of its processes.

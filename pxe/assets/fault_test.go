@@ -61,7 +61,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 			w.WriteHeader(http.StatusInternalServerError)
 			_, _ = w.Write([]byte(page))
 		}, 2, []string{"status 500 Internal Server Error", "try again later"}},
-		{"unknown schematic", http.NotFound, 1, []string{"status 404 Not Found", "check talosVersion and schematicID"}},
+		{"unknown schematic", http.NotFound, 2, []string{"status 404 Not Found", "check talosVersion and schematicID"}}, // the second request asks for broken versions
 		{"payment required", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusPaymentRequired) }, 1, []string{"status 402", "check assets.factory"}},
 		{"redirect to a login page", func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/login" {

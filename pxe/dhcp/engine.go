@@ -100,10 +100,13 @@ func (e *engine) decide(r Request, now time.Time) Decision {
 	switch {
 	case admission == Silent:
 		return silent(NotAdmitted, "the machine is not to be answered")
-	case r.BootPort:
-		return e.bootService(r, admission, now)
 	case e.options.Mode == ModeProxy && !e.isNamed(r.Link):
 		return silent(UnknownNetwork, "the link that the request came from is not that of the server address")
+	case r.BootPort:
+		if _, served := e.subnetOf(r); !served && e.options.Mode != ModeProxy {
+			return e.unknownNetwork(r)
+		}
+		return e.bootService(r, admission, now)
 	case e.options.Mode == ModeProxy:
 		return e.proxy(r, admission, now)
 	}

@@ -17,6 +17,7 @@ func (c *File) bootOptions() (pxe.Options, error) {
 		DHCP: dhcpOptions,
 		TFTP: tftp.Options{
 			Listen: c.TFTP.Listen, IPXEDir: c.IPXEDir, MaxTransfers: c.TFTP.MaxTransfers, MaxPerClient: c.TFTP.MaxPerClient,
+			SinglePort: c.TFTP.SinglePort, BlockSize: c.TFTP.BlockSize,
 		},
 		HTTP: pxe.HTTP{Listen: c.HTTP.Listen, Options: httpboot.Options{IPXEDir: c.IPXEDir, MaxTransfers: c.HTTP.MaxTransfers}},
 	}, err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,17 @@ type TFTP struct {
 	// 1,000 and 8. Raise the second one if many machines share an address.
 	MaxTransfers int `yaml:"maxTransfers"`
 	MaxPerClient int `yaml:"maxPerClient"`
+	// SinglePort answers from the port of Listen, which passes firewalls and NAT.
+	SinglePort bool `yaml:"singlePort"`
+	// BlockSize limits the blocks, for a path with a small MTU. 0 means what fits into a frame.
+	BlockSize int `yaml:"blockSize"`
+}
+
+func (t TFTP) check() error {
+	if t.BlockSize != 0 && (t.BlockSize < 512 || t.BlockSize > 1468) {
+		return fmt.Errorf("tftp.blockSize is %d: it can be 512 to 1468; take the smallest MTU on the way to the machines, less 32", t.BlockSize)
+	}
+	return nil
 }
 
 // Subnet is a network in which DHCP gives addresses.
@@ -114,7 +126,7 @@ func (c *File) checkDHCP() error {
 // only IPv4 address of the interface.
 func (c *File) ServerAddress() (netip.Addr, error) {
 	if c.Network.Address.IsValid() {
-		return c.Network.Address, c.servesHTTPAt(c.Network.Address)
+		return c.Network.Address, listensAt("http.listen", c.HTTP.Listen, c.Network.Address)
 	}
 	if len(c.Network.Interfaces) > 0 {
 		return netip.Addr{}, fmt.Errorf("network.interfaces names several: say with network.address by which of them BMCs reach this host")
@@ -129,16 +141,17 @@ func (c *File) ServerAddress() (netip.Addr, error) {
 	if len(found) > 1 {
 		return netip.Addr{}, fmt.Errorf("network.interface %s has %d IPv4 addresses: say which with network.address", c.Network.Interface, len(found))
 	}
-	return found[0], c.servesHTTPAt(found[0])
+	return found[0], listensAt("http.listen", c.HTTP.Listen, found[0])
 }
 
-// servesHTTPAt returns an error if the HTTP service does not listen at the address that machines are told.
-func (c *File) servesHTTPAt(address netip.Addr) error {
-	listen, err := ParseListen(c.HTTP.Listen)
-	if err != nil || listen.Addr().IsUnspecified() || listen.Addr() == address {
-		return nil //nolint:nilerr // what is wrong with http.listen itself is told where it is bound
+// listensAt returns an error if the service with this key listens at none of the addresses that machines
+// may be told.
+func listensAt(key, value string, told ...netip.Addr) error {
+	listen, err := ParseListen(value)
+	if err != nil || listen.Addr().IsUnspecified() || len(told) == 0 || slices.Contains(told, listen.Addr()) {
+		return nil //nolint:nilerr // what is wrong with the value itself is told where it is bound
 	}
-	return fmt.Errorf("http.listen is %s, and machines are told to load their files from %s, where nothing would listen: write http.listen: \":%d\", or let network.address be that of http.listen", listen, address, listen.Port())
+	return fmt.Errorf("%[1]s is %[2]s, and machines are told to load their files from %[3]s, where nothing would listen: write %[1]s: \":%[4]d\", or let network.address be that of %[1]s", key, listen, told[0], listen.Port())
 }
 
 // BootListen returns the address at which firmware asks for a boot file after it got an offer (PXE 2.1).

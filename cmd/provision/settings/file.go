@@ -120,7 +120,7 @@ func Default() File {
 		State:     "/var/lib/provision",
 		Local:     "/var/lib/provision",
 		DHCP:      DHCP{Mode: ModeServer, Unknown: "boot", Listen: "0.0.0.0:67", RelayPort: 67},
-		TFTP:      TFTP{Listen: ":69"},
+		TFTP:      TFTP{Listen: ":69", SinglePort: true},
 		HTTP:      HTTP{Listen: ":8080", MaxTransfers: defaultMaxTransfers},
 		IPXEDir:   systemIPXE,
 		Assets:    Assets{Factory: "https://factory.talos.dev", Cache: "/var/cache/provision"},
@@ -179,7 +179,7 @@ func (c *File) check() error {
 	if err := c.checkDHCP(); err != nil {
 		return err
 	}
-	if err := c.HTTP.check(); err != nil {
+	if err := cmp.Or(c.TFTP.check(), c.HTTP.check(), c.Assets.check()); err != nil {
 		return err
 	}
 	if err := c.Power.check(); err != nil {

@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -32,6 +34,29 @@ type Assets struct {
 	Cache   string `yaml:"cache"`
 	// Quota limits the size of the cache. 0 means the whole disk.
 	Quota byteSize `yaml:"quota"`
+	// CAFile has the authority of a private factory. Its credentials are Username with PasswordFile, or
+	// TokenFile.
+	CAFile       string `yaml:"caFile"`
+	Username     string `yaml:"username"`
+	PasswordFile string `yaml:"passwordFile"`
+	TokenFile    string `yaml:"tokenFile"`
+}
+
+func (a Assets) check() error {
+	switch {
+	case a.TokenFile != "" && a.Username+a.PasswordFile != "":
+		return errors.New("assets.tokenFile cannot be used together with assets.username or assets.passwordFile: remove one of them")
+	case a.Username != "" && a.PasswordFile == "":
+		return errors.New("assets.username needs assets.passwordFile")
+	case a.PasswordFile != "" && a.Username == "":
+		return errors.New("assets.passwordFile needs assets.username")
+	}
+	return nil
+}
+
+// Client returns a client for the Image Factory.
+func (a Assets) Client() *http.Client {
+	return assets.Access{CAFile: a.CAFile, Username: a.Username, PasswordFile: a.PasswordFile, TokenFile: a.TokenFile}.Client(a.Factory)
 }
 
 // byteSize is written as 50GiB, 800MB or a number of bytes.
@@ -48,6 +73,9 @@ func (b *byteSize) UnmarshalText(text []byte) error {
 func (c *File) AssetCache(o assets.Options) (*assets.Cache, error) {
 	o.Dir, o.Factory, o.Quota = c.Assets.Cache, c.Assets.Factory, int64(c.Assets.Quota)
 	owner.Create(o.Dir, 0o755)
+	if o.Client == nil {
+		o.Client = c.Assets.Client()
+	}
 	cache, err := assets.New(o)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -22,6 +23,9 @@ func (c *File) Works() error {
 	if _, err := provisioner.ParseDelivery(c.Talos.Delivery); err != nil {
 		return err
 	}
+	if c.Network.Address.Unmap().Is6() && c.DHCP.Mode != ModeOff {
+		return fmt.Errorf("network.address %s is IPv6, but DHCP and TFTP need IPv4: give this host an IPv4 address in the provisioning network", c.Network.Address)
+	}
 	options, err := c.bootOptions()
 	if err != nil {
 		return err
@@ -34,9 +38,29 @@ func (c *File) Works() error {
 	}
 	err = c.HasAddress()
 	if away := (addressAway{}); errors.As(err, &away) && c.SharesState() {
-		return nil // another controller may have the address at the moment
+		err = nil // another controller may have the address at the moment
 	}
-	return err
+	return cmp.Or(err, c.listensWhereTold())
+}
+
+// listensWhereTold returns an error if DHCP sends machines to an address without TFTP or HTTP.
+func (c *File) listensWhereTold() error {
+	if c.DHCP.Mode == ModeOff {
+		return nil // the other DHCP server may name another TFTP server
+	}
+	check := func(told ...netip.Addr) error {
+		return cmp.Or(listensAt("http.listen", c.HTTP.Listen, told...), listensAt("tftp.listen", c.TFTP.Listen, told...))
+	}
+	if c.Network.Address.IsValid() && len(c.Network.Interfaces) == 0 {
+		return check(c.Network.Address)
+	}
+	for _, name := range c.interfaces() {
+		told, _ := addressesOf(name) // it may get an address later
+		if err := check(told...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addressAway says that this host does not have the address that machines are told. It may get it later.
@@ -44,11 +68,8 @@ type addressAway struct{ error }
 
 func away(format string, args ...any) error { return addressAway{fmt.Errorf(format, args...)} }
 
-// hasInterfaces returns an error if an interface for DHCP does not exist.
+// hasInterfaces returns an error if a configured interface does not exist.
 func (c *File) hasInterfaces() error {
-	if c.DHCP.Mode == ModeOff {
-		return nil
-	}
 	for _, name := range c.interfaces() {
 		if _, err := net.InterfaceByName(name); err != nil {
 			return fmt.Errorf("network.interface %s: this host has no such interface; `ip -br address` lists those that it has", name)
@@ -67,7 +88,7 @@ func (c *File) interfaces() []string {
 // HasAddress returns an error if this host does not have the address that machines are told.
 func (c *File) HasAddress() error {
 	if c.DHCP.Mode == ModeOff {
-		return nil // another server tells the address to machines
+		return isOwn(c.Network.Address) // BMCs and nodes are still sent there
 	}
 	if c.Network.Interface != "" {
 		if _, err := addressesOf(c.Network.Interface); err != nil {
@@ -85,6 +106,23 @@ func (c *File) HasAddress() error {
 		_, err = c.ServerAddress()
 	}
 	return err
+}
+
+// isOwn returns an error if an address is given and no interface has it.
+func isOwn(address netip.Addr) error {
+	if !address.IsValid() || address.IsLoopback() {
+		return nil
+	}
+	own, err := net.InterfaceAddrs()
+	if err != nil {
+		return fmt.Errorf("list the addresses of this host: %w", err)
+	}
+	for _, a := range own {
+		if network, ok := a.(*net.IPNet); ok && network.IP.Equal(address.AsSlice()) {
+			return nil
+		}
+	}
+	return away("network.address: %s is no address of this host, which has %v; correct it, or give an interface that address", address, own)
 }
 
 // Checks returns the health checks of a process that answers machines. A missing address is only a warning,

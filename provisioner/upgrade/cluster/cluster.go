@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,8 @@ type Options struct {
 	MinRebootInterval time.Duration
 	// Factory is the URL of the Image Factory. Releases is the file that keeps its list of versions.
 	Factory, Releases string
+	// FactoryClient sends the requests to the factory. It may be nil for a public one.
+	FactoryClient *http.Client
 	// Kubeconfig is a file that replaces the kubeconfig from a control plane node. It may be empty.
 	Kubeconfig string
 	// Inventory is the folder that Tree was read from. It is read again during the upgrade.

@@ -44,7 +44,7 @@ func TestReleasesAreThoseThatTheImageFactoryLists(t *testing.T) {
 				_, _ = w.Write([]byte(tt.answer))
 			}))
 			defer server.Close()
-			releases, err := fetchReleases(t.Context(), server.URL+"/factory/")
+			releases, err := fetchReleases(t.Context(), nil, server.URL+"/factory/")
 			got := make([]string, 0, len(releases))
 			for _, v := range releases {
 				got = append(got, v.String())
@@ -57,7 +57,7 @@ func TestReleasesAreThoseThatTheImageFactoryLists(t *testing.T) {
 			}
 		})
 	}
-	if _, err := fetchReleases(t.Context(), "http://127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check assets.factory") {
+	if _, err := fetchReleases(t.Context(), nil, "http://127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check assets.factory") {
 		t.Errorf("nobody there: %v", err)
 	}
 }

@@ -26,7 +26,7 @@ const (
 // its own list.
 func (u *Upgrade) releases(ctx context.Context) (releases []upgrade.Version, kept time.Time) {
 	file := u.Releases
-	releases, err := fetchReleases(ctx, u.Factory)
+	releases, err := fetchReleases(ctx, u.FactoryClient, u.Factory)
 	if err == nil {
 		if err := keepReleases(file, releases); err != nil {
 			u.Log.InfoContext(ctx, "the list of versions from the Image Factory cannot be kept for later", "error", err)
@@ -68,7 +68,7 @@ func readKeptReleases(file string) ([]upgrade.Version, time.Time, error) {
 	return releases, stat.ModTime(), nil
 }
 
-func fetchReleases(ctx context.Context, factory string) ([]upgrade.Version, error) {
+func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]upgrade.Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, releasesTimeout)
 	defer cancel()
 	address := strings.TrimSuffix(factory, "/") + "/versions"
@@ -76,7 +76,9 @@ func fetchReleases(ctx context.Context, factory string) ([]upgrade.Version, erro
 	if err != nil {
 		return nil, fmt.Errorf("ask the Image Factory for its versions: %w; check assets.factory", err)
 	}
-	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
+	if client == nil {
+		client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
+	}
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
 	if err != nil {
