@@ -36,7 +36,7 @@ func TestDoctorAndPullUseTheAuthorityAndPasswordOfAPrivateFactory(t *testing.T) 
 			"assets: {factory: '"+private.URL+"', cache: "+dir+"/cache, caFile: ca.pem, username: ops, passwordFile: password}}")
 		writeFile(t, dir+"/ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: private.Certificate().Raw})))
 		writeFile(t, dir+"/password", password)
-		writeFile(t, dir+"/nodes/a/one.yaml", "{serial: QK7001, install: true, talosVersion: v1.13.9, schematicID: "+plainSchematic+
+		writeFile(t, dir+"/nodes/a/one.yaml", "{serial: QK7001, install: true, kernelArgs: talos.platform=metal slab_nomerge pti=on, talosVersion: v1.13.9, schematicID: "+plainSchematic+
 			", bmc: {address: '"+private.URL+"', username: ops, passwordFile: "+dir+"/password}}")
 		if got := report(t, provision(t, "--config", config, "doctor", "-o", "json"))["factory"]; doctor.Worst(got) != want {
 			t.Errorf("with the %s password the doctor says %+v", password, got)
