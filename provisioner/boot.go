@@ -50,6 +50,7 @@ type requests struct {
 
 	refused   string // why a machine that may be this node got no install script
 	noAddress string // why DHCP gave it no address, although it asked
+	tftp      string // why its TFTP transfer failed
 	problem   string // a problem that is not an event yet
 
 	handedOut bool // the node may have got its machine config by URL, or a part of it

@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -28,6 +29,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/pxe/tftp"
 )
 
 // BMC is what the controller needs from the BMC of a node. *bmc.Client implements it.
@@ -150,6 +152,8 @@ type Controller struct {
 	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
 	cycleSlots *semaphore.Weighted
 	dhcp       dhcpActivity
+	// silentTFTP is the latest transfer that timed out at an address of no known node.
+	silentTFTP atomic.Pointer[tftp.Transfer]
 	moves      moveSet
 	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
 	saveRecord func(store.Node, store.Event, ...store.Machine) error

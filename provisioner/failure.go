@@ -68,7 +68,7 @@ var hints = map[Cause]string{
 	CausePower:             "look at the BMC's power state and its event log",
 	CauseNoDHCP:            "check that a port of the node is in the provisioning network, untagged, with portfast, that its BIOS has network boot enabled for this port, and that this host's firewall lets UDP port 67 in",
 	CauseNoAddress:         "widen the range in dhcp.subnets or shorten its lease, or give the node an ip and its mac in the inventory; the machine did ask, its cable is fine",
-	CauseNoScript:          "the firmware got an address and never ran iPXE: look at the server's console, and for another DHCP server in this network",
+	CauseNoScript:          "the firmware got an address and never asked for its script: check that each firewall on the way lets TFTP (UDP port 69) and HTTP through, and look for another DHCP server in this network",
 	CauseImageNotFinished:  "look at the server's console and at the network's error counters; the download was begun and never completed",
 	CauseKernelNeverCameUp: "look at the server's console; check ip, vlan, interface and gateway of the node: the kernel was loaded and its Talos API never answered",
 	CauseWrongMachine:      "another machine uses the node's address: correct ip in the inventory or take that machine off the network",

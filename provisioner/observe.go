@@ -48,8 +48,11 @@ func (c *Controller) KnowsMAC(mac string) bool {
 	return c.fleet.Match(identity.Facts{MACs: []string{mac}}).Outcome != identity.Nobody
 }
 
-// ObserveTFTP notes that a node has downloaded an iPXE binary.
+// ObserveTFTP notes that a node has downloaded an iPXE binary, or could not.
 func (c *Controller) ObserveTFTP(t tftp.Transfer) {
+	if t.Diagnosis != "" {
+		c.observeSilentTFTP(t)
+	}
 	if t.Outcome == tftp.Done {
 		c.observe(t.Client.Addr(), stageBinary)
 	}

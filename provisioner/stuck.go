@@ -23,7 +23,7 @@ func (n *node) stuck() (Cause, string) {
 	case p.State != "":
 		reason += "; its BMC shows " + p.State
 	}
-	return cause, reason
+	return cause, reason + n.tftpClause()
 }
 
 // lastSeen says how far the node came by its own requests.
