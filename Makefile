@@ -94,7 +94,8 @@ bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root;
 	sh e2e/bench/deps.sh
 	go run ./e2e/bench $(BENCHFLAGS)
 
-bench-fleet: ## Measure what a run over 1,000 and 10,000 emulated nodes costs the controller
+bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
+	cd provisioner && go test -run TestPrintTimeToReady -bench-fleet
 	go run ./e2e/bench/fleet $(BENCHFLAGS)
 
 fuzz: ## Fuzz every parser for FUZZTIME (30s) each

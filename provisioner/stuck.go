@@ -87,7 +87,7 @@ func (n *node) knownMACs() string {
 func (n *node) bootHint(cause Cause) string {
 	hint := hints[cause]
 	if n.silence.progress.SelfTest() {
-		hint = fmt.Sprintf("a self-test gets up to %s", selfTestTimeouts*n.bootTimeout())
+		hint = fmt.Sprintf("a self-test gets up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
 	}
 	return fmt.Sprintf("%s; to see its screen, run `provision console %s --cluster %s`", hint, n.Name, n.Cluster)
 }

@@ -24,7 +24,8 @@ const (
 
 // silence is what is known about the wait in one stage of a boot.
 type silence struct {
-	since    time.Time // when the stage began
+	since    time.Time     // when the stage began
+	timeout  time.Duration // a reload does not change it during the stage
 	checked  time.Time
 	selfTest time.Time // when the BMC last showed a self-test
 	progress bmc.BootProgress
@@ -55,15 +56,15 @@ func (n *node) bootTimeout() time.Duration {
 
 // bootDeadline returns when the present stage times out.
 func (n *node) bootDeadline() time.Time {
-	s, timeout := n.silence, n.bootTimeout()
-	return earliest(latest(s.since, s.selfTest).Add(timeout), s.since.Add(selfTestTimeouts*timeout))
+	s := n.silence
+	return earliest(latest(s.since, s.selfTest).Add(s.timeout), s.since.Add(selfTestTimeouts*s.timeout))
 }
 
 // nextSilenceCheck returns when checkSilence is due. It forgets the silence of an earlier stage.
 func (n *node) nextSilenceCheck() time.Time {
 	r := n.snapshot()
 	if since := latest(r.LastPowerOn, r.ToldToWipe, r.StageSince); !since.Equal(n.silence.since) {
-		n.silence = silence{since: since, checked: since}
+		n.silence = silence{since: since, timeout: n.bootTimeout(), checked: since}
 	}
 	return earliest(n.silence.checked.Add(silenceInterval), n.bootDeadline())
 }
@@ -133,7 +134,7 @@ func (n *node) bootFailed() (transition, error) {
 	if !n.snapshot().ToldToWipe.IsZero() {
 		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
 	}
-	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.bootTimeout())
+	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.timeout)
 	f.Hint = n.bootHint(cause) + "; if the machine is only slow, raise its bootTimeout in the inventory"
 	return transition{}, f
 }
