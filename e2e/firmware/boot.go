@@ -273,9 +273,10 @@ func (b *boot) lost() bool {
 }
 
 // sourceIP returns the address to send from. This is the leased one if this host has it, which on
-// Linux is true for all of 127.0.0.0/8. Otherwise the kernel chooses.
+// Linux is true for all of 127.0.0.0/8, and which OnServed must arrange on a segment.
+// Otherwise the kernel chooses.
 func (b *boot) sourceIP() net.IP {
-	if b.lease.address.IsLoopback() {
+	if b.lease.address.IsLoopback() || b.relay != nil && !b.relay.giaddr.IsValid() {
 		return b.lease.address.AsSlice()
 	}
 	return nil

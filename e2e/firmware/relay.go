@@ -1,25 +1,27 @@
 package firmware
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 )
 
 // Relay is a DHCP relay agent with one socket that many machines share. It replaces the broadcast
 // domain, so tests need neither root nor a network namespace.
 type Relay struct {
-	conn   *net.UDPConn
-	giaddr netip.Addr
+	conn   net.PacketConn
+	giaddr netip.Addr // not valid for a segment
 	server netip.AddrPort
 
 	mu      sync.Mutex
 	waiting map[transaction]chan<- *dhcpv4.DHCPv4
 	done    sync.WaitGroup
+	closed  atomic.Bool
 }
 
 // transaction identifies the machine that a reply is for.
@@ -47,13 +49,29 @@ func NewRelay(listen, server netip.AddrPort) (*Relay, error) {
 	return r, nil
 }
 
-// Addr returns the relay's address: giaddr and the port for replies.
+// NewSegment connects machines directly to a network interface, where they broadcast their requests.
+// It needs root, and a promiscuous interface for replies to the machines' own MACs.
+func NewSegment(device string) (*Relay, error) {
+	conn, err := nclient4.NewRawUDPConn(device, dhcpv4.ClientPort)
+	if err != nil {
+		return nil, fmt.Errorf("opening a packet socket for DHCP on %s (this needs root): %w", device, err)
+	}
+	r := &Relay{conn: conn, server: nclient4.DefaultServers.AddrPort(), waiting: map[transaction]chan<- *dhcpv4.DHCPv4{}}
+	r.done.Go(r.receive)
+	return r, nil
+}
+
+// Addr returns the relay's address: giaddr and the port for replies. A segment has none.
 func (r *Relay) Addr() netip.AddrPort {
+	if !r.giaddr.IsValid() {
+		return netip.AddrPort{}
+	}
 	return netip.AddrPortFrom(r.giaddr, uint16(r.conn.LocalAddr().(*net.UDPAddr).Port))
 }
 
 // Close closes the socket. Machines that still boot get no more replies.
 func (r *Relay) Close() error {
+	r.closed.Store(true)
 	err := r.conn.Close()
 	r.done.Wait()
 	return err
@@ -61,10 +79,12 @@ func (r *Relay) Close() error {
 
 // send forwards a client's packet as RFC 1542 4.1 and RFC 3046 2.1 require.
 func (r *Relay) send(packet *dhcpv4.DHCPv4) error {
-	packet.HopCount = 1
-	packet.GatewayIPAddr = r.giaddr.AsSlice()
-	packet.UpdateOption(dhcpv4.OptRelayAgentInfo(dhcpv4.OptGeneric(dhcpv4.AgentCircuitIDSubOption, []byte("eth1"))))
-	_, err := r.conn.WriteToUDPAddrPort(packet.ToBytes(), r.server)
+	if r.giaddr.IsValid() {
+		packet.HopCount = 1
+		packet.GatewayIPAddr = r.giaddr.AsSlice()
+		packet.UpdateOption(dhcpv4.OptRelayAgentInfo(dhcpv4.OptGeneric(dhcpv4.AgentCircuitIDSubOption, []byte("eth1"))))
+	}
+	_, err := r.conn.WriteTo(packet.ToBytes(), net.UDPAddrFromAddrPort(r.server))
 	return err
 }
 
@@ -84,8 +104,8 @@ func (r *Relay) subscribe(id transaction) (replies <-chan *dhcpv4.DHCPv4, cancel
 func (r *Relay) receive() {
 	buffer := make([]byte, 64<<10)
 	for {
-		n, _, err := r.conn.ReadFromUDPAddrPort(buffer)
-		if errors.Is(err, net.ErrClosed) {
+		n, _, err := r.conn.ReadFrom(buffer)
+		if r.closed.Load() {
 			return
 		}
 		if err != nil {

@@ -88,7 +88,7 @@ func (f *Fleet) startBMC(m *Machine, certificate *tls.Certificate) error {
 	if f.site != nil {
 		err = f.site.Attach(m.bmcIP, m.bmc)
 	} else {
-		err = m.bmc.Start(netip.AddrPortFrom(m.bmcIP, bmcPort).String())
+		err = m.bmc.Start(netip.AddrPortFrom(m.bmcIP, f.bmcPort).String())
 	}
 	if err != nil {
 		return fmt.Errorf("start the BMC of %s: %w", m.Name, err)

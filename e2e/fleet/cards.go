@@ -102,7 +102,8 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 	}
 	connection := site.Connect(settings)
 	address := connection.Address(f.address(controllerOffset))
-	return talosnode.Network{Address: address, Links: settings.Statuses(), PullError: connection.Pull()}, nil
+	m.moveTo(address)
+	return talosnode.Network{Address: address, Links: settings.Statuses(), Addresses: connection.Addresses, PullError: connection.Pull()}, nil
 }
 
 // gateway returns the router's address in a VLAN, with the length of the prefix.

@@ -73,3 +73,18 @@ func TestANodeMovesFromItsLeaseToItsConfigAndInstallsOnlyWithARoute(t *testing.T
 		})
 	}
 }
+
+func TestAnInstalledNodeHasEth0OnlyIfItsImageSaysSo(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, Config{
+		Clusters: []Cluster{{Name: "a", ControlPlanes: 2}}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 100, 199),
+		Adjust: func(m *Machine) {
+			m.SetCards(Card{Name: "eno1"})
+			m.lease.address = m.fleet.address(leaseOffset + m.index)
+			m.SchematicArgs = []string{"net.ifnames=0", ""}[m.index]
+		},
+	})
+	for i, want := range []string{f.machines[0].IP.String(), f.address(leaseOffset + 1).String()} {
+		eventually(t, "a node answers at "+want, func() bool { return f.machines[i].truth().Address == want+":50000" })
+	}
+}

@@ -48,6 +48,8 @@ type Config struct {
 	Releases []string
 	// Network is a /16 of 127.0.0.0/8 for all addresses of the fleet, by default 127.80.0.0/16.
 	Network netip.Prefix
+	// Rack, if set, puts the fleet on a bridge. Network may then be any network.
+	Rack *Rack
 	// Nameservers are the only DNS servers that answer the nodes. If it is empty, every server does.
 	Nameservers []netip.Addr
 	// PowerLag is how long a BMC takes to switch the power. POST is the time until the machine's
@@ -107,6 +109,9 @@ func (c Config) complete() (Config, error) {
 	}
 	if (c.Kubernetes || c.Installed) && !c.MachineConfigs {
 		return c, errors.New("start a fleet with Kubernetes or installed machines: it needs machine configs")
+	}
+	if c.Rack != nil && (c.MachineConfigs || c.SharedBMCs || len(c.Faults) > 0) {
+		return c, errors.New("start a rack: machine configs, shared BMCs and random faults need a fleet on loopback")
 	}
 	if c.Nodes < 1 || c.Nodes > maxNodes {
 		return c, fmt.Errorf("start a fleet of %d nodes: 1 to %d fit the emulated network", c.Nodes, maxNodes)

@@ -71,6 +71,8 @@ type Fleet struct {
 	clusters   talosnode.Clusters
 	kubernetes []*kubernetes
 	stop       context.CancelFunc
+
+	tftpPort, bmcPort uint16
 }
 
 // Clusters returns the true state of the clusters of installed nodes.
@@ -87,12 +89,15 @@ func Start(ctx context.Context, config Config) (_ *Fleet, err error) {
 		return nil, fmt.Errorf("start the fleet: %w", err)
 	}
 	life, stop := context.WithCancel(ctx)
-	f := &Fleet{config: config, stop: stop}
+	f := &Fleet{config: config, stop: stop, tftpPort: tftpPort, bmcPort: bmcPort}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
 		}
 	}()
+	if config.Rack != nil {
+		return f, f.startRack(life)
+	}
 	if f.factory, err = startFactory(life, f.address(factoryOffset), config.ImageSize, config.Releases); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
@@ -78,6 +79,7 @@ func (m *Machine) live(ctx context.Context, boot redfishtest.Boot) {
 // liveOnce is one boot. It reports whether the boot ended with a warm reset.
 func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bool) {
 	booted := Booted{Target: boot.Target, URI: boot.HTTPBootURI}
+	defer m.moveTo(netip.Addr{})
 	nth := m.beginBoot()
 	delays := m.fleet.config.random(drawBoot, m.index, nth)
 	if m.post.pass(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
@@ -161,6 +163,6 @@ func (m *Machine) firmware(nth int) firmware.Machine {
 	return firmware.Machine{
 		MAC: m.Hardware.MACs[0], Ports: m.ports(), UUID: m.Hardware.UUID, Serial: m.Hardware.Serial, BoardSerial: m.Hardware.BoardSerial,
 		Manufacturer: "Emulated", Product: m.Hardware.Model, Asset: m.Asset, Platform: m.Platform, SecureBoot: m.SecureBoot,
-		TFTPPort: tftpPort, TimeScale: m.fleet.config.TimeScale, Log: m.log, Faults: m.firmwareFaults(nth), OnServed: m.ledger.served,
+		TFTPPort: int(m.fleet.tftpPort), TimeScale: m.fleet.config.TimeScale, Log: m.log, Faults: m.firmwareFaults(nth), OnServed: m.served,
 	}
 }

@@ -46,6 +46,8 @@ type Machine struct {
 	// Devices are the block devices that Talos finds, by default one virtual disk /dev/vda of 20
 	// GiB.
 	Devices []talosnode.Device
+	// SchematicArgs are the kernel arguments that are built into the installed image.
+	SchematicArgs string
 	// Faults are the faults of Talos, such as an installation that hangs or installs another
 	// version, or a node that never becomes ready.
 	Faults talosnode.Faults
@@ -61,6 +63,8 @@ type Machine struct {
 	ledger  ledger
 	cards   []Card
 	lease   lease // only the running machine uses it
+	// onBridge is its address in a Rack. Only the running machine uses it.
+	onBridge netip.Addr
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
 	// post and kernel are where a test can pause a boot.

@@ -47,7 +47,7 @@ func (m *Machine) talosConfig(booted Booted) talosnode.Config {
 	return talosnode.Config{
 		Address: m.IP.String(), Version: booted.Version, Schematic: booted.schematic,
 		UUID: hardware.UUID, Serial: hardware.Serial, Manufacturer: "Emulated", Product: hardware.Model,
-		Connect: m.connect, Devices: m.Devices, Cmdline: booted.Cmdline,
+		Connect: m.connect, Devices: m.Devices, Cmdline: booted.Cmdline, SchematicArgs: m.SchematicArgs,
 		Disk: m.Disk, FromDisk: booted.Source == "disk", Clusters: &m.fleet.clusters,
 		InstallTime: m.fleet.config.InstallTime, ReadyTime: m.fleet.config.ReadyTime,
 		SecureBoot: m.SecureBoot, GRUB: m.Platform == "pcbios", Releases: m.fleet.config.Releases, NodeObjects: m.fleet.config.Kubernetes,

@@ -13,7 +13,7 @@ func (n *Node) boot() (*system, error) {
 	s := &system{node: n, version: n.cfg.Version, schematic: n.cfg.Schematic, args: argsOf(n.cfg.Cmdline)}
 	if n.cfg.FromDisk {
 		disk := n.cfg.Disk.State()
-		s.version, s.schematic, s.args = disk.Version, disk.Schematic, argsOf(disk.Cmdline)
+		s.version, s.schematic, s.args = disk.Version, disk.Schematic, argsOf(disk.Cmdline+" "+n.cfg.SchematicArgs)
 	}
 	var err error
 	if s.act, err = behaviourOf(s.version); err != nil {

@@ -31,6 +31,9 @@ type Config struct {
 	// Schematic is the Image Factory's ID of the booted files, shown as the extension "schematic".
 	// It may be empty. With FromDisk, the installed one is used.
 	Schematic string
+	// SchematicArgs are the extraKernelArgs of the installer's schematic. An installed system has
+	// them in its command line.
+	SchematicArgs string
 	// UUID, Serial, Manufacturer and Product are the values of SMBIOS type 1.
 	UUID, Serial, Manufacturer, Product string
 	// Links are the network interfaces. A loopback interface is always added.

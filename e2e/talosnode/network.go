@@ -15,6 +15,8 @@ type Network struct {
 	Address netip.Addr
 	// Links are the links that the node reports, without the loopback interface.
 	Links []*network.LinkStatus
+	// Addresses are the addresses that the node reports for these links.
+	Addresses []*network.AddressStatus
 	// PullError is the reason why the node cannot reach a registry, or nil.
 	PullError error
 }

@@ -56,6 +56,10 @@ func (s *system) fill() error {
 	for _, link := range s.node.network.Links {
 		all = append(all, link)
 	}
+	for _, address := range s.node.network.Addresses {
+		// A lease may repeat a static address.
+		modify(s, address, func(*network.AddressStatus) {})
+	}
 	all = append(all, s.systemResources()...)
 	for _, r := range all {
 		if err := s.resources.Create(s.life, r); err != nil {
@@ -71,7 +75,7 @@ func (s *system) fill() error {
 func definedTypes(act behaviour) []meta.ResourceWithRD {
 	types := []meta.ResourceWithRD{
 		&runtime.MachineStatus{}, &runtime.ExtensionStatus{}, &hardware.SystemInformation{},
-		&network.LinkStatus{}, &network.HostnameStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
+		&network.LinkStatus{}, &network.AddressStatus{}, &network.HostnameStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
 		&clusterres.Member{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},

@@ -48,7 +48,7 @@ func (s *Settings) applyCmdline(args arguments) error {
 		link.DHCP = link.DHCP || ip.dhcp
 		s.cmdlineDNS = append(s.cmdlineDNS, ip.dns...)
 		if ip.address.IsValid() {
-			link.Addresses = append(link.Addresses, ip.address)
+			link.assign(ip.address)
 		}
 		metric := network.DefaultRouteMetric + uint32(i)
 		if ip.gateway.Is4() && !ip.address.Contains(ip.gateway) { // route_config.go does this for ip= only

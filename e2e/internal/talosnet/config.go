@@ -130,9 +130,9 @@ func (l *Link) apply(from addressing, mtu uint32) {
 	l.MTU, l.DHCP = cmp.Or(mtu, l.MTU), l.DHCP || from.DHCP()
 	for _, text := range from.Addresses() {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
-			l.Addresses = append(l.Addresses, prefix)
+			l.assign(prefix)
 		} else if address, err := netip.ParseAddr(text); err == nil {
-			l.Addresses = append(l.Addresses, netip.PrefixFrom(address, address.BitLen()))
+			l.assign(netip.PrefixFrom(address, address.BitLen()))
 		}
 	}
 	// The values below were checked when the config was accepted, so they are valid or empty.
@@ -160,7 +160,7 @@ func (s *Settings) applyDocuments(documents []config.NetworkCommonLinkConfig) {
 		link := s.up(document.Name())
 		link.Up, link.MTU = document.Up().ValueOr(true), document.MTU().ValueOr(link.MTU)
 		for _, address := range document.Addresses() {
-			link.Addresses = append(link.Addresses, address.Address())
+			link.assign(address.Address())
 		}
 		for _, route := range document.Routes() {
 			link.route(route.Destination().ValueOrZero(), route.Gateway().ValueOrZero(), route.Metric().ValueOrZero())

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 )
@@ -157,12 +158,30 @@ func (s *Settings) vlan(name, parentName string, id uint16) *Link {
 	return link
 }
 
+// assign adds an address, which command line and config may both have.
+func (l *Link) assign(address netip.Prefix) {
+	if !slices.Contains(l.Addresses, address) {
+		l.Addresses = append(l.Addresses, address)
+	}
+}
+
 // route adds a route. One without a destination is the default route.
 func (l *Link) route(destination netip.Prefix, gateway netip.Addr, metric uint32) {
 	if !destination.IsValid() {
 		destination = netip.PrefixFrom(cmp.Or(gateway, netip.IPv4Unspecified()), 0).Masked()
 	}
 	l.Routes = append(l.Routes, Route{destination, gateway, cmp.Or(metric, network.DefaultRouteMetric)})
+}
+
+// Nameservers returns the DNS servers of a node whose lease names these. The highest
+// network.ConfigLayer that has any wins.
+func (s *Settings) Nameservers(leased []netip.Addr) []netip.Addr {
+	for _, layer := range [][]netip.Addr{s.configDNS, leased, s.cmdlineDNS} {
+		if len(layer) > 0 {
+			return layer
+		}
+	}
+	return []netip.Addr{netip.MustParseAddr(constants.DefaultPrimaryResolver), netip.MustParseAddr(constants.DefaultSecondaryResolver)}
 }
 
 // Cards returns the cards that carry the frames of a link.

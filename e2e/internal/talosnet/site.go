@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 )
@@ -43,11 +42,13 @@ var (
 
 // Connection is a node whose cables are plugged in.
 type Connection struct {
-	site      Site
-	vlans     map[*Link]uint16 // of the links whose frames the switch forwards
-	addresses []netip.Addr
-	routes    []linkRoute // the best first
-	dns       []netip.Addr
+	// Addresses are those that the Talos API reports, the leases last.
+	Addresses []*network.AddressStatus
+
+	site   Site
+	vlans  map[*Link]uint16 // of the links whose frames the switch forwards
+	routes []linkRoute      // the best first
+	dns    []netip.Addr
 }
 
 type linkRoute struct {
@@ -58,7 +59,7 @@ type linkRoute struct {
 // Connect plugs a node into the site.
 func (site Site) Connect(s *Settings) *Connection {
 	c := &Connection{site: site, vlans: map[*Link]uint16{}}
-	var leases, leasedDNS []netip.Addr
+	var leasedDNS []netip.Addr
 	for _, link := range s.Links {
 		if !link.Up || link.Parent != nil && !link.Parent.Up {
 			continue
@@ -71,23 +72,17 @@ func (site Site) Connect(s *Settings) *Connection {
 		c.vlans[link] = cmp.Or(link.VLAN, port.Native)
 		if link.DHCP && link.VLAN == 0 && port.Lease.IsValid() {
 			gateway := site.Gateways[port.Native]
-			leases, leasedDNS = append(leases, port.Lease), site.Nameservers
+			leasedDNS = site.Nameservers
+			c.Addresses = append(c.Addresses, addressStatus(link, netip.PrefixFrom(port.Lease, gateway.Bits())))
 			c.routes = append(c.routes,
 				linkRoute{Route{Destination: gateway, Metric: network.DefaultRouteMetric}, link},
 				linkRoute{Route{netip.PrefixFrom(gateway.Addr(), 0), gateway.Addr(), network.DefaultRouteMetric}, link})
 		}
 	}
-	slices.Reverse(c.addresses)
-	c.addresses = append(c.addresses, leases...)
 	slices.SortStableFunc(c.routes, func(a, b linkRoute) int {
 		return cmp.Or(b.Destination.Bits()-a.Destination.Bits(), cmp.Compare(a.Metric, b.Metric))
 	})
-	c.dns = []netip.Addr{netip.MustParseAddr(constants.DefaultPrimaryResolver), netip.MustParseAddr(constants.DefaultSecondaryResolver)}
-	for _, layer := range [][]netip.Addr{s.cmdlineDNS, leasedDNS, s.configDNS} { // in the order of network.ConfigLayer
-		if len(layer) > 0 {
-			c.dns = layer
-		}
-	}
+	c.dns = s.Nameservers(leasedDNS)
 	return c
 }
 
@@ -96,7 +91,7 @@ func (site Site) Connect(s *Settings) *Connection {
 func (c *Connection) addStatic(link *Link) {
 	routes := slices.Clone(link.Routes)
 	for _, address := range link.Addresses {
-		c.addresses = append(c.addresses, address.Addr())
+		c.Addresses = slices.Insert(c.Addresses, 0, addressStatus(link, address))
 		routes = append(routes, Route{Destination: address})
 	}
 	for _, route := range routes {
@@ -152,7 +147,8 @@ func (c *Connection) reaches(host netip.Addr) bool {
 // Address returns an address at which the node answers a host, or the zero value. A static one
 // comes before a lease. Linux accepts packets for each of its addresses on every link.
 func (c *Connection) Address(host netip.Addr) netip.Addr {
-	for _, address := range c.addresses {
+	for _, status := range c.Addresses {
+		address := status.TypedSpec().Address.Addr()
 		for _, vlan := range c.vlans {
 			if c.site.inVLAN(address, vlan) && c.reaches(host) {
 				return address

@@ -2,6 +2,7 @@ package talosnet
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
@@ -40,6 +41,15 @@ func (s *Settings) status(link *Link) *network.LinkStatus {
 		spec.LinkState, spec.OperationalState = true, nethelpers.OperStateUp
 	}
 	spec.VLAN.VID, spec.BondMaster.Mode = link.VLAN, link.Mode
+	return status
+}
+
+func addressStatus(link *Link, address netip.Prefix) *network.AddressStatus {
+	status := network.NewAddressStatus(network.NamespaceName, network.AddressID(link.Name, address))
+	*status.TypedSpec() = network.AddressStatusSpec{Address: address, LinkName: link.Name, Family: nethelpers.FamilyInet4}
+	if address.Addr().Is6() {
+		status.TypedSpec().Family = nethelpers.FamilyInet6
+	}
 	return status
 }
 
