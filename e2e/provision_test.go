@@ -27,7 +27,7 @@ func board(name string, number int, firmware qemu.Firmware) qemu.Config {
 // network first (I3).
 func TestBoardsOfOneChassisGetTheirOwnArguments(t *testing.T) {
 	s := newSite(t)
-	s.add(board("node-01", 1, qemu.UEFI), "ip: 10.99.0.11\ngateway: 10.99.0.1\nvlan: 1234\ninterface: "+s.vlanInterface()+"\ninstall: true\n")
+	s.add(board("node-01", 1, qemu.UEFI), "ip: 10.99.0.11\ngateway: 10.99.0.1\nvlan: 1234\ninstall: true\n")
 	s.add(board("node-02", 2, qemu.BIOS), "ip: 10.90.0.12\ngateway: 10.90.0.1\ninstall: true\n")
 	bystander := board("node-03", 3, qemu.UEFI)
 	bystander.DefaultNetworkFirst = true
@@ -45,7 +45,7 @@ func TestBoardsOfOneChassisGetTheirOwnArguments(t *testing.T) {
 	}
 
 	arguments := map[string]string{
-		"node-01": strings.ReplaceAll("ip=10.99.0.11::10.99.0.1:255.255.255.0:node-01:NIC.1234::1.1.1.1:8.8.8.8:10.90.0.1 vlan=NIC.1234:NIC talos.platform=metal", "NIC", s.vlanInterface()),
+		"node-01": "ip=10.99.0.11::10.99.0.1:255.255.255.0:node-01:eth0.1234::1.1.1.1:8.8.8.8:10.90.0.1 vlan=eth0.1234:eth0 talos.platform=metal",
 		"node-02": "ip=10.90.0.12::10.90.0.1:255.255.255.0:node-02:eth0::1.1.1.1:8.8.8.8:10.90.0.1 talos.platform=metal",
 	}
 	for node, want := range arguments {

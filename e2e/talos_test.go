@@ -42,12 +42,3 @@ func (s *site) bootTimeout() string {
 	}
 	return "5m"
 }
-
-// vlanInterface returns a name that the machine's network card has or accepts. The guest has no
-// udev and gives its card any name, which proves that the name was passed on.
-func (s *site) vlanInterface() string {
-	if s.built.image.Replaced {
-		return "eth0" // because of net.ifnames=0
-	}
-	return "ens1"
-}

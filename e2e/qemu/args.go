@@ -27,13 +27,18 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 		"-action", "reboot=shutdown,shutdown=pause",
 		"-chardev", "socket,id=control,fd=3", "-mon", "chardev=control,mode=control",
 		"-chardev", "file,id=serial,path=" + escape(serial), "-serial", "chardev:serial",
-		"-netdev", "tap,id=net0,script=no,downscript=no,ifname=" + m.tap,
-		"-device", fmt.Sprintf("virtio-net-pci,netdev=net0,mac=%s,bootindex=%d,", escape(c.MAC), network) + rom,
-		"-drive", "if=none,id=disk0,format=raw,file=" + escape(c.Disk),
+	}
+	if c.UnpluggedMAC != "" {
+		args = append(args, "-device", "virtio-net-pci,id=unplugged,romfile=,mac="+escape(c.UnpluggedMAC))
+	}
+	args = append(args,
+		"-netdev", "tap,id=net0,script=no,downscript=no,ifname="+m.tap,
+		"-device", fmt.Sprintf("virtio-net-pci,netdev=net0,mac=%s,bootindex=%d,", escape(c.MAC), network)+rom,
+		"-drive", "if=none,id=disk0,format=raw,file="+escape(c.Disk),
 		"-device", fmt.Sprintf("virtio-blk-pci,drive=disk0,bootindex=%d", disk),
 		// OVMF of 2024 and later has no network without a source of randomness.
 		"-device", "virtio-rng-pci",
-	}
+	)
 	args = append(args, m.smbios()...)
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initramfs, "-append", c.Cmdline)

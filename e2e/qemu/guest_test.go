@@ -45,12 +45,13 @@ func TestGuest(t *testing.T) {
 // Its maintenance API answers there with this machine's identity.
 func serveAtConfiguredAddress(t *testing.T, built image.Image) {
 	for _, tt := range []struct {
-		name, cmdline, address string
+		name, cmdline, address, unplugged string
 	}{
 		{
-			name:    "static, untagged",
-			cmdline: "ip=10.90.0.11::10.90.0.1:255.255.255.0:node-01:enp3s0f0::10.90.0.1:10.90.0.1:10.90.0.1 " + talosArgs,
-			address: "10.90.0.11",
+			name:      "static, untagged, on the second card",
+			unplugged: "52:54:00:ff:ff:01",
+			cmdline:   "ip=10.90.0.11::10.90.0.1:255.255.255.0:node-01:eno2::10.90.0.1:10.90.0.1:10.90.0.1 " + talosArgs,
+			address:   "10.90.0.11",
 		},
 		{
 			name:    "static, VLAN",
@@ -66,8 +67,8 @@ func serveAtConfiguredAddress(t *testing.T, built image.Image) {
 				VLANs:     []VLAN{{ID: 1234, Address: netip.MustParsePrefix("10.99.0.1/24")}},
 			})
 			machine := newTestMachine(ctx, t, network, Config{
-				Firmware: BIOS,
-				Kernel:   built.Kernel, Initramfs: built.Initramfs, Cmdline: tt.cmdline,
+				Firmware: BIOS, UnpluggedMAC: tt.unplugged,
+				Kernel: built.Kernel, Initramfs: built.Initramfs, Cmdline: tt.cmdline,
 				Serial: "S, 1", BoardSerial: "BRD-1", ChassisSerial: "CHS-1", Manufacturer: "Acme & Co", Product: "R1",
 				UUID: "11223344-5566-7788-99aa-bbccddeeff00",
 			})

@@ -31,8 +31,10 @@ type Config struct {
 	// Serial, UUID, Manufacturer and Product are values of SMBIOS type 1, BoardSerial of type 2,
 	// and ChassisSerial of type 3.
 	Serial, BoardSerial, ChassisSerial, UUID, Manufacturer, Product string
-	// MAC is the address of the only network card, such as 52:54:00:12:34:56.
+	// MAC is the address of the card that has the cable, such as 52:54:00:12:34:56.
 	MAC string
+	// UnpluggedMAC, if set, is the address of a card without a cable that comes before it.
+	UnpluggedMAC string
 	// Disk is a raw disk image. If it is empty, the machine gets a disk that prints disk.Marker
 	// when it boots.
 	Disk string
@@ -134,6 +136,12 @@ func (m *Machine) start(ctx context.Context, boot redfishtest.Boot) error {
 	r, err := startRun(ctx, m.network, m.config.Firmware.program(), m.path("qemu.err"), args)
 	if err != nil {
 		return fail(err)
+	}
+	if m.config.UnpluggedMAC != "" {
+		// QEMU has no option for this. The firmware needs seconds before it looks at a card.
+		if _, err := r.control.WriteString(`{"execute":"set_link","arguments":{"name":"unplugged","up":false}}` + "\n"); err != nil {
+			return fail(errors.Join(err, r.stop()))
+		}
 	}
 	m.run = r
 	m.config.Log.Info("machine powered on", "machine", m.config.Name, "target", boot.Target, "mode", boot.Mode, "pid", r.process.PID())

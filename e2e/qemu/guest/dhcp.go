@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/e2e/internal/talosnet"
 )
 
 // answerWait is how long to wait for an answer to a DHCP message before it is sent again.
@@ -18,76 +21,71 @@ const answerWait = 2 * time.Second
 
 // lease requests an address on every link in turn until it gets one. It never gives up, as in
 // Talos. It does not renew the lease, because a test machine does not live that long.
-func lease(ctx context.Context, links []string, log logf) ([]string, error) {
+func lease(ctx context.Context, links []netlink.Link, log logf) (netip.Addr, error) {
 	for {
-		for _, name := range links {
-			address, err := leaseOn(ctx, name, log)
+		for _, link := range links {
+			address, err := leaseOn(ctx, link, log)
 			if err == nil {
-				return []string{address}, nil
+				return address, nil
 			}
-			log("no address by DHCP on %s yet: %v", name, err)
+			log("no address by DHCP on %s yet: %v", link.Attrs().Name, err)
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("asking for an address by DHCP: %w", ctx.Err())
+			return netip.Addr{}, fmt.Errorf("asking for an address by DHCP: %w", ctx.Err())
 		case <-time.After(time.Second):
 		}
 	}
 }
 
 // leaseOn requests an address on one link (RFC 2131 4.4.1) and configures the link.
-func leaseOn(ctx context.Context, name string, log logf) (string, error) {
-	link, err := net.InterfaceByName(name)
+func leaseOn(ctx context.Context, device netlink.Link, log logf) (netip.Addr, error) {
+	link := device.Attrs()
+	conn, err := listenDHCP(ctx, link.Name)
 	if err != nil {
-		return "", fmt.Errorf("looking up the interface %s: %w", name, err)
-	}
-	conn, err := listenDHCP(ctx, name)
-	if err != nil {
-		return "", err
+		return netip.Addr{}, err
 	}
 	defer func() { _ = conn.Close() }()
 
 	// The link has no address yet, so the answers must be broadcast.
 	discover, err := dhcpv4.NewDiscovery(link.HardwareAddr, dhcpv4.WithBroadcast(true))
 	if err != nil {
-		return "", fmt.Errorf("making a DHCP discover: %w", err)
+		return netip.Addr{}, fmt.Errorf("making a DHCP discover: %w", err)
 	}
 	offer, err := ask(conn, discover, dhcpv4.MessageTypeOffer)
 	if err != nil {
-		return "", err
+		return netip.Addr{}, err
 	}
 	request, err := dhcpv4.NewRequestFromOffer(offer, dhcpv4.WithBroadcast(true))
 	if err != nil {
-		return "", fmt.Errorf("making a DHCP request: %w", err)
+		return netip.Addr{}, fmt.Errorf("making a DHCP request: %w", err)
 	}
 	ack, err := ask(conn, request, dhcpv4.MessageTypeAck)
 	if err != nil {
-		return "", err
+		return netip.Addr{}, err
 	}
-	config, err := leased(name, ack)
+	config, err := leased(link.Name, ack)
 	if err != nil {
-		return "", err
+		return netip.Addr{}, err
 	}
-	if err := assign(name, config); err != nil {
-		return "", err
-	}
-	log("%s has the address %s by DHCP from %s", name, config.Address, ack.ServerIdentifier())
-	return config.Address.Addr().String(), nil
+	log("%s has a lease from %s", link.Name, ack.ServerIdentifier())
+	return config.Addresses[0].Addr(), assign(device, config, log)
 }
 
 // leased returns the configuration in an acknowledgement.
-func leased(name string, ack *dhcpv4.DHCPv4) (linkConfig, error) {
+func leased(name string, ack *dhcpv4.DHCPv4) (*talosnet.Link, error) {
 	address, ok := netip.AddrFromSlice(ack.YourIPAddr.To4())
 	if !ok || address.IsUnspecified() {
-		return linkConfig{}, fmt.Errorf("the DHCP server %s acknowledged no address", ack.ServerIdentifier())
+		return nil, fmt.Errorf("the DHCP server %s acknowledged no address", ack.ServerIdentifier())
 	}
 	bits := address.BitLen()
 	if mask := ack.SubnetMask(); mask != nil {
 		bits, _ = mask.Size()
 	}
-	config := linkConfig{Link: name, Address: netip.PrefixFrom(address, bits)}
+	config := &talosnet.Link{Card: talosnet.Card{Name: name}, Addresses: []netip.Prefix{netip.PrefixFrom(address, bits)}}
 	if routers := ack.Router(); len(routers) > 0 {
-		config.Gateway, _ = netip.AddrFromSlice(routers[0].To4())
+		gateway, _ := netip.AddrFromSlice(routers[0].To4())
+		config.Routes = []talosnet.Route{{Destination: netip.PrefixFrom(gateway, 0), Gateway: gateway}}
 	}
 	return config, nil
 }

@@ -22,6 +22,9 @@ const diskPath = "/dev/vda"
 // an EFI system partition.
 const installerArg = "talos.e2e.installer"
 
+// defaultInstaller has a name, so that the guest needs DNS for it, as Talos does for a registry.
+const defaultInstaller = "http://registry.test/installed.img"
+
 // sectorSize is the size of the boot sector, which is written last.
 const sectorSize = 512
 
@@ -48,7 +51,7 @@ func openDisk(args cmdline, log logf) (*talosnode.Disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking for the size of %s: %w", diskPath, err)
 	}
-	return newDisk(file, size, args.first(installerArg, ""), log)
+	return newDisk(file, size, args.first(installerArg, defaultInstaller), log)
 }
 
 func newDisk(device blockDevice, size int64, installer string, log logf) (*talosnode.Disk, error) {

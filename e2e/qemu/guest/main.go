@@ -58,33 +58,15 @@ func run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	config, err := chooseNetwork(args, disk.State().MachineConfig, log)
-	if err != nil {
+	cards := &network{cmdline: string(data), log: log}
+	if err := cards.findCards(ctx); err != nil {
 		return err
 	}
-	addresses, err := bringUp(ctx, config, log)
-	if err != nil {
-		return err
-	}
-	if err := serve(ctx, args, disk, out, addresses); err != nil {
+	if err := serve(ctx, args, disk, out, cards); err != nil {
 		return err
 	}
 	reap()
 	return nil
-}
-
-// chooseNetwork prefers the network settings of the machine config to those of the kernel command
-// line, as Talos does.
-func chooseNetwork(args cmdline, machineConfig []byte, log logf) (networkConfig, error) {
-	config, found, err := configuredNetwork(machineConfig)
-	if err != nil || found {
-		return config, err
-	}
-	if config, err = parseNetwork(args); err != nil {
-		log("ignoring the network configuration of the command line, as Talos would: %v", err)
-		return networkConfig{}, nil
-	}
-	return config, nil
 }
 
 // fromDiskArg is only in the kernel command line of an installed system.
@@ -95,11 +77,7 @@ const readyTime = 300 * time.Millisecond
 
 // serve starts the emulated Talos node with the values of this machine's SMBIOS and the content of
 // its disk.
-func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Writer, addresses []string) error {
-	links, err := describeLinks()
-	if err != nil {
-		return err
-	}
+func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Writer, cards *network) error {
 	devices, err := describeDevices()
 	if err != nil {
 		return err
@@ -110,7 +88,7 @@ func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Write
 		Serial:       dmi("product_serial"),
 		Manufacturer: dmi("sys_vendor"),
 		Product:      dmi("product_name"),
-		Links:        links,
+		Connect:      cards.connect,
 		Devices:      devices,
 		Cmdline:      strings.Join(args, " "),
 		Disk:         disk,
@@ -124,9 +102,6 @@ func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Write
 	if node.FromDisk {
 		node.Version, source = disk.State().Version, "the disk"
 	}
-	if disk.State().Configured() && len(addresses) > 0 {
-		node.Address = addresses[0] // the cluster knows it by this address
-	}
 	started, err := talosnode.Start(ctx, node)
 	if err != nil {
 		return fmt.Errorf("starting the maintenance API: %w", err)
@@ -137,7 +112,7 @@ func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Write
 	if disk.State().Configured() {
 		mode = "configured"
 	}
-	say(out, "%s API of Talos %s listens at %s, UUID %s, booted from %s", mode, node.Version, strings.Join(addresses, " "), node.UUID, source)
+	say(out, "%s API of Talos %s listens at %s, UUID %s, booted from %s", mode, node.Version, started.Addr(), node.UUID, source)
 	return nil
 }
 

@@ -6,238 +6,144 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
-	"sort"
-	"strings"
+	"slices"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
+	"github.com/talos-provision/provision/e2e/internal/talosnet"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
-// linkWait is how long a driver may take to create its interface.
+// linkWait is how long a driver may take to create its interface and find a carrier.
 const linkWait = 15 * time.Second
 
 type logf func(format string, args ...any)
 
-// bringUp configures the network and returns the machine's addresses. Without any configuration,
-// every physical link tries DHCP until one gets an answer.
-func bringUp(ctx context.Context, config networkConfig, log logf) ([]string, error) {
-	nics, err := waitForNICs(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if config.Hostname != "" {
-		if err := unix.Sethostname([]byte(config.Hostname)); err != nil {
-			return nil, fmt.Errorf("setting the hostname %q: %w", config.Hostname, err)
-		}
-	}
-	if config, err = resolveMACNames(config, nics); err != nil {
-		return nil, err
-	}
-	if nics, err = adoptName(nics, config, log); err != nil {
-		return nil, err
-	}
-	for _, name := range append([]string{"lo"}, nics...) {
-		if err := linkUp(name); err != nil {
-			return nil, err
-		}
-	}
-	if err := addVLAN(config.VLAN, log); err != nil {
-		return nil, err
-	}
-	links := config.Links
-	if len(links) == 0 {
-		for _, name := range nics {
-			links = append(links, linkConfig{Link: name, DHCP: true})
-		}
-	}
-	return configure(ctx, links, nics[0], log)
+// network gives the kernel the links, addresses and routes that Talos would. It has no bonds.
+type network struct {
+	cmdline string
+	log     logf
+	// cards have the names that udev would give them, and devices are the same cards in the kernel.
+	cards   []talosnet.Card
+	devices []netlink.Link
 }
 
-// configure gives every link its address, first the static ones, then those from DHCP.
-func configure(ctx context.Context, links []linkConfig, first string, log logf) ([]string, error) {
-	var addresses []string
-	var asking []string
-	for _, link := range links {
-		name := link.Link
-		if name == "" {
-			name = first
-		}
-		if link.Address.IsValid() {
-			if err := assign(name, link); err != nil {
-				return nil, err
-			}
-			log("%s has the address %s, gateway %s", name, link.Address, link.Gateway)
-			addresses = append(addresses, link.Address.Addr().String())
-		}
-		if link.DHCP {
-			asking = append(asking, name)
-		}
-	}
-	if len(asking) == 0 {
-		return addresses, nil
-	}
-	leased, err := lease(ctx, asking, log)
-	return append(addresses, leased...), err
-}
-
-// physicalLinks lists the interfaces that a driver made, sorted by name.
-func physicalLinks() ([]string, error) {
-	all, err := net.Interfaces()
-	if err != nil {
-		return nil, fmt.Errorf("listing network interfaces: %w", err)
-	}
-	var names []string
-	for _, link := range all {
-		if _, err := os.Stat("/sys/class/net/" + link.Name + "/device"); err == nil {
-			names = append(names, link.Name)
-		}
-	}
-	sort.Strings(names)
-	return names, nil
-}
-
-func waitForNICs(ctx context.Context) ([]string, error) {
+// findCards waits until a card has a carrier.
+func (n *network) findCards(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, linkWait)
 	defer cancel()
 	for {
-		names, err := physicalLinks()
-		if err != nil || len(names) > 0 {
-			return names, err
+		all, err := netlink.LinkList()
+		if err != nil {
+			return fmt.Errorf("listing network interfaces: %w", err)
+		}
+		n.cards, n.devices = nil, nil
+		for _, link := range all {
+			if err := netlink.LinkSetUp(link); err != nil {
+				return fmt.Errorf("bringing the interface %s up: %w", link.Attrs().Name, err)
+			}
+			if link.Attrs().Flags&net.FlagLoopback == 0 {
+				carrier := sysfs("/sys/class/net/"+link.Attrs().Name, "carrier") == "1"
+				n.devices = append(n.devices, link)
+				n.cards = append(n.cards, talosnet.Card{Name: fmt.Sprintf("eno%d", len(n.devices)), MAC: link.Attrs().HardwareAddr, Carrier: carrier})
+			}
+		}
+		if slices.ContainsFunc(n.cards, func(card talosnet.Card) bool { return card.Carrier }) {
+			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("no network interface appeared in %s: give the machine a NIC whose driver is in the initramfs", linkWait)
+			return fmt.Errorf("no network interface had a carrier in %s: give the machine a NIC whose driver is in the initramfs", linkWait)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
-// resolveMACNames replaces names of the form enx001122aabbcc by the name of the interface with that
-// MAC address.
-func resolveMACNames(config networkConfig, nics []string) (networkConfig, error) {
-	byMAC := map[string]string{}
-	for _, name := range nics {
-		link, err := net.InterfaceByName(name)
-		if err != nil {
-			return config, fmt.Errorf("looking up the interface %s: %w", name, err)
-		}
-		byMAC["enx"+strings.ReplaceAll(link.HardwareAddr.String(), ":", "")] = name
-	}
-	for i, link := range config.Links {
-		config.Links[i].Link = cmp.Or(byMAC[strings.ToLower(link.Link)], link.Link)
-	}
-	if config.VLAN != nil {
-		config.VLAN.Parent = cmp.Or(byMAC[strings.ToLower(config.VLAN.Parent)], config.VLAN.Parent)
-	}
-	return config, nil
-}
-
-// adoptName renames the only NIC to the name in the command line. On a real machine udev gives it
-// this name. This guest has no udev, and its NIC is called eth0.
-func adoptName(nics []string, config networkConfig, log logf) ([]string, error) {
-	wanted := physicalName(config)
-	if wanted == "" || len(nics) != 1 || nics[0] == wanted || strings.HasPrefix(wanted, "enx") {
-		return nics, nil // a new name must not hide that there is no such MAC
-	}
-	link, err := netlink.LinkByName(nics[0])
+// connect implements talosnode.Config.Connect. It uses the kernel's real command line, and asks for a
+// lease only if there is no static address.
+func (n *network) connect(ctx context.Context, version, _ string, cfg config.Config) (talosnode.Network, error) {
+	settings, err := talosnet.Configure(version, n.cards, n.cmdline, cfg)
 	if err != nil {
-		return nil, fmt.Errorf("looking up the interface %s: %w", nics[0], err)
+		return talosnode.Network{}, err
 	}
-	if err := netlink.LinkSetName(link, wanted); err != nil {
-		return nil, fmt.Errorf("renaming the interface %s to %s: %w", nics[0], wanted, err)
+	if settings.Ignored != nil {
+		n.log("ignoring the network configuration of the command line, as Talos would: %v", settings.Ignored)
 	}
-	log("interface %s is called %s, as the kernel command line says", nics[0], wanted)
-	return []string{wanted}, nil
-}
-
-// physicalName returns the NIC that the configuration refers to: the parent of a VLAN, or the
-// device of ip=.
-func physicalName(config networkConfig) string {
-	if config.VLAN != nil {
-		return config.VLAN.Parent
-	}
-	for _, link := range config.Links {
-		if link.Link != "" && !strings.Contains(link.Link, ".") {
-			return link.Link
-		}
-	}
-	return ""
-}
-
-func linkUp(name string) error {
-	link, err := netlink.LinkByName(name)
-	if err != nil {
-		return fmt.Errorf("looking up the interface %s: %w", name, err)
-	}
-	if err := netlink.LinkSetUp(link); err != nil {
-		return fmt.Errorf("bringing the interface %s up: %w", name, err)
-	}
-	return nil
-}
-
-func addVLAN(vlan *vlanConfig, log logf) error {
-	if vlan == nil {
-		return nil
-	}
-	parent, err := netlink.LinkByName(vlan.Parent)
-	if err != nil {
-		return fmt.Errorf("VLAN %d on %s: %w", vlan.ID, vlan.Parent, err)
-	}
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.ParentIndex = vlan.Name, parent.Attrs().Index
-	link := &netlink.Vlan{LinkAttrs: attrs, VlanId: int(vlan.ID), VlanProtocol: netlink.VLAN_PROTOCOL_8021Q}
-	if err := netlink.LinkAdd(link); err != nil {
-		return fmt.Errorf("adding VLAN %d on %s: %w", vlan.ID, vlan.Parent, err)
-	}
-	log("VLAN %d on %s is called %s", vlan.ID, vlan.Parent, vlan.Name)
-	return linkUp(vlan.Name)
-}
-
-// assign gives a link its static address and the default route.
-func assign(name string, config linkConfig) error {
-	link, err := netlink.LinkByName(name)
-	if err != nil {
-		return fmt.Errorf("the command line configures the interface %s, which does not exist: %w", name, err)
-	}
-	prefix := config.Address
-	address := &netlink.Addr{IPNet: &net.IPNet{
-		IP:   prefix.Addr().AsSlice(),
-		Mask: net.CIDRMask(prefix.Bits(), prefix.Addr().BitLen()),
-	}}
-	if err := netlink.AddrReplace(link, address); err != nil {
-		return fmt.Errorf("giving %s the address %s: %w", name, prefix, err)
-	}
-	if !config.Gateway.IsValid() {
-		return nil
-	}
-	route := &netlink.Route{LinkIndex: link.Attrs().Index, Gw: config.Gateway.AsSlice()}
-	if err := netlink.RouteReplace(route); err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("default route by %s on %s (is the gateway inside %s?): %w", config.Gateway, name, prefix, err)
-	}
-	return nil
-}
-
-// describeLinks lists the links as the Talos API reports them.
-func describeLinks() ([]talosnode.Link, error) {
-	all, err := netlink.LinkList()
-	if err != nil {
-		return nil, fmt.Errorf("listing network interfaces: %w", err)
-	}
-	var links []talosnode.Link
-	for _, link := range all {
-		attrs := link.Attrs()
-		if attrs.Flags&net.FlagLoopback != 0 || len(attrs.HardwareAddr) == 0 {
+	result := talosnode.Network{Links: settings.Statuses()}
+	var asking []netlink.Link
+	for _, link := range settings.Links {
+		if !link.Up {
 			continue
 		}
-		kind := link.Type()
-		if kind == "device" {
-			kind = "" // a physical interface
+		device, err := n.device(settings, link)
+		if err != nil {
+			return result, err
 		}
-		links = append(links, talosnode.Link{Name: attrs.Name, MAC: attrs.HardwareAddr.String(), Kind: kind})
+		if err := assign(device, link, n.log); err != nil {
+			return result, fmt.Errorf("configuring the interface %s: %w", link.Name, err)
+		}
+		if len(link.Addresses) > 0 {
+			result.Address = link.Addresses[len(link.Addresses)-1].Addr()
+		}
+		if link.DHCP && cmp.Or(link.Parent, link).Carrier {
+			asking = append(asking, device)
+		}
 	}
-	return links, nil
+	if !result.Address.IsValid() {
+		if result.Address, err = lease(ctx, asking, n.log); err != nil {
+			return result, err
+		}
+	}
+	resolver := fmt.Appendf(nil, "nameserver %s\n", settings.Nameservers(nil)[0])
+	return result, errors.Join(os.MkdirAll("/etc", 0o755), os.WriteFile("/etc/resolv.conf", resolver, 0o644))
+}
+
+// device returns the kernel's interface for a link, and creates that of a VLAN.
+func (n *network) device(settings *talosnet.Settings, link *talosnet.Link) (netlink.Link, error) {
+	card := slices.Index(settings.Links, cmp.Or(link.Parent, link))
+	if card >= len(n.devices) {
+		return nil, fmt.Errorf("the network is configured on %s, but the guest has no bonds", link.Name)
+	}
+	if link.Parent == nil {
+		return n.devices[card], nil
+	}
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.ParentIndex, attrs.Flags = link.Name, n.devices[card].Attrs().Index, net.FlagUp
+	if err := netlink.LinkAdd(&netlink.Vlan{LinkAttrs: attrs, VlanId: int(link.VLAN)}); err != nil && !errors.Is(err, os.ErrExist) {
+		return nil, fmt.Errorf("adding VLAN %d on %s: %w", link.VLAN, link.Parent.Name, err)
+	}
+	return netlink.LinkByName(link.Name)
+}
+
+// assign replaces the addresses and routes of an interface by those of the link.
+func assign(device netlink.Link, link *talosnet.Link, log logf) error {
+	old, err := netlink.AddrList(device, netlink.FAMILY_V4)
+	for _, address := range slices.Backward(old) { // the routes go with the last one
+		err = errors.Join(err, netlink.AddrDel(device, &address))
+	}
+	for _, address := range link.Addresses {
+		err = errors.Join(err, netlink.AddrReplace(device, &netlink.Addr{IPNet: ipNet(address)}))
+	}
+	var gateway netip.Addr
+	for _, route := range link.Routes {
+		scope := netlink.SCOPE_LINK
+		if route.Gateway.IsValid() {
+			scope, gateway = netlink.SCOPE_UNIVERSE, route.Gateway
+		}
+		err = errors.Join(err, netlink.RouteReplace(&netlink.Route{
+			LinkIndex: device.Attrs().Index, Dst: ipNet(route.Destination.Masked()), Gw: route.Gateway.AsSlice(), Scope: scope, Priority: int(route.Metric),
+		}))
+	}
+	for _, address := range link.Addresses {
+		log("%s has the address %s, gateway %s", link.Name, address, gateway)
+	}
+	return err
+}
+
+func ipNet(prefix netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: prefix.Addr().AsSlice(), Mask: net.CIDRMask(prefix.Bits(), prefix.Addr().BitLen())}
 }
