@@ -219,17 +219,7 @@ func (s *site) command(args ...string) string {
 // whose boot loader is the guest as one EFI program.
 func (s *site) serveInstaller() *atomic.Int64 {
 	s.t.Helper()
-	stub, err := image.FromEnvironment(os.Getenv).Stub()
-	if err != nil {
-		needs.Lacking(s.t, "%v", err)
-	}
-	program, system := filepath.Join(s.dir, "installed.efi"), filepath.Join(s.dir, "installed.img")
-	if err := s.built.image.WriteUKI(stub, program, installedArgs); err != nil {
-		s.t.Fatal(err)
-	}
-	if err := disk.WriteSystem(s.t.Context(), system, program); err != nil {
-		s.t.Fatal(err)
-	}
+	system := writeSystem(s.t, s.built.image, s.dir, installedArgs)
 	listener, err := s.network.Listen(s.t.Context(), "tcp", "10.90.0.1:8093")
 	if err != nil {
 		s.t.Fatal(err)
@@ -254,4 +244,21 @@ func containsInOrder(got, want []string) bool {
 		}
 	}
 	return len(want) == 0
+}
+
+// writeSystem writes installed.img, which boots the guest with these arguments, and returns its path.
+func writeSystem(t *testing.T, guest image.Image, dir, args string) string {
+	t.Helper()
+	stub, err := image.FromEnvironment(os.Getenv).Stub()
+	if err != nil {
+		needs.Lacking(t, "%v", err)
+	}
+	program, system := filepath.Join(dir, "installed.efi"), filepath.Join(dir, "installed.img")
+	if err := guest.WriteUKI(stub, program, args); err != nil {
+		t.Fatal(err)
+	}
+	if err := disk.WriteSystem(t.Context(), system, program); err != nil {
+		t.Fatal(err)
+	}
+	return system
 }

@@ -74,14 +74,7 @@ type site struct {
 // newSite creates an empty provisioning network with a local Image Factory.
 func newSite(t *testing.T) *site {
 	t.Helper()
-	needs.E2E(t, "boots machines in QEMU")
-	if err := qemu.Missing(); err != nil {
-		needs.Lacking(t, "%v", err)
-	}
-	b, err := build()
-	if err != nil {
-		needs.Lacking(t, "%v", err)
-	}
+	b := needQEMU(t)
 	network, err := qemu.NewNetwork(t.Context(), qemu.NetworkConfig{
 		Addresses: []netip.Prefix{netip.MustParsePrefix(bootNetwork)},
 		VLANs:     []qemu.VLAN{{ID: vlanID, Address: netip.MustParsePrefix(vlanNetwork)}},
@@ -131,18 +124,7 @@ func (s *site) add(config qemu.Config, nodeYAML string) {
 	}
 	var bmc *redfishtest.Service // it is created before the machine runs
 	config.WarmReset = func() redfishtest.Boot { return bmc.WarmReset() }
-	machine, err := qemu.NewMachine(s.t.Context(), s.network, config)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() {
-		if s.t.Failed() {
-			s.t.Logf("serial console of %s:\n%s", config.Name, tail(machine.SerialHistory(), 60))
-		}
-		if err := machine.Close(); err != nil {
-			s.t.Error(err)
-		}
-	})
+	machine := newMachine(s.t, s.network, config)
 	bmc = s.addBMC(config, machine, nodeYAML)
 	s.servers[config.Name] = server{machine, bmc}
 }
@@ -156,12 +138,7 @@ func (s *site) addSilent(config qemu.Config, nodeYAML string) {
 // addBMC starts a machine's BMC and writes its inventory file.
 func (s *site) addBMC(config qemu.Config, machine redfishtest.Machine, nodeYAML string) *redfishtest.Service {
 	s.t.Helper()
-	mode := map[qemu.Firmware]string{qemu.BIOS: "Legacy"}[config.Firmware]
-	service := redfishtest.New(redfishtest.Config{
-		Profile: redfishtest.Supermicro(), Machine: machine, Username: "provisioner", Password: bmcPassword, BootMode: mode,
-		Serial: config.Serial, BoardSerial: config.BoardSerial, ChassisSerial: config.ChassisSerial,
-		UUID: config.UUID, Model: config.Product, MACs: []string{config.MAC}, PowerLag: 200 * time.Millisecond,
-	})
+	service := newBMC(config, machine)
 	if err := s.network.Do(func() error { return service.Start(fmt.Sprintf("10.90.0.1:%d", 8441+len(s.servers))) }); err != nil {
 		s.t.Fatal(err)
 	}
@@ -208,4 +185,49 @@ assets: {factory: "http://10.90.0.1:8090", cache: %[1]s/cache}
 power: {parallel: 8, window: 1s, jitter: 100ms}
 budgets: {attempts: 1, minRebootInterval: 1s, bootTimeout: %[3]s}
 `, s.dir, s.built.ipxeDir, s.bootTimeout())
+}
+
+// needQEMU returns the guest and the program, if this host can run them.
+func needQEMU(t *testing.T) built {
+	t.Helper()
+	needs.E2E(t, "boots machines in QEMU")
+	if err := qemu.Missing(); err != nil {
+		needs.Lacking(t, "%v", err)
+	}
+	b, err := build()
+	if err != nil {
+		needs.Lacking(t, "%v", err)
+	}
+	return b
+}
+
+// newMachine creates a machine whose console is shown if the test fails.
+func newMachine(t *testing.T, network *qemu.Network, config qemu.Config) *qemu.Machine {
+	t.Helper()
+	machine, err := qemu.NewMachine(t.Context(), network, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("serial console of %s:\n%s", config.Name, tail(machine.SerialHistory(), 60))
+		}
+		if err := machine.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return machine
+}
+
+func newBMC(config qemu.Config, machine redfishtest.Machine) *redfishtest.Service {
+	macs := []string{config.MAC}
+	if config.UnpluggedMAC != "" {
+		macs = []string{config.UnpluggedMAC, config.MAC}
+	}
+	mode := map[qemu.Firmware]string{qemu.BIOS: "Legacy"}[config.Firmware]
+	return redfishtest.New(redfishtest.Config{
+		Profile: redfishtest.Supermicro(), Machine: machine, Username: "provisioner", Password: bmcPassword, BootMode: mode,
+		Serial: config.Serial, BoardSerial: config.BoardSerial, ChassisSerial: config.ChassisSerial,
+		UUID: config.UUID, Model: config.Product, MACs: macs, PowerLag: 200 * time.Millisecond,
+	})
 }

@@ -1,0 +1,130 @@
+// Package lab is a freshly installed host beside a rack, for tests that follow the manual to the
+// letter. The host has an ordinary user with sudo, the program in its PATH, and one port with
+// 10.40.0.2/24. The test itself is the rest of the world: router, DNS server, Image Factory and rack.
+//
+// All of it lives in network, mount and PID namespaces of its own. Nothing of the real host changes,
+// no packet can leave, and no process outlives the test.
+package lab
+
+import (
+	"context"
+	_ "embed"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/programs"
+	"github.com/talos-provision/provision/e2e/qemu/image"
+)
+
+// These values are also in setup.sh.
+const (
+	// Bridge is the switch of the provisioning network. The router has 10.40.0.1/24 on it.
+	Bridge = "br0"
+	// Nameserver is the only DNS server.
+	Nameserver = "10.53.0.53"
+	// Folder is the user's working folder, which is empty at first.
+	Folder = home + "/site"
+
+	home     = "/run/lab/home"
+	internet = "203.0.113.1"
+	userID   = 4040
+)
+
+// filesVariable tells the process in the lab where its files are.
+const filesVariable = "PROVISION_LAB_FILES"
+
+// timeLimit ends a lab that hangs.
+const timeLimit = 15 * time.Minute
+
+//go:embed setup.sh
+var setup string
+
+// Lab is the lab, seen from inside.
+type Lab struct {
+	// Files is the folder that the function prepare of Run has filled.
+	Files string
+
+	t *testing.T
+}
+
+// Run runs test in a new lab. Namespaces belong to threads, and goroutines change their thread, so
+// Run starts the test's binary again for this test alone. Before that it calls prepare, which may be
+// nil, for work that needs the real host, such as compiling. E2E_PROVISION names a program to test
+// instead of this checkout's, such as a release.
+func Run(t *testing.T, prepare func(files string), test func(*Lab)) {
+	t.Helper()
+	if files := os.Getenv(filesVariable); files != "" && os.Getpid() == 1 {
+		l := &Lab{Files: files, t: t}
+		l.Shell(setup)
+		l.serveDNS()
+		test(l)
+		return
+	}
+	needs.Root(t)
+	for _, program := range []string{"ip", "sudo", "setpriv", "git"} {
+		needs.Program(t, program)
+	}
+	files := t.TempDir()
+	linkPrograms(t, files)
+	if prepare != nil {
+		prepare(files)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), timeLimit)
+	defer cancel()
+	again := exec.CommandContext(ctx, "/proc/self/exe", "-test.v", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	again.Env = append(os.Environ(), filesVariable+"="+files, "E2E=required", "NO_PROXY=*")
+	// With Unshareflags, Go also keeps mounts from propagating to the real host.
+	again.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL,
+	}
+	runtime.LockOSThread() // the signal comes when this thread ends
+	defer runtime.UnlockOSThread()
+	out, err := again.CombinedOutput()
+	t.Log(strings.ReplaceAll("\n"+string(out), "\n", "\n| "))
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Fatalf("the test did not pass in its lab: %v", err)
+	}
+}
+
+func linkPrograms(t *testing.T, files string) {
+	t.Helper()
+	ipxe := image.FromEnvironment(os.Getenv).IPXEDir()
+	if _, err := os.Stat(ipxe); err != nil {
+		needs.Lacking(t, "%v: run `make deps`", err)
+	}
+	provision := os.Getenv("E2E_PROVISION")
+	if provision == "" {
+		var err error
+		if provision, err = programs.Plain("provision"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, target := range map[string]string{"provision": provision, "ipxe": ipxe} {
+		if err := os.Symlink(target, filepath.Join(files, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Shell runs a script as root on the router.
+func (l *Lab) Shell(script string) {
+	l.t.Helper()
+	if out, err := exec.CommandContext(l.t.Context(), "sh", "-euxc", script).CombinedOutput(); err != nil {
+		l.t.Fatalf("setting up the lab: %v\n%s", err, out)
+	}
+}
+
+func (l *Lab) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}

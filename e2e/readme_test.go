@@ -1,0 +1,254 @@
+package e2e_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http/httputil"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/e2e/internal/talosnet"
+	"github.com/talos-provision/provision/e2e/talosnode"
+)
+
+// readmeCommands returns the README's commands for a rack. With bond, its `cluster init` for a bond
+// replaces the plain one.
+func readmeCommands(t *testing.T, bond bool) []string {
+	t.Helper()
+	readme, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(strings.ReplaceAll(string(readme), "\\\n", ""), "\n## Install a rack\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	block := regexp.MustCompile("(?s)```\\w*\n(provision init.*?)\n```").FindStringSubmatch(section)
+	forBond := regexp.MustCompile(`(?m)^provision cluster init .*--bond.*`).FindString(section)
+	if block == nil || forBond == "" {
+		t.Fatal(`the README's section "Install a rack" lacks the block that begins with "provision init", or the one with --bond`)
+	}
+	commands := strings.Split(block[1], "\n")
+	for i, command := range commands {
+		if bond && strings.HasPrefix(command, "provision cluster init") {
+			commands[i] = forBond
+		}
+	}
+	return commands
+}
+
+func TestTheReadmeNeedsSixCommandsAndNoEdit(t *testing.T) {
+	t.Parallel()
+	onlyProvision := regexp.MustCompile("^(sudo )?provision [^;&|<>$`#]*(#.*)?$")
+	for _, bond := range []bool{false, true} {
+		commands := readmeCommands(t, bond)
+		if len(commands) > 6 || slices.ContainsFunc(commands, func(c string) bool { return !onlyProvision.MatchString(c) }) {
+			t.Errorf("want at most six calls of provision and nothing else, got:\n%s", strings.Join(commands, "\n"))
+		}
+	}
+}
+
+// newUser knows only the password of the BMCs. They accept every proposal and confirm every plan.
+func newUser(question string) string {
+	switch {
+	case strings.Contains(question, "Type yes"):
+		return "yes"
+	case strings.Contains(question, "password"):
+		return bmcPassword
+	}
+	return ""
+}
+
+// commandTime limits a command that waits for no machine in QEMU.
+const commandTime = 3 * time.Minute
+
+// rack is the cabling of a rack, and what the README's commands must make of it.
+type rack struct {
+	cards []fleet.Card
+	bond  bool
+	// subnet has the first three bytes of the nodes' addresses, and uplink describes their link.
+	subnet, uplink string
+}
+
+func TestTheReadmeTakesARackToReady(t *testing.T) {
+	t.Parallel()
+	member := func(name string) fleet.Card {
+		return fleet.Card{Name: name, Tagged: []uint16{120}, LACP: true, Fallback: true}
+	}
+	unplugged := fleet.Card{Name: "eno1", NoCable: true}
+	for name, r := range map[string]rack{
+		"the second card has the cable": {
+			cards: []fleet.Card{unplugged, {Name: "eno2"}}, subnet: "10.40.0", uplink: "eno2, VLAN 0, MTU 1500",
+		},
+		"a bond and a tagged VLAN": {
+			cards: []fleet.Card{unplugged, member("enp1s0f0np0"), member("enp1s0f1np1")}, bond: true,
+			subnet: "10.40.120", uplink: "enp1s0f0np0 (802.3ad), enp1s0f1np1 (802.3ad), VLAN 120, MTU 9000",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			commands := readmeCommands(t, r.bond)
+			lab.Run(t, nil, func(l *lab.Lab) {
+				f := r.start(t, l)
+				for _, command := range commands {
+					l.Type(command, commandTime, newUser)
+				}
+				r.checkMachines(t, f)
+				checkKubeconfig(t, r.subnet+".10")
+				checkCommandsWithoutSudo(t, l)
+				checkGitTakesNoSecret(t, l)
+			})
+		})
+	}
+}
+
+// start starts four servers that are off. Each has a USB stick, a disk for data and one to boot from.
+func (r rack) start(t *testing.T, l *lab.Lab) *fleet.Fleet {
+	t.Helper()
+	f, err := fleet.Start(t.Context(), fleet.Config{
+		Dir: t.TempDir(), Nodes: 4, Network: netip.MustParsePrefix("10.40.0.0/24"),
+		Rack:        &fleet.Rack{Bridge: lab.Bridge, BMCs: netip.MustParsePrefix("10.99.0.0/28")},
+		Nameservers: []netip.Addr{netip.MustParseAddr(lab.Nameserver)},
+		Log:         slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Adjust: func(m *fleet.Machine) {
+			m.Password = bmcPassword
+			m.SetCards(r.cards...)
+			m.Devices = []talosnode.Device{
+				{Path: "/dev/sda", Size: 32e9, Model: "Stick", Transport: "usb"},
+				{Path: "/dev/sdb", Size: 8e12, Model: "Data", Transport: "sata", Rotational: true},
+				{Path: "/dev/nvme0n1", Size: 480e9, Model: "Boot", Transport: "nvme"},
+			}
+			for i := range m.Devices {
+				d := &m.Devices[i]
+				d.Serial = fmt.Sprintf("%s%d", m.Hardware.BoardSerial, i)
+				d.Symlinks = []string{fmt.Sprintf("/dev/disk/by-id/%s-%s_%s", strings.TrimPrefix(d.Transport, "s"), d.Model, d.Serial)}
+			}
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	factory, err := url.Parse(f.FactoryURL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.ServeInternet(httputil.NewSingleHostReverseProxy(factory))
+	return f
+}
+
+// checkMachines asks the machines, not the program, how they ended.
+func (r rack) checkMachines(t *testing.T, f *fleet.Fleet) {
+	t.Helper()
+	type result struct {
+		Name, Address, Disk, Uplink string
+		PowerOns                    int
+		ControlPlane, Ready         bool
+	}
+	clusters := f.Clusters()
+	if len(clusters) != 1 || len(clusters[0].Nodes) != len(f.Machines()) {
+		t.Fatalf("want one cluster of all machines, got %+v", clusters)
+	}
+	for i, m := range f.Machines() {
+		node, truth := clusters[0].Nodes[i], f.Oracle().Machines[i]
+		got := result{node.Name, truth.Address, m.Disk.State().Device, r.installedUplink(t, m), truth.PowerOns, node.ControlPlane, node.Ready}
+		want := result{m.Name, fmt.Sprintf("%s.%d:50000", r.subnet, 11+i), "/dev/nvme0n1", r.uplink, 1, i < 3, true}
+		if want.ControlPlane {
+			want.Uplink += ", shares " + r.subnet + ".10"
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", m.Name, diff)
+		}
+	}
+}
+
+// installedUplink describes the links that have an address in the installed system. A node also
+// answers with half of its bond, or without its virtual IP.
+func (r rack) installedUplink(t *testing.T, m *fleet.Machine) string {
+	t.Helper()
+	disk := m.Disk.State()
+	config, err := configloader.NewFromBytes(disk.MachineConfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cards := make([]talosnet.Card, len(r.cards))
+	for i, card := range r.cards {
+		cards[i].Name = card.Name
+		if cards[i].MAC, err = net.ParseMAC(m.Hardware.MACs[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	settings, err := talosnet.Configure(disk.Version, cards, disk.Cmdline, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parts []string
+	for _, link := range settings.Links {
+		if len(link.Addresses) == 0 {
+			continue
+		}
+		for _, card := range settings.Cards(link) {
+			name := card.Name
+			if card.Master != nil {
+				name += " (" + card.Master.Mode.String() + ")"
+			}
+			parts = append(parts, name)
+		}
+		parts = append(parts, fmt.Sprintf("VLAN %d, MTU %d", link.VLAN, link.EffectiveMTU()))
+		if link.VIP.IsValid() {
+			parts = append(parts, "shares "+link.VIP.String())
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func checkKubeconfig(t *testing.T, vip string) {
+	t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(lab.Folder, "k8s-prod.kubeconfig"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "https://" + vip + ":6443"; config.Host != want || len(config.KeyData) == 0 {
+		t.Errorf("the kubeconfig names %s and has a key of %d bytes, want %s and a key", config.Host, len(config.KeyData), want)
+	}
+}
+
+func checkCommandsWithoutSudo(t *testing.T, l *lab.Lab) {
+	t.Helper()
+	for command, want := range map[string]string{
+		"provision status":                  `node-04 +Ready`,
+		"provision plan --cluster k8s-prod": `node-04 .*Ready`,
+		"provision describe node-01":        `(?s)nvme0n1.*eno1|eno1.*nvme0n1`,
+		"provision cluster health k8s-prod": `node-04`,
+	} {
+		if shown := l.Type(command, commandTime, newUser); !regexp.MustCompile(want).MatchString(shown) {
+			t.Errorf("%s does not show %q", command, want)
+		}
+	}
+}
+
+func checkGitTakesNoSecret(t *testing.T, l *lab.Lab) {
+	t.Helper()
+	files := strings.Fields(l.Type("git init -q -b main && git add -A && git ls-files", commandTime, newUser))
+	if !slices.Contains(files, "provision.yaml") || !slices.Contains(files, "nodes/k8s-prod/node-01.yaml") {
+		t.Errorf("git takes %q, want the configuration and the inventory among them", files)
+	}
+	secret := regexp.MustCompile(bmcPassword + "|-----BEGIN|LS0tLS1CRUdJTi") // PEM, also in base64
+	for _, file := range files {
+		if text, err := os.ReadFile(filepath.Join(lab.Folder, file)); err != nil || secret.Match(text) {
+			t.Errorf("git takes %s, which has a secret or cannot be read (%v)", file, err)
+		}
+	}
+}
