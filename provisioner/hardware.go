@@ -1,9 +1,11 @@
 package provisioner
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -11,6 +13,21 @@ import (
 // noteHardware keeps the disks and cards of an observation that has confirmed the node.
 func (n *node) noteHardware(o talos.Observation) {
 	n.amend(func(r *store.Node) { r.Hardware = hardwareOf(o, r.Hardware) })
+}
+
+// withDiskHint lets a failure of the install disk name the line that chose the disk, if the source of
+// the configs can tell it.
+func (c *Controller) withDiskHint(n inventory.Node, f *Failure) *Failure {
+	c.mu.Lock()
+	configs, canTell := c.inventory.Configs.(interface{ DiskOrigin(inventory.Node) string })
+	c.mu.Unlock()
+	if !canTell {
+		return f
+	}
+	if origin := configs.DiskOrigin(n); origin != "" {
+		f.Hint = fmt.Sprintf("correct %s, and run again; `provision describe %s` shows the disks", origin, n.ID())
+	}
+	return f
 }
 
 // hardwareOf returns the disks and cards of a machine that was confirmed in maintenance. For a part
@@ -48,7 +65,9 @@ func stablePath(d talos.Disk, all []talos.Disk) string {
 	const byID = "/dev/disk/by-id/"
 	for _, prefix := range []string{byID + "wwn-", byID + "nvme-", byID + "ata-", byID + "scsi-", byID + "virtio-", byID + "mmc-", "/dev/disk/by-path/"} {
 		for _, name := range d.Symlinks {
-			shares := func(other talos.Disk) bool { return other.DevPath != d.DevPath && slices.Contains(other.Symlinks, name) }
+			shares := func(other talos.Disk) bool {
+				return other.DevPath != d.DevPath && slices.Contains(other.Symlinks, name)
+			}
 			if strings.HasPrefix(name, prefix) && !slices.ContainsFunc(all, shares) {
 				return name
 			}

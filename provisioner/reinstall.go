@@ -35,7 +35,7 @@ func (c *Controller) checkWipe(ctx context.Context, n inventory.Node, s survey, 
 			if err != nil {
 				check.unknown = fmt.Sprintf("its disks cannot be checked before: %v", err)
 			} else if _, err = config.SelectDisk(wiped(disks)); err != nil {
-				check.refusal = held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)
+				check.refusal = c.withDiskHint(n, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err))
 				return check
 			}
 		}

@@ -129,6 +129,7 @@ var otherOutputs = map[string][]string{
 	"plan":               {"yaml", "markdown"},
 	"upgrade":            {"markdown"},
 	"status":             {"yaml", "wide", "name"},
+	"describe":           {"yaml"},
 	"hold":               {"yaml"},
 	"inventory list":     {"yaml"},
 	"inventory show":     {"yaml"},

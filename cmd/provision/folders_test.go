@@ -69,7 +69,7 @@ func TestOnlyTheRunNeedsSudo(t *testing.T) {
 			person.run(line).says(t, exitDone)
 		}
 	}
-	reads := []string{"status", "events", "hold", "bmc power status --cluster demo"}
+	reads := []string{"status", "describe node-01", "events", "hold", "bmc power status --cluster demo"}
 	holds := []string{"hold node-01 --cluster demo --reason test", "release node-01 --cluster demo"}
 	works(append(reads, "plan --cluster demo")...)
 	person.run(holds[0]).says(t, exitFailed, "once with sudo")

@@ -48,6 +48,10 @@ func tell(w io.Writer, format string, args ...any) error {
 // lines is a text that may have several lines.
 type lines string
 
+// indented returns an error that may have several lines, such as a table. It indents those after the first,
+// so that a text from a machine cannot pass for a line of this program.
+func indented(text string) lines { return lines(strings.ReplaceAll(text, "\n", "\n    ")) }
+
 // argument is a value to print. It may come from a machine, a file or a commit.
 type argument struct{ any }
 

@@ -68,7 +68,7 @@ func (a *app) planTable(p provisioner.Plan) error {
 	}
 	printNetworks(a.out, p)
 	for _, t := range troublesOf(p.Nodes) {
-		say(a.out, "\n%s: %s\n  -> %s\n", t.whose(), t.reason, t.hint)
+		say(a.out, "\n%s: %s\n  -> %s\n", t.whose(), indented(t.reason), t.hint)
 	}
 	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to go on with, %d done, %d skipped, %d held for safety, %d that cannot be done\n",
 		p.Count(provisioner.ActionInstall), p.Count(provisioner.ActionResume, provisioner.ActionConfigure, provisioner.ActionFollow), p.Count(provisioner.ActionDone),

@@ -20,7 +20,7 @@ var acceptedFlags = map[string][]string{
 	"inventory list": selectionFlags, "inventory show": selectionFlags, "inventory render": selectionFlags, "assets list": selectionFlags, "assets pull": selectionFlags,
 	"hold": {"cluster", "selector", "exclude"}, "release": {"cluster", "selector", "exclude"},
 	"console": {"cluster", "selector", "exclude"},
-	"stop":    {"cluster"}, "history": {"cluster"}, "remove": {"cluster"}, "inventory discover": {"cluster"}, "inventory import": {"cluster"},
+	"stop":    {"cluster"}, "history": {"cluster"}, "describe": {"cluster"}, "remove": {"cluster"}, "inventory discover": {"cluster"}, "inventory import": {"cluster"},
 	"cluster health": {"node", "selector", "exclude"}, "cluster kubeconfig": {"node", "selector", "exclude"},
 }
 

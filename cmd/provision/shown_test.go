@@ -88,6 +88,7 @@ func TestNoCommandSendsATerminalWhatOthersSay(t *testing.T) {
 		"status":             {shows: true},
 		"events":             {shows: true},
 		"hold":               {shows: true},
+		"describe":           {args: []string{"node-02"}, shows: true},
 		"release":            {args: []string{"node-02"}},
 		"console":            {args: []string{"node-01"}},
 		"inventory show":     {args: []string{"--node", "node-01"}, shows: true},

@@ -169,7 +169,10 @@ func withHolds(nodes []store.Node, holds []store.Hold) []heldNode {
 
 // text returns the hold of the node, and its last error or message.
 func (n heldNode) text() string {
-	text := cmp.Or(n.Error, n.Message)
+	text, _, hasTable := strings.Cut(cmp.Or(n.Error, n.Message), "\n  ")
+	if hasTable { // it does not fit into a cell
+		text += " ... (provision describe " + n.Cluster + "/" + n.Name + ")"
+	}
 	if n.Error != "" && n.Cause != "" {
 		text = n.Cause + ": " + text
 	}

@@ -97,7 +97,7 @@ func printEnding(w io.Writer, g alike[ending]) {
 	if g.key.cause != "" {
 		say(w, ", %s", g.key.cause)
 	}
-	say(w, ": %s\n", cmp.Or(g.key.err, g.key.message))
+	say(w, ": %s\n", indented(cmp.Or(g.key.err, g.key.message)))
 	if g.key.hint != "" {
 		say(w, "  -> %s\n", g.key.hint)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -19,7 +21,7 @@ func list(disks, matching []talos.Disk) string {
 		if slices.ContainsFunc(matching, func(m talos.Disk) bool { return m.DevPath == d.DevPath }) {
 			mark = "*"
 		}
-		cells := []string{d.DevPath, humanSize(d.Size), orDash(d.Type), orDash(d.Model), orDash(d.Serial), orDash(d.WWID), orDash(d.BusPath), note(d)}
+		cells := []string{orDash(d.DevPath), humanize.Bytes(d.Size), orDash(d.Type), orDash(d.Model), orDash(d.Serial), orDash(d.WWID), orDash(d.BusPath), note(d)}
 		_, _ = fmt.Fprintln(w, mark+" "+strings.Join(cells, "\t"))
 	}
 	_ = w.Flush()
@@ -28,21 +30,6 @@ func list(disks, matching []talos.Disk) string {
 		lines[i] = strings.TrimRight(lines[i], " ")
 	}
 	return strings.Join(lines, "\n")
-}
-
-// humanSize uses decimal units, like disk vendors and Talos.
-func humanSize(bytes uint64) string {
-	const step = 1000
-	size, unit := float64(bytes), 0
-	units := []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
-	for size >= step && unit < len(units)-1 {
-		size /= step
-		unit++
-	}
-	if size < 10 && unit > 0 {
-		return fmt.Sprintf("%.1f %s", size, units[unit])
-	}
-	return fmt.Sprintf("%.0f %s", size, units[unit])
 }
 
 func note(d talos.Disk) string {

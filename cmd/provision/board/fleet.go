@@ -172,7 +172,8 @@ func (n Node) statusText() string {
 		text = n.Usual + "; " + text
 	}
 	if n.Error != "" {
-		text += ": " + n.Error
+		sentence, _, _ := strings.Cut(n.Error, "\n  ") // the node's events show the table that may follow
+		text += ": " + sentence
 	}
 	if n.Held == "" || strings.Contains(text, n.Held) { // the message about a run that the hold stopped names it already
 		return text

@@ -3,7 +3,10 @@ package board
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/cmd/provision/shown"
 )
 
 // paneView returns the lines of the open pane, from the line to which it has been scrolled.
@@ -97,7 +100,11 @@ func (m *model) events(r *row, zone *time.Location) []string {
 			text += ": " + e.Error
 		}
 		head := "  " + e.Time.In(zone).Format(time.TimeOnly) + "  " + fit(Clean(e.State), stateWidth, m.theme.ellipsis) + " "
-		lines = append(lines, wrap(head+Clean(text), m.width, min(len(head), m.width/3))...)
+		rows := strings.Split(text, "\n") // an error may end with a table
+		lines = append(lines, wrap(head+Clean(rows[0]), m.width, min(len(head), m.width/3))...)
+		for _, row := range rows[1:] {
+			lines = append(lines, wrap("    "+shown.Line(row), m.width, 8)...)
+		}
 	}
 	if len(r.events) == 0 {
 		lines = append(lines, "  none yet")

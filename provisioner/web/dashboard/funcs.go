@@ -15,6 +15,9 @@ import (
 // maxText is how many characters a line shows of a text from a machine or a URL.
 const maxText = 300
 
+// maxError is the same for the error on the page of its node, which may list a hundred disks.
+const maxError = 20_000
+
 // funcs returns the functions for the templates.
 func funcs(o Options, files checksums) template.FuncMap {
 	return template.FuncMap{
@@ -30,6 +33,9 @@ func funcs(o Options, files checksums) template.FuncMap {
 
 		"number": number,
 		"text":   func(s string) string { return clip(s, maxText) },
+		"first":  func(s string) string { line, _, _ := strings.Cut(s, "\n"); return clip(line, maxError) },
+		"rest":   func(s string) string { _, rest, _ := strings.Cut(s, "\n"); return clip(rest, maxError) },
+		"whole":  func(s string) string { return clip(s, maxError) },
 		"short":  func(s string) string { return firstOf(s, 12) },
 
 		"iso":     func(t time.Time) string { return t.UTC().Format(time.RFC3339) },

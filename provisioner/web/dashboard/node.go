@@ -33,7 +33,7 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 		title: node, section: "fleet", template: "node", data: d, cluster: cluster, node: node, slow: true,
 		parts: []part{
 			{template: "node-state", data: d}, {template: "node-says", data: d.Row, every: announceEvery},
-			{template: "node-facts", data: d}, {template: "node-events", data: d}, {template: "node-boot", data: d},
+			{template: "node-facts", data: d}, {template: "node-hardware", data: d}, {template: "node-events", data: d}, {template: "node-boot", data: d},
 		},
 	}, nil
 }

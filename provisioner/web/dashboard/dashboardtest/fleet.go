@@ -120,6 +120,10 @@ func (d *Data) add(i int, size Size, now time.Time) {
 	case "Ready", "Maintenance":
 		n.TalosVersion = "v1.13.9"
 		n.TalosFacts = identity.Facts{Serial: serial, UUID: uuid, MACs: []string{mac, mac[:15] + "fe"}}
+		n.BootMAC, n.Hardware = mac, &store.Hardware{
+			Disks: []store.Disk{{Path: "/dev/sda", Size: 480e9, Type: "ssd", Transport: "sata", Model: "MZ7L3480", Serial: fmt.Sprintf("D%07d", i)}},
+			Cards: []store.Card{{Name: "eno1", MAC: mac, Carrier: true, Speed: 25000, Driver: "i40e"}, {Name: "eno2", MAC: mac[:15] + "fe", Driver: "i40e"}},
+		}
 	case "Failed":
 		n.Attempts = 2
 	}

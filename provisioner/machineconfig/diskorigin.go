@@ -1,0 +1,90 @@
+package machineconfig
+
+import (
+	"bytes"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// DiskOrigin returns the key that chooses the install disk of a node, with its file and line, such as
+// "installDisk in nodes/prod/node-01.yaml:4". It reads the files again, and returns "" if it finds none.
+func (s Source) DiskOrigin(n inventory.Node) string {
+	if n.InstallDisk != "" { // Check refuses a config that names another disk
+		o := n.Origin("installDisk")
+		o.File = filepath.Join(s.Inventory, o.File)
+		return "installDisk in " + o.String()
+	}
+	c, parts, err := s.read(n)
+	if err != nil {
+		return ""
+	}
+	kind, key, merged := mainKind, "machine.install.disk", false
+	switch install := c.Install(); {
+	case install.Match != "":
+		kind, key = "UnattendedInstallConfig", "provisioning.diskSelector.match"
+	case install.selectorNode != nil:
+		key, merged = "machine.install.diskSelector", true
+	}
+	var places []string
+	for _, p := range parts {
+		if line := p.lineOf(kind, strings.Split(key, ".")); line > 0 {
+			places = append(places, inventory.Origin{File: p.file, Line: p.writtenLine(line)}.String())
+		}
+	}
+	if len(places) == 0 {
+		return ""
+	}
+	if !merged { // a patch replaces a text, but adds to a mapping
+		places = places[len(places)-1:]
+	}
+	return key + " in " + strings.Join(places, " and ")
+}
+
+// lineOf returns the last line in which a config or patch sets a key in a kind of document, or 0.
+func (p part) lineOf(kind string, key []string) (line int) {
+	if root, _ := anyYAML(p.data); root != nil && root.Kind == yaml.SequenceNode { // a JSON patch
+		for _, operation := range root.Content {
+			path := strings.Split(strings.TrimPrefix(scalar(operation, "path"), "/"), "/")
+			shared := min(len(path), len(key))
+			value := find(find(operation, "value"), key[shared:]...)
+			if value != nil && scalar(operation, "op") != "test" && slices.Equal(path[:shared], key[:shared]) {
+				line = value.Line
+			}
+		}
+		return line
+	}
+	documents, _ := documentsOf(p.data) // read has accepted them
+	for _, d := range documents {
+		if value := find(d.root, key...); value != nil && d.kind == kind {
+			line = d.before + value.Line
+		}
+	}
+	return line
+}
+
+// writtenLine returns where a line stands in the file, because a template adds and drops lines. It looks
+// for the same text, and then for the same key. It returns 0 unless exactly one line fits.
+func (p part) writtenLine(line int) int {
+	written, err := readFile(p.file)
+	filled := strings.Split(string(p.data), "\n")
+	if err != nil || line > len(filled) {
+		return 0
+	}
+	if bytes.Equal(written, p.data) {
+		return line
+	}
+	lines := strings.Split(string(written), "\n")
+	key, _, _ := strings.Cut(filled[line-1], ":")
+	for _, start := range []string{filled[line-1], key + ":"} {
+		fits := func(l string) bool { return strings.HasPrefix(l, start) }
+		if at := slices.IndexFunc(lines, fits); at >= 0 && !slices.ContainsFunc(lines[at+1:], fits) {
+			return at + 1
+		}
+	}
+	return 0
+}
