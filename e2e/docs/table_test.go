@@ -20,6 +20,8 @@ var rules = []rule{
 	{page: "docs/install.md", match: re(`sudo provision healthz --ready --config \S+`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
 	{page: "docs/install.md", match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
 
+	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
+
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
 	{match: re(`make build`), way: executed},
 	{match: re(`git mv nodes/.*`), way: elsewhere, by: "TestI11ARenamedClusterIsDoneAndNotTouched"},

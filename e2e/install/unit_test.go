@@ -12,18 +12,6 @@ import (
 
 const unit = "deploy/systemd/provision.service"
 
-func TestTheManualShowsTheUnitThatIsInstalled(t *testing.T) {
-	t.Parallel()
-	_, after, found := strings.Cut(read(t, repository(t), "docs/operations.md"), "```ini\n")
-	shown, _, closed := strings.Cut(after, "```\n")
-	if !found || !closed {
-		t.Fatal("docs/operations.md shows no unit")
-	}
-	if want := read(t, repository(t), unit); shown != want {
-		t.Errorf("docs/operations.md shows another unit than %s; put this one there:\n%s", unit, want)
-	}
-}
-
 // The same key may be there several times (SystemCallFilter).
 func directives(text string) map[string][]string {
 	found := map[string][]string{}
