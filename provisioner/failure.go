@@ -77,7 +77,7 @@ var hints = map[Cause]string{
 	CauseSignedUnasked:     "the firmware got an address and never asked for its signed image: switch UEFI HTTP boot on in its BIOS set-up, and PXE off; with Secure Boot on it refuses iPXE",
 	CauseSignedNeverCameUp: "look at the server's console: a security violation there means that the keys of the image are not enrolled; the address must come from DHCP, or from the schematic",
 	CauseMachineConfig:     "correct the machine config or its patches; `talosctl validate --mode metal --config FILE` tells more",
-	CauseInstallDisk:       "correct machine.install.disk or machine.install.diskSelector, by the list above",
+	CauseInstallDisk:       "correct installDisk in the inventory, or the disk in the machine config; `provision describe NODE` shows the disks",
 	CauseTalos:             "look at the server's console, and at the network between here and the node; then run again",
 	CauseOverrideKept:      "clear it by `provision bmc boot clear`; if the BMC shows it again, look at the boot options in its own pages and at its firmware version",
 	CauseMaintenanceAgain:  "look at the server's console: the install image may be out of the node's reach, or the disk may refuse writes",
