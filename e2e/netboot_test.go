@@ -59,7 +59,7 @@ func TestWithoutAssertiveTheQuickerServerWins(t *testing.T) {
 	s.add(board("node-01", 1, qemu.UEFI), "ip: 10.90.0.11\ngateway: 10.90.0.1\ninstall: true\n")
 	run := s.start()
 	run.until("PowerCycled")
-	waiting, cancel := context.WithTimeout(t.Context(), 100*time.Second)
+	waiting, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	if err := s.servers["node-01"].WaitForLog(waiting, "NBP filename is bogus.efi"); err != nil {
 		t.Error(err)

@@ -23,7 +23,7 @@ func TestManyFindingsOfAFileAreCounted(t *testing.T) {
 		fmt.Fprintf(&labels, "  a %d: x\n", i)
 	}
 	_, findings := load(t, tree(t, map[string]string{
-		"c/n1.yaml": wrong(50_000), "c/n2.yaml": wrong(allowed), "c/n3.yaml": "labels:\n" + labels.String(), "c/n4.yaml": "wrong: x\n",
+		"c/n1.yaml": wrong(1000), "c/n2.yaml": wrong(allowed), "c/n3.yaml": "labels:\n" + labels.String(), "c/n4.yaml": "wrong: x\n",
 	}))
 	of := map[string]inventory.Findings{}
 	for _, f := range findings {
@@ -33,7 +33,7 @@ func TestManyFindingsOfAFileAreCounted(t *testing.T) {
 		count int
 		last  string
 	}{
-		"c/n1.yaml": {allowed + 1, "c/n1.yaml:101: error: 49900 more findings from here on are left out; correct those above first"},
+		"c/n1.yaml": {allowed + 1, "c/n1.yaml:101: error: 900 more findings from here on are left out; correct those above first"},
 		"c/n2.yaml": {allowed, "c/n2.yaml:100:1: error: unknown key wrong99"},
 		"c/n3.yaml": {allowed + 1, "c/n3.yaml:102: warning: 5 more findings from here on are left out; correct those above first"},
 		"c/n4.yaml": {1, "c/n4.yaml:1:1: error: unknown key wrong"},

@@ -138,7 +138,7 @@ func TestRunServesEverythingUntilTheContextEnds(t *testing.T) {
 func TestAHangingClientDoesNotDelayTheEnd(t *testing.T) {
 	t.Parallel()
 	big := map[string]string{"snponly.efi": strings.Repeat("x", 16<<20), "undionly.kpxe": ""}
-	s, err := New(Options{HTTP: HTTP{Listen: loopback, Options: httpboot.Options{IPXEDir: ipxeDir(t, big)}}})
+	s, err := New(Options{TFTP: ours.Options{Listen: loopback}, HTTP: HTTP{Listen: loopback, Options: httpboot.Options{IPXEDir: ipxeDir(t, big)}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner"
 )
 
@@ -15,6 +16,7 @@ import (
 // without a power cycle of the installed nodes.
 func TestI6AControlPlaneThatFailsHoldsTheBootstrapUntilItIsMended(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := newClusters(t, func(m *fleet.Machine) { m.Mute = m.Name == "node-02" }, fleet.Cluster{Name: "prod", ControlPlanes: 2, Workers: 1})
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 20s")
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 10s")

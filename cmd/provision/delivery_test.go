@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -109,6 +110,7 @@ func TestTheURLOfAConfigIsGoodForItsNodeOnce(t *testing.T) {
 // it has already fetched its config, it must not.
 func TestI8AKilledDeliveryByURLGoesOn(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	for name, tt := range map[string]struct {
 		at       func(store.Event) bool
 		powerOns int

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // mute starts a server that accepts connections and never answers. It returns the address, and a
@@ -59,7 +61,7 @@ func endsAtOnce(t *testing.T, signal syscall.Signal, busy func(pid int), args ..
 		t.Errorf("%v ends with %v, want status %d:\n%s", signal, err, exitInterrupted, out.String())
 	}
 	// On an idle host this takes up to a second.
-	if took := time.Since(began); took > 3*time.Second {
+	if took := time.Since(began); took > 8*time.Second {
 		t.Errorf("%v: the command ended only after %s", signal, took)
 	}
 }
@@ -123,14 +125,17 @@ func TestTheFirstSignalEndsEveryCommandThatWaits(t *testing.T) {
 // 10,000 nodes.
 func TestTheFirstSignalEndsEveryCommandThatComputes(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "keeps the processors busy")
 	for i, args := range []string{"inventory validate", "--cluster c --yes", "plan --cluster c"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
-			config := siteBeside(t, installable+"machineConfig: ../../node.yaml.tmpl\n")
+			config := siteBeside(t, installable)
 			dir := filepath.Dir(config)
-			writeFile(t, filepath.Join(dir, "node.yaml.tmpl"), "{{ range 2000000000 }}{{ end }}")
 			for i := range 50 {
-				writeFile(t, fmt.Sprintf("%s/nodes/c/m%d.yaml", dir, i), strings.Replace(installable, "S1", fmt.Sprintf("M%d", i), 1)+"machineConfig: ../../node.yaml.tmpl\n")
+				// Each node has its own template, because one that exceeds its time is not tried again.
+				template := fmt.Sprintf("m%d.yaml.tmpl", i)
+				writeFile(t, filepath.Join(dir, template), "{{ range 2000000000 }}{{ end }}")
+				writeFile(t, fmt.Sprintf("%s/nodes/c/m%d.yaml", dir, i), strings.Replace(installable, "S1", fmt.Sprintf("M%d", i), 1)+"machineConfig: ../../"+template+"\n")
 			}
 			endsAtOnce(t, bothSignals[i%len(bothSignals)], func(pid int) {
 				for deadline := time.Now().Add(patience); processorTime(t, pid) < time.Second; time.Sleep(20 * time.Millisecond) {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner"
 )
@@ -59,6 +60,7 @@ func TestIssue6696AnInstallationOnTheDiskIsFoundAndKept(t *testing.T) {
 // gets its config. The next boot is no power cycle.
 func TestIssue1321AReinstalledNodeIsWipedOnce(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "installs many machines")
 	for name, tt := range map[string]struct {
 		networkFirst bool
 		delivery     string
@@ -92,6 +94,7 @@ func TestIssue1321AReinstalledNodeIsWipedOnce(t *testing.T) {
 // initramfs. This does not prove that Talos runs.
 func TestIssue41AServedImageIsNoBootedMachine(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Clusters: []fleet.Cluster{one}, MachineConfigs: true, TimeScale: 0.01, KernelTime: time.Hour})
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 12s")
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")

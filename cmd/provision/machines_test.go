@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner"
 )
 
@@ -85,6 +86,7 @@ func TestI11ARenamedClusterIsDoneAndNotTouched(t *testing.T) {
 // is so under every name, at every address, and in every cluster.
 func TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "installs many machines")
 	for name, rename := range map[string]func(t *testing.T, f *fleet.Fleet) (cluster, node, was string){
 		"another name and address": func(t *testing.T, f *fleet.Fleet) (string, string, string) {
 			t.Helper()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // silentBMC starts a server that accepts connections and says nothing on them. It returns the
@@ -30,6 +31,7 @@ func silentBMC(t *testing.T) (address string) {
 // program waits.
 func TestAPlanIsMadeWithoutTheBMCThatSaysNothing(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	inTLS := func(f *fleet.Fleet, m *fleet.Machine) {
 		edit(t, f, "nodes/demo/"+m.Name+".yaml", m.BMC().URL(), "https://"+silentBMC(t))
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -63,6 +64,7 @@ func TestAnEventTellsHowFarADownloadIs(t *testing.T) {
 // this test, no address is left for one node.
 func TestAProblemOfDHCPIsToldOfTheNodeThatHasIt(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1})
 	config, err := os.ReadFile(f.ConfigFile())
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -192,6 +193,7 @@ func TestAGoalThatCannotBeReachedIsRefusedBeforeAnythingIsTouched(t *testing.T) 
 // Every failure after maintenance is reported with its cause.
 func TestAFailureAfterMaintenanceIsNamed(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	tests := []struct {
 		name   string
 		adjust func(*fleet.Machine)
@@ -285,6 +287,7 @@ func TestANodeThatLandsInPXEAfterItsInstallIsSentToItsDiskAndTold(t *testing.T) 
 // data.
 func TestI6EtcdIsNotBootstrappedWhileAControlPlaneIsSilent(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := newClusters(t, func(m *fleet.Machine) { m.Install = m.Name != "node-02" }, fleet.Cluster{Name: "prod", ControlPlanes: 2})
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 8s")
 	r, last := provisionCluster(t, f, "prod")
@@ -300,6 +303,7 @@ func TestI6EtcdIsNotBootstrappedWhileAControlPlaneIsSilent(t *testing.T) {
 // I6: a node whose config cannot be read may be a control plane with the cluster's data.
 func TestI6EtcdIsNotBootstrappedWhileARoleIsUnknown(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := newClusters(t, func(m *fleet.Machine) { m.Install = m.Name != "node-02" }, fleet.Cluster{Name: "prod", ControlPlanes: 2})
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 8s")
 	if err := os.Remove(filepath.Join(filepath.Dir(f.ConfigFile()), "configs/prod/node-02.yaml")); err != nil {
@@ -347,6 +351,7 @@ func TestI6ANewControlPlaneJoinsACluster(t *testing.T) {
 // work, with one power cycle, one install and one bootstrap in total.
 func TestI8AKilledInstallGoesOn(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "installs many machines")
 	starts := func(state, message string) func(store.Event) bool {
 		return func(e store.Event) bool { return e.State == state && strings.HasPrefix(e.Message, message) }
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner"
 )
@@ -224,6 +225,7 @@ func TestI3AnUnmarkedMachineBootsItsOwnDisk(t *testing.T) {
 // I5: the machine that answers at the node's address must be the node.
 func TestI5AWrongMachineAtTheNodesAddressIsNotConfirmed(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Nodes: 2, Adjust: func(m *fleet.Machine) {
 		if m.Name == "node-01" {
 			m.TalosIdentity = &redfishtest.Hardware{Serial: "STRANGER1", UUID: "99999999-0000-4000-8000-000000000001", MACs: []string{"0c:c4:7a:99:99:99"}}
@@ -407,6 +409,7 @@ func TestANodeWhoseTimeServerIsANameComesUpAtItsAddress(t *testing.T) {
 // this as the cause.
 func TestANodeThatComesUpAtAnotherAddressIsNamed(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Nodes: 1, TimeScale: 0.01})
 	edit(t, f, "nodes/_defaults.yaml", "talos.platform=metal", "talos.platform=metal ip=:::::eth1::::pool.ntp.org")
 	r, last := install(t, f)

@@ -111,6 +111,7 @@ func TestTheDaemonFollowsTheFilesOfItsInventory(t *testing.T) {
 // use, even if the daemon is restarted.
 func TestATemplateThatNeverEndsIsRefusedAndARestartGoesOn(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Clusters: []fleet.Cluster{one}, MachineConfigs: true})
 	d := startDaemon(t, f)
 	good := d.inventory().Generation

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -95,6 +96,7 @@ func TestTheInventoryFileNamesEveryCard(t *testing.T) {
 // Unknown machines can be kept out of the boot network altogether.
 func TestUnknownMachinesAreServedAsConfigured(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	for _, policy := range []string{"lease", "silent"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()

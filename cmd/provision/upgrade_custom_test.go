@@ -9,11 +9,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // The user writes checks and hooks into provision.yaml. They apply to each node.
 func TestChecksAndHooksOfTheConfigurationAreKept(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "upgrades many machines")
 	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne})
 	dir := t.TempDir()
 	log, sick := filepath.Join(dir, "log"), filepath.Join(dir, "sick")

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -140,6 +141,7 @@ func TestUpgradeCanBeAbandoned(t *testing.T) {
 // It does this only if the user asks for it.
 func TestUpgradeOverTwoMinorsNamesTheStopsAndTakesThem(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "upgrades many machines")
 	s := newUpgradeSite(t, fleet.Config{
 		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}, TalosVersion: "v1.12.4", Releases: []string{"v1.12.11", "v1.12.12", "v1.13.9", after},
 	})

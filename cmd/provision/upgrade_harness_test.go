@@ -25,7 +25,7 @@ const fastUpgrade = `upgrade:
   rebootTimeout: 2m
   verifyTimeout: 20s
   callTimeout: 10s
-  poll: 50ms
+  poll: 100ms
   grace: 300ms
   leaseDuration: 2m
   leaseRenew: 200ms

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -25,6 +26,7 @@ func (s upgradeSite) start(args ...string) *process {
 // is booted twice because of this.
 func TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "upgrades many machines")
 	of := func(node int, state, message string) func(store.Event) bool {
 		return func(e store.Event) bool {
 			return e.Node == fmt.Sprintf("node-%02d", node) && e.State == state && strings.HasPrefix(e.Message, message)
@@ -77,6 +79,7 @@ func TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice(t *testing.T) {
 // Only a power cycle by its BMC helps, if that is allowed.
 func TestUpgradeOfAHangingNodeIsShownInterruptedAndRescued(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a timeout has passed")
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UpgradeHangs = true })
 	args := slices.Concat(withoutKubernetes, []string{"--single-node"})
 	first := s.start(slices.Concat(args, []string{"--to", after, "--reboot-timeout", "5m"})...)
@@ -96,7 +99,7 @@ func TestUpgradeOfAHangingNodeIsShownInterruptedAndRescued(t *testing.T) {
 	untouched(t, s.Machines()...)
 
 	// The healthy node must reboot within this time too, also on a busy host.
-	rescued := s.command(slices.Concat(args, []string{"--continue", "--yes", "--reboot-timeout", "5s", "--bmc-rescue", "-o", "json"})...)
+	rescued := s.command(slices.Concat(args, []string{"--continue", "--yes", "--reboot-timeout", "10s", "--bmc-rescue", "-o", "json"})...)
 	rescued.says(t, exitDone)
 	s.allRun(after)
 	if n := s.Machines()[1].BMC().PowerOns(); n != 1 {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -24,6 +25,7 @@ func (s upgradeSite) throughDaemon(args ...string) result {
 // A daemon upgrades the nodes one by one, as the command alone does. It reports its progress.
 func TestAnUpgradeThroughTheDaemonIsLikeOneAlone(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "upgrades many machines")
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}})
 	planned := s.throughDaemon("--dry-run")
 	planned.says(t, exitDone, "4 to upgrade")

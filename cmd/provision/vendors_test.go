@@ -14,6 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // drawn is a machine that a seed has chosen. It has a vendor, habits that BMCs of several makers
@@ -78,6 +79,7 @@ func drawVendors(seed uint64, nodes int) []drawn {
 // 200 machines each. Without it, a few seeds run with fewer machines.
 func TestMachinesOfAnyVendorAndHabitGetToMaintenance(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "installs many machines")
 	seeds, nodes := []string{"1", "2", "3"}, 30
 	if given := strings.Fields(os.Getenv("VENDOR_SEEDS")); len(given) > 0 {
 		seeds, nodes = given, 200

@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -150,7 +151,7 @@ func (m *Machine) machineConfig(input *generate.Input) (string, error) {
 	if provider, err = provider.PatchV1Alpha1(m.configureAddress); err != nil {
 		return "", err
 	}
-	text, err := provider.Bytes()
+	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	return string(text), err
 }
 

@@ -256,6 +256,7 @@ func TestThePodHasWhatTheProgramNeedsAndNoMore(t *testing.T) {
 // The program itself loads the configurations in the release.
 func TestTheProgramTakesTheConfigurationsThatAreHandedOut(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "builds the programs")
 	program, err := programs.Plain("provision")
 	must(t, err)
 	for _, file := range []string{

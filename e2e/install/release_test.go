@@ -24,7 +24,7 @@ func TestTheReleaseRunsOnlyWhatIsPinnedAndThere(t *testing.T) {
 			t.Errorf("%s is not pinned by a commit", use[1])
 		}
 	}
-	for _, target := range regexp.MustCompile(`run: make ([a-z-]+)`).FindAllStringSubmatch(text, -1) {
+	for _, target := range regexp.MustCompile(`run: make ([a-z0-9-]+)`).FindAllStringSubmatch(text, -1) {
 		if !strings.Contains(makefile, "\n"+target[1]+":") {
 			t.Errorf("the workflow runs make %s, which the Makefile does not have", target[1])
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	talosconf "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -23,7 +24,7 @@ type cluster struct{ input *generate.Input }
 
 func newCluster(t *testing.T) cluster {
 	t.Helper()
-	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconf.TalosVersion1_7) // its keys are created quickly
+	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconf.TalosVersion1_7, secrets.WithECDSAServiceAccountKey()) // an RSA key would take seconds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,7 @@ func (c cluster) config(t *testing.T, kind machinetype.Type) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data, err := provider.Bytes()
+	data, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ func mustHide(t *testing.T, name, shown string, keys []string) {
 // generated returns a control plane's config as talosctl creates it, and its secrets.
 func generated(t *testing.T) (data []byte, keys []string) {
 	t.Helper()
-	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconf.TalosVersion1_13)
+	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconf.TalosVersion1_13, secrets.WithECDSAServiceAccountKey())
 	if err != nil {
 		t.Fatal(err)
 	}
