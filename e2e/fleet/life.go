@@ -68,6 +68,9 @@ func (m *Machine) Powered() bool {
 	return m.off != nil
 }
 
+// Progress implements redfishtest.ProgressReporter.
+func (m *Machine) Progress() redfishtest.Progress { return redfishtest.Progress(m.progress.Load()) }
+
 // live is the machine's life from power-on to power-off. It is a series of boots with warm resets
 // in between.
 func (m *Machine) live(ctx context.Context, boot redfishtest.Boot) {
@@ -82,9 +85,11 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	defer m.moveTo(netip.Addr{})
 	nth := m.beginBoot()
 	delays := m.fleet.config.random(drawBoot, m.index, nth)
+	m.progress.Store(int32(redfishtest.SelfTest))
 	if m.post.pass(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
 		return false
 	}
+	m.progress.Store(int32(redfishtest.InFirmware))
 	silent := m.silent(nth)
 	if !silent {
 		m.start(ctx, boot, &booted, nth)
@@ -105,6 +110,7 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if booted.Source == "" {
 		return false
 	}
+	m.progress.Store(int32(redfishtest.KernelRuns))
 	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
 		return false
 	}

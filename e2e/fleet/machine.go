@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/talosnode"
@@ -69,6 +70,7 @@ type Machine struct {
 	foreigner *talosnode.Node
 	// post and kernel are where a test can pause a boot.
 	post, kernel gate
+	progress     atomic.Int32 // a redfishtest.Progress
 
 	mu      sync.Mutex
 	off     context.CancelFunc // set while the power is on

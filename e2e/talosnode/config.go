@@ -111,6 +111,9 @@ type Faults struct {
 	BrokenDownloads int
 	// NeverReady means that the Kubernetes node never becomes ready.
 	NeverReady bool
+	// EtcdCrash and KubeletCrash, if set, are the last log line of that service, which then exits at
+	// every start.
+	EtcdCrash, KubeletCrash string
 	// PodsCrash means that static pods with a new image never become ready.
 	PodsCrash bool
 	// UpgradeExitCode is the installer's exit code during an upgrade. The installer writes only if

@@ -96,7 +96,7 @@ func (s *system) bootSequence() {
 	if s.self.controlPlane && !s.startEtcd() {
 		return
 	}
-	if !s.waitUntil(s.cluster.healthy) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
+	if s.node.cfg.Faults.KubeletCrash != "" || !s.waitUntil(s.cluster.healthy) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 		return
 	}
 	s.advance(func(p *progress) { p.kubelet = true })
@@ -136,9 +136,10 @@ func (s *system) startEtcd() bool {
 		}
 		s.becomeMember(false)
 	}
-	s.cluster.change(func() { s.self.serves = true })
+	serves := s.node.cfg.Faults.EtcdCrash == ""
+	s.cluster.change(func() { s.self.serves = serves })
 	s.advance(func(p *progress) { p.etcd = true })
-	return true
+	return serves
 }
 
 // becomeMember adds the node to etcd if it is not a member yet. Without a bootstrap, etcd must have

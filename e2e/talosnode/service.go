@@ -32,7 +32,7 @@ func (s *system) services() []service {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
 		case s.progress.etcd:
-			etcd = up("etcd")
+			etcd = up("etcd").orCrashed(s.node.cfg.Faults.EtcdCrash)
 		case s.node.cfg.Faults.NoTime:
 			etcd = service{"etcd", stateWaiting, "Waiting for time sync"}
 		case !s.progress.etcdWaits:
@@ -44,7 +44,7 @@ func (s *system) services() []service {
 	if s.config != nil && !s.progress.kubelet {
 		kubelet = service{"kubelet", stateWaiting, `Waiting for service "cri" to be "up", time sync, network`}
 	}
-	all = append(all, kubelet, up("machined"), up("syslogd"))
+	all = append(all, kubelet.orCrashed(s.node.cfg.Faults.KubeletCrash), up("machined"), up("syslogd"))
 	if s.config != nil && s.config.Machine().Type().IsControlPlane() {
 		all = append(all, up("trustd"))
 	}
