@@ -129,7 +129,7 @@ for i in $$(seq 300); do [ -e demo/ready ] && break; sleep 0.1; done; [ -e demo/
 	{match: re(`dnsmasq --test --conf-file=dnsmasq\.conf`), way: executed, says: `syntax check OK`},
 	{match: re(`grep -o ' ip=\.\* \|\|' boot\.ipxe`), way: executed, says: ` ip=`},
 	{match: re(`mkdir -p /srv/tftp`), way: executed},
-	{match: re(`cp /usr/lib/ipxe/.* /srv/tftp/|chmod a\+r /srv/tftp/\*`), way: executed},
+	{match: re(`cp ipxe/.* /srv/tftp/|chmod a\+r /srv/tftp/\*`), way: executed},
 	{match: re(`dnsmasq --conf-file=dnsmasq\.conf --keep-in-foreground --log-facility=-`), way: elsewhere, by: "TestRenderedFilesBootNodesByDNSMasq"},
 
 	// The state.
