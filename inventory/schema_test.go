@@ -145,11 +145,11 @@ func TestSchemaAcceptsTheExamples(t *testing.T) {
 // be asked.
 var beyondSchema = map[string]string{
 	"two passwords": "a folder above may set one, which this file unsets", "three passwords": "as above", "no password": "it may come from above",
-	"ip without netmask": "it may come from above", "vlan without ip": "it may come from above", "vlan without interface": "it may come from above",
+	"ip without netmask": "it may come from above", "vlan without ip": "it may come from above",
 	"no pti": "it depends on install and talosVersion", "no kernelArgs": "it may come from above", "nothing identifies it": "it may come from above",
 	"no schematic": "it may come from above", "no version": "it may come from above",
 	"network address": "arithmetic", "broadcast address": "arithmetic", "netmask of IPv6": "two values", "gateway of IPv6": "two values",
-	"long vlan interface": "two values", "vlan with zeros": "YAML reads 0100 as a number", "tag": "YAML drops it", "board serial": "YAML reads it as a number",
+	"vlan with zeros": "YAML reads 0100 as a number", "tag": "YAML drops it", "board serial": "YAML reads it as a number",
 	"command line with the boot loader's": "two values", "long command line": "two values",
 	"password in the command": "words", "password in talos.config": "an editor shows it as it is written", "unknown variable": "talos.config is parsed",
 	"talos.config by TFTP": "talos.config is parsed", "variable of iPXE": "it is fine in talos.config", "long serial": "length after trimming",

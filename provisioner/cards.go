@@ -34,7 +34,11 @@ func (n *node) argsFor(r httpboot.Request) (string, error) {
 	if w, _ := n.Network(); !w.NeedsBootCard() {
 		return n.args, nil
 	}
-	return n.BootedFrom(n.bootMAC()).BootCommandLine()
+	booted := n.BootedFrom(n.bootMAC())
+	if n.bootedOver {
+		booted.IP = "" // the config on its disk has the network, and may use another card or a bond
+	}
+	return booted.BootCommandLine()
 }
 
 // noteBootMAC notes the card that booted. The next update stores it.

@@ -200,3 +200,12 @@ func TestASignedImageIsConfirmedAtTheLeaseOfAnotherCard(t *testing.T) {
 		t.Errorf("%+v, %v", next, err)
 	}
 }
+
+func TestABootOverAnInstallationPutsNoAddressOnTheCardThatBooted(t *testing.T) {
+	t.Parallel()
+	_, c, n := withCards(t, Booting, "")
+	n.bootedOver, n.KernelArgs = true, "a=1"
+	if args := bootSecondCard(t, c).Args; args != "a=1" {
+		t.Errorf("it boots with %q", args)
+	}
+}

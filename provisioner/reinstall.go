@@ -9,7 +9,7 @@ import (
 )
 
 // Everything that can be checked is checked before a machine is wiped (I12). Render checks its
-// config. checkWipe checks the disk that this config selects on the running node, and etcd. The
+// config. checkWipe checks the cards and disk that this config selects on the running node, and etcd. The
 // image and the boot override are checked before the power is touched.
 
 // wipeCheck is the result of checking a machine that was named with --reinstall.
@@ -30,7 +30,9 @@ func (c *Controller) checkWipe(ctx context.Context, n inventory.Node, s survey, 
 	if has && request.Until != UntilMaintenance {
 		check.unknown = "its disks cannot be checked before, because there is no access to its Talos API"
 		if s.running.Reached {
-			check.unknown = ""
+			if check.refusal, check.unknown = c.checkCardsBeforeWipe(ctx, n, config, s); check.refusal != nil {
+				return check
+			}
 			disks, err := c.adminOf(n).Disks(ctx, s.host)
 			if err != nil {
 				check.unknown = fmt.Sprintf("its disks cannot be checked before: %v", err)

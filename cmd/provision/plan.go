@@ -85,7 +85,7 @@ func networkOf(n provisioner.PlanNode) (is network) {
 	for arg := range strings.FieldsSeq(n.KernelArgs) {
 		// ip=ADDRESS:SERVER:GATEWAY:NETMASK:HOSTNAME:PORT:AUTOCONF:DNS0:DNS1:NTP
 		if fields := strings.Split(arg, ":"); strings.HasPrefix(arg, "ip=") && len(fields) > 5 && !strings.Contains(arg, "[") { // IPv6 addresses contain colons, so the fields cannot be told apart
-			is.port = fields[5]
+			is.port = strings.Replace(fields[5], "BOOTIF.", "the port that boots, in VLAN ", 1)
 			if len(fields) > 9 {
 				is.timeServer = fields[9]
 			}
@@ -103,7 +103,7 @@ func printNetworks(w io.Writer, p provisioner.Plan) {
 		if i == 0 {
 			say(w, "\n")
 		}
-		say(w, "%s: Talos has its address on %s, and its time from %s\n", foldNames(g.names), cmp.Or(g.key.port, "the first port"), cmp.Or(g.key.timeServer, "its own time servers"))
+		say(w, "%s: Talos has its address on %s, and its time from %s\n", foldNames(g.names), cmp.Or(g.key.port, "the port that boots"), cmp.Or(g.key.timeServer, "its own time servers"))
 	}
 }
 
