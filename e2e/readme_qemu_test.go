@@ -1,6 +1,10 @@
 package e2e_test
 
 import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -9,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cavaliergopher/cpio"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/disk"
+	"github.com/talos-provision/provision/e2e/qemu/image"
 )
 
 // Firmware, iPXE and Linux are real here. The guest finds its installer by DNS behind the router.
@@ -22,9 +28,7 @@ func TestTheReadmeInstallsAMachineWhoseSecondCardHasTheCable(t *testing.T) {
 	t.Parallel()
 	commands := readmeCommands(t, false)
 	lab.Run(t, func(files string) { writeGuest(t, files) }, func(l *lab.Lab) {
-		l.ServeInternet(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			http.ServeFile(w, r, filepath.Join(l.Files, filepath.Base(r.URL.Path)))
-		}))
+		l.ServeInternet(guestFiles(t, l.Files))
 		machine := plugIntoLab(t, l)
 		for _, command := range commands {
 			l.Type(regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01"), 6*time.Minute, newUser)
@@ -54,6 +58,29 @@ func writeGuest(t *testing.T, dir string) {
 		}
 	}
 	writeSystem(t, b.image, dir, strings.Replace(installedArgs, " net.ifnames=0", "", 1))
+}
+
+// guestFiles serves the folder of writeGuest as an Image Factory and a registry. The initramfs gets a
+// second archive, which tells the guest the version of Talos that was asked for.
+func guestFiles(t *testing.T, dir string) http.Handler {
+	t.Helper()
+	mux := http.NewServeMux()
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, filepath.Join(dir, filepath.Base(r.URL.Path)))
+	})
+	mux.HandleFunc("/image/{schematic}/{version}/"+image.InitramfsName, func(w http.ResponseWriter, r *http.Request) {
+		first, readErr := os.ReadFile(filepath.Join(dir, image.InitramfsName))
+		both, version := bytes.NewBuffer(first), r.PathValue("version")
+		compressed := gzip.NewWriter(both)
+		archive := cpio.NewWriter(compressed)
+		headerErr := archive.WriteHeader(&cpio.Header{Name: "version", Mode: cpio.TypeReg | 0o644, Size: int64(len(version))})
+		_, writeErr := io.WriteString(archive, version)
+		if err := errors.Join(readErr, headerErr, writeErr, archive.Close(), compressed.Close()); err != nil {
+			t.Error(err)
+		}
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(both.Bytes()))
+	})
+	return mux
 }
 
 // plugIntoLab creates a machine that is off, with two cards, an empty disk and a BMC.

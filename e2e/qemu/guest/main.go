@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,7 +19,8 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
-// defaultVersion is the emulated Talos version if talos.e2e.version= is not set.
+// defaultVersion is the emulated Talos version if neither talos.e2e.version= nor the file /version
+// in the initramfs names one.
 const defaultVersion = "v1.13.9"
 
 func main() {
@@ -83,7 +85,7 @@ func serve(ctx context.Context, args cmdline, disk *talosnode.Disk, out io.Write
 		return err
 	}
 	node := talosnode.Config{
-		Version:      args.first("talos.e2e.version", defaultVersion),
+		Version:      args.first("talos.e2e.version", cmp.Or(sysfs("/", "version"), defaultVersion)),
 		UUID:         dmi("product_uuid"),
 		Serial:       dmi("product_serial"),
 		Manufacturer: dmi("sys_vendor"),
