@@ -115,7 +115,7 @@ func New(o Options) (*Cache, error) {
 	}
 	o.Client = guarded(o.Client)
 	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("open the asset cache: %w; choose another directory with assets.cache", err)
+		return nil, fmt.Errorf("open the asset cache: %w; use sudo if rights are missing, or choose another directory with assets.cache", err)
 	}
 	c := &Cache{opts: o, log: o.Log, verified: map[Ref]verified{}, schematics: map[string][]byte{}, registered: map[string]bool{}, growing: map[string]int64{}}
 	c.removePartials()
