@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
@@ -27,7 +26,7 @@ func (p *tab) signIn(url, token string) int {
 func TestDashboardOfARealDaemon(t *testing.T) {
 	needs.Program(t, "chromium")
 	d := startDaemon(t, fleet.Config{
-		Nodes: 6, PowerLag: 300 * time.Millisecond, POST: 700 * time.Millisecond, KernelTime: 800 * time.Millisecond,
+		Nodes: 6,
 		Adjust: func(m *fleet.Machine) {
 			if m.Name == "node-02" {
 				m.Password = "another-password"
@@ -101,12 +100,14 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 	overview.live()
 	value[bool](p, `(window.mark = true)`) // a page that is loaded again loses it
 	value[bool](p, `(document.querySelector('tr[data-node="demo/node-01"] a').focus(), true)`)
+	resume := d.fleet.PausePOST()
 	run := d.begin()
 	row := func(node string) string {
 		return fmt.Sprintf(`document.querySelector('tr[data-node="demo/%s"]').innerText`, node)
 	}
 	p.until("a node to boot", row("node-01")+`.includes("Booting") || `+row("node-01")+`.includes("PowerCycled")`)
 	overview.until("the overview to show the run", `document.getElementById("running").innerText.includes("demo")`)
+	resume()
 	p.until("a node to fail", row("node-02")+`.includes("Failed")`)
 	for _, node := range []string{"node-01", "node-03", "node-04", "node-05", "node-06"} {
 		p.until(node+" to be up", row(node)+`.includes("Maintenance")`)
