@@ -100,9 +100,9 @@ func (m *model) events(r *row, zone *time.Location) []string {
 			text += ": " + e.Error
 		}
 		head := "  " + e.Time.In(zone).Format(time.TimeOnly) + "  " + fit(Clean(e.State), stateWidth, m.theme.ellipsis) + " "
-		rows := strings.Split(text, "\n") // an error may end with a table
-		lines = append(lines, wrap(head+Clean(rows[0]), m.width, min(len(head), m.width/3))...)
-		for _, row := range rows[1:] {
+		sentence, _, _ := strings.Cut(text, "\n  ") // an error may end with a table
+		lines = append(lines, wrap(head+Clean(sentence), m.width, min(len(head), m.width/3))...)
+		for _, row := range strings.Split(text[len(sentence):], "\n")[1:] {
 			lines = append(lines, wrap("    "+shown.Line(row), m.width, 8)...)
 		}
 	}
