@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // trouble is a fault that does not prevent a successful provisioning run.
@@ -126,6 +127,7 @@ func faulty(t *testing.T, p redfishtest.Profile, faults ...redfishtest.Fault) (s
 // switched off and on exactly once, and cleared.
 func TestOnePassingFaultChangesNothing(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "tries every fault on every vendor")
 	for i, p := range redfishtest.Profiles() {
 		t.Run(p.Name, func(t *testing.T) {
 			t.Parallel()

@@ -131,8 +131,9 @@ func (s *system) abandon() {
 	context.AfterFunc(s.node.power, s.wires.cut)
 }
 
-// answerTime is how long pending answers may take when a boot ends.
-const answerTime = 100 * time.Millisecond
+// answerTime is how long pending answers may take when a boot ends, also on a busy host. A boot
+// without open calls does not wait for it.
+const answerTime = 2 * time.Second
 
 func (s *system) stop() {
 	s.end()

@@ -255,7 +255,7 @@ func TestReservationsMoveUnderLoad(t *testing.T) {
 			select {
 			case <-done:
 				return
-			default:
+			case <-time.After(50 * time.Microsecond): // a busy loop would starve the server on one processor
 				if err := s.SetReservations(sets[i%2]); err != nil {
 					t.Error(err)
 				}
