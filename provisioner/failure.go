@@ -71,7 +71,7 @@ var hints = map[Cause]string{
 	CauseNoScript:          "the firmware got an address and never asked for its script: check that each firewall on the way lets TFTP (UDP port 69) and HTTP through, and look for another DHCP server in this network",
 	CauseImageNotFinished:  "look at the server's console and at the network's error counters; the download was begun and never completed",
 	CauseKernelNeverCameUp: "look at the server's console; check ip, vlan, interface and gateway of the node: the kernel was loaded and its Talos API never answered",
-	CauseWrongMachine:      "another machine uses the node's address: correct ip in the inventory or take that machine off the network",
+	CauseWrongMachine:      "if another machine uses the node's address, correct ip in the inventory or take that machine off the network; if only the version differs, check talosVersion and the image",
 	CauseOtherAddress:      "it ignored ip= and vlan= of its kernel arguments: interface must be one that the machine has, and kernelArgs must not contain an ip= that Talos cannot read; `provision inventory validate` and the server's console tell more",
 	CauseMedium:            "look at the server's console; a virtual medium does not contain kernelArgs, so the address must come from the schematic's extraKernelArgs or from DHCP",
 	CauseSignedUnasked:     "the firmware got an address and never asked for its signed image: switch UEFI HTTP boot on in its BIOS set-up, and PXE off; with Secure Boot on it refuses iPXE",

@@ -87,7 +87,7 @@ var clusterQuestions = []question[clusterAnswers]{
 		},
 	},
 	{
-		flag: diskFlag, help: "disk to install on: a path such as /dev/sda, or auto for the smallest disk that each node has reported (default auto)",
+		flag: diskFlag, help: "disk to install on: a path such as /dev/sda or /dev/disk/by-id/…, or auto for the smallest disk that each node has reported (default auto)",
 		ask:     "Which disk does Talos OVERWRITE? (a path, or auto for the proposed ones)",
 		known:   func(c *clusterAnswers) bool { return len(c.withoutDisk()) == 0 },
 		explain: (*clusterAnswers).proposedDisks,
@@ -129,7 +129,7 @@ func (c *clusterAnswers) withoutDisk() []*layout.Node {
 func (c *clusterAnswers) proposedDisks() []string {
 	groups := grouped(c.withoutDisk(), func(n *layout.Node) string {
 		if disk, found := n.LikelyDisk(); found {
-			return fmt.Sprintf("%s is proposed, of %d disks", diskSummary(disk), len(n.Hardware.Disks))
+			return fmt.Sprintf("%s is proposed; other disks: %d", diskSummary(disk), len(n.Hardware.Disks)-1)
 		}
 		return "no suitable disk was reported"
 	}, func(n *layout.Node) string { return n.Name })

@@ -169,7 +169,7 @@ func TestInitRefusesWhatWouldDoHarm(t *testing.T) {
 	}{
 		"among the nodes":   {append(base, "--out", filepath.Join(s.inventory, "prod", "configs")), exitUsage, "would read the configs as nodes"},
 		"the tree itself":   {append(base, "--out", s.inventory), exitUsage, "would read the configs as nodes"},
-		"no disk":           {[]string{"cluster", "init", "prod", "--state", t.TempDir()}, exitUsage, "--install-disk"},
+		"no control plane":  {[]string{"cluster", "init", "prod", "--state", t.TempDir(), "--control-planes", "cp-9"}, exitUsage, "cp-9"},
 		"no version":        {[]string{"cluster", "init", "stage", "--endpoint", "https://10.20.0.10:6443", "--secrets", s.secrets}, exitUsage, "--talos-version v1.14.1"},
 		"kubernetes":        {append(base, "--kubernetes-version", "1.30.0"), exitUsage, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
 		"unknown output":    {append(base, "-o", "yaml"), exitUsage, "table or json"},

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -23,13 +25,13 @@ machine. The exception is discover, which asks BMCs.`,
 }
 
 // loadInventory reads the whole inventory and prints what is wrong in it. It returns an error if a file has errors,
-// because then the values of every node may be wrong.
-func (a *app) loadInventory(c settings.File) (*inventory.Tree, error) {
+// because then the values of every node may be wrong. It does not print findings of the expected rules.
+func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inventory.Tree, error) {
 	tree, findings, err := a.readInventory(c)
 	if err != nil {
 		return nil, err
 	}
-	a.printFindings(findings)
+	a.printFindings(slices.DeleteFunc(slices.Clone(findings), func(f inventory.Finding) bool { return slices.Contains(expected, f.Rule) }))
 	if findings.HasErrors() {
 		return nil, usageError("the inventory %s has errors: nothing was done", c.Inventory)
 	}

@@ -136,7 +136,7 @@ func (a *app) growingInventory(c settings.File) (*inventory.Tree, error) {
 	if _, err := os.Stat(c.Inventory); errors.Is(err, fs.ErrNotExist) {
 		return &inventory.Tree{}, nil
 	}
-	return a.loadInventory(c)
+	return a.loadInventory(c, inventory.RuleNoNodes)
 }
 
 // discoverJobs returns the BMCs to ask with their credentials, and the fields for the BMC in new node files.

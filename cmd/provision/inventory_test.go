@@ -249,15 +249,15 @@ func TestPlanTakesTheSelectedNodes(t *testing.T) {
 	edit(t, f, "nodes/_defaults.yaml", "install: false\n", "install: false\nlabels: {role: worker}\n")
 	edit(t, f, "nodes/demo/"+second.Name+".yaml", "install: true\n", "install: true\nlabels: {role: control}\n")
 	for args, want := range map[string]string{
-		"--exclude " + first.Name:                                        "2 to install",
-		"--selector role=worker":                                         "2 to install",
-		"--selector role=worker --exclude " + first.Name:                 "1 to install",
-		"-l role=control --node " + first.Name + "," + second.Name:       "1 to install",
-		"-l role=control --node " + first.Name:                           "no node of the selection has labels that fit role=control",
-		"-l role=worker --reinstall " + second.Name:                      "no node of the selection has labels that fit role=worker",
-		"--exclude " + second.Name + " --reinstall demo/" + second.Name:  "every selected node is excluded",
-		"--exclude demo/" + second.Name + "x":                            "exclude: no node is called demo/",
-		"--selector role=worker --selector role=control --exclude node*": "is excluded",
+		"--exclude " + first.Name:                                         "2 to install",
+		"--selector role=worker":                                          "2 to install",
+		"--selector role=worker --exclude " + first.Name:                  "1 to install",
+		"-l role=control --node " + first.Name + "," + second.Name:        "1 to install",
+		"-l role=control --node " + first.Name:                            "no node of the selection has labels that fit role=control",
+		"-l role=worker --reinstall " + second.Name:                       "no node of the selection has labels that fit role=worker",
+		"--exclude " + second.Name + " --reinstall demo/" + second.Name:   "every selected node is excluded",
+		"--exclude demo/" + second.Name + "x":                             "exclude: no node is called demo/",
+		"--selector role!=worker --selector role=control --exclude node*": "is excluded",
 	} {
 		r := provision(t, append([]string{"plan", "--config", f.ConfigFile(), "--cluster", "demo"}, strings.Fields(args)...)...)
 		if !strings.Contains(r.out+r.err, want) {

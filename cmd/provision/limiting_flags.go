@@ -10,24 +10,30 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// limitingFlags say which machines a command works on, or how far. Losing a value of one of them
-// would let the command do more than was asked (I16). The value is true for lists, which add up.
-var limitingFlags = map[string]bool{
-	"node": true, "exclude": true, "selector": true, "reinstall": true, "canary": true, "control-planes": true,
-	"cluster": false, "until": false, "system": false,
+// limit is the kind of a flag that says which machines a command works on, or how far.
+type limit struct {
+	list     bool // its values add up; otherwise it takes one
+	optional bool // it selects no nodes, and the empty value means its default
+}
+
+// limitingFlags must not lose a value, because the command would do more than was asked (I16).
+var limitingFlags = map[string]limit{
+	"node": {list: true}, "exclude": {list: true}, "selector": {list: true},
+	"reinstall": {list: true}, "canary": {list: true}, "control-planes": {list: true},
+	"cluster": {}, "until": {optional: true}, "system": {optional: true},
 }
 
 // limitingValue is the value of one of the limitingFlags.
 type limitingValue struct {
 	pflag.Value
-	list  bool
+	limit
 	given []string
 }
 
 // Set refuses an empty value, which usually is a variable that a script has not set.
 func (v *limitingValue) Set(text string) error {
 	switch {
-	case strings.Trim(text, ", \t\r\n") == "":
+	case !v.optional && strings.Trim(text, ", \t\r\n") == "":
 		return errors.New("the value is empty: give one, or leave the flag out")
 	case slices.Contains(v.given, text):
 		return nil
@@ -41,9 +47,9 @@ func (v *limitingValue) Set(text string) error {
 // guardLimits applies the rules of limitingFlags to every command.
 func guardLimits(root *cobra.Command) {
 	guard := func(f *pflag.Flag) {
-		list, limits := limitingFlags[f.Name]
+		kind, limits := limitingFlags[f.Name]
 		if _, guarded := f.Value.(*limitingValue); limits && !guarded {
-			f.Value = &limitingValue{Value: f.Value, list: list}
+			f.Value = &limitingValue{Value: f.Value, limit: kind}
 		}
 	}
 	eachCommand(root, func(c *cobra.Command) {

@@ -40,7 +40,6 @@ func TestI16AnEmptyOrContradictedLimitIsAnError(t *testing.T) {
 		"bmc|power|on|--yes|-l| ":                 "empty",
 		"--yes|--node|node-01|--node|":            "empty",
 		"--yes|--exclude|,":                       "empty",
-		"--yes|--until|":                          "empty",
 		"plan|--reinstall|":                       "empty",
 		"upgrade|--canary|":                       "empty",
 		"release|":                                "empty",

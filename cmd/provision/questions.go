@@ -100,6 +100,12 @@ func (q question[T]) askUntilSet(ctx context.Context, a *app, answers *T, propos
 
 // ask prints a question and waits for the answer.
 func (a *app) ask(ctx context.Context, text string, hidden bool, proposed string, lines *bufio.Reader) (string, error) {
+	if terminal := terminalOf(a.in); hidden && terminal != nil {
+		// After Ctrl-C, nobody waits for the read that would switch the echo on again.
+		if state, err := term.GetState(int(terminal.Fd())); err == nil {
+			defer func() { _ = term.Restore(int(terminal.Fd()), state) }()
+		}
+	}
 	say(a.errOut, "%s", text)
 	if proposed != "" {
 		say(a.errOut, " [%s]", proposed)

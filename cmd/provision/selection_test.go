@@ -20,7 +20,7 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	// These are the arguments that a command needs before it looks at nodes.
 	needs := map[string][]string{
-		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "remove": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"--node", "node-01"},
+		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "describe": {"node-01"}, "remove": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"--node", "node-01"},
 		"inventory discover": {"--bmc", "127.0.0.1:1"}, "bmc boot http": {"http://127.0.0.1/x"}, "bmc boot media": {"http://127.0.0.1/x"}, "bmc media insert": {"http://127.0.0.1/x"},
 		"cluster health": {"demo"}, "cluster kubeconfig": {"demo"}, "cluster init": {"demo"}, "upgrade": {"--to", "v1.14.0"},
 		"state backup": {filepath.Join(t.TempDir(), "b")}, "state restore": {"none"}, "assets import": {"none"}, "inventory import": {"none"}, "man": {t.TempDir()},

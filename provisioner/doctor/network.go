@@ -81,7 +81,7 @@ func checkInterface(_ context.Context, h *host, name string) []Finding {
 		return []Finding{h.elsewhere("")}
 	}
 	if err != nil {
-		return []Finding{fail(name, err.Error(), "correct network.interface and network.address in provision.yaml; `ip -br address` lists what is here")}
+		return []Finding{h.forDHCP(name, err.Error(), "correct network.interface and network.address in provision.yaml; `ip -br address` lists what is here")}
 	}
 	if link.Flags&net.FlagUp == 0 {
 		return []Finding{fail(link.Name, "it is down", fmt.Sprintf("`ip link set %s up`, and see to it that it comes up at boot", link.Name))}
@@ -134,7 +134,7 @@ func checkAddress(_ context.Context, h *host, name string) []Finding {
 		return []Finding{h.elsewhere(link.Name)}
 	}
 	if !has {
-		return []Finding{fail(link.Name, fmt.Sprintf("network.address %s is not among its addresses %s", own, join(addresses)), "correct network.address, or give the interface that address")}
+		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("network.address %s is not among its addresses %s", own, join(addresses)), "correct network.address, or give the interface that address")}
 	}
 	return append([]Finding{ok(link.Name, "this host is "+network.String())}, h.subnetsReached(network)...)
 }

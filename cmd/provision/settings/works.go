@@ -68,8 +68,11 @@ type addressAway struct{ error }
 
 func away(format string, args ...any) error { return addressAway{fmt.Errorf(format, args...)} }
 
-// hasInterfaces returns an error if a configured interface does not exist.
+// hasInterfaces returns an error if an interface for DHCP does not exist.
 func (c *File) hasInterfaces() error {
+	if c.DHCP.Mode == ModeOff {
+		return nil
+	}
 	for _, name := range c.interfaces() {
 		if _, err := net.InterfaceByName(name); err != nil {
 			return fmt.Errorf("network.interface %s: this host has no such interface; `ip -br address` lists those that it has", name)
@@ -88,7 +91,7 @@ func (c *File) interfaces() []string {
 // HasAddress returns an error if this host does not have the address that machines are told.
 func (c *File) HasAddress() error {
 	if c.DHCP.Mode == ModeOff {
-		return isOwn(c.Network.Address) // BMCs and nodes are still sent there
+		return nil // a router or a container's host may have the address, and forward its ports
 	}
 	if c.Network.Interface != "" {
 		if _, err := addressesOf(c.Network.Interface); err != nil {
@@ -106,23 +109,6 @@ func (c *File) HasAddress() error {
 		_, err = c.ServerAddress()
 	}
 	return err
-}
-
-// isOwn returns an error if an address is given and no interface has it.
-func isOwn(address netip.Addr) error {
-	if !address.IsValid() || address.IsLoopback() {
-		return nil
-	}
-	own, err := net.InterfaceAddrs()
-	if err != nil {
-		return fmt.Errorf("list the addresses of this host: %w", err)
-	}
-	for _, a := range own {
-		if network, ok := a.(*net.IPNet); ok && network.IP.Equal(address.AsSlice()) {
-			return nil
-		}
-	}
-	return away("network.address: %s is no address of this host, which has %v; correct it, or give an interface that address", address, own)
 }
 
 // Checks returns the health checks of a process that answers machines. A missing address is only a warning,
