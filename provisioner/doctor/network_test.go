@@ -79,6 +79,7 @@ func TestTheInterfaceAndItsAddresses(t *testing.T) {
 		"several interfaces":       {Options{Interfaces: []string{"two", "none"}, Address: netip.MustParseAddr("10.96.0.1")}, []Result{OK, OK, OK, Fail}, "no IPv4 address"},
 		"loopback":                 {Options{Interfaces: []string{"lo"}}, []Result{OK, Warn}, "loopback"},
 		"nobody has that address":  {Options{Address: netip.MustParseAddr("192.0.2.1")}, []Result{Fail}, "no interface has"},
+		"a forwarded address":      {Options{Address: netip.MustParseAddr("192.0.2.1"), Mode: ModeOff}, []Result{Warn}, "no interface has"},
 		"an emulated fleet's host": {Options{Address: netip.MustParseAddr("127.9.0.1")}, []Result{OK, Warn}, "emulated"},
 	} {
 		t.Run(name, func(t *testing.T) {
