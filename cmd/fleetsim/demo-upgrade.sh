@@ -58,7 +58,7 @@ END
 
 by_command() {
   local arguments=(--cluster k8s-prod --to "$to" --stops --no-drain --kubernetes-version v1.34.0 --yes)
-  echo "There is no kube-apiserver in $cache (make deps builds it), so the upgrade goes without Kubernetes."
+  echo "There is no kube-apiserver in $cache (make deps installs it), so the upgrade goes without Kubernetes."
   echo "\$ provision upgrade ${arguments[*]}"
   "$bin/provision" upgrade --config "$config" "${arguments[@]}"
 }
