@@ -98,7 +98,8 @@ func (r *Reviewer) tell(done *atomic.Int64, nodes int) (stop func()) {
 		return func() {}
 	}
 	ended := make(chan struct{})
-	go func() {
+	var telling sync.WaitGroup
+	telling.Go(func() {
 		tick := time.NewTicker(tellAfter)
 		defer tick.Stop()
 		for {
@@ -109,8 +110,11 @@ func (r *Reviewer) tell(done *atomic.Int64, nodes int) (stop func()) {
 				r.Log.Warn("checking the machine configs takes a while", "done", done.Load(), "nodes", nodes)
 			}
 		}
-	}()
-	return func() { close(ended) }
+	})
+	return func() {
+		close(ended)
+		telling.Wait()
+	}
 }
 
 // look is one check of all nodes.
