@@ -74,6 +74,9 @@ func describe(r Record, verdict Verdict, seen talos.Running) string {
 	case VerdictOtherMachine:
 		return fmt.Sprintf("the machine at %s has the UUID %s, and the node had %s", r.Host, seen.Facts.UUID, r.UUID)
 	case VerdictNotReady:
+		if seen.Ready && seen.Err != nil {
+			return fmt.Sprintf("it has booted, but %v", seen.Err)
+		}
 		return fmt.Sprintf("it has booted %s, but its stage is %q and ready: %t %q", seen.Version, seen.Stage, seen.Ready, seen.Unmet)
 	default:
 		return fmt.Sprintf("%s: %v", r.Host, seen.Err)
