@@ -15,6 +15,8 @@ LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragme
 GOTEST    := -count=1 -vet=off -timeout 60m
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
+# With the race detector they compute much more, and too many at once would starve each other.
+RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 2 -parallel 5)
 # The packages that boot machines in QEMU run one after the other, when all others have ended.
 QEMU      := ./e2e ./e2e/qemu
 # By default, each process with the race detector sleeps for a second before it exits. The tools that
@@ -37,11 +39,11 @@ test: ## Run the tests that need only Go, whole installations of emulated fleets
 	@echo 'other programs (QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
 unit: ## The same with the race detector, which needs a C compiler
-	$(RACE) go test -short $(RACETEST) $(SHARED) $(TESTFLAGS) ./...
+	$(RACE) go test -short $(RACETEST) $(RACESHARED) $(TESTFLAGS) ./...
 
 e2e: deps ## Run all tests with the race detector, also those that need root, QEMU or other programs
 	@mkdir -p bin/tests
-	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/e2e.json -- $(RACETEST) $(SHARED) $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list $(QEMU))")
+	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/e2e.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list $(QEMU))")
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
 
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); five minutes a seed

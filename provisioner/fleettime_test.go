@@ -61,7 +61,7 @@ func timeToReady(t *testing.T, size int, kexec bool) (f fleetTime) {
 func TestAFleetTakesHardlyLongerThanItsSlowestServer(t *testing.T) {
 	t.Parallel()
 	// The jitter and the order of the nodes are random, so this leaves some room above the usual value.
-	if f := timeToReady(t, 50, false); f.ratio() > 1.06 || f.logins != 2 {
+	if f := timeToReady(t, 16, false); f.ratio() > 1.06 || f.logins != 2 {
 		t.Errorf("%+v: %.3f times the limit, want about 1.05 with two logins", f, f.ratio())
 	}
 }

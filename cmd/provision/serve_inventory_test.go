@@ -230,13 +230,14 @@ func TestTheDaemonFollowsSignedCommits(t *testing.T) {
 	}
 	writeFile(t, second, strings.Replace(string(text), "install: false", "install: true", 1))
 	unsigned := r.commit("nobody's", false)
-	d.until("the refusal", func() bool { return d.inventory().Refused != nil })
-	if info := d.inventory(); info.Generation != first || info.Install != 1 || info.Refused.Generation != unsigned || !strings.Contains(info.Refused.Error, "not signed") {
+	// A fetch during a commit may fail, which is a refusal too until the next fetch.
+	d.until("the refusal", func() bool { r := d.inventory().Refused; return r != nil && r.Generation == unsigned })
+	if info := d.inventory(); info.Generation != first || info.Install != 1 || !strings.Contains(info.Refused.Error, "not signed") {
 		t.Errorf("after an unsigned commit: %+v, refused %+v", info, info.Refused)
 	}
 	signed := r.commit("Ann's", true)
-	d.until("the signed commit", func() bool { return d.inventory().Generation == signed })
-	if info := d.inventory(); info.Install != 2 || info.Refused != nil {
+	d.until("the signed commit", func() bool { i := d.inventory(); return i.Generation == signed && i.Refused == nil })
+	if info := d.inventory(); info.Install != 2 {
 		t.Errorf("after a signed commit: %+v", info)
 	}
 	// This host has no folder with the inventory, so the commands use that of the daemon.

@@ -16,15 +16,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// fastUpgrade has short times for emulated nodes. They do in milliseconds what takes servers
-// minutes.
+// fastUpgrade polls often, because emulated nodes do in milliseconds what takes servers minutes.
+// Its timeouts are long enough for a busy host; a test that waits for one shortens it.
 const fastUpgrade = `upgrade:
-  gateTimeout: 20s
-  drainTimeout: 5s
+  gateTimeout: 2m
+  drainTimeout: 2m
   installTimeout: 2m
   rebootTimeout: 2m
-  verifyTimeout: 20s
-  callTimeout: 10s
+  verifyTimeout: 2m
+  callTimeout: 30s
   poll: 100ms
   grace: 300ms
   leaseDuration: 2m

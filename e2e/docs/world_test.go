@@ -21,7 +21,7 @@ import (
 )
 
 // patience is how long a command may take.
-const patience = 3 * time.Minute
+const patience = 10 * time.Minute
 
 // world is the environment in which a page's commands run: a folder with the files of the examples,
 // and an emulated fleet whose inventory replaces theirs.

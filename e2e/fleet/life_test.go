@@ -214,7 +214,6 @@ func TestInstalledNodeHasTheAddressOfItsConfig(t *testing.T) {
 	if err := m.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
 		t.Fatal(err)
 	}
-	m.IP = netip.MustParseAddr("127.45.9.9") // the client connects to this address
-	c := f.admin(t, m)
+	c := f.admin(t, &Machine{Cluster: m.Cluster, IP: netip.MustParseAddr("127.45.9.9")})
 	eventually(t, "the node answers at its configured address", func() bool { _, err := c.Version(t.Context()); return err == nil })
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/meta"
@@ -107,16 +108,32 @@ func registerTypes(ctx context.Context, st state.State, act behaviour) error {
 			return err
 		}
 	}
-	definitions := registry.NewResourceRegistry(st)
-	if err := definitions.RegisterDefault(ctx); err != nil {
-		return err
-	}
-	for _, t := range definedTypes(act) {
-		if err := definitions.Register(ctx, t); err != nil {
+	for _, t := range append(definedTypes(act), &meta.ResourceDefinition{}, &meta.Namespace{}) {
+		definition, err := definitionOf(t.ResourceDefinition())
+		if err != nil {
+			return err
+		}
+		if err := st.Create(ctx, definition.DeepCopy(), state.WithCreateOwner(meta.Owner)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// definitions holds a *meta.ResourceDefinition for each type. To make them would be the most
+// expensive part of an emulated boot.
+var definitions sync.Map
+
+func definitionOf(spec meta.ResourceDefinitionSpec) (*meta.ResourceDefinition, error) {
+	cached, _ := definitions.Load(spec.Type)
+	if definition, ok := cached.(*meta.ResourceDefinition); ok {
+		return definition, nil
+	}
+	definition, err := meta.NewResourceDefinition(spec)
+	if err == nil {
+		definitions.Store(spec.Type, definition)
+	}
+	return definition, err
 }
 
 // resourceRule decides what callers may do with resources. Callers who are not administrators may
