@@ -37,7 +37,7 @@ func TestI16AnEmptyOrContradictedLimitIsAnError(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	for line, says := range map[string]string{
 		"bmc|power|on|--yes|--node|":              "empty",
-		"bmc|power|on|--yes|-l| ":                 "empty",
+		"bmc|power|on|-l| |--yes":                 "empty",
 		"--yes|--node|node-01|--node|":            "empty",
 		"--yes|--exclude|,":                       "empty",
 		"plan|--reinstall|":                       "empty",

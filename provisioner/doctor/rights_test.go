@@ -13,7 +13,7 @@ func TestMissingRightsAreOneWarningAndHideNoOtherFailure(t *testing.T) {
 		t.Errorf("found %+v, want one warning that names both", found)
 	}
 	taken := fail("HTTP 8080/tcp", "held by nginx", "stop it")
-	if found := foldRights(append(denied, taken)); len(found) != 2 || found[0] != taken {
+	if found := foldRights([]Finding{denied[0], denied[1], taken}); len(found) != 2 || found[0] != taken {
 		t.Errorf("found %+v, want the failure and the warning", found)
 	}
 }

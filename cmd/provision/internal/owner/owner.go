@@ -65,7 +65,7 @@ func Restore(folder string, patterns ...string) error {
 	}
 	dir, to, err := open(folder)
 	if err != nil {
-		return nil //nolint:nilerr // nothing was written into a folder that cannot be opened
+		return nil // nothing was written into a folder that cannot be opened
 	}
 	defer func() { _ = dir.Close() }()
 	if to.uid == 0 {
