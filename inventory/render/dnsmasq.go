@@ -79,7 +79,7 @@ func (d DNSMasq) Render() (string, error) {
 	if len(d.Interfaces) == 0 {
 		line("listen-address=%s", d.Address)
 	}
-	line("bind-interfaces")
+	line("bind-dynamic") // with bind-interfaces and tftp-single-port, dnsmasq 2.90 fails to send its answers
 	line("")
 	line("# One lease a machine: firmware, iPXE and Talos give three client identifiers.")
 	line("dhcp-ignore-clid")

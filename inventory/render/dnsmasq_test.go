@@ -40,7 +40,7 @@ func TestTheReferenceDNSMasq(t *testing.T) {
 		}
 	}
 	want := []string{
-		"port=0", "interface=eth1", "bind-interfaces", "dhcp-ignore-clid", "dhcp-sequential-ip", "no-ping", "log-dhcp",
+		"port=0", "interface=eth1", "bind-dynamic", "dhcp-ignore-clid", "dhcp-sequential-ip", "no-ping", "log-dhcp",
 		"dhcp-range=set:net0,192.168.42.100,192.168.42.200,255.255.255.0,43200",
 		"dhcp-option=tag:net0,option:router,192.168.42.1",
 		"dhcp-option=tag:net0,option:dns-server,1.1.1.1,8.8.8.8",
