@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -31,7 +32,8 @@ type Access struct {
 	// NotAfter is when the client certificate expires.
 	NotAfter time.Time
 
-	clientAuth bool // the client certificate is valid for clients
+	clientAuth bool     // the client certificate is valid for clients
+	hosts      []string // the context's endpoints and nodes
 
 	// secret returns the key and the authority. It is a function, because printers, encoders and
 	// comparisons never call one.
@@ -131,9 +133,27 @@ func newAccess(name string, section *clientconfig.Context) (*Access, error) {
 	return &Access{
 		Context:    name,
 		NotAfter:   certificate.Leaf.NotAfter,
+		hosts:      hostsOf(section),
 		clientAuth: forClients(certificate.Leaf),
 		secret:     func() (*tls.Certificate, *x509.CertPool) { return certificate, authority },
 	}, nil
+}
+
+// hostsOf returns the hosts of a context's endpoints and nodes, which may have a scheme and a port.
+func hostsOf(section *clientconfig.Context) (hosts []string) {
+	for _, entry := range slices.Concat(section.Endpoints, section.Nodes) {
+		if _, rest, found := strings.Cut(entry, "://"); found {
+			entry = strings.Trim(rest, "/")
+		}
+		host, _, err := net.SplitHostPort(entry)
+		if err != nil {
+			host = strings.Trim(entry, "[]")
+		}
+		if host != "" && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
 }
 
 // clientCertificate combines certificate and key. The original errors are left out, because they

@@ -2,7 +2,6 @@ package talos
 
 import (
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -21,10 +20,7 @@ type Member struct {
 
 // Of reports whether the member belongs to a node, by its address or its name.
 func (m Member) Of(name, address string) bool {
-	return m.Hostname == name || slices.ContainsFunc(m.PeerURLs, func(peer string) bool {
-		u, err := url.Parse(peer)
-		return err == nil && address != "" && u.Hostname() == address
-	})
+	return m.Hostname == name || slices.Contains(m.addresses(), address)
 }
 
 // MemberStatus is the status that an etcd member reports about itself.

@@ -58,10 +58,11 @@ type Observation struct {
 	// Facts are the serial, the UUID and the MACs of physical links. Talos does not report the
 	// board serial.
 	Facts identity.Facts
-	// Links are those of a node in maintenance mode. Probe adds its Disks once it is up. Each is nil
-	// if it could not be read.
-	Links []Link
-	Disks []Disk
+	// Links are those of a node in maintenance mode. Probe adds its Disks and Volumes once it is up.
+	// Each is nil if it could not be read. Volumes is empty and not nil if the disks are empty.
+	Links   []Link
+	Disks   []Disk
+	Volumes []Volume
 	// Err is always set if State is Unreachable. In Maintenance, it is set if something could not
 	// be read.
 	Err error

@@ -42,6 +42,7 @@ func (p Prober) probe(ctx context.Context, host string, patience time.Duration) 
 		// Over this connection, the disks are those of the machine that Facts describe (I14). A node
 		// is up without them too.
 		o.Disks, _ = readDisks(ctx, session, host)
+		o.Volumes, _ = readVolumes(ctx, session, host)
 	}
 	return o
 }

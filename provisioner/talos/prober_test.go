@@ -72,7 +72,7 @@ func TestProbeReadsANodeInMaintenanceOfEachVersion(t *testing.T) {
 					"52:54:00:00:00:01", "52:54:00:00:00:02", // I5: only physical links
 				}},
 			}
-			if diff := cmp.Diff(want, got, cmpopts.EquateErrors(), cmpopts.IgnoreFields(want, "Links", "Disks")); diff != "" {
+			if diff := cmp.Diff(want, got, cmpopts.EquateErrors(), cmpopts.IgnoreFields(want, "Links", "Disks", "Volumes")); diff != "" {
 				t.Errorf("observation (-want +got):\n%s", diff)
 			}
 			if !got.Up() {

@@ -2,11 +2,37 @@ package talos
 
 import (
 	"context"
+	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
-// Reset has the node wipe its system disk and switch itself off. It returns once the node has
+// resetsDiskSince has the volumes whose whole disk a reset wipes, each with the first minor version
+// of Talos 1 that does so (siderolabs/talos, pkg/machinery/resources/block, GetSystemDiskPaths).
+var resetsDiskSince = map[string]int{
+	constants.StatePartitionLabel: 0, constants.EphemeralPartitionLabel: 0,
+	constants.EtcdDataVolumeID: 14, constants.KubeletDataVolumeID: 14, constants.CRIContainerdVolumeID: 14, constants.LogVolumeID: 14,
+}
+
+// ResetDisks returns the disks that Admin.Reset wipes, sorted, with all that is on them (I16). For an
+// unknown version of Talos, it returns those that any version would wipe.
+func ResetDisks(volumes []Volume, systemDisk, version string) []string {
+	var disks []string
+	if systemDisk != "" {
+		disks = append(disks, systemDisk)
+	}
+	minor, known := minorOf(version)
+	for _, v := range volumes {
+		if since, listed := resetsDiskSince[v.Name]; listed && v.Kind == SystemVolume && (!known || minor >= since) {
+			disks = append(disks, v.Disk)
+		}
+	}
+	slices.Sort(disks)
+	return slices.Compact(disks)
+}
+
+// Reset has the node wipe the disks of ResetDisks and switch itself off. It returns once the node has
 // taken the order, which it refuses by an event only while it reboots or is upgraded.
 //
 // The node neither drains itself nor leaves etcd: whoever asks has done that, because the

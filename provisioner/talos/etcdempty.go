@@ -1,0 +1,102 @@
+package talos
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// EtcdEmpty reports whether a control plane is proven to have no data of etcd, and to wait for a
+// bootstrap or for members to join. It is false for a worker.
+//
+// The state Preparing alone proves nothing, because Talos pulls the image before it looks at the data
+// or at a bootstrap that it was told (siderolabs/talos, services/etcd.go, PreFunc). So the image must
+// be there, the folder of the data must be empty, and the service must still be Preparing after that.
+func (a Admin) EtcdEmpty(ctx context.Context, host string) (empty bool, err error) {
+	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
+		for _, holds := range []func(context.Context, *session) (bool, error){etcdPrepares, hasEtcdImage, lacksEtcdData, etcdPrepares} {
+			yes, err := holds(ctx, c)
+			if err != nil {
+				return callError(ctx, "looking for data in the etcd", host, err)
+			}
+			if !yes {
+				return nil
+			}
+		}
+		empty = true
+		return nil
+	})
+	return empty, err
+}
+
+func etcdPrepares(ctx context.Context, c *session) (bool, error) {
+	services, err := listServices(ctx, c)
+	return slices.ContainsFunc(services, func(s *machine.ServiceInfo) bool {
+		message, _ := lastEvent(s)
+		// An etcd that is about to start is in the same state.
+		return s.GetId() == "etcd" && s.GetState() == "Preparing" && message != "Creating service runner"
+	}), err
+}
+
+func hasEtcdImage(ctx context.Context, c *session) (bool, error) {
+	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	if err != nil {
+		return false, err
+	}
+	names, err := namesIn(c.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: systemImages()}))
+	if status.Code(err) == codes.Unimplemented {
+		//nolint:staticcheck // Talos 1.12 and older have no other call
+		names, err = namesIn(c.MachineClient.ImageList(ctx, &machine.ImageListRequest{Namespace: systemImages().GetNamespace()}))
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return isImage(name, spec.TypedSpec().Image) }), err
+}
+
+// isImage reports whether containerd stores a reference under this name. It adds the default
+// registry and tag, and leaves out a tag that stands beside a digest.
+func isImage(name, reference string) bool {
+	if _, digest, pinned := strings.Cut(reference, "@"); pinned {
+		return strings.HasSuffix(name, "@"+digest)
+	}
+	return strings.HasSuffix("/"+name, "/"+reference) || strings.HasSuffix("/"+name, "/"+reference+":latest")
+}
+
+// lacksEtcdData reports whether the listing of etcd's folder has only the folder itself.
+func lacksEtcdData(ctx context.Context, c *session) (bool, error) {
+	files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: constants.EtcdDataPath}))
+	return len(files) == 1 && files[0].GetIsDir() && files[0].GetError() == "", err
+}
+
+// stream is the answer of a call that lists something.
+type stream[T any] interface{ Recv() (T, error) }
+
+func receiveAll[T any](from stream[T], err error) ([]T, error) {
+	var all []T
+	for err == nil {
+		var one T
+		if one, err = from.Recv(); err == nil {
+			all = append(all, one)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return all, nil
+	}
+	return nil, err
+}
+
+func namesIn[T interface{ GetName() string }](from stream[T], err error) ([]string, error) {
+	all, err := receiveAll(from, err)
+	names := make([]string, len(all))
+	for i, one := range all {
+		names[i] = one.GetName()
+	}
+	return names, err
+}
