@@ -152,7 +152,7 @@ func (m *Machine) machineConfig(input *generate.Input) (string, error) {
 		return "", err
 	}
 	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	return string(text), err
+	return string(text) + m.volumes, err
 }
 
 // configureAddress adds the machine's address to a config. The kernel arguments of the network boot

@@ -78,6 +78,9 @@ type Fleet struct {
 // Clusters returns the true state of the clusters of installed nodes.
 func (f *Fleet) Clusters() []talosnode.ClusterReport { return f.clusters.Report() }
 
+// Outages returns how often etcd of a cluster has lost its quorum.
+func (f *Fleet) Outages(cluster string) int { return f.clusters.Outages(cluster) }
+
 // Start starts BMCs, relay and factory, and writes the inventory. All machines are off, except
 // those that Installed or Faults switch on. Close ends everything.
 func Start(ctx context.Context, config Config) (_ *Fleet, err error) {

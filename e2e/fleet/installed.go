@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -15,15 +17,24 @@ import (
 // config, including the data of etcd, and switches the machine on.
 func (f *Fleet) startInstalled(ctx context.Context) error {
 	for i, m := range f.machines {
+		if m.Spare {
+			continue
+		}
 		config, err := f.machineConfigOf(m)
 		if err != nil {
 			return err
 		}
+		parsed, err := configloader.NewFromBytes(config)
+		if err != nil {
+			return fmt.Errorf("parse the machine config of %s: %w", m.Name, err)
+		}
 		err = m.Disk.Update(func(s *talosnode.DiskState) {
 			*s = talosnode.DiskState{
 				Device: "/dev/vda", Version: f.config.TalosVersion, Schematic: VanillaSchematic,
-				Cmdline: "talos.platform=metal", MachineConfig: config,
+				Cmdline: "talos.platform=metal", MachineConfig: config, Others: s.Others,
+				Volume: fmt.Sprintf("57a7e000-0000-4000-8000-%012x", i+1),
 			}
+			s.Provision(m.devices(), parsed)
 			if m.Role == RoleControlPlane {
 				s.EtcdMember = uint64(0xe7cd0000 + i)
 			}
@@ -48,12 +59,17 @@ func (f *Fleet) machineConfigOf(m *Machine) ([]byte, error) {
 }
 
 // AwaitReady returns when every machine of the clusters runs Talos and is ready, in Kubernetes too
-// if there is one.
+// if there is one. It does not wait for a Spare.
 func (f *Fleet) AwaitReady(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		ready := 0
+		ready, wanted := 0, 0
+		for _, m := range f.machines {
+			if !m.Spare {
+				wanted++
+			}
+		}
 		for _, c := range f.clusters.Report() {
 			for _, n := range c.Nodes {
 				if n.Ready && n.InKubernetes {
@@ -61,12 +77,12 @@ func (f *Fleet) AwaitReady(ctx context.Context) error {
 				}
 			}
 		}
-		if ready >= len(f.machines) {
+		if ready >= wanted {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the emulated clusters: %d of %d nodes are ready: %w", ready, len(f.machines), ctx.Err())
+			return fmt.Errorf("wait for the emulated clusters: %d of %d nodes are ready: %w", ready, wanted, ctx.Err())
 		case <-tick.C:
 		}
 	}

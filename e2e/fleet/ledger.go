@@ -22,6 +22,7 @@ type ledger struct {
 	system                    *talosnode.Node // the running system
 	installedAt               time.Time       // zero until it had a machine config
 	after                     Deeds           // since then
+	harms                     []Harm
 }
 
 func (l *ledger) switched(on bool) {

@@ -39,8 +39,10 @@ func (m *Machine) power(live func(context.Context)) bool {
 
 // PowerOff implements redfishtest.Machine.
 func (m *Machine) PowerOff(context.Context) error {
+	ran := m.Runs()
 	if m.unplug() {
 		m.ledger.switched(false)
+		m.ledger.harmed(Harm{Ran: ran})
 	}
 	return nil
 }
@@ -83,6 +85,7 @@ func (m *Machine) live(ctx context.Context, boot redfishtest.Boot) {
 func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bool) {
 	booted := Booted{Target: boot.Target, URI: boot.HTTPBootURI}
 	defer m.moveTo(netip.Addr{})
+	m.runsOther.Store(false)
 	nth := m.beginBoot()
 	delays := m.fleet.config.random(drawBoot, m.index, nth)
 	m.progress.Store(int32(redfishtest.SelfTest))
@@ -100,7 +103,7 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	switch {
 	case booted.Version != "" && booted.Source == "":
 		booted.Source = "network"
-	case booted.Version == "" && !silent && m.Disk.State().Installed():
+	case booted.Version == "" && !silent && m.bootsDisk():
 		booted.Source = "disk" // the next in the firmware's order, also after a failed network boot
 	}
 	if booted.Err != nil {
@@ -112,6 +115,10 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	}
 	m.progress.Store(int32(redfishtest.KernelRuns))
 	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
+		return false
+	}
+	if booted.Source == "disk" && !m.Disk.State().Installed() {
+		m.runsOther.Store(true) // it answers nobody
 		return false
 	}
 	return m.runTalos(ctx, booted)
@@ -138,8 +145,10 @@ func (m *Machine) endBoot(booted Booted) {
 // disk and then the network.
 func (m *Machine) start(ctx context.Context, boot redfishtest.Boot, booted *Booted, nth int) {
 	var outcome firmware.Outcome
-	network := boot.Target == "Pxe" || boot.Target == "" && (m.NetworkFirst || !m.Disk.State().Installed())
+	network := boot.Target == "Pxe" || boot.Target == "" && (m.NetworkFirst || !m.bootsDisk())
 	switch target := boot.Target; {
+	case m.unplugged.Load() && (network || target == "UefiHttp"):
+		booted.Err = errCutOff
 	case m.SecureBoot && network:
 		outcome, booted.Err = m.firmware(nth).HTTPBoot(ctx, m.fleet.relay, "")
 	case network:

@@ -42,7 +42,9 @@ type Machine struct {
 	// Cluster is the cluster whose folder in the inventory contains the machine. Role is its label
 	// role there: RoleControlPlane, RoleWorker or "" for no label.
 	Cluster, Role string
-	// Disk is the system disk. It is empty at first, unless the machine was installed before.
+	// Spare means that Config.Installed leaves the machine empty and off.
+	Spare bool
+	// Disk is the content of its disks. It is empty at first, unless the machine was installed before.
 	Disk *talosnode.Disk
 	// Devices are the block devices that Talos finds, by default one virtual disk /dev/vda of 20
 	// GiB.
@@ -68,9 +70,14 @@ type Machine struct {
 	onBridge netip.Addr
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
-	// post and kernel are where a test can pause a boot.
-	post, kernel gate
-	progress     atomic.Int32 // a redfishtest.Progress
+	// volumes are the documents that AddVolume has made for its machine config.
+	volumes   string
+	firewall  talosnode.Firewall
+	unplugged atomic.Bool // from the boot services
+	runsOther atomic.Bool // its last boot started another system
+	// post, kernel and etcdPull are where a test can pause a boot.
+	post, kernel, etcdPull gate
+	progress               atomic.Int32 // a redfishtest.Progress
 
 	mu      sync.Mutex
 	off     context.CancelFunc // set while the power is on

@@ -15,6 +15,10 @@ func (m *Machine) PausePOST() (resume func()) { return m.post.pause() }
 // PauseKernel does the same between the start of the kernel and the start of the Talos API.
 func (m *Machine) PauseKernel() (resume func()) { return m.kernel.pause() }
 
+// PauseEtcdPull keeps the image of etcd from arriving. Meanwhile the service is Preparing, whether
+// it has data, was told to bootstrap, or neither.
+func (m *Machine) PauseEtcdPull() (resume func()) { return m.etcdPull.pause() }
+
 // PausePOST keeps all machines in their self-tests until resume is called.
 func (f *Fleet) PausePOST() (resume func()) {
 	machines := f.Machines()

@@ -31,7 +31,7 @@ func (n *Node) boot() (*system, error) {
 	}
 	s.devices = n.cfg.Devices
 	if len(s.devices) == 0 && n.cfg.Disk != nil {
-		s.devices = defaultDevices()
+		s.devices = DefaultDevices()
 	}
 	if n.bare != nil {
 		s.mode = configured
@@ -66,7 +66,8 @@ func (n *Node) wipe() (reboots bool, err error) {
 	all, partitions := argsOf(cmdline).wipes()
 	switch {
 	case all:
-		err = n.cfg.Disk.Wipe()
+		// Talos has no config yet, so it does not know of system volumes on other disks.
+		err = n.destroy(WipeByArgument, func(s *DiskState) []Partition { return s.erase() })
 	case len(partitions) > 0:
 		err = n.wipePartitions(partitions)
 	default:

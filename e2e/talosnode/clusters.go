@@ -89,6 +89,9 @@ type peer struct {
 	key, hostname, address, version string
 	controlPlane                    bool
 	up                              bool
+	// undiscovered means that cluster discovery does not list the node. One that is off stays there
+	// for half an hour, which is longer than any test.
+	undiscovered bool
 	// authority signs server certificates for workers, as trustd does on control planes. It is nil
 	// on workers.
 	authority *x509.CertificateAuthority
@@ -114,6 +117,8 @@ type cluster struct {
 	term       uint64
 	index      uint64
 	alarms     []alarm
+	removed    []uint64 // former members
+	outages    int
 	changed    chan struct{} // closed at the next change
 }
 

@@ -51,6 +51,13 @@ type Config struct {
 	// OnApply, if set, receives every accepted machine config, whether it came by the API or from a
 	// URL. The bytes may contain secrets.
 	OnApply func(data []byte, dryRun bool)
+	// OnWipe, if set, is told of every wipe, with the partitions that it has destroyed.
+	OnWipe func(how Wipe, lost []Partition)
+	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
+	// boot.
+	PullEtcd func(context.Context) error
+	// Firewall, if set, can cut the node off from its clients.
+	Firewall *Firewall
 
 	// Disk holds what survives a power cut. If it is nil, the node has no storage, and closes its
 	// port permanently after it has accepted a machine config.

@@ -2,14 +2,11 @@ package talosnode
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -29,8 +26,8 @@ type Device struct {
 	Rotational, ReadOnly, CDROM bool
 }
 
-// defaultDevices returns the devices of a node that has a Disk but no Devices.
-func defaultDevices() []Device {
+// DefaultDevices returns the devices of a node that has a Disk but no Devices.
+func DefaultDevices() []Device {
 	return []Device{{Path: "/dev/vda", Size: 20 << 30, Transport: "virtio", Modalias: "virtio:d00000002v00001AF4", BusPath: "/pci0000:00/0000:00:04.0/virtio1/"}}
 }
 
@@ -87,23 +84,4 @@ func (s *storageService) Disks(context.Context, *emptypb.Empty) (*storage.DisksR
 		all.Disks = append(all.Disks, d.message(s.system.disk().Device))
 	}
 	return &storage.DisksResponse{Messages: []*storage.Disks{all}}, nil
-}
-
-// BlockDeviceWipe refuses devices that do not exist or are in use. It wipes nothing, because only
-// the system disk is emulated.
-func (s *storageService) BlockDeviceWipe(_ context.Context, req *storage.BlockDeviceWipeRequest) (*storage.BlockDeviceWipeResponse, error) {
-	for _, wanted := range req.GetDevices() {
-		path := "/dev/" + wanted.GetDevice()
-		found := false
-		for _, d := range s.system.devices {
-			found = found || d.Path == path
-		}
-		switch {
-		case !found:
-			return nil, status.Error(codes.NotFound, fmt.Sprintf("blockdevice %q not found", wanted.GetDevice()))
-		case path == s.system.disk().Device:
-			return nil, status.Error(codes.FailedPrecondition, fmt.Sprintf("blockdevice %q is in use by volume %q", wanted.GetDevice(), "STATE"))
-		}
-	}
-	return &storage.BlockDeviceWipeResponse{Messages: []*storage.BlockDeviceWipe{{}}}, nil
 }

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 )
 
-// DiskState is the content of a node's system disk. It can be marshalled to JSON. It contains the
+// DiskState is the content of a node's disks. It can be marshalled to JSON. It contains the
 // secrets of the machine config.
 type DiskState struct {
 	// Device is the path of the disk that Talos is installed on. It is "" if Talos is not
@@ -27,10 +28,13 @@ type DiskState struct {
 	// MachineConfig is the config in the partition STATE. If it is empty, the node is not
 	// configured.
 	MachineConfig []byte
-	// EtcdMember is the ID of the member whose data is in the partition EPHEMERAL, or 0.
+	// EtcdMember is the ID of the member whose data is in the partition ETCD or EPHEMERAL, or 0.
 	EtcdMember uint64
 	// Meta holds the values of the partition META by tag.
 	Meta map[uint8]string
+	// Others are the partitions that not every installation has on Device: volumes of the machine
+	// config, and what other systems have left. They may be on any disk.
+	Others []Partition
 }
 
 // Installed reports whether Talos is on the disk.
@@ -41,11 +45,11 @@ func (s DiskState) Configured() bool { return len(s.MachineConfig) > 0 }
 
 func (s DiskState) clone() DiskState {
 	s.MachineConfig = bytes.Clone(s.MachineConfig)
-	s.Meta = maps.Clone(s.Meta)
+	s.Meta, s.Others = maps.Clone(s.Meta), slices.Clone(s.Others)
 	return s
 }
 
-// Disk is the system disk of a machine. It survives a power cut and is passed from one Node to the
+// Disk is the storage of a machine. It survives a power cut and is passed from one Node to the
 // next. The zero Disk is empty. It is safe for concurrent use.
 type Disk struct {
 	mu    sync.Mutex
@@ -70,7 +74,7 @@ func (d *Disk) State() DiskState {
 	return d.state.clone()
 }
 
-// Wipe empties the disk.
+// Wipe empties all disks.
 func (d *Disk) Wipe() error {
 	return d.Update(func(s *DiskState) { *s = DiskState{} })
 }

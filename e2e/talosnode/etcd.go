@@ -46,6 +46,9 @@ func (c *cluster) quorum() bool {
 // elect makes a running member the leader if there is none. The caller holds the lock.
 func (c *cluster) elect() {
 	if !c.quorum() {
+		if c.leader != 0 {
+			c.outages++
+		}
 		c.leader = 0
 		return
 	}
@@ -93,10 +96,19 @@ func (c *cluster) remove(member uint64) (found bool) {
 		for _, p := range c.members() {
 			if p.etcd == member {
 				p.etcd, p.serves, found = 0, false, true
+				c.removed = append(c.removed, member)
 			}
 		}
 	})
 	return found
+}
+
+// Outages returns how often etcd of the named cluster has lost its quorum.
+func (c *Clusters) Outages(cluster string) (count int) {
+	for _, one := range c.named(cluster) {
+		one.read(func() { count += one.outages })
+	}
+	return count
 }
 
 // RaiseAlarm makes a member of the named cluster's etcd raise an alarm. It reports whether the

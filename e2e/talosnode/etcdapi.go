@@ -60,7 +60,7 @@ func (s *machineService) Bootstrap(context.Context, *machine.BootstrapRequest) (
 	}
 	// A node that joined or was bootstrapped has data of etcd. A node without data is bootstrapped
 	// whatever the others do, so two calls on two nodes make two clusters.
-	if !sys.becomeMember(true) {
+	if !sys.bootstrap() {
 		return nil, status.Error(codes.AlreadyExists, "etcd data directory is not empty")
 	}
 	return &machine.BootstrapResponse{Messages: []*machine.Bootstrap{{}}}, nil

@@ -55,6 +55,15 @@ func (w *wires) cut() {
 	w.orphans = nil
 }
 
+// hangUp ends the open connections.
+func (w *wires) hangUp() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for one := range w.open {
+		_ = one.Conn.Close()
+	}
+}
+
 // wire is one connection.
 type wire struct {
 	net.Conn

@@ -1,7 +1,6 @@
 package talosnode
 
 import (
-	"crypto/rand"
 	"fmt"
 	"strings"
 	"time"
@@ -72,6 +71,9 @@ func (n *Node) installOnce(how ending) error {
 	if err := n.network.PullError; err != nil {
 		return fmt.Errorf("pulling the installer image %q: %w", install.image, err)
 	}
+	if err := how.system.registryHas(install.image); err != nil && len(n.cfg.Releases) > 0 {
+		return err
+	}
 	device, err := how.system.installDevice(install)
 	if err != nil {
 		return err
@@ -86,11 +88,15 @@ func (n *Node) installOnce(how ending) error {
 	if !n.cfg.GRUB && quirks.New(version).UseSDBootForUEFI() {
 		install.extraArgs = nil // an image for systemd-boot has its own command line
 	}
-	return n.cfg.Disk.Update(func(s *DiskState) {
+	// The installer replaces whatever is on its disk (Talos: cmd/installer/pkg/install/install.go, with Force).
+	return n.destroy(WipeByInstaller, func(s *DiskState) []Partition {
+		lost := s.drop(func(p Partition) bool { return p.Disk == device })
 		*s = DiskState{
-			Device: device, Version: version, Schematic: schematic, MachineConfig: how.data, Meta: s.Meta, Volume: rand.Text(),
-			Cmdline: installedCmdline(version, install.extraArgs),
+			Device: device, Version: version, Schematic: schematic, MachineConfig: how.data, Meta: s.Meta, Volume: newUUID(),
+			Cmdline: installedCmdline(version, install.extraArgs), Others: s.Others, EtcdMember: s.EtcdMember,
 		}
+		s.Provision(how.system.devices, how.config)
+		return lost
 	})
 }
 

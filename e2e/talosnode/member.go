@@ -5,6 +5,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/crypto/x509"
@@ -51,6 +52,7 @@ func (s *system) join() {
 	}
 	s.cluster = s.node.cfg.Clusters.of(s.config.DiscoveryIdentityConfig().ClusterID(), s.config.K8sClusterConfig().ClusterName())
 	disk := s.disk()
+	s.etcdCrash, s.progress.etcdPulls = s.node.cfg.Faults.EtcdCrash, s.node.cfg.PullEtcd != nil
 	s.cluster.change(func() {
 		p := s.cluster.peers[s.key()]
 		if p == nil {
@@ -61,7 +63,10 @@ func (s *system) join() {
 		p.up, p.authority, p.ready, p.serves = true, authority, false, false
 		// A disk with data of etcd belongs to a member, even if this process has not seen it
 		// before.
-		p.etcd = disk.EtcdMember
+		p.etcd, p.undiscovered = disk.EtcdMember, !s.discovers()
+		if slices.Contains(s.cluster.removed, p.etcd) {
+			p.etcd, s.etcdCrash = 0, removedMember
+		}
 		if p.object == nil && s.node.cfg.NodeObjects {
 			p.object = new(NodeObject)
 		}
@@ -124,7 +129,10 @@ func (s *system) startEtcd() bool {
 		return false
 	}
 	s.advance(func(p *progress) { p.etcdWaits = true })
-	for !isMember() {
+	if !s.pullEtcd() {
+		return false
+	}
+	for !isMember() && s.etcdCrash != removedMember {
 		if !s.waitUntil(func() bool { return isMember() || s.cluster.healthy() }) {
 			return false
 		}
@@ -136,7 +144,7 @@ func (s *system) startEtcd() bool {
 		}
 		s.becomeMember(false)
 	}
-	serves := s.node.cfg.Faults.EtcdCrash == ""
+	serves := s.etcdCrash == ""
 	s.cluster.change(func() { s.self.serves = serves })
 	s.advance(func(p *progress) { p.etcd = true })
 	return serves

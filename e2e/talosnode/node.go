@@ -91,6 +91,9 @@ func start(ctx context.Context, cfg Config, bare *bareConfig) (*Node, error) {
 	if cfg.Clusters == nil {
 		cfg.Clusters = &Clusters{}
 	}
+	if cfg.Firewall == nil {
+		cfg.Firewall = &Firewall{}
+	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -164,7 +167,7 @@ func (n *Node) run(sys *system, tell func(error)) (ending, error) {
 		return ending{}, err
 	}
 	n.mu.Lock()
-	n.addr, n.running = sys.listener.Addr(), sys
+	n.addr, n.running = sys.wires.Addr(), sys
 	n.mu.Unlock()
 	if address := n.addr.String(); n.cfg.Address != address { // only the first boot changes it
 		n.cfg.Address = address // keep the port that was chosen

@@ -84,8 +84,8 @@ func (s *machineService) Shutdown(context.Context, *machine.ShutdownRequest) (*m
 	return &machine.ShutdownResponse{Messages: []*machine.Shutdown{{ActorId: actor}}}, nil
 }
 
-// Reset removes the node from its cluster and empties its disk, or only the named partitions. Then
-// it resets the machine or switches it off.
+// Reset removes the node from its cluster and empties every disk with a system volume, or only the
+// named partitions. Then it resets the machine or switches it off.
 func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*machine.ResetResponse, error) {
 	sys, actor := s.system, newUUID()
 	how := ending{kind: endsInPowerOff}
@@ -95,6 +95,9 @@ func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*m
 	sys.sequenceAfter("reset", actor, how, func() error {
 		if req.GetGraceful() && sys.cluster != nil {
 			sys.leaveCluster()
+		}
+		if sys.cluster != nil { // a reset tells the discovery service, unlike a power cut
+			sys.cluster.change(func() { sys.self.undiscovered = true })
 		}
 		if req.GetMode() == machine.ResetRequest_USER_DISKS {
 			return nil
@@ -106,7 +109,7 @@ func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*m
 			}
 		}
 		if len(req.GetSystemPartitionsToWipe()) == 0 {
-			return sys.node.cfg.Disk.Wipe()
+			return sys.node.destroy(WipeByReset, (*DiskState).reset)
 		}
 		return sys.node.wipePartitions(labels)
 	})
@@ -128,6 +131,7 @@ func (s *system) reconfigure(cfg config.Provider) {
 	s.note(s.resources.Destroy(s.life, stale.Metadata()))
 	s.mu.Unlock()
 	s.cluster.change(func() { s.self.hostname = name })
+	s.mountVolumes(cfg)
 	s.refresh()
 	s.work.Go(func() { s.startComponents(s.node.cfg.ReadyTime) })
 }

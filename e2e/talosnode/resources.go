@@ -14,12 +14,12 @@ import (
 	"github.com/cosi-project/runtime/pkg/state/registry"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block/blockhelpers"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/extensions"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	clusterres "github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
@@ -67,6 +67,7 @@ func (s *system) fill() error {
 			return fmt.Errorf("creating %s: %w", r.Metadata(), err)
 		}
 	}
+	s.mountVolumes(s.config)
 	s.refreshMeta()
 	s.refresh()
 	return nil
@@ -78,7 +79,7 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 		&runtime.MachineStatus{}, &runtime.ExtensionStatus{}, &hardware.SystemInformation{},
 		&network.LinkStatus{}, &network.AddressStatus{}, &network.HostnameStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
-		&clusterres.Member{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
+		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},
 	}
 	if act.versionResource {
@@ -102,7 +103,7 @@ func registerTypes(ctx context.Context, st state.State, act behaviour) error {
 	}
 	for _, ns := range []resource.Namespace{
 		runtime.NamespaceName, hardware.NamespaceName, network.NamespaceName,
-		config.NamespaceName, k8s.NamespaceName, k8s.ControlPlaneNamespaceName, clusterres.NamespaceName,
+		config.NamespaceName, k8s.NamespaceName, k8s.ControlPlaneNamespaceName, clusterres.NamespaceName, etcd.NamespaceName,
 	} {
 		if err := namespaces.Register(ctx, ns, ns); err != nil {
 			return err
@@ -192,9 +193,7 @@ func (s *system) systemResources() []resource.Resource {
 	if disk := s.disk(); disk.Device != "" {
 		r := block.NewSystemDisk(block.NamespaceName, block.SystemDiskID)
 		*r.TypedSpec() = block.SystemDiskSpec{DiskID: Device{Path: disk.Device}.name(), DevPath: disk.Device}
-		volume := block.NewVolumeStatus(block.NamespaceName, constants.StatePartitionLabel)
-		*volume.TypedSpec() = block.VolumeStatusSpec{Phase: block.VolumePhaseReady, Type: block.VolumeTypePartition, PartitionUUID: disk.Volume}
-		all = append(all, r, volume)
+		all = append(all, r)
 	}
 	return all
 }

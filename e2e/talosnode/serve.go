@@ -3,7 +3,6 @@ package talosnode
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
 
 	cosiapi "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/state"
@@ -18,13 +17,12 @@ import (
 // listen opens the port.
 func (s *system) listen() error {
 	address := s.node.cfg.Address
-	var listen net.ListenConfig
-	listener, err := listen.Listen(s.life, "tcp", address)
+	wires, err := s.node.cfg.Firewall.listen(s.life, address)
 	if err != nil {
 		s.stop()
 		return fmt.Errorf("listening for the Talos API on %s (is another node running there?): %w", address, err)
 	}
-	s.listener, s.wires = listener, newWires(listener)
+	s.wires = wires
 	s.server = newServer(s.keys.server, accessRules(s.act, s.mode))
 	s.register()
 	return nil

@@ -32,7 +32,7 @@ func (s *system) services() []service {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
 		case s.progress.etcd:
-			etcd = up("etcd").orCrashed(s.node.cfg.Faults.EtcdCrash)
+			etcd = up("etcd").orCrashed(s.etcdCrash)
 		case s.node.cfg.Faults.NoTime:
 			etcd = service{"etcd", stateWaiting, "Waiting for time sync"}
 		case !s.progress.etcdWaits:

@@ -11,6 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	clusterres "github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -22,7 +23,10 @@ type progress struct {
 	// etcdWaits means that etcd of a control plane accepts a bootstrap. etcd means that this node's
 	// member runs, kubelet that the kubelet runs, and booted that the boot sequence has ended.
 	etcdWaits, etcd, kubelet, booted bool
-	stage                            runtime.MachineStage // of the sequence in progress, if any
+	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
+	// waits for it.
+	etcdPulls, bootstrapAsked bool
+	stage                     runtime.MachineStage // of the sequence in progress, if any
 }
 
 // refresh updates the resources that depend on the progress and the cluster. It is called after
@@ -134,6 +138,9 @@ func (s *system) refreshCluster() {
 	if _, err := s.resources.Get(s.life, current.Metadata()); state.IsNotFoundError(err) {
 		s.note(s.resources.Create(s.life, current))
 	}
+	if kind.IsControlPlane() {
+		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) { r.TypedSpec().Image = s.etcdImage() })
+	}
 	s.refreshComponents()
 	var peers []peer
 	s.cluster.read(func() {
@@ -141,11 +148,12 @@ func (s *system) refreshCluster() {
 			peers = append(peers, *p)
 		}
 	})
-	present := map[resource.ID]bool{}
+	present, discovers := map[resource.ID]bool{}, s.discovers()
 	for _, p := range peers {
-		name := strings.ToLower(p.hostname)
-		present[name] = true
-		modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p) })
+		if name := strings.ToLower(p.hostname); discovers && !p.undiscovered {
+			present[name] = true
+			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p) })
+		}
 		if p.key == s.self.key && p.registered && !p.unlisted() {
 			modify(s, k8s.NewNodeStatus(k8s.NamespaceName, s.nodename()), func(r *k8s.NodeStatus) {
 				r.TypedSpec().Nodename, r.TypedSpec().NodeReady = s.nodename(), p.kubernetesReady()
@@ -154,6 +162,12 @@ func (s *system) refreshCluster() {
 		}
 	}
 	s.forgetMembers(present)
+}
+
+// discovers reports whether the config has a discovery service. Without any registry, a node
+// knows no members, not even itself (Talos: controllers/cluster/local_affiliate.go).
+func (s *system) discovers() bool {
+	return len(s.config.DiscoveryServiceConfigs()) > 0
 }
 
 // forgetMembers removes the member resources of nodes that left or changed their names.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -36,7 +35,6 @@ type system struct {
 	work      sync.WaitGroup
 	resources state.State // without access rules
 	server    *grpc.Server
-	listener  net.Listener
 	wires     *wires
 	keys      pki
 	ended     chan ending
@@ -47,6 +45,8 @@ type system struct {
 	config  config.Provider // nil in maintenance mode and for a bare node
 	cluster *cluster        // nil without a config
 	self    *peer
+	// etcdCrash, if set, is why etcd exits at every start.
+	etcdCrash string
 
 	mu       sync.Mutex // guards the fields below
 	progress progress

@@ -37,13 +37,15 @@ type behaviour struct {
 	unattended bool
 	// noRebootMode means that a configured node refuses to apply a config with the mode REBOOT.
 	noRebootMode bool
+	// wipesInMaintenance means that anybody may call BlockDeviceWipe in maintenance mode.
+	wipesInMaintenance bool
 }
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
-	{from: 14, apid: true, versionResource: true, cmdlineResource: true, unattended: true, noRebootMode: true},
-	{from: 13, apid: true, versionResource: true, cmdlineResource: true},
-	{from: 11, versionResource: true, cmdlineResource: true},
+	{from: 14, apid: true, versionResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true},
+	{from: 13, apid: true, versionResource: true, cmdlineResource: true, wipesInMaintenance: true},
+	{from: 11, versionResource: true, cmdlineResource: true, wipesInMaintenance: true},
 	{from: 10, versionResource: true},
 	{from: 0},
 }

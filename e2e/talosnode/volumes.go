@@ -1,0 +1,199 @@
+package talosnode
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+
+	"github.com/cosi-project/runtime/pkg/resource"
+	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
+	"github.com/siderolabs/talos/pkg/machinery/api/storage"
+	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/proto"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// volume is a partition that a machine config asks for.
+type volume struct {
+	label, filesystem string
+	place             config.VolumeProvisioningConfig
+}
+
+// systemVolumes returns the system volumes that a config has a VolumeConfig for.
+func systemVolumes(cfg config.Config) (all []volume) {
+	for _, label := range movable {
+		if document, found := cfg.Volumes().ByName(label); found {
+			all = append(all, volume{label, "xfs", document.Provisioning()})
+		}
+	}
+	return all
+}
+
+// userVolumes returns the other partitions of a config.
+func userVolumes(cfg config.Config) (all []volume) {
+	for _, v := range cfg.UserVolumeConfigs() {
+		if v.Type().ValueOr(block.VolumeTypePartition) == block.VolumeTypePartition {
+			all = append(all, volume{constants.UserVolumePrefix + v.Name(), "xfs", v.Provisioning()})
+		}
+	}
+	for _, v := range cfg.RawVolumeConfigs() {
+		all = append(all, volume{constants.RawVolumePrefix + v.Name(), "", v.Provisioning()})
+	}
+	for _, v := range cfg.SwapVolumeConfigs() {
+		all = append(all, volume{constants.SwapVolumePrefix + v.Name(), "swap", v.Provisioning()})
+	}
+	return all
+}
+
+// Provision creates the volumes of a config for a new installation. Talos looks for each by its
+// label on all disks, and creates only those that it does not find. So it mounts the EPHEMERAL of
+// an earlier installation again (Talos: controllers/block/internal/volumes/locate.go, and observed
+// on 1.14). A volume whose selector matches no disk is left out, and every disk has room.
+func (s *DiskState) Provision(devices []Device, cfg config.Config) {
+	s.provide(devices, append(systemVolumes(cfg), userVolumes(cfg)...))
+}
+
+func (s *DiskState) provide(devices []Device, wanted []volume) {
+	for _, v := range wanted {
+		disk := s.diskFor(devices, v)
+		if disk == "" || labelled(s.Others, v.label) != nil || disk == s.Device && labelled(installation, v.label) != nil {
+			continue
+		}
+		size := cmp.Or(v.place.MaxSize().ValueOrZero(), v.place.MinSize().ValueOrZero(), 2<<30)
+		s.Add(Partition{Disk: disk, Label: v.label, Filesystem: v.filesystem, Size: size})
+	}
+}
+
+// diskFor returns the first disk that the volume's selector matches, or "". Without a selector, it
+// is the system disk.
+func (s *DiskState) diskFor(devices []Device, v volume) string {
+	selector, given := v.place.DiskSelector().Get()
+	if !given {
+		return s.Device
+	}
+	for _, d := range devices {
+		spec := &blockpb.DiskSpec{}
+		if d.ReadOnly || d.CDROM || proto.ResourceSpecToProto(d.resource(), spec) != nil {
+			continue
+		}
+		if matches, _ := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": spec, "system_disk": d.Path == s.Device}); matches {
+			return d.Path
+		}
+	}
+	return ""
+}
+
+// mountVolumes creates the user's volumes that were added to the config of an installed node, and
+// publishes all volumes.
+func (s *system) mountVolumes(cfg config.Config) {
+	if cfg != nil && s.disk().Installed() && len(userVolumes(cfg)) > 0 {
+		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.provide(s.devices, userVolumes(cfg)) }))
+	}
+	all := s.disk().Partitions()
+	for _, d := range s.devices {
+		modify(s, block.NewDiscoveredVolume(block.NamespaceName, d.name()), func(r *block.DiscoveredVolume) {
+			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, Type: block.DeviceTypeDisk, Size: d.Size}
+			if d.CDROM {
+				r.TypedSpec().Name = "iso9660"
+			} else if slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path }) {
+				r.TypedSpec().Name = "gpt"
+			}
+		})
+	}
+	for _, p := range all {
+		modify(s, p.discovered(), func(r *block.DiscoveredVolume) { *r.TypedSpec() = *p.discovered().TypedSpec() })
+	}
+	for _, label := range claimed(cfg) {
+		if p := labelled(all, label); p != nil {
+			modify(s, block.NewVolumeStatus(block.NamespaceName, label), func(r *block.VolumeStatus) {
+				*r.TypedSpec() = block.VolumeStatusSpec{
+					Phase: block.VolumePhaseReady, Type: block.VolumeTypePartition, Location: p.Device(), MountLocation: p.Device(),
+					ParentLocation: p.Disk, PartitionIndex: p.Number, PartitionUUID: p.UUID, Size: p.Size,
+				}
+			})
+		}
+	}
+}
+
+// claimed returns the labels of the volumes that Talos uses. Without a config, it does not look for
+// EPHEMERAL (Talos: controllers/block/internal/volumes/volumeconfig/system_volumes.go).
+func claimed(cfg config.Config) []string {
+	labels := []string{constants.MetaPartitionLabel, constants.StatePartitionLabel}
+	if cfg == nil {
+		return labels
+	}
+	for _, v := range append(systemVolumes(cfg), userVolumes(cfg)...) {
+		labels = append(labels, v.label)
+	}
+	return append(labels, constants.EphemeralPartitionLabel)
+}
+
+// discovered returns the partition as Talos' controllers/block/discovery.go describes it.
+func (p Partition) discovered() *block.DiscoveredVolume {
+	r := block.NewDiscoveredVolume(block.NamespaceName, path.Base(p.Device()))
+	*r.TypedSpec() = block.DiscoveredVolumeSpec{
+		DevPath: p.Device(), Type: block.DeviceTypePartition, Parent: path.Base(p.Disk), ParentDevPath: p.Disk, Size: p.Size,
+		Name: p.Filesystem, PartitionUUID: p.UUID, PartitionLabel: p.Label, PartitionIndex: uint(p.Number),
+	}
+	if p.Number == 0 {
+		*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: p.Disk, Type: block.DeviceTypeDisk, Size: p.Size, Name: p.Filesystem, UUID: p.UUID, Label: p.Label}
+	}
+	return r
+}
+
+// BlockDeviceWipe wipes disks and drops partitions that no volume uses. It checks all of them first
+// (Talos: internal/app/storaged/server.go). A partition that is not to be dropped stays as it is.
+func (s *storageService) BlockDeviceWipe(ctx context.Context, req *storage.BlockDeviceWipeRequest) (*storage.BlockDeviceWipeResponse, error) {
+	sys := s.system
+	if sys.mode == maintenance && !sys.act.wipesInMaintenance {
+		return nil, status.Error(codes.Unimplemented, "API is not implemented in maintenance mode")
+	}
+	sys.mu.Lock()
+	cfg := sys.config
+	sys.mu.Unlock()
+	gone := map[string]bool{}
+	for _, wanted := range req.GetDevices() {
+		if err := sys.mayWipe(ctx, cfg, wanted.GetDevice()); err != nil {
+			return nil, err
+		}
+		for _, p := range sys.disk().Others {
+			if device := "/dev/" + wanted.GetDevice(); p.Disk == device || p.Device() == device && wanted.GetDropPartition() {
+				gone[p.Device()] = true
+			}
+		}
+	}
+	err := sys.node.destroy(WipeByCall, func(d *DiskState) []Partition {
+		return d.drop(func(p Partition) bool { return gone[p.Device()] })
+	})
+	if err != nil {
+		return nil, err
+	}
+	for device := range gone {
+		sys.note(sys.resources.Destroy(sys.life, discoveredAt(path.Base(device))))
+	}
+	sys.mountVolumes(cfg)
+	return &storage.BlockDeviceWipeResponse{Messages: []*storage.BlockDeviceWipe{{}}}, nil
+}
+
+func discoveredAt(name string) *resource.Metadata {
+	return block.NewDiscoveredVolume(block.NamespaceName, name).Metadata()
+}
+
+// mayWipe refuses a device that does not exist or is in use.
+func (s *system) mayWipe(ctx context.Context, cfg config.Config, name string) error {
+	if _, err := s.resources.Get(ctx, discoveredAt(name)); err != nil {
+		return status.Errorf(codes.NotFound, "blockdevice %q not found", name)
+	}
+	all := s.disk().Partitions()
+	for _, label := range claimed(cfg) {
+		if p := labelled(all, label); p != nil && (p.Disk == "/dev/"+name || p.Device() == "/dev/"+name) {
+			return status.Errorf(codes.FailedPrecondition, "blockdevice %q is in use by volume %q", name, label)
+		}
+	}
+	return nil
+}
