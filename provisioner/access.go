@@ -44,7 +44,7 @@ func (c *Controller) access(n inventory.Node) (Admin, error) {
 		return nil, nil //nolint:nilnil // a missing talosconfig is no error, because a cluster that ends in maintenance needs none
 	}
 	return access(n, func(observed identity.Facts) error {
-		if c.fleet.isNode(n, observed) {
+		if c.fleet.IsNode(n, observed) {
 			return nil
 		}
 		return failed(CauseWrongMachine, "the machine that answers is not %s: %s", n.Name, c.fleet.Match(observed).Reason)

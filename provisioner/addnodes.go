@@ -2,13 +2,13 @@ package provisioner
 
 import (
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -23,6 +23,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.observer = c.observer(known)
 	planned := plan.included()
 	nodes := make([]*node, 0, len(planned))
 	for _, p := range planned {
@@ -33,6 +34,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 		nodes = append(nodes, n)
 	}
 	r.size = len(nodes)
+	r.trial.begin(nodes, planned)
 	if err := c.keepDisplaced(nodes, known); err != nil {
 		return nil, err
 	}
@@ -75,29 +77,18 @@ func (c *Controller) keepDisplaced(nodes []*node, known *machines.Known) error {
 	return c.opts.Store.SaveMachines(displaced...)
 }
 
-// noteInstalled stores which machines the plan leaves alone because a configured Talos answers
-// there, whoever installed it. The next time they may be silent, or have another name or address
-// (I2, I11).
+// noteInstalled stores the installations that the plan has met.
 func (c *Controller) noteInstalled(r *run, plan Plan) error {
-	found := slices.DeleteFunc(slices.Clone(plan.Nodes), func(p PlanNode) bool {
-		leftAlone := p.Action == ActionSkip || p.Action == ActionHold && p.Cause != CauseIdentity
-		known := !reflect.DeepEqual(p.Facts, identity.Facts{})
-		return !p.runsTalos || !leftAlone || !known || p.installedBy != ""
-	})
-	if len(found) == 0 {
+	var met []*observation.Machine
+	for _, p := range plan.Nodes {
+		if p.configured != nil {
+			met = append(met, p.configured)
+		}
+	}
+	if len(met) == 0 {
 		return nil
 	}
-	known, err := machines.Load(c.opts.Store)
-	if err != nil {
-		return err
-	}
-	installed := make([]store.Machine, 0, len(found))
-	for _, p := range found {
-		m := known.Find(p.node, p.Facts).Machine
-		m.ConfiguredBy, m.Facts = r.ID, p.Facts // with all facts, because the other boards of its chassis are other machines
-		installed = append(installed, m)
-	}
-	return c.opts.Store.SaveMachines(installed...)
+	return observation.Note(c.opts.Store, r.ID, met...)
 }
 
 // forgetNames renames what is stored under the former names of the run's machines. If a former name

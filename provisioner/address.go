@@ -3,7 +3,6 @@ package provisioner
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -30,25 +29,8 @@ func (n *node) host() string {
 	return n.snapshot().Address
 }
 
-// lastHost returns where the Talos API of a node is asked that may not be part of a run. Without a static
-// address, this is the last one that is known, or "".
-func (c *Controller) lastHost(n inventory.Node) string {
-	if n.IP != "" {
-		return n.IP
-	}
-	if working := c.lookup(n.ID()); working != nil {
-		return working.host()
-	}
-	if c.opts.Store != nil {
-		if record, found, err := c.opts.Store.Node(n.Cluster, n.Name); err == nil && found && record.Address != "" {
-			return record.Address
-		}
-	}
-	return leasedTo(c.leases(), n.MACs)
-}
-
-// hosts returns where the Talos API of an installed node may be. Without a static address, there
-// are two places: its latest lease, and the address where it was confirmed. Talos identifies itself
+// hosts returns where the Talos API of an installed node may be. Without a static address, it may
+// be at its latest lease, where it was confirmed, or at an address of its config. Talos identifies itself
 // to DHCP differently than iPXE, and may get another address (siderolabs/talos#11661, #10909).
 func (n *node) hosts() []string {
 	if n.IP != "" {
@@ -58,8 +40,14 @@ func (n *node) hosts() []string {
 	if source := n.observed().source; source.IsValid() {
 		hosts = append(hosts, source.String())
 	}
-	if known := n.snapshot().Address; known != "" && !slices.Contains(hosts, known) {
-		hosts = append(hosts, known)
+	known := []string{n.snapshot().Address}
+	for _, address := range n.config.Addresses() {
+		known = append(known, address.String())
+	}
+	for _, host := range known {
+		if host != "" && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
 	}
 	return hosts
 }

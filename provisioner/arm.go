@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -22,9 +24,6 @@ const ejectTimeout = 3 * time.Minute
 // off for the setting goes on without it, and rearm checks it.
 func arm(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayPower(ctx); err != nil {
-		return transition{}, err
-	}
-	if err := n.openBMC(ctx); err != nil {
 		return transition{}, err
 	}
 	override, err := n.armBoot(ctx)
@@ -98,13 +97,26 @@ func beginCycle(ctx context.Context, n *node) (transition, error) {
 
 // powerOff is a step of powerCycle.
 func powerOff(ctx context.Context, n *node) (transition, error) {
-	if err := n.mayPower(ctx); err != nil {
-		return transition{}, err
+	if err := n.permitCycle(ctx); err != nil {
+		return transition{}, n.disarm(ctx, err)
 	}
-	if err := n.client.PowerOff(ctx); err != nil {
+	if err := n.session.PowerOff(ctx, n.permit); err != nil {
 		return transition{}, n.powerBackOn(ctx, err) // the machine may be off in spite of the error
 	}
+	n.begun = true
 	return transition{State: Armed, Step: stepOff, Message: "is off"}, nil
+}
+
+// disarm takes the one-time boot back from a machine that may not be power cycled after all. It returns
+// the refusal.
+func (n *node) disarm(ctx context.Context, refusal error) error {
+	if n.session == nil || lifecycle.IsStoreError(refusal) {
+		return refusal
+	}
+	if err := n.session.Disarm(ctx); err != nil {
+		n.c.opts.Log.Warn("the one-time boot could not be cleared: clear it with `provision bmc boot clear`", "node", n.ID(), "error", err)
+	}
+	return refusal
 }
 
 // powerBackOn powers a machine on again after an error in its power cycle, if it was on before. It
@@ -118,7 +130,7 @@ func (n *node) powerBackOn(ctx context.Context, err error) error {
 		return errors.Join(err, late)
 	}
 	n.amend(func(r *store.Node) { r.LastPowerOn = time.Now() })
-	return errors.Join(err, n.client.PowerOn(ctx))
+	return errors.Join(err, n.session.PowerOn(ctx))
 }
 
 // rearm is a step of powerCycle. It sets the boot override again while the power is off. If this
@@ -126,6 +138,11 @@ func (n *node) powerBackOn(ctx context.Context, err error) error {
 func rearm(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
+	}
+	if err := n.permitRearm(ctx); lifecycle.IsStoreError(err) {
+		return transition{}, err
+	} else if err != nil {
+		return transition{}, n.powerBackOn(ctx, n.disarm(ctx, err))
 	}
 	if _, err := n.armBoot(ctx); err != nil {
 		return transition{}, n.refusedWhileOff(ctx, err)
@@ -166,9 +183,10 @@ func powerOn(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	if err := n.client.PowerOn(ctx); err != nil {
+	if err := n.session.PowerOn(ctx); err != nil {
 		return transition{}, err
 	}
+	n.cycled, n.permit = true, preflight.Permit{}
 	// The machine now boots for minutes, and the session is not needed meanwhile.
 	n.closeBMC(ctx)
 	n.freeCycleSlot()

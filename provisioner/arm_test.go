@@ -1,12 +1,14 @@
 package provisioner
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -81,8 +83,8 @@ func TestI1NoSessionStaysOpenWithAnotherMachine(t *testing.T) {
 	t.Parallel()
 	s := &site{}
 	_, n, _ := inLife(t, s, Pending, stepNone)
-	n.client = bmcOf{s, board2}
-	if _, err := n.connect(t.Context()); causeOf(err) != CauseIdentity || n.client != nil {
-		t.Errorf("%v, and the session is %v", err, n.client)
+	n.c.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return bmcOf{s, board2}, nil }
+	if err := n.openBMC(t.Context()); err == nil || classify(err).Cause != CauseIdentity || n.session != nil {
+		t.Errorf("%v, and the session is %v", err, n.session)
 	}
 }

@@ -71,7 +71,7 @@ func (n *node) takeBackBoot(ctx context.Context) {
 	defer cancel()
 	err := n.openBMC(ctx)
 	if err == nil {
-		err = n.client.Disarm(ctx)
+		err = n.session.Disarm(ctx)
 	}
 	if err != nil {
 		n.c.opts.Log.Warn("the one-time boot could not be cleared and may happen again: clear it with `provision bmc boot clear` and `provision bmc media eject`",

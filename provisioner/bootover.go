@@ -67,12 +67,12 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 	if err != nil {
 		return err
 	}
-	facts := c.fleet.reported(inventoried.ID())
+	facts := c.fleet.Reported(inventoried.ID())
 	known, err := machines.Load(c.opts.Store)
 	if err != nil {
 		return err
 	}
-	n, err := c.newNode(&run{Run: store.Run{ID: lifecycle.NewRunID(time.Now())}}, PlanNode{
+	n, err := c.newNode(&run{Run: store.Run{ID: lifecycle.NewRunID(time.Now())}, observer: c.observer(known)}, PlanNode{
 		Cluster: inventoried.Cluster, Node: inventoried.Name, KernelArgs: args, Until: UntilMaintenance, Facts: facts, node: inventoried,
 	}, known)
 	if err != nil {

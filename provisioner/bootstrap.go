@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -27,7 +28,7 @@ func (n *node) bootstrap(ctx context.Context) error {
 		n.bootstrapWaits = waits
 		return err
 	}
-	found, err := n.c.census(ctx, n.Cluster)
+	found, err := n.c.census(ctx, n.run.observer, n.Node)
 	switch {
 	case err != nil:
 		return err
@@ -44,10 +45,17 @@ func (n *node) bootstrap(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.mayAct(ctx); err != nil {
+	m, err := n.observe(ctx, observation.Target{})
+	if err != nil {
 		return err
 	}
-	err = n.admin.Bootstrap(ctx, n.host())
+	m.Etcd.Empty = observation.Yes
+	permit, refusals := preflight.Check(m, preflight.Bootstrap, preflight.Consent{})
+	if refusals != nil {
+		n.bootstrapWaits = refusals[0].Text
+		return nil
+	}
+	err = permit.Bootstrap(ctx, n.admin)
 	switch {
 	case err == nil, errors.Is(err, talos.ErrAlreadyBootstrapped):
 		n.bootstrapped = true
@@ -127,9 +135,9 @@ type etcdCensus struct {
 
 // census asks every control plane of the inventory, also those that are not part of the run. A
 // silent one may have the cluster's data.
-func (c *Controller) census(ctx context.Context, cluster string) (etcdCensus, error) {
+func (c *Controller) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
 	var found etcdCensus
-	for _, n := range c.current().of(cluster) {
+	for _, n := range c.current().of(first.Cluster) {
 		config, has, err := c.configOf(n)
 		if err != nil {
 			found.doubt = fmt.Sprintf("it is not known whether %s is a control plane: %v", n.Name, err)
@@ -138,7 +146,7 @@ func (c *Controller) census(ctx context.Context, cluster string) (etcdCensus, er
 		if !has || !config.ControlPlane() {
 			continue
 		}
-		member, doubt := c.askEtcd(ctx, n)
+		member, doubt := c.askEtcd(ctx, observer, n)
 		if err := ctx.Err(); err != nil {
 			return etcdCensus{}, err
 		}
@@ -149,12 +157,18 @@ func (c *Controller) census(ctx context.Context, cluster string) (etcdCensus, er
 			found.doubt = doubt
 		}
 	}
-	return found, nil
+	if found.doubt != "" {
+		return found, nil
+	}
+	if other := observer.StrangeControlPlane(ctx, first); other != "" {
+		found.doubt = "the cluster lists the control plane " + other + ", which the inventory does not have, and which may hold the cluster's data"
+	}
+	return found, ctx.Err()
 }
 
 // askEtcd reports whether etcd runs on a control plane. If this is not known, doubt says why.
-func (c *Controller) askEtcd(ctx context.Context, inventoried inventory.Node) (member bool, doubt string) {
-	name, hosts, fresh := inventoried.Name, []string{c.lastHost(inventoried)}, false
+func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
+	name, hosts, fresh := inventoried.Name, []string{inventoried.IP}, false
 	if n := c.lookup(inventoried.ID()); n != nil {
 		record := n.snapshot()
 		state := State(record.State)
@@ -169,6 +183,10 @@ func (c *Controller) askEtcd(ctx context.Context, inventoried inventory.Node) (m
 			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and run again, or remove it from the inventory", name, state)
 		}
 		hosts, fresh = n.hosts(), record.SeenInMaintenance
+	} else if inventoried.IP == "" {
+		if m, err := observer.One(ctx, observation.Target{Node: inventoried}); err == nil && m.RunsConfig() {
+			hosts = []string{m.Host}
+		}
 	}
 	for _, host := range hosts {
 		if host == "" {
@@ -179,9 +197,8 @@ func (c *Controller) askEtcd(ctx context.Context, inventoried inventory.Node) (m
 			continue
 		}
 		if running.Etcd.Waiting {
-			return false, c.waitedTooBriefly(inventoried, fresh)
+			return false, mayHaveData(ctx, c.adminOf(inventoried), name, host, fresh)
 		}
-		c.forgetWaiting(inventoried)
 		members, err := c.adminOf(inventoried).EtcdMembers(ctx, host)
 		if err == nil && len(members) > 0 {
 			return true, ""
@@ -203,32 +220,25 @@ func notWaiting(n inventory.Node, r talos.Running) string {
 	return fmt.Sprintf("etcd of control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos says no more"))
 }
 
-// etcdPatience is how long an etcd must have waited for a bootstrap, if this run did not see the
-// node in maintenance. A member that has just booted also seems to wait for some seconds, and it
-// has data.
-const etcdPatience = 20 * time.Second
-
-// waitedTooBriefly says that a waiting etcd may still have data, or returns "".
-func (c *Controller) waitedTooBriefly(n inventory.Node, fresh bool) string {
-	if fresh {
-		return ""
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	since, known := c.etcdWaitingSince[n.ID()]
-	if !known {
-		since = time.Now()
-		c.etcdWaitingSince[n.ID()] = since
-	}
-	if time.Since(since) < etcdPatience {
-		return fmt.Sprintf("etcd of control plane %s waits, and is watched for a while: a member that has just booted looks the same", n.Name)
-	}
-	return ""
+// etcdReader is an Admin that can look at the data of a control plane's etcd.
+type etcdReader interface {
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
 }
 
-// forgetWaiting notes that the etcd of a control plane does not wait.
-func (c *Controller) forgetWaiting(n inventory.Node) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.etcdWaitingSince, n.ID())
+var _ etcdReader = talos.Admin{}
+
+// mayHaveData says why an etcd that seems to wait for a bootstrap may have data, or returns "". It looks
+// the same while it pulls its image. fresh means that this run has seen the node in maintenance.
+func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool) string {
+	empty, err := fresh, error(nil)
+	if reader, reads := admin.(etcdReader); reads {
+		empty, err = reader.EtcdEmpty(ctx, host)
+	}
+	switch {
+	case err != nil:
+		return fmt.Sprintf("it is not known whether the etcd of control plane %s has data: %v", name, err)
+	case !empty:
+		return fmt.Sprintf("etcd of control plane %s is preparing, and has not shown that it is empty: it may be pulling its image", name)
+	}
+	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -109,16 +110,16 @@ func (n *node) checkCards(ctx context.Context, host string) (config machineconfi
 
 // checkCardsBeforeWipe compares a machine config with the links of the installation that is to be
 // wiped (I12).
-func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node, config machineconfig.Config, s survey) (refusal *Failure, unknown string) {
+func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
 	lister, lists := c.adminOf(n).(linkLister)
 	if !lists {
 		return nil, ""
 	}
-	links, err := lister.Links(ctx, s.host)
+	links, err := lister.Links(ctx, m.Host)
 	if err != nil {
 		return nil, fmt.Sprintf("its cards cannot be checked before: %v", err)
 	}
-	if config, err = config.BootedFrom(bootCard(n, s.record.BootMAC, s.host, links)); err == nil {
+	if config, err = config.BootedFrom(bootCard(n, m.Record.BootMAC, m.Host, links)); err == nil {
 		_, err = config.CheckLinks(n.IP, links)
 	}
 	if err != nil {

@@ -1,6 +1,9 @@
 package provisioner
 
-import "github.com/talos-provision/provision/inventory/identity"
+import (
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+)
 
 // Collision is a value that several nodes have, in their files or from their BMCs.
 type Collision struct {
@@ -11,21 +14,20 @@ type Collision struct {
 
 // Collisions returns the values that several nodes of the inventory have, with the strongest key
 // first. It uses what BMCs reported to this process.
-func (c *Controller) Collisions() []Collision { return c.fleet.Collisions() }
+func (c *Controller) Collisions() []Collision { return collisions(c.fleet) }
 
 // Conflict says why a node, given as cluster/name, cannot be told apart from others. It returns ""
 // if it can.
 func (c *Controller) Conflict(id string) string {
-	verdict, known := c.fleet.own(id)
+	verdict, known := c.fleet.Own(id)
 	if !known || verdict.Outcome != identity.Conflict {
 		return ""
 	}
 	return verdict.Reason
 }
 
-// Collisions returns the values that several nodes have, with the strongest key first.
-func (f *Fleet) Collisions() []Collision {
-	shared := f.indexed().Collisions()
+func collisions(f *observation.Fleet) []Collision {
+	shared := f.Collisions()
 	all := make([]Collision, 0, len(shared))
 	conflicts := map[string]bool{} // by node
 	for _, s := range shared {
@@ -33,7 +35,7 @@ func (f *Fleet) Collisions() []Collision {
 		for _, id := range s.Names {
 			frozen, looked := conflicts[id]
 			if !looked {
-				verdict, known := f.own(id)
+				verdict, known := f.Own(id)
 				frozen = known && verdict.Outcome == identity.Conflict
 				conflicts[id] = frozen
 			}
@@ -44,27 +46,4 @@ func (f *Fleet) Collisions() []Collision {
 		all = append(all, c)
 	}
 	return all
-}
-
-// own returns the verdict about a machine that shows everything known about a node. It is not known
-// for a node without any facts. It is also not known if the node's BMC was not asked yet and could
-// tell it apart from nodes with the same serial.
-func (f *Fleet) own(id string) (verdict identity.Verdict, known bool) {
-	f.mu.Lock()
-	i, known := f.position[id]
-	var facts identity.Facts
-	var asked bool
-	if known {
-		facts = f.candidates[i].Facts[0]
-		if reported, learned := f.learned[id]; learned {
-			facts, asked = reported, true
-		}
-		asked = asked || f.bmcs[id] == ""
-	}
-	f.mu.Unlock()
-	if !known {
-		return identity.Verdict{}, false
-	}
-	verdict = f.indexed().Match(facts)
-	return verdict, asked || !verdict.Open
 }

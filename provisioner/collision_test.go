@@ -7,11 +7,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 )
 
 func TestCollisionsSayWhoIsFrozenByThem(t *testing.T) {
 	t.Parallel()
-	f := NewFleet([]inventory.Node{
+	f := observation.NewFleet([]inventory.Node{
 		// Four boards share the serial of their chassis, and each has its own board serial.
 		{Name: "node-1", Cluster: "a", Serial: "S1"},
 		{Name: "node-2", Cluster: "a", Serial: "S1"},
@@ -34,7 +35,7 @@ func TestCollisionsSayWhoIsFrozenByThem(t *testing.T) {
 		{Collision: identity.Collision{Key: identity.KeySerial, Value: "S2", Names: []string{"a/node-3", "b/node-4"}}, Frozen: []string{"a/node-3", "b/node-4"}},
 		{Collision: identity.Collision{Key: identity.KeySerial, Value: "S4", Names: []string{"b/node-6", "b/node-7"}}},
 	}
-	if diff := cmp.Diff(want, f.Collisions()); diff != "" {
+	if diff := cmp.Diff(want, collisions(f)); diff != "" {
 		t.Error(diff)
 	}
 	c := &Controller{fleet: f}

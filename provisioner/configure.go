@@ -47,8 +47,12 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	if err != nil {
 		return transition{}, refusedConfig(ctx, "the node does not accept its machine config in a dry run; "+n.diskNote(), err)
 	}
+	replaces, err := n.prepareDisks(ctx)
+	if err != nil {
+		return transition{}, err
+	}
 	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, disk.ID() })
-	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
+	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model) + replaces
 	if len(warnings) > 0 {
 		message += "; warning: of the cards in its config, " + strings.Join(warnings, " and ")
 	}
@@ -144,10 +148,10 @@ func (n *node) leaveNetworkBoot(ctx context.Context) error {
 		return err
 	}
 	defer n.closeBMC(ctx)
-	if err := n.client.Disarm(ctx); err != nil {
+	if err := n.session.Disarm(ctx); err != nil {
 		return err
 	}
-	if override, err = n.client.BootOverride(ctx); err != nil {
+	if override, err = n.session.BootOverride(ctx); err != nil {
 		return err
 	}
 	if override.Armed() {

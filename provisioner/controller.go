@@ -2,10 +2,11 @@
 // every node from state to state until the Talos at its address is up and is proven to run on the
 // right machine.
 //
-// Plan (plan.go) asks every node (survey.go) and decides about it (judge.go). Run (run.go) stores
+// Plan (plan.go) observes every node and decides about it (judge.go). Run (run.go) stores
 // these decisions (addnodes.go) and starts a goroutine for each node (node.go). The states and
 // their handlers are in moves.go. The boot services report what they see (observe.go) and ask what
-// a machine may boot (director.go).
+// a machine may boot (director.go). Every step that switches or wipes a machine needs a permit
+// (permit.go).
 //
 // Notes such as (I1) name the rule that a piece of code keeps. docs/concepts.md lists these rules.
 package provisioner
@@ -25,6 +26,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -134,10 +136,6 @@ func (c *Controller) ofOtherSite(n inventory.Node) bool {
 	return c.opts.Site != "" && n.Labels[SiteLabel] != c.opts.Site
 }
 
-// bmcParallel is how many BMCs are read at the same time. It stays well below the 1,024 neighbours
-// that Linux keeps by default, because each node needs two of them.
-const bmcParallel = 256
-
 // minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
 const minCycleSlots = 128
 
@@ -145,7 +143,7 @@ const minCycleSlots = 128
 // Several runs can work at the same time, on different clusters. It is safe for concurrent use.
 type Controller struct {
 	opts  Options
-	fleet *Fleet
+	fleet *observation.Fleet
 	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits
 	// how many of them are then powered on.
 	powerCycles, powerOns *PowerWindow
@@ -176,9 +174,6 @@ type Controller struct {
 	etcdTurns map[string]*semaphore.Weighted
 	// configs are the machine configs that were already made, by cluster/name.
 	configs map[string]renderedConfig
-	// etcdWaitingSince is when the etcd of a control plane was first seen waiting for a bootstrap,
-	// by cluster/name.
-	etcdWaitingSince map[string]time.Time
 }
 
 // New makes a controller. It contacts no machine.
@@ -193,21 +188,20 @@ func New(opts Options) (*Controller, error) {
 	opts.Budgets = opts.Budgets.withDefaults()
 	return &Controller{
 		opts:        opts,
-		fleet:       NewFleet(opts.Inventory.Nodes),
+		fleet:       observation.NewFleet(opts.Inventory.Nodes),
 		powerCycles: NewPowerWindow(opts.Power),
 		powerOns:    NewPowerWindow(opts.Power.steady()),
 		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
 		moves:       allowedMoves(),
 		saveRecord:  opts.Store.Record,
 
-		inventory:        opts.Inventory,
-		running:          map[string]*run{},
-		nodes:            map[string]*node{},
-		sources:          map[netip.Addr]*node{},
-		boots:            map[string]notedBoot{},
-		etcdTurns:        map[string]*semaphore.Weighted{},
-		configs:          map[string]renderedConfig{},
-		etcdWaitingSince: map[string]time.Time{},
+		inventory: opts.Inventory,
+		running:   map[string]*run{},
+		nodes:     map[string]*node{},
+		sources:   map[netip.Addr]*node{},
+		boots:     map[string]notedBoot{},
+		etcdTurns: map[string]*semaphore.Weighted{},
+		configs:   map[string]renderedConfig{},
 	}, nil
 }
 

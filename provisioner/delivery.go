@@ -173,5 +173,5 @@ func (n *node) runsFetchedConfig(ctx context.Context, host string) bool {
 		return false
 	}
 	running := n.admin.Inspect(ctx, host)
-	return running.Reached && n.c.fleet.isNode(n.Node, running.Facts) && !n.isFormer(running)
+	return running.Reached && n.c.fleet.IsNode(n.Node, running.Facts) && !n.isFormer(running)
 }

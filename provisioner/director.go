@@ -39,7 +39,8 @@ func (c *Controller) direct(r httpboot.Request) httpboot.Answer {
 	}
 	if n == nil {
 		answer := local(verdict.Name, "no run works on it")
-		answer.LocalBoot = c.fleet.localBoot(verdict.Name)
+		inventoried, _ := c.fleet.Node(verdict.Name)
+		answer.LocalBoot = inventoried.LocalBoot
 		return answer
 	}
 	answer := n.direct(r)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 )
 
 // Cause is the class of a failure, for programs that read it. The values never change.
@@ -49,6 +50,9 @@ const (
 	CauseBudget            Cause = "budget"
 	CauseHeld              Cause = "held by a person"
 	CauseTooManyFailures   Cause = "too many failures"
+	CauseInUse             Cause = "may be in use"
+	CauseVolumes           Cause = "volumes"
+	CauseInstaller         Cause = "installer image"
 	CauseInternal          Cause = "internal"
 )
 
@@ -91,6 +95,9 @@ var hints = map[Cause]string{
 	CauseHeld:              "release it with `provision release NODE --cluster NAME`",
 	CauseTooManyFailures:   "repair the nodes that failed, or raise --max-failures, and run again: the others were not touched",
 	CauseBudget:            "find out why it keeps failing before raising budgets.attempts",
+	CauseInUse:             "see what the machines run: name those that are in use with --exclude, or mend the network to them; if none is in use, --all-at-once installs all without a trial",
+	CauseVolumes:           "save the data of the volumes, and name them with --wipe-volumes",
+	CauseInstaller:         "correct talosVersion, the schematic or the installer image of the machine config, or the node's way to the registry; the node keeps running",
 	CauseInternal:          "this is a bug: please report it with the log",
 }
 
@@ -147,6 +154,9 @@ func classify(err error) *Failure {
 	var f *Failure
 	if errors.As(err, &f) {
 		return f
+	}
+	if refusal, refused := errors.AsType[preflight.Refusal](err); refused {
+		return failureOf(refusal)
 	}
 	for _, c := range bmcCauses {
 		if errors.Is(err, c.err) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -165,10 +166,10 @@ func TestWhatABMCReportedIsKeptForTheSameBMCAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := NewFleet([]inventory.Node{node("node-1", "10.9.0.1")})
+			f := observation.NewFleet([]inventory.Node{node("node-1", "10.9.0.1")})
 			f.Learn("a/node-1", board1)
 			f.Replace(tt.next)
-			if diff := cmp.Diff(tt.want, f.reported("a/node-1")); diff != "" {
+			if diff := cmp.Diff(tt.want, f.Reported("a/node-1")); diff != "" {
 				t.Errorf("known of node-1 (-want +got):\n%s", diff)
 			}
 			wanted := identity.Nobody
@@ -179,7 +180,7 @@ func TestWhatABMCReportedIsKeptForTheSameBMCAlone(t *testing.T) {
 				t.Errorf("the machine matches: %v, want %v", got, wanted)
 			}
 			f.Replace([]inventory.Node{node("node-1", "10.9.0.1")})
-			if kept := f.reported("a/node-1").UUID != ""; kept != (tt.want.UUID != "") {
+			if kept := f.Reported("a/node-1").UUID != ""; kept != (tt.want.UUID != "") {
 				t.Errorf("back at its old BMC it is known: %t", kept)
 			}
 		})

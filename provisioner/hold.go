@@ -2,19 +2,12 @@ package provisioner
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/machines"
 )
-
-// heldBy returns the failure for a node whose machine is held by a person.
-func heldBy(n inventory.Node, h store.Hold) *Failure {
-	f := held(CauseHeld, "%s", h.Text(n.Cluster, n.Name))
-	f.Hint = fmt.Sprintf("when it may be worked on again: provision release %s --cluster %s", n.Name, n.Cluster)
-	return f
-}
 
 // mayPower returns an error if the power of the machine must not be changed now. In addition to the
 // reasons of mayTouch, too many nodes of the run may have failed.
@@ -22,6 +15,11 @@ func (n *node) mayPower(ctx context.Context) error {
 	if err := n.mayTouch(ctx); err != nil {
 		return err
 	}
+	return n.mayGoOn()
+}
+
+// mayGoOn returns an error if too many nodes of the run have failed.
+func (n *node) mayGoOn() error {
 	if why := n.run.stopReason(); why != "" {
 		return held(CauseTooManyFailures, "the run was stopped before this node was powered on: %s", why)
 	}
@@ -39,7 +37,8 @@ func (n *node) mayTouch(ctx context.Context) error {
 	case err != nil:
 		return &lifecycle.StoreError{Err: err}
 	case hold != nil:
-		return heldBy(n.Node, *hold)
+		_, refusals := preflight.Check(&observation.Machine{Node: n.Node, Known: machines.Found{Hold: hold}}, preflight.Adopt, preflight.Consent{})
+		return failureOf(refusals[0])
 	}
 	return nil
 }

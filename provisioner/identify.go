@@ -6,52 +6,23 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// identify is the handler of Pending. The BMC must belong to this node and no other (I1), and no
-// configured Talos may run there (I2). The plan has checked both already, but some time ago.
+// identify is the handler of Pending. The plan has observed the machine already, but some time ago.
 func identify(ctx context.Context, n *node) (transition, error) {
 	if err := n.awaitTurn(ctx); err != nil {
 		return transition{}, err
 	}
-	id, err := n.connect(ctx)
-	if err != nil {
+	wasControlPlane := n.controlPlane
+	if err := n.permitCycle(ctx); err != nil {
 		return transition{}, err
 	}
-	if n.IP != "" && !n.bootedOver && !n.reinstall {
-		if o := n.c.opts.Prober.Probe(ctx, n.IP); o.State == talos.Configured {
-			return transition{}, held(CauseConfigured, "a configured Talos answers at %s", n.IP)
-		}
-		if err := ctx.Err(); err != nil {
-			return transition{}, err
-		}
+	if n.mustLeaveEtcd() && !wasControlPlane {
+		n.freeCycleSlot()
+		return transition{State: Pending, Message: "turns out to be a control plane"}, nil
 	}
+	id := n.session.Identity
 	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, identifiedBy(n.Node, id.Facts, n.machine))}, nil
-}
-
-// connect opens a session with the BMC, if none is open, and checks that the machine is the node
-// (I1). It returns what the BMC reported. A session stays open only with the right machine.
-func (n *node) connect(ctx context.Context) (_ bmc.Identity, err error) {
-	defer func() {
-		if err != nil {
-			n.closeBMC(ctx)
-		}
-	}()
-	if err := n.dial(ctx); err != nil {
-		return bmc.Identity{}, err
-	}
-	id, err := n.client.Identify(ctx)
-	if err != nil {
-		return bmc.Identity{}, err
-	}
-	n.c.fleet.Learn(n.ID(), id.Facts)
-	if _, refusal := n.c.fleet.Verify(n.Node, id.Facts); refusal != nil {
-		return bmc.Identity{}, refusal
-	}
-	n.wasOn = id.PowerState == bmc.On
-	n.amend(func(r *store.Node) { r.Facts, r.Vendor, r.Model = id.Facts, id.Vendor, id.Model })
-	return id, nil
 }
 
 // amend changes the record in memory. The next transition stores the change.
@@ -61,45 +32,48 @@ func (n *node) amend(change func(*store.Node)) {
 	change(&n.record)
 }
 
-// openBMC opens a session with the BMC if none is open.
-func (n *node) openBMC(ctx context.Context) error {
-	if n.client != nil {
+// openBMC opens a session with the BMC if none is open. A session stays open only with the node's own
+// machine (I1).
+func (n *node) openBMC(ctx context.Context) (err error) {
+	if n.session != nil {
 		return nil
 	}
-	_, err := n.connect(ctx)
-	return err
-}
-
-// readBMC lets read ask the BMC, and logs out afterwards. It saves the many requests that identify the
-// machine, so read must not change anything (I1).
-func (n *node) readBMC(ctx context.Context, read func(BMC) error) error {
-	if err := n.dial(ctx); err != nil {
+	if n.session, err = n.c.bmcs().Open(ctx, n.Node); err != nil {
 		return err
 	}
-	defer n.closeBMC(ctx)
-	return read(n.client)
+	if err := n.session.Verify(); err != nil {
+		n.closeBMC(ctx)
+		return err
+	}
+	id := n.session.Identity
+	n.wasOn = id.PowerState == bmc.On
+	n.amend(func(r *store.Node) { r.Facts, r.Vendor, r.Model = id.Facts, id.Vendor, id.Model })
+	return nil
 }
 
-// dial logs in to the BMC if no session is open.
-func (n *node) dial(ctx context.Context) error {
-	if n.client != nil {
-		return nil
-	}
+// readBMC lets read ask the BMC in a session of its own. It saves the many requests that identify the
+// machine, so read must not change anything (I1).
+func (n *node) readBMC(ctx context.Context, read func(BMC) error) error {
+	n.closeBMC(ctx)
 	client, err := n.c.opts.Dial(ctx, n.Node)
-	if err == nil {
-		n.client = client
+	if err != nil {
+		return err
 	}
-	return err
+	defer func() { n.warnOfSession(client.Close(ctx)) }()
+	return read(client)
 }
 
 // closeBMC ends the BMC session, even if ctx has ended. BMCs allow few sessions, and keep a
 // forgotten one for half an hour (iDRAC RAC0218).
 func (n *node) closeBMC(ctx context.Context) {
-	if n.client == nil {
-		return
+	if n.session != nil {
+		n.warnOfSession(n.session.Close(ctx))
+		n.session = nil
 	}
-	if err := n.client.Close(ctx); err != nil {
+}
+
+func (n *node) warnOfSession(err error) {
+	if err != nil {
 		n.c.opts.Log.Warn("could not end the BMC session", "node", n.ID(), "bmc", n.BMC.Address, "error", err)
 	}
-	n.client = nil
 }

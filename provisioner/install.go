@@ -1,12 +1,14 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -70,8 +72,10 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 	for _, host := range n.hosts() {
 		running := n.admin.Inspect(ctx, host)
 		switch {
-		case running.Reached:
+		case running.Reached && n.c.fleet.IsNode(n.Node, running.Facts):
 			return n.judgeInstalled(ctx, host, running)
+		case running.Reached:
+			n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster answers: %s", host, n.c.fleet.Match(running.Facts).Reason)})
 		case running.WrongPKI:
 			if next, err := n.judgeUncertified(ctx, host); err != nil || next.State != "" {
 				return next, err
@@ -81,18 +85,27 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
+	if n.IP == "" && time.Since(n.searched) >= searchPolls*n.c.opts.PollInterval {
+		n.searched = time.Now()
+		m, err := n.observe(ctx, observation.Target{})
+		if err != nil {
+			return transition{}, err
+		}
+		if m.System == observation.Configured {
+			return n.judgeInstalled(ctx, m.Host, m.Running)
+		}
+	}
 	return n.lookAtFormerHost(ctx)
 }
+
+// searchPolls is after how many PollIntervals a node without an ip is looked for everywhere again.
+const searchPolls = 10
 
 // certificateHint is the hint for a node whose certificate does not contain its address.
 const certificateHint = "Talos names the addresses of the node in its certificate, without those in the cluster's pod and service subnets: compare the node's ip with the addresses and subnets of its machine config"
 
 // judgeInstalled decides by what the node reports to an administrator.
 func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
-	if !n.c.fleet.isNode(n.Node, running.Facts) {
-		n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster answers: %s", host, n.c.fleet.Match(running.Facts).Reason)})
-		return transition{}, nil
-	}
 	if waits := notInstalled(running); waits != "" {
 		if n.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
 			n.noteSighting(sighting{what: n.waiting.withCrashes(waits)})
@@ -156,7 +169,8 @@ func (n *node) differs(ctx context.Context, host string, running talos.Running) 
 	if disk != "" {
 		list = append(list, disk)
 	}
-	return strings.Join(list, "; "), err
+	kept, errKept := n.keptVolumes(ctx, host)
+	return strings.Join(append(list, kept...), "; "), cmp.Or(err, errKept)
 }
 
 // otherDisk says that Talos is on another disk than its config selected, or returns "". The ID of a
@@ -254,7 +268,7 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	timeout, seen := n.c.budgets().InstallTimeout, n.lastSighting
 	last := seen.text(time.Now(), n.c.opts.PollInterval)
 	switch {
-	case seen.cause != "":
+	case seen.cause != "" && last == seen.what: // otherwise it has been silent since, and may be elsewhere
 		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
 	case n.observed().returned:
 		return transition{}, failed(CauseNetworkAgain, "it booted from the network again after its install, and never answered from its disk in %s", timeout)

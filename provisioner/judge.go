@@ -1,191 +1,240 @@
 package provisioner
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 )
 
-// judge decides what a run would do with a node. It also adds the previous name of the machine.
-func (c *Controller) judge(n inventory.Node, s survey, request Request) PlanNode {
-	p := c.decideOn(n, s, request)
-	if p.Was != "" {
+// judge decides what a run would do with a node. m is nil if the node is not part of the run. It also
+// adds the previous name of the machine.
+func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation.Machine, request Request, unfinished string) PlanNode {
+	p := PlanNode{
+		Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Address, node: n, defaultGoal: request.Until == "", Reinstall: request.Reinstall[n.ID()],
+		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
+	}
+	switch {
+	case !n.Install:
+		return p.decide(ActionSkip, "install is not true in the inventory")
+	case c.ofOtherSite(n):
+		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller works on %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
+	}
+	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
+	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
+	if m.RunsConfig() {
+		p.configured = m
+	}
+	if mistake := c.checkFile(&p, request); mistake != nil {
+		return p.refuse(mistake)
+	}
+	p.Was = m.Known.Was()
+	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
 	return p
 }
 
-// decideOn decides what a run would do with a node. The order of the checks matters. First come
-// nodes that are not part of the run, and then mistakes in the inventory. Next come the identity
-// (I1) and work that was interrupted (I8). Last is what runs on the machine already (I2).
-func (c *Controller) decideOn(n inventory.Node, s survey, request Request) PlanNode {
-	p := PlanNode{
-		Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Address, node: n, host: s.host, defaultGoal: request.Until == "", Reinstall: request.Reinstall[n.ID()],
-		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
-		Vendor: s.identity.Vendor, Model: s.identity.Model, Power: string(s.identity.PowerState), Facts: s.identity.Facts,
-	}
-	if !n.Install {
-		return p.decide(ActionSkip, "install is not true in the inventory")
-	}
-	if c.ofOtherSite(n) {
-		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller works on %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
-	}
-	args, err := n.BootCommandLine()
+// checkFile fills in what follows from the node's file, and returns its first mistake.
+func (c *Controller) checkFile(p *PlanNode, request Request) *Failure {
+	args, err := p.node.BootCommandLine()
 	if err != nil {
-		return p.refuse(failed(CauseArguments, "render the kernel command line: %w", err))
+		return failed(CauseArguments, "render the kernel command line: %w", err)
 	}
 	if slices.ContainsFunc(strings.Fields(args), isWipe) {
-		return p.refuse(failed(CauseArguments, "its kernelArgs have %s, with which Talos wipes its disk and reboots at every boot: take it out, and name the node with --reinstall", wipeArg))
+		return failed(CauseArguments, "its kernelArgs have %s, with which Talos wipes its disk and reboots at every boot: take it out, and name the node with --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
 	var missing *Failure
-	if p.Until, p.config, missing = c.goalOf(n, request.Until); missing != nil {
-		return p.refuse(missing)
+	if p.Until, p.config, missing = c.goalOf(p.node, request.Until); missing != nil {
+		return missing
 	}
-	if clash := c.checkDelivery(n, p.Until, args); clash != nil {
-		return p.refuse(clash)
+	if clash := c.checkDelivery(p.node, p.Until, args); clash != nil {
+		return clash
 	}
-	if long := c.checkArgs(p); long != nil {
-		return p.refuse(long)
-	}
-	p.Was, p.installedBy = s.machine.Was(), s.machine.Installed()
-	p.controlPlane, p.runsTalos, p.system = s.wipe.controlPlane, s.talos.State == talos.Configured, s.running.SystemVolume
-	if s.machine.Hold != nil {
-		return p.refuse(heldBy(n, *s.machine.Hold))
-	}
-	if n.BMC.Address == "" {
+	return c.checkArgs(*p)
+}
+
+// judgeMachine decides by the observation. The order matters. First come holds and the identity (I1), then
+// work that was interrupted (I8), and last what runs on the machine already (I2).
+func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
+	interrupted := m.Record.Run == unfinished && touched(m.Record)
+	switch {
+	case m.Known.Hold != nil:
+	case p.BMC == "":
 		return p.refuse(failed(CauseNoBMC, "no BMC is configured (bmc.address), so the node cannot be identified or powered"))
+	case m.BMCErr != nil && !interrupted:
+		return p.refuse(classify(m.BMCErr))
 	}
-	if s.err != nil && !s.touched {
-		return p.refuse(classify(s.err))
+	if p = p.permitted(m, preflight.Adopt, preflight.Consent{}); p.failure != nil {
+		return p
 	}
-	facts := c.fleet.reported(n.ID())
-	if _, refusal := c.fleet.Verify(n, facts); refusal != nil {
-		return p.refuse(refusal)
+	p.Facts, p.IdentifiedBy = m.Facts, identifiedBy(p.node, m.Facts, m.Known)
+	switch {
+	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
+	case !c.overtaken(p, m):
+		return c.judgeInterrupted(p, m, request)
+	default:
+		p.Reinstall = false // the permission was for an installation that is gone (I15)
+		p = judgeConfigured(p, m)
+		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, which does nothing more to it", unfinished)
+		return p
 	}
-	p.Facts, p.IdentifiedBy = facts, identifiedBy(n, facts, s.machine)
-	if s.touched && s.record.Reinstall && !p.Reinstall && step(s.record.Step) == stepLeavingEtcd {
-		f := held(CauseEtcd, "run %s began to reinstall it, and may have removed it from etcd; its power was not touched", s.record.Run)
+	switch {
+	case m.System == observation.Maintenance:
+		return c.judgeMaintenance(p, m, request)
+	case p.Reinstall && !reinstalledAlready(m.Record, unfinished):
+		return c.judgeWipe(ctx, p, m, request)
+	case m.RunsConfig():
+		return judgeConfigured(p, m)
+	}
+	return c.judgeSilent(p, m, request)
+}
+
+// overtaken reports whether a machine runs another installation than the one that an interrupted run was
+// booting it away from. The record is then older than the machine, as after a restore.
+func (c *Controller) overtaken(p PlanNode, m *observation.Machine) bool {
+	state := State(m.Record.State)
+	mayHaveFetched := state.InFlight() && c.fetchesConfig(p.node, p.Until)
+	former := m.Record.Reinstall && m.Running.SystemVolume == m.Record.FormerSystem
+	return m.System == observation.Configured && state.Rank() < Maintenance.Rank() && !mayHaveFetched && !former
+}
+
+// judgeInterrupted decides about a node that the unfinished run has begun to change.
+func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	r := m.Record
+	if r.Reinstall && !p.Reinstall && step(r.Step) == stepLeavingEtcd {
+		f := held(CauseEtcd, "run %s began to reinstall it, and may have removed it from etcd; its power was not touched", r.Run)
 		f.Hint = "to continue, name it with --reinstall again"
 		return p.refuse(f)
 	}
-	if s.touched {
-		p.record = s.record
-		return p.decide(ActionResume, fmt.Sprintf("run %s left it in %s (%s)", s.record.Run, s.record.State, s.record.Message))
+	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, strings.TrimPrefix(r.Message, goesOn))
+	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
+	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
+		action, consent := preflight.Install, c.consentOf(p, request)
+		if consent.Installation = r.FormerSystem; wipes {
+			action = preflight.Reinstall
+		}
+		if p = p.permitted(m, action, consent); p.failure != nil {
+			return p
+		}
 	}
-	return c.judgeTalos(p, s, request)
+	switch {
+	case wipes && p.Destroys == nil:
+		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
+	case p.Reinstall && !wipes:
+		reason += "; that run has wiped it already, and does not do it again"
+	}
+	p.record = r
+	return p.decide(ActionResume, reason)
 }
 
-// judgeTalos decides by what answers at the node's address. If another machine answers there,
-// nothing is known about this one, so it is treated like a silent machine.
-func (c *Controller) judgeTalos(p PlanNode, s survey, request Request) PlanNode {
-	p.talosFacts = s.talos.Facts
-	switch s.talos.State {
-	case talos.Configured:
-		p.talosFacts = s.running.Facts
-		return c.judgeConfigured(p, s)
-	case talos.Maintenance:
-		if miss := c.confirm(p.node, s.talos); miss == "" {
-			p.state, p.hardware = Maintenance, hardwareOf(s.talos, s.record.Hardware)
-			if p.Until.Installs() {
-				return p.decide(ActionConfigure, "already in maintenance at "+p.host+", confirmed by its identity; gets its machine config")
-			}
-			return p.decide(ActionDone, "already in maintenance at "+p.host+", confirmed by its identity")
-		}
-		if c.fleet.isNode(p.node, s.talos.Facts) { // it runs another version, and has no config
-			return p.decide(ActionInstall, fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power))
-		}
-	case talos.Unreachable:
+// judgeMaintenance decides about a machine that waits for a config. Without one, only a new boot gives
+// it its ip.
+func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	_, hasConfig, _ := c.configOf(p.node)
+	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
+		return p.decide(ActionInstall, fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power))
 	}
-	return judgeSilent(p, s, request)
+	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
+	reason := "already in maintenance at " + p.host + ", confirmed by its identity"
+	if !p.Until.Installs() {
+		return p.decide(ActionDone, reason)
+	}
+	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {
+		return p
+	}
+	if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
+		reason += "; its install disk holds another system"
+	}
+	return p.decide(ActionConfigure, reason+"; gets its machine config")
 }
 
-// judgeSilent decides about a machine that does not answer. If it was installed before, it may be
-// installing itself, or it may be off with the data of a cluster on its disk. Therefore it is left
-// alone under every name until a person names it with --reinstall (I2, I11).
-func judgeSilent(p PlanNode, s survey, request Request) PlanNode {
-	run := s.machine.Installed()
+// judgeSilent decides about a machine on which no Talos was found.
+func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
 		f := held(CauseIdentity, "it is switched on, and %s: only a person decides to install it", doubt)
 		f.Hint = fmt.Sprintf("see whose machine it is; if it is to be installed, run provision --cluster %s --node %s", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
-	if p.Reinstall && (run != "" || s.wipe.controlPlane || s.configuredAt != "") {
-		return judgeWipe(p, s, "whatever is on its disk will be wiped")
-	}
-	if run == "" && s.configuredAt != "" {
-		return p.refuse(held(CauseConfigured, "a configured Talos answers at %s, where it was before it got the ip %s", s.configuredAt, p.host))
-	}
-	if p.Reinstall || run == "" {
-		return p.decide(ActionInstall, fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power))
-	}
-	installing := State(s.record.State) == Configured || State(s.record.State) == Failed && Cause(s.record.Message) == CauseNotInstalled
-	if installing && p.Until.Installs() {
+	r := m.Record
+	installing := State(r.State) == Configured || State(r.State) == Failed && Cause(r.Message) == CauseNotInstalled
+	switch {
+	case p.installedBy == "":
+	case installing && p.Until.Installs():
 		p.state = Configured
-		return p.decide(ActionFollow, fmt.Sprintf("run %s gave it its machine config, and it installs itself", run))
-	}
-	if switchedOff(s) {
-		f := held(CauseConfigured, "run %s switched it off to wipe it and install it anew, and was cut short", s.record.Run)
+		return p.decide(ActionFollow, fmt.Sprintf("run %s gave it its machine config, and it installs itself", p.installedBy))
+	case switchedOff(m):
+		f := held(CauseConfigured, "run %s switched it off to wipe it and install it anew, and was cut short", r.Run)
 		f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and install it anew, name it with --reinstall", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
-	host := cmp.Or(p.host, "any known address")
-	if doubt := s.machine.Doubt(); doubt != "" {
-		f := held(CauseConfigured, "%s; run %s had installed it, and nothing answers at %s", doubt, run, host)
-		f.Hint = "if it still has its old disks, switch it on and wait until it answers; to wipe and install it anew, name it with --reinstall"
-		return p.refuse(f)
+	p.unknown, p.lastCause = m.MayBeInUse(), Cause(r.Cause)
+	if p = p.permitted(m, preflight.Install, c.consentOf(p, request)); p.failure != nil {
+		return p
 	}
-	f := held(CauseConfigured, "run %s installed it, and it does not answer at %s%s", run, host, formerAddress(s.record, p.host))
-	f.Hint = "switch it on and check its network; to wipe and install it anew, name it with --reinstall"
-	return p.refuse(f)
+	reason := fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power)
+	if p.MayBeInUse = p.unknown; p.MayBeInUse {
+		reason += ", no Talos answers: it may be in use"
+	}
+	return p.decide(ActionInstall, reason)
 }
 
 // switchedOff reports whether an interrupted run left an installed machine off, and this run does
 // not continue it. This happens if the machine's file was moved to another cluster meanwhile. Only
 // a person knows whether the machine is still to be wiped.
-func switchedOff(s survey) bool {
-	at := step(s.record.Step)
-	return s.identity.PowerState == bmc.Off && State(s.record.State) == Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
-}
-
-// formerAddress says where the machine was last, if that is not host.
-func formerAddress(record store.Node, host string) string {
-	if record.Address == "" || record.Address == host {
-		return ""
-	}
-	return ", its address; it was at " + record.Address + " before"
+func switchedOff(m *observation.Machine) bool {
+	at := step(m.Record.Step)
+	return m.Powered() == observation.No && State(m.Record.State) == Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
 }
 
 // judgeConfigured decides about a node whose Talos has a config (I2). If the cluster's certificate
 // proves that it is this node, the run waits for it or is done with it. If an earlier run brought
 // the node up, it is skipped. Every other node is held.
-func (c *Controller) judgeConfigured(p PlanNode, s survey) PlanNode {
-	n := p.node
-	ours := s.running.Reached && c.fleet.isNode(n, s.running.Facts)
+func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
+	n, running, ours := p.node, m.Running, m.System == observation.Configured
+	p.talosFacts = running.Facts
 	switch {
-	case p.Reinstall && !reinstalledAlready(s):
-		return judgeWipe(p, s, "a configured Talos will be wiped")
-	case ours && p.Until.needsAccess() && !stageInstalled[s.running.Stage]:
+	case ours && n.IP != "" && n.IP != m.Host:
+		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+		f.Hint = "correct its ip in the inventory; to wipe it and install it anew with that ip, name it with --reinstall"
+		return p.refuse(f)
+	case ours && p.Until.needsAccess() && !stageInstalled[running.Stage]:
 		p.state = Configured
-		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", s.running.Stage, p.host))
-	case ours && p.Until == UntilReady && notReady(s.running) != "":
+		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
+	case ours && p.Until == UntilReady && notReady(running) != "":
 		p.state = Installed
-		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(s.running))
-	case ours && n.TalosVersion != "" && s.running.Version != n.TalosVersion:
-		return p.decide(ActionSkip, fmt.Sprintf("is installed and runs Talos %s, not %s: only an upgrade changes the version", s.running.Version, n.TalosVersion))
+		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
+	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
+		return p.decide(ActionSkip, fmt.Sprintf("is installed and runs Talos %s, not %s: only an upgrade changes the version", running.Version, n.TalosVersion))
 	case ours && p.Until.needsAccess():
 		p.state = p.Until.State()
 		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
-	case State(s.record.State).Rank() >= Maintenance.Rank():
-		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it was configured since", s.record.Run))
+	case State(m.Record.State).Rank() >= Maintenance.Rank() && (n.IP == "" || n.IP == m.Host):
+		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it was configured since", m.Record.Run))
 	}
-	return p.refuse(held(CauseConfigured, "a configured Talos answers at %s", p.host))
+	return p.permitted(m, preflight.Install, preflight.Consent{})
+}
+
+// consentOf returns what a request allows for a node.
+func (c *Controller) consentOf(p PlanNode, request Request) preflight.Consent {
+	return preflight.Consent{
+		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss,
+		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: !request.Automatic || request.InstallPoweredOn,
+	}
+}
+
+// permitted returns the node with what an action destroys, or held if the preflight refuses the action.
+func (p PlanNode) permitted(m *observation.Machine, action preflight.Action, consent preflight.Consent) PlanNode {
+	if _, refusals := preflight.Check(m, action, consent); refusals != nil {
+		return p.refuse(failureOf(refusals[0]))
+	}
+	p.Destroys = describeLosses(preflight.Losses(m, action))
+	return p
 }
 
 // decide returns the node with an action and its reason.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -20,12 +21,12 @@ func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing
 		stepPoweringOn:  "run r1 switched it off",
 		stepNone:        "run r0 installed it, and it does not answer",
 	} {
-		s := survey{
-			identity: bmc.Identity{PowerState: bmc.Off},
-			machine:  machines.Found{Machine: store.Machine{ConfiguredBy: "r0"}},
-			record:   store.Node{Run: "r1", State: string(Armed), Step: string(at)},
+		m := &observation.Machine{
+			BMC:    bmc.Identity{PowerState: bmc.Off},
+			Known:  machines.Found{Machine: store.Machine{ConfiguredBy: "r0"}},
+			Record: store.Node{Run: "r1", State: string(Armed), Step: string(at)},
 		}
-		p := judgeSilent(PlanNode{Cluster: "b", Node: "node-1"}, s, Request{})
+		p := new(Controller).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
 		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || !strings.Contains(p.Hint, "--reinstall") {
 			t.Errorf("after step %q: %s, %q; %s", at, p.Action, p.Reason, p.Hint)
 		}

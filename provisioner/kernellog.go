@@ -5,13 +5,14 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // allReported returns a fleet with everything that BMCs have reported, also to earlier processes.
 // It is only for reading. Before a machine is changed, its BMC is asked again (I1).
-func (c *Controller) allReported() (*Fleet, error) {
-	fleet := NewFleet(c.current().Nodes)
+func (c *Controller) allReported() (*observation.Fleet, error) {
+	fleet := observation.NewFleet(c.current().Nodes)
 	if c.opts.Store == nil {
 		return fleet, nil
 	}
@@ -30,7 +31,7 @@ func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host strin
 		return nil, err
 	}
 	lines, err := c.opts.Prober.MaintenanceLog(ctx, host, func(o talos.Observation) error {
-		if known.isNode(n, o.Facts) {
+		if known.IsNode(n, o.Facts) {
 			return nil
 		}
 		return failed(CauseWrongMachine, "the machine that answers at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)

@@ -23,6 +23,8 @@ type lab struct {
 	power   Power
 	budgets Budgets
 	site    string
+	// trial lets runs try one of the machines that are on before the others.
+	trial bool
 	// onEvent is called with each event after it was stored. onRecord is called instead of each
 	// write. Both may be nil.
 	onEvent  func(store.Event)
@@ -160,7 +162,7 @@ func (l *lab) context() context.Context {
 
 // request asks for all nodes of a cluster.
 func (l *lab) request(cluster string) Request {
-	r := Request{Cluster: cluster, Until: UntilMaintenance, Reinstall: map[string]bool{}}
+	r := Request{Cluster: cluster, Until: UntilMaintenance, AllAtOnce: !l.trial, Reinstall: map[string]bool{}}
 	for _, n := range l.nodes {
 		if n.Cluster == cluster {
 			r.Selected = append(r.Selected, n)

@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -50,7 +51,10 @@ type site struct {
 func (s *site) Probe(_ context.Context, host string) talos.Observation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.answers[host]
+	if answer, scripted := s.answers[host]; scripted || !s.running[host].Reached {
+		return answer
+	}
+	return talos.Observation{State: talos.Configured}
 }
 
 func (s *site) Disks(context.Context, string) ([]talos.Disk, error) {
@@ -180,6 +184,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
 	for _, n := range c.nodes {
+		n.run.observer = c.observer(machines.Told(nil, nil))
 		n.config, n.admin, n.goal = config, s, UntilReady
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
@@ -386,7 +391,7 @@ func TestI6EtcdIsBootstrappedOnlyWhenEveryControlPlaneIsKnownToHaveNone(t *testi
 		"the other is held":                        {Held, stepNone, false, silent, false, "repair it", 0},
 		"the other was told to bootstrap and fell": {Failed, stepBootstrapping, true, silent, false, "does not answer", 0},
 		"and it is a member":                       {Failed, stepBootstrapping, true, etcdOf(board2, false), true, "", 0},
-		"waits, and was not in maintenance":        {Installed, stepNone, false, waiting, false, "watched for a while", 0},
+		"waits, and was not in maintenance":        {Installed, stepNone, false, waiting, false, "has not shown that it is empty", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // node is a node while a run works on it. One goroutine (live) drives it, and only this goroutine
@@ -32,8 +37,10 @@ type node struct {
 	admin  Admin
 	// reinstall means that a configured Talos on the node may be wiped (I2).
 	reinstall bool
-	// controlPlane means that a control plane is to be wiped.
-	controlPlane bool
+	// foundEmpty means that the plan found the machine in maintenance.
+	foundEmpty bool
+	// plannedHost is where the plan found it, or looked for it.
+	plannedHost string
 	// bootedOver means that BootOver boots the node. Its installation stays, and it gets no config.
 	bootedOver bool
 	// resumed means that an earlier process worked on the node in this run.
@@ -57,11 +64,17 @@ type node struct {
 	// machineRecord is what the state is to know about the machine. It has no ID if the run stores
 	// nothing about it.
 	machineRecord store.Machine
-	machineStored bool // in this run
-	client        BMC  // nil if no session is open
-	wasOn         bool // the machine was on when the session began
-	hasCycleSlot  bool // of Controller.cycleSlots
-	hasEtcdTurn   bool // of Controller.etcdTurns
+	machineStored bool             // in this run
+	session       *power.Session   // nil if none is open
+	permit        preflight.Permit // for the power cycle that is under way
+	// begun means that this run has switched the machine off, and cycled that this process has switched it on.
+	begun, cycled bool
+	controlPlane  bool           // the machine is one, or may be
+	pulled        bool           // it has pulled its installer
+	volumes       []talos.Volume // on its disks, when it was last seen in maintenance
+	wasOn         bool           // the machine was on when the session began
+	hasCycleSlot  bool           // of Controller.cycleSlots
+	hasEtcdTurn   bool           // of Controller.etcdTurns
 	// resumeStep is the power-cycle step that the previous process stored. It is cleared after it was
 	// compared with the machine.
 	resumeStep step
@@ -72,6 +85,7 @@ type node struct {
 	configsSent  int
 	lastSighting sighting
 	otherAddress otherAddress
+	searched     time.Time // when it was last looked for at all addresses
 	// bootstrapped means that the etcd of its cluster runs, or was told to bootstrap. Before that,
 	// bootstrapWaits says why it has to wait.
 	bootstrapped   bool
@@ -83,10 +97,14 @@ type node struct {
 func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, error) {
 	n := &node{
 		Node: p.node, c: c, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: c.adminOf(p.node),
-		reinstall: p.Reinstall, controlPlane: p.controlPlane, machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1),
+		reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
+		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1),
 	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
+	}
+	if p.empty {
+		n.volumes = p.volumes
 	}
 	n.renewToken()
 	if p.Action == ActionResume {
@@ -98,9 +116,10 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		} else {
 			n.seen.stage = bootStage(p.record.Step)
 		}
+		n.begun = !p.record.MayBeInUse && (p.record.Attempts > 0 || n.resumeStep == stepOff)
 		return n, nil
 	}
-	old, _, err := c.lastRecord(p.node, n.machine, r.ID)
+	old, err := n.machine.Record(c.opts.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -110,10 +129,10 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
 		// are counted in one run (I7, I11).
 		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
-		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware),
+		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware), MayBeInUse: p.unknown,
 	}
 	if p.Reinstall {
-		n.record.FormerSystem = p.system
+		n.record.FormerSystem, n.record.FormerVolumes = p.installation(), systemVolumes(p.volumes)
 	}
 	continued, err := c.continues(r, n, old)
 	if err != nil {
@@ -121,6 +140,10 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	}
 	if continued {
 		n.record.Attempts, n.record.ToldToWipe = old.Attempts, past(old.ToldToWipe)
+		n.begun = old.Attempts > 0 && !old.MayBeInUse
+	}
+	if p.Reinstall && p.installation() != "" {
+		n.record.ToldToWipe = time.Time{} // an earlier order has not wiped it
 	}
 	return n, nil
 }
@@ -136,6 +159,9 @@ func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
 	return old.Run == r.ID, nil
 }
 
+// goesOn begins the message of a node whose run is continued.
+const goesOn = "the run goes on: "
+
 // storePlanned stores the plan's decision for the node, before any node is touched.
 func (n *node) storePlanned(p PlanNode) error {
 	switch p.Action {
@@ -148,7 +174,7 @@ func (n *node) storePlanned(p PlanNode) error {
 	case ActionHold, ActionFail:
 		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
 	case ActionResume:
-		return n.update(func(r *store.Node) { r.Message = "the run goes on: " + r.Message })
+		return n.update(func(r *store.Node) { r.Message = goesOn + strings.TrimPrefix(r.Message, goesOn) })
 	case ActionInstall:
 		// Another controller may have installed it since the plan was made, also under another name
 		// (I11).
@@ -168,6 +194,7 @@ type (
 // live takes the node from state to state until its run or ctx ends. Then it gives back everything
 // that the node has taken. It returns only errors of the state store.
 func (n *node) live(ctx context.Context) error {
+	defer n.run.trial.leave(n)
 	defer n.freeCycleSlot()
 	defer n.endEtcdTurn()
 	defer n.releaseBootstrap(ctx)
@@ -186,7 +213,15 @@ func (n *node) Enter(_ context.Context, t transition) error {
 	if err := n.c.moves.check(n.State(), t); err != nil {
 		return err
 	}
-	return n.saveTransition(t)
+	if t.State.Rank() < Maintenance.Rank() {
+		return n.saveTransition(t)
+	}
+	n.amend(func(r *store.Node) { r.MayBeInUse = false })
+	if err := n.saveTransition(t); err != nil {
+		return err
+	}
+	n.run.trial.pass(n)
+	return nil
 }
 
 // Fail stores why the run gives the node up, and what a person can do.
@@ -196,6 +231,7 @@ func (n *node) Fail(ctx context.Context, reason error) error {
 	if !f.Hold {
 		n.run.failures.Add(1)
 	}
+	n.run.trial.fail(n, f)
 	return n.giveUp(f)
 }
 
@@ -287,6 +323,12 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 	}
 	next := n.machineRecord
 	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
+	switch state := State(r.State); {
+	case state == Maintenance:
+		next.Address, next.Role = "", ""
+	case state.Rank() >= Configured.Rank() && n.goal.Installs():
+		next.Address, next.Role = cmp.Or(n.IP, r.Address), cmp.Or(next.Role, n.config.MachineType())
+	}
 	if !reflect.DeepEqual(r.Facts, identity.Facts{}) {
 		next.Facts = r.Facts
 	}

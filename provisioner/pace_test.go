@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -66,7 +67,7 @@ func TestANodeAtAnotherAddressIsGivenUpAfterTwentyIntervals(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				one := inventory.Node{Name: "node-1", Cluster: "a", IP: "192.0.2.1", UUID: "7a1e0000-0000-4000-8000-0cc47a000001"}
 				network := &atLease{host: "192.0.2.99", facts: identity.Facts{UUID: one.UUID}}
-				c := &Controller{opts: Options{PollInterval: time.Second, Prober: network}, fleet: NewFleet([]inventory.Node{one})}
+				c := &Controller{opts: Options{PollInterval: time.Second, Prober: network}, fleet: observation.NewFleet([]inventory.Node{one})}
 				n := &node{c: c, Node: one, seen: requests{stage: stageInitramfs, source: netip.MustParseAddr(network.host)}}
 				began := time.Now()
 				for n.checkOtherAddress(t.Context()) == nil && time.Since(began) < 5*time.Minute {

@@ -6,17 +6,18 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Action is what a run would do with a node.
@@ -62,6 +63,14 @@ type PlanNode struct {
 	// Reinstall means that the node was named with --reinstall. A configured Talos on it is wiped
 	// (I2).
 	Reinstall bool `json:"reinstall,omitempty"`
+	// MayBeInUse means that the run would power cycle a machine that is on, silent and unknown. First marks
+	// the one of these that is tried before the others.
+	MayBeInUse bool `json:"mayBeInUse,omitempty"`
+	First      bool `json:"first,omitempty"`
+	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
+	Destroys []string `json:"destroys,omitempty"`
+	// Warnings say what could not be checked, and what else the run would change.
+	Warnings []string `json:"warnings,omitempty"`
 
 	node inventory.Node
 	// host is where its Talos API was asked. It is empty if the address is unknown.
@@ -82,12 +91,25 @@ type PlanNode struct {
 	record store.Node
 	// installedBy is the run that had installed the machine when the plan was made.
 	installedBy string
-	// controlPlane means that the node is a control plane and is to be wiped.
-	controlPlane bool
-	// system identifies the installation that runs there.
-	system string
-	// runsTalos means that a configured Talos answers at host.
-	runsTalos bool
+	role        observation.Role
+	// configured is the observation, if a configured Talos answers at host.
+	configured *observation.Machine
+	// empty means that the machine is in maintenance. volumes are those on its disks, if they were read.
+	empty   bool
+	volumes []talos.Volume
+	// unknown means that the machine is on, silent and unknown. lastCause is why its last run failed.
+	unknown   bool
+	lastCause Cause
+	// turn is its place in the trial.
+	turn int
+}
+
+// installation identifies the installation that runs on the machine, or is empty.
+func (p PlanNode) installation() string {
+	if p.configured == nil {
+		return ""
+	}
+	return p.configured.Running.SystemVolume
 }
 
 // Plan is what a run would do. Making a plan changes no machine and stores nothing.
@@ -96,6 +118,8 @@ type Plan struct {
 	// Resumes is the unfinished run that this plan continues. It is empty for a new run.
 	Resumes string     `json:"resumes,omitempty"`
 	Nodes   []PlanNode `json:"nodes"`
+	// NewState means that the state knows no machine, so it cannot tell which ones are installed.
+	NewState bool `json:"newState,omitempty"`
 
 	request Request
 	id      string // of the run
@@ -105,14 +129,15 @@ type Plan struct {
 // RunID returns the id of the run that carries out the plan.
 func (p Plan) RunID() string { return p.id }
 
-// Digest returns the same value for two plans that would do the same to the same nodes. The present
-// power state and the texts of the reasons do not count.
+// Digest returns the same value for two plans that would do the same to the same nodes. The texts of the
+// reasons do not count, and the power state only if it makes a machine one that may be in use.
 func (p Plan) Digest() string {
 	sum := sha256.New()
 	for _, n := range p.Nodes {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
+		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 	}
-	_, _ = fmt.Fprintf(sum, "%q %q %t\n", p.Resumes, p.request.MaxFailures, p.request.AcceptDataLoss)
+	_, _ = fmt.Fprintf(sum, "%q %q %t %t %q\n", p.Resumes, p.request.MaxFailures, p.request.AcceptDataLoss, p.request.AllAtOnce, p.request.WipeVolumes)
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
@@ -131,6 +156,9 @@ func (p Plan) Count(actions ...Action) int {
 	}
 	return count
 }
+
+// fitParallel is how many nodes are judged at the same time. One that is to be wiped is asked for its disks.
+const fitParallel = 64
 
 // Plan reads the BMC and the Talos API of every selected node with install: true, and decides what
 // a run would do. It decides after all BMCs have answered, because a serial on two boards
@@ -152,27 +180,22 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, err
 	}
 
-	input := planInput{known: known, unfinished: unfinished, request: request, leases: sync.OnceValue(c.leases)}
-	surveys := make([]survey, len(request.Selected))
-	request.Looking.begin(len(request.Selected))
+	plan.NewState = known.Empty()
+	observed, err := c.observeSelected(ctx, known, request, unfinished)
+	if err != nil {
+		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
+	}
 	var group errgroup.Group
-	group.SetLimit(bmcParallel)
+	group.SetLimit(fitParallel)
 	for i, n := range request.Selected {
 		group.Go(func() error {
-			defer request.Looking.nodeDone()
-			var err error
-			surveys[i], err = c.survey(ctx, n, input)
-			return err
+			plan.Nodes[i] = c.judge(ctx, n, observed[n.ID()], request, unfinished)
+			return ctx.Err()
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return Plan{}, err
-	}
-	if err := ctx.Err(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
-	for i, n := range request.Selected {
-		plan.Nodes[i] = c.judge(n, surveys[i], request)
-	}
+	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

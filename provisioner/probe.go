@@ -31,6 +31,11 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 		n.rememberAddress(host, o.Version)
 		n.amend(func(r *store.Node) { r.SeenInMaintenance, r.TalosFacts = true, o.Facts })
 		n.noteHardware(o)
+		if n.volumes = o.Volumes; !n.goal.Installs() {
+			if _, err := n.prepareDisks(ctx); err != nil {
+				return transition{}, err
+			}
+		}
 		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
 	case talos.Configured:
 		if n.runsFetchedConfig(ctx, host) {

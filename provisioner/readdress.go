@@ -2,7 +2,6 @@ package provisioner
 
 import (
 	"context"
-	"slices"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -12,35 +11,8 @@ import (
 // A node may get its ip while it waits in maintenance at another address. It needs no power cycle
 // for that: its machine config is sent to where it is, and the config moves it to its ip.
 
-// surveyFormerAddress looks for a node that is not at its ip where it was last seen, and at its
-// lease. A node without a machine config gets its ip only by a new boot, so it is not looked for.
-func (c *Controller) surveyFormerAddress(ctx context.Context, n inventory.Node, s *survey, in planInput) {
-	if n.IP == "" || s.touched || s.talos.State == talos.Configured || c.inMaintenance(n, s.talos) {
-		return
-	}
-	leased := leasedTo(in.leases(), slices.Concat([]string{s.record.BootMAC}, n.MACs, s.identity.Facts.MACs))
-	for _, host := range slices.Compact([]string{s.record.Address, leased}) {
-		if host == "" || host == n.IP {
-			continue
-		}
-		if _, has, _ := c.configOf(n); !has { // goalOf reports the error
-			return
-		}
-		switch o := c.opts.Prober.Probe(ctx, host); {
-		case c.inMaintenance(n, o):
-			s.host, s.talos, s.configuredAt = host, o, ""
-			return
-		case o.State == talos.Configured:
-			// Somebody may have configured it by hand. Only proof makes it another machine (I14).
-			if running := c.adminOf(n).Inspect(ctx, host); !running.Reached || c.fleet.isNode(n, running.Facts) {
-				s.configuredAt = host
-			}
-		}
-	}
-}
-
 func (c *Controller) inMaintenance(n inventory.Node, o talos.Observation) bool {
-	return o.State == talos.Maintenance && c.fleet.isNode(n, o.Facts)
+	return o.State == talos.Maintenance && c.fleet.IsNode(n, o.Facts)
 }
 
 // formerHost returns where this run confirmed the node in maintenance, if that is not its ip and the

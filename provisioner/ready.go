@@ -23,7 +23,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 	}
 	for _, host := range n.hosts() {
 		running := n.admin.Inspect(ctx, host)
-		if !running.Reached {
+		if !running.Reached || n.IP == "" && !n.c.fleet.IsNode(n.Node, running.Facts) {
 			continue
 		}
 		n.waiting.crashes = running.Crashes

@@ -2,58 +2,40 @@ package provisioner
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
-	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// Everything that can be checked is checked before a machine is wiped (I12). Render checks its
-// config. checkWipe checks the cards and disk that this config selects on the running node, and etcd. The
-// image and the boot override are checked before the power is touched.
+// Everything that can be checked is checked before a machine is wiped (I12). The preflight decides whether
+// it may be wiped. This file finds out whether it can be installed afterwards: Render checks its config,
+// checkFit the cards and the disk that this config selects, and pullInstaller the image.
 
-// wipeCheck is the result of checking a machine that was named with --reinstall.
-type wipeCheck struct {
-	controlPlane bool
-	// refusal says why the machine must not be wiped. It is nil if nothing is wrong.
-	refusal *Failure
-	// unknown says what could not be checked.
-	unknown string
-	// etcd says what happens to the cluster's etcd, if the machine is a control plane.
-	etcd string
-}
-
-// checkWipe checks a machine that is to be wiped, and changes nothing.
-func (c *Controller) checkWipe(ctx context.Context, n inventory.Node, s survey, request Request) wipeCheck {
-	config, has, _ := c.configOf(n) // goalOf reports the error
-	check := wipeCheck{controlPlane: s.running.Role == "controlplane" || has && config.ControlPlane()}
-	if has && request.Until != UntilMaintenance {
-		check.unknown = "its disks cannot be checked before, because there is no access to its Talos API"
-		if s.running.Reached {
-			if check.refusal, check.unknown = c.checkCardsBeforeWipe(ctx, n, config, s); check.refusal != nil {
-				return check
-			}
-			disks, err := c.adminOf(n).Disks(ctx, s.host)
-			if err != nil {
-				check.unknown = fmt.Sprintf("its disks cannot be checked before: %v", err)
-			} else if _, err = config.SelectDisk(wiped(disks)); err != nil {
-				check.refusal = c.withDiskHint(n, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err))
-				return check
-			}
-		}
+// checkFit compares the machine config with the machine that is to be wiped, and changes nothing. unknown
+// says what could not be checked.
+func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Machine) (refusal *Failure, unknown string) {
+	if !p.Until.Installs() {
+		return nil, ""
 	}
-	switch {
-	case !check.controlPlane:
-	case request.AcceptDataLoss:
-		check.etcd = "its copy of the cluster's data is lost, as --accept-data-loss allows"
-	default:
-		if why := c.checkEtcdRemoval(ctx, n).refusal; why != "" {
-			check.refusal = etcdRefusal(why)
-			return check
-		}
-		check.etcd = "it is taken out of etcd first, and the other control planes wait for it"
+	if m.System != observation.Configured {
+		return nil, "its disks and its installer cannot be checked before, because there is no access to its Talos API"
 	}
-	return check
+	if refusal, unknown = c.checkCardsBeforeWipe(ctx, p.node, p.config, m); refusal != nil {
+		return refusal, ""
+	}
+	disks, err := c.adminOf(p.node).Disks(ctx, m.Host)
+	if err != nil {
+		return nil, fmt.Sprintf("its disks cannot be checked before: %v", err)
+	}
+	if _, err = p.config.SelectDisk(wiped(disks)); err != nil {
+		return c.withDiskHint(p.node, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+	}
+	return nil, unknown
 }
 
 // wiped returns the disks as they will be after the wipe, without a system.
@@ -65,20 +47,62 @@ func wiped(disks []talos.Disk) []talos.Disk {
 }
 
 // judgeWipe decides about a machine that was named with --reinstall.
-func judgeWipe(p PlanNode, s survey, what string) PlanNode {
-	if refusal := cannotWipe(p.node); refusal != nil {
+func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if refusal := cannotWipe(p.node); refusal != nil && (m.RunsConfig() || p.installedBy != "" || m.Role == observation.ControlPlane) {
 		return p.refuse(refusal)
 	}
-	if s.wipe.refusal != nil {
-		return p.refuse(s.wipe.refusal)
+	refusal, unknown := c.checkFit(ctx, p, m)
+	if refusal != nil {
+		return p.refuse(refusal)
 	}
-	reason := what + ": named with --reinstall"
-	for _, more := range []string{s.wipe.etcd, s.wipe.unknown} {
-		if more != "" {
-			reason += "; " + more
-		}
+	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
+		return p
 	}
-	return p.decide(ActionInstall, reason)
+	reason := []string{"a configured Talos will be wiped: named with --reinstall"}
+	if !m.RunsConfig() {
+		reason[0] = "whatever is on its disk will be wiped: named with --reinstall"
+	}
+	if m.Volumes == nil {
+		p.Destroys = []string{"all of its system disk, with any volume of the user on it, and old system volumes on other disks; they cannot be read before"}
+	}
+	switch {
+	case m.Role == observation.UnknownRole:
+		p.Warnings = append(p.Warnings, "nothing tells its role, so it may be a control plane, and etcd was not checked")
+	case m.Role == observation.Worker:
+	case request.AcceptDataLoss:
+		reason = append(reason, "its copy of the cluster's data is lost, as --accept-data-loss allows")
+	default:
+		reason = append(reason, "it is taken out of etcd first, and the other control planes wait for it")
+	}
+	if unknown != "" {
+		reason = append(reason, unknown)
+	}
+	return p.decide(ActionInstall, strings.Join(reason, "; "))
+}
+
+// puller is an Admin that can let a node pull an image.
+type puller interface {
+	Pull(ctx context.Context, host, image string, progress func(string)) error
+}
+
+var _ puller = talos.Admin{}
+
+// pullInstaller lets a node that is to be wiped pull the installer of its config. A wrong tag or a
+// registry out of reach would otherwise be found when the node is gone.
+func (n *node) pullInstaller(ctx context.Context) error {
+	admin, pulls := n.admin.(puller)
+	image := n.config.Install().Image
+	if !pulls || n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
+		return nil
+	}
+	if err := n.tell("pulls its installer before it is wiped: " + image); err != nil {
+		return err
+	}
+	err := admin.Pull(ctx, n.plannedHost, image, nil)
+	if n.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return held(CauseInstaller, "it was not wiped, because it cannot pull its installer: %w", err)
 }
 
 // isFormer reports whether the running installation is the one that the run had to wipe. A new
@@ -90,7 +114,6 @@ func (n *node) isFormer(running talos.Running) bool {
 
 // reinstalledAlready reports whether the unfinished run has already wiped and installed the
 // machine. Repeating the command must not wipe it again (I8).
-func reinstalledAlready(s survey) bool {
-	r := s.record
-	return s.unfinished != "" && r.Run == s.unfinished && r.Reinstall && r.ConfiguredBy == r.Run && State(r.State).Rank() >= Configured.Rank()
+func reinstalledAlready(r store.Node, unfinished string) bool {
+	return unfinished != "" && r.Run == unfinished && r.Reinstall && State(r.State).Rank() >= Configured.Rank()
 }

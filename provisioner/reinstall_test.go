@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -77,7 +78,8 @@ func TestI8ARunRemembersWhichInstallationItWipes(t *testing.T) {
 		n.Install = true
 		running := etcdOf(board1, false)
 		running.SystemVolume = "old"
-		p := c.decideOn(n.Node, survey{talos: talos.Observation{State: talos.Configured}, running: running}, Request{Until: UntilReady, Reinstall: map[string]bool{n.ID(): reinstall}})
+		m := &observation.Machine{Node: n.Node, System: observation.Configured, Running: running}
+		p := c.judge(t.Context(), n.Node, m, Request{Until: UntilReady, Reinstall: map[string]bool{n.ID(): reinstall}}, "")
 		known, err := machines.Load(c.opts.Store)
 		if err != nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -26,12 +27,18 @@ type Request struct {
 	// AcceptDataLoss allows reinstalling control planes even if the cluster may lose its data
 	// (I13).
 	AcceptDataLoss bool
+	// WipeVolumes are the names of the user's volumes that may be lost (I16).
+	WipeVolumes []string
+	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
+	AllAtOnce bool
 	// Until is how far the run takes the nodes. If it is empty, nodes with a machine config are
 	// taken to ready, and the others to maintenance.
 	Until Goal
 	// Automatic means that no person asked for the run. Then nodes that are in doubt are left for a
 	// person.
 	Automatic bool
+	// InstallPoweredOn lets an automatic run treat machines that may be in use as a person's run does.
+	InstallPoweredOn bool
 	// Daemon means that a daemon carries out the run. It continues the run by itself after an
 	// interruption.
 	Daemon bool
@@ -49,10 +56,10 @@ var ErrBusy = errors.New("another run works on it")
 type run struct {
 	store.Run
 	maxFailures lifecycle.Share
-	// acceptDataLoss means that control planes are wiped even if etcd needs them.
-	acceptDataLoss bool
-	size           int          // how many nodes it works on
-	failures       atomic.Int64 // how many of them failed since it began
+	observer    *observation.Observer
+	trial       trial
+	size        int          // how many nodes it works on
+	failures    atomic.Int64 // how many of them failed since it began
 }
 
 // stopReason says why the run powers on no other node. It returns "" if the run may continue.
@@ -196,7 +203,7 @@ func recordID(r store.Node) string { return r.Cluster + "/" + r.Name }
 func (c *Controller) beginRun(plan Plan) (*run, error) {
 	c.mu.Lock()
 	other := c.running[plan.Cluster]
-	r := &run{maxFailures: plan.request.MaxFailures, acceptDataLoss: plan.request.AcceptDataLoss}
+	r := &run{maxFailures: plan.request.MaxFailures}
 	if other == nil {
 		c.running[plan.Cluster] = r
 	}
@@ -235,7 +242,6 @@ func (c *Controller) register(nodes ...*node) error {
 	}
 	for _, n := range nodes {
 		c.nodes[n.ID()] = n
-		delete(c.etcdWaitingSince, n.ID())
 	}
 	return nil
 }
@@ -263,6 +269,7 @@ func (p Plan) storedRun() store.Run {
 	r := store.Run{
 		ID: p.id, Cluster: p.Cluster, Site: p.site, Started: time.Now(),
 		Daemon: p.request.Daemon, Until: string(p.request.Until), MaxFailures: p.request.MaxFailures.String(),
+		Automatic: p.request.Automatic, AllAtOnce: p.request.AllAtOnce, AcceptDataLoss: p.request.AcceptDataLoss, WipeVolumes: p.request.WipeVolumes,
 	}
 	for _, n := range p.included() {
 		r.Nodes = append(r.Nodes, n.node.ID())

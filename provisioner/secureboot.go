@@ -55,13 +55,13 @@ func (n *node) armBoot(ctx context.Context) (bmc.BootOverride, error) {
 // Boot, these are asked for a PXE boot instead. Then the firmware chooses between PXE and HTTP, and
 // DHCP answers both.
 func (n *node) armOnce(ctx context.Context) (bmc.BootOverride, error) {
-	override, err := n.client.Arm(ctx, n.bootRequest())
+	override, err := n.session.Arm(ctx, n.permit, n.bootRequest())
 	refused := errors.Is(err, bmc.ErrOverrideRefused) || errors.Is(err, bmc.ErrOverrideNotKept)
 	if !refused || errors.Is(err, bmc.ErrMustBeOff) || !n.SecureBoot || n.BMC.Boot != "" {
 		return override, err
 	}
 	n.c.opts.Log.Info("the BMC does not accept UEFI HTTP boot, so the firmware must choose it by itself", "node", n.ID(), "error", err)
-	override, errPXE := n.client.Arm(ctx, bmc.BootRequest{Kind: bmc.BootPXE})
+	override, errPXE := n.session.Arm(ctx, n.permit, bmc.BootRequest{Kind: bmc.BootPXE})
 	if errPXE != nil {
 		return override, fmt.Errorf("%w; a PXE boot instead: %w", err, errPXE)
 	}

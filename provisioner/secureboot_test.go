@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/pxe/assets"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -170,7 +173,11 @@ func TestHowABMCIsAskedToBootASignedImage(t *testing.T) {
 			tc.change(n)
 		}
 		client := &armedBy{refuses: tc.refuses}
-		n.client = client
+		c.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return client, nil }
+		if err := n.openBMC(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.permit, _ = preflight.Check(&observation.Machine{Node: n.Node, BMC: n.session.Identity, At: time.Now()}, preflight.Install, preflight.Consent{InUse: true})
 		_, err := n.armBoot(t.Context())
 		if !errors.Is(err, tc.err) {
 			t.Errorf("%s: error %v, want %v", name, err, tc.err)
@@ -203,4 +210,8 @@ func TestI2AnImageThatCannotWipeOnceIsNotBootedToReinstall(t *testing.T) {
 			t.Errorf("%s: %v", name, f)
 		}
 	}
+}
+
+func (*armedBy) Identify(context.Context) (bmc.Identity, error) {
+	return bmc.Identity{Facts: board1}, nil
 }

@@ -32,6 +32,7 @@ type sim struct {
 	servers []*simServer
 	byHost  map[string]*simServer // by the addresses of node and BMC
 	onEvent func(store.Event)     // may be nil
+	trial   bool                  // runs try one server before the others
 
 	lock         sync.Mutex
 	c            *Controller
@@ -161,7 +162,7 @@ func (s *sim) run(r Request, limit time.Duration) store.Event {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
 	defer cancel()
-	r.Cluster, r.Selected = "a", s.options.Inventory.Nodes
+	r.Cluster, r.Selected, r.AllAtOnce = "a", s.options.Inventory.Nodes, !s.trial
 	plan, err := s.c.Plan(ctx, r)
 	if err == nil {
 		_, err = s.c.Run(ctx, plan)

@@ -128,7 +128,7 @@ func (n *node) bootFailed() (transition, error) {
 	}
 	cause, reason := n.stuck()
 	attempts, budget := n.snapshot().Attempts, n.c.budgets().Attempts
-	if attempts < budget {
+	if attempts < budget && !n.mayRunUnseen() {
 		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; it is tried again", attempts, budget, reason)}, nil
 	}
 	if !n.snapshot().ToldToWipe.IsZero() {

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -68,11 +69,11 @@ func (n *node) followWipe(ctx context.Context) (transition, error) {
 	told := !record.ToldToWipe.IsZero()
 	switch {
 	case seen.wipe == wipeAsked && !told:
-		if err := n.mayTouch(ctx); err != nil {
+		permit, err := n.preflight(ctx, preflight.Wipe)
+		if err != nil {
 			return transition{}, err
 		}
-		n.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
-		return transition{State: Booting, Step: step(stageBinary), Message: "is told to wipe its system disk"}, nil
+		return n.orderWipe(permit)
 	case seen.wipe == wipeAsked:
 		n.setWipe(wipeAllowed)
 	case seen.wipe == wipeLoaded:
@@ -84,6 +85,15 @@ func (n *node) followWipe(ctx context.Context) (transition, error) {
 		return n.armAgain(ctx)
 	}
 	return transition{}, nil
+}
+
+// orderWipe returns the transition after which the machine's script wipes its disk.
+func (n *node) orderWipe(permit preflight.Permit) (transition, error) {
+	if err := permit.Covers(preflight.WipeDisk); err != nil {
+		return transition{}, err
+	}
+	n.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
+	return transition{State: Booting, Step: step(stageBinary), Message: "is told to wipe its system disk"}, nil
 }
 
 // wipeTime is how long a machine gets to start the kernel that it has loaded, and to wipe its disk.
@@ -100,7 +110,7 @@ func (n *node) armAgain(ctx context.Context) (transition, error) {
 		return transition{}, err
 	}
 	defer n.closeBMC(ctx)
-	err := n.openBMC(ctx)
+	err := n.permitRearm(ctx)
 	if err == nil {
 		_, err = n.armBoot(ctx)
 	}
@@ -128,6 +138,7 @@ func (n *node) cameUpConfigured() (transition, error) {
 	const found = "it booted from the network and came up configured: its disk holds an installation"
 	record, budget := n.snapshot(), n.c.budgets().Attempts
 	refusal := cannotWipe(n.Node)
+	n.noteInstallation()
 	switch {
 	case n.reinstall && refusal != nil:
 		f := failed(CauseConfigured, "%s, which was not changed: %w", found, refusal.Err)

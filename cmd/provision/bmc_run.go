@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
@@ -31,7 +32,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	}
 	r := &bmcRun{outofband.New(job, targets), s.asJSON}
 	o := outofband.Options{
-		Inventory: nodes, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
+		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
 		Power:     provisioner.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
 		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
 	}
@@ -121,13 +122,17 @@ func describe(m *outofband.Machine) []string {
 		name += " at " + m.BMC.Address
 	}
 	name += fmt.Sprintf(" (%s, now %s)", strings.TrimPrefix(words, ", "), id.PowerState)
+	lines := []string{name}
+	if m.Runs != "" {
+		lines = append(lines, "  runs "+m.Runs)
+	}
 	if m.HoldUnknown != nil {
-		return []string{name, "  MAY BE HELD: " + m.HoldUnknown.Error()}
+		return append(lines, "  MAY BE HELD: "+m.HoldUnknown.Error())
 	}
 	if m.Hold != nil {
-		return []string{name, "  HELD: " + m.HeldText()}
+		return append(lines, "  HELD: "+m.HeldText())
 	}
-	return []string{name}
+	return lines
 }
 
 func countMachines(n int) string {

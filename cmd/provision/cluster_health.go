@@ -36,12 +36,30 @@ configuration or inventory error.`,
 			if err != nil {
 				return err
 			}
+			a.recallMachines(cmd.Context(), r)
 			return a.clusterHealth(cmd.Context(), r, timeout, asJSON)
 		},
 	}
 	const patience = time.Minute
 	c.Flags().DurationVar(&timeout, "timeout", patience, "how long the cluster may take to become healthy")
 	return c
+}
+
+// recallMachines tells a cluster what the state knows. Health works without a state, as on a laptop.
+func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
+	s, err := a.open()
+	if err != nil {
+		return // openCluster has read the same settings
+	}
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	known, err := s.knownMachines(ctx)
+	if err != nil {
+		s.log.Info("the state does not tell which nodes were removed", "error", err)
+		return
+	}
+	r.SetMachines(known)
 }
 
 func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, asJSON bool) error {

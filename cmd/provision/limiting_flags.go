@@ -19,7 +19,7 @@ type limit struct {
 // limitingFlags must not lose a value, because the command would do more than was asked (I16).
 var limitingFlags = map[string]limit{
 	"node": {list: true}, "exclude": {list: true}, "selector": {list: true},
-	"reinstall": {list: true}, "canary": {list: true}, "control-planes": {list: true},
+	"reinstall": {list: true}, "canary": {list: true}, "wipe-volumes": {list: true}, "control-planes": {list: true},
 	"cluster": {}, "until": {optional: true}, "system": {optional: true},
 }
 

@@ -103,6 +103,8 @@ type flags struct {
 	reinstall string
 	// acceptDataLoss allows reinstalling control planes even if etcd loses its data.
 	acceptDataLoss bool
+	wipeVolumes    string
+	allAtOnce      bool
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.
 	maxFailures string
@@ -212,6 +214,8 @@ func group(c *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	return c
 }
 
+const wipeVolumesUsage = "volumes of the user that may be LOST, by the names that the plan shows: archive,scratch"
+
 // runFlags adds the flags that only a run has.
 func (a *app) runFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
@@ -221,6 +225,8 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and installed again although they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
+	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
+	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
 }
 
 func versionCommand(a *app) *cobra.Command {

@@ -41,6 +41,8 @@ inventory error; 3 a node is held for safety.`,
 	c.Flags().StringVar(&a.flags.until, "until", "", "plan a run with this --until")
 	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
+	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")
+	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a run with --all-at-once")
 	return c
 }
 
@@ -67,6 +69,7 @@ func (a *app) planTable(p provisioner.Plan) error {
 		return err
 	}
 	printNetworks(a.out, p)
+	printRisks(a.out, p)
 	for _, t := range troublesOf(p.Nodes) {
 		say(a.out, "\n%s: %s\n  -> %s\n", t.whose(), indented(t.reason), t.hint)
 	}

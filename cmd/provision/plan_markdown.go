@@ -59,6 +59,13 @@ func planMarkdown(w io.Writer, p provisioner.Plan) error {
 		}
 		writeBounded(&text, fmt.Sprintf("\n**%s** (`provision bmc info` shows what they are)\n\n", checkThatTheyAreYours(len(doubtful))), names, maxMarkdown*3/4)
 	}
+	for _, r := range risksOf(p) {
+		lines := make([]string, 0, len(r.lines))
+		for _, line := range r.lines {
+			lines = append(lines, "- "+escapeMarkdown(line)+"\n")
+		}
+		writeBounded(&text, "\n**"+escapeMarkdown(r.heading)+"**\n\n", lines, maxMarkdown*7/8)
+	}
 	writeBounded(&text, "\n**What stands in the way, and what to do**\n\n", notes, maxMarkdown)
 	_, err := io.WriteString(w, text.String())
 	return err

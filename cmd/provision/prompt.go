@@ -36,6 +36,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if len(installed) > 0 {
 		say(s.errOut, "Talos will be INSTALLED on a disk of these %d, by their machine configs:\n  %s\n", len(installed), strings.Join(installed, ", "))
 	}
+	printRisks(s.errOut, plan)
 	say(s.errOut, "Go on? Type yes: ")
 	return s.askYes(ctx)
 }
@@ -44,7 +45,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 // write to.
 func (s *session) affected(plan provisioner.Plan) (cycled, installed []string) {
 	for _, n := range plan.Nodes {
-		install := n.Action == provisioner.ActionInstall
+		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > 0
 		if install {
 			name := n.Node
 			if n.Was != "" {

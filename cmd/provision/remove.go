@@ -24,9 +24,10 @@ func removeCommand(a *app) *cobra.Command {
 		Short: "Take a node out of its cluster for good: drained, out of etcd, wiped and switched off",
 		Long: `remove takes one node out of its cluster. It shows what it will do and every reason
 not to, and asks. Then it cordons and drains the node, and takes it out of etcd if it is a
-control plane. Talos wipes the system disk and switches the machine off. remove checks
-that at the BMC, and deletes the Node object. It never takes out a control plane that etcd
-needs for its quorum. If it was interrupted, run it again to continue.
+control plane. Talos wipes every disk with a system volume, and switches the machine off.
+The plan names these disks and their volumes. remove checks the power at the BMC, and
+deletes the Node object. It never takes out a control plane that etcd needs for its quorum.
+If it was interrupted, run it again to continue.
 
 Use --dead for a node that does not come back. remove then checks that the node does not
 answer, and switches its machine off through the BMC. To install a node again under its
@@ -47,6 +48,7 @@ safety; 130 interrupted (run it again to go on).`,
 	p := c.Flags()
 	p.BoolVar(&f.Dead, "dead", false, "take out a node that does not come back; it must not answer")
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "take out one of two control planes, which leaves a single copy of the cluster's data (etcd)")
+	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "how long the node may take to be drained (default that of provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
@@ -142,6 +144,9 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 	say(out, "%s of %s at %s:\n", plan.Node, plan.Cluster, plan.Host)
 	for i, step := range plan.Steps {
 		say(out, "  %d. %s\n", i+1, step)
+	}
+	if len(plan.Destroys) > 0 {
+		say(out, "\nThis is LOST:\n  %s\n", strings.Join(plan.Destroys, "\n  "))
 	}
 	for _, f := range plan.Findings {
 		say(out, "\n%s\n", f)

@@ -28,7 +28,7 @@ func (a *app) provision(ctx context.Context) error {
 	}
 	request := web.RunRequest{
 		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude,
-		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, Until: f.until, MaxFailures: f.maxFailures,
+		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose}, func(ctx context.Context, d client) error {
 		answer, err := s.plan(ctx, d, request)

@@ -186,6 +186,7 @@ func (s *session) reload(d *daemon.Daemon, admin *web.Server) error {
 func fixedDiffers(before, after settings.File) string {
 	for _, c := range []*settings.File{&before, &after} {
 		c.Power, c.Budgets, c.Serve.AutoInstall, c.Serve.AutoUpgrade = settings.Power{}, settings.Budgets{}, false, false
+		c.Serve.InstallPoweredOn = false
 	}
 	a, b := reflect.ValueOf(before), reflect.ValueOf(after)
 	for i := range a.NumField() {
@@ -202,7 +203,10 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 	if err != nil {
 		return daemon.Settings{}, usageError("budgets.maxFailures: %v", err)
 	}
-	return daemon.Settings{AutoInstall: c.Serve.AutoInstall, AutoUpgrade: c.Serve.AutoUpgrade, MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits()}, nil
+	return daemon.Settings{
+		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade,
+		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
+	}, nil
 }
 
 // adminServer makes the server of the admin API. It listens on a socket, and on TCP if that is

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +44,8 @@ for a state in a file and in etcd. An existing FILE is not overwritten.` + exitO
 			Short: "Make a new state from a backup",
 			Long: `The state that --state names must not exist. Move an existing file aside first. A
 prefix of etcd must be empty. You can restore a backup of a file into etcd, and the
-other way round.
+other way round. restore lists the work that was unfinished when the backup was made. No
+daemon continues it until you give its command again.
 
 Exit status: 0 done; 1 the backup or the state cannot be read or written; 2 usage or
 configuration error; 3 a state exists already.`,
@@ -161,11 +163,50 @@ func (a *app) restore(ctx context.Context, file string) error {
 	case err != nil:
 		return &statusError{exitFailed, err.Error()}
 	}
+	unfinished, err := unfinishedIn(file)
+	if err != nil {
+		return &statusError{exitFailed, fmt.Sprintf("%s is restored, but its unfinished work cannot be listed: %v; `provision state check` lists the runs", target, err)}
+	}
 	if asJSON {
-		return a.printJSON(map[string]string{"file": file, "state": target})
+		return a.printJSON(struct {
+			File       string       `json:"file"`
+			State      string       `json:"state"`
+			Unfinished []store.Work `json:"unfinished,omitempty"`
+		}{file, target, unfinished})
 	}
 	say(a.out, "%s is restored from %s\n", target, file)
+	if len(unfinished) > 0 {
+		say(a.out, "\nThis work was unfinished when the backup was made. None of it continues by itself:\n")
+	}
+	for _, w := range unfinished {
+		say(a.out, "  %s of %s", strings.TrimSpace(w.Kind+" "+w.ID), w.Cluster)
+		if len(w.Wipes) > 0 {
+			say(a.out, ", which was to wipe %s", foldNames(w.Wipes))
+		}
+		say(a.out, "\n    -> %s --cluster %s shows what is left to do\n", looksAt(w), w.Cluster)
+	}
 	return nil
+}
+
+// looksAt returns the command that shows what is left of some work, and changes nothing.
+func looksAt(w store.Work) string {
+	switch w.Kind {
+	case "upgrade":
+		return "provision upgrade --continue --dry-run"
+	case "removal":
+		return "provision remove " + w.Wipes[0] + " --dry-run"
+	}
+	return "provision plan"
+}
+
+// unfinishedIn returns the unfinished work of a backup.
+func unfinishedIn(file string) ([]store.Work, error) {
+	backup, err := store.OpenReadOnly(file)
+	if err != nil {
+		return nil, err
+	}
+	unfinished, err := backup.Unfinished()
+	return unfinished, errors.Join(err, backup.Close())
 }
 
 // restoreState restores the DHCP leases before the state, because an existing state counts as complete.

@@ -161,7 +161,9 @@ func (d *Daemon) shouldInstall(m machines.Found, before string, marked bool) boo
 
 // install starts a run that no person requested.
 func (d *Daemon) install(l *leading, settings Settings, cluster string, nodes []inventory.Node) error {
-	plan, err := l.controller.Plan(l.ctx, provisioner.Request{Cluster: cluster, Selected: nodes, MaxFailures: settings.MaxFailures, Daemon: true, Automatic: true})
+	plan, err := l.controller.Plan(l.ctx, provisioner.Request{
+		Cluster: cluster, Selected: nodes, MaxFailures: settings.MaxFailures, Daemon: true, Automatic: true, InstallPoweredOn: settings.InstallPoweredOn,
+	})
 	if err != nil {
 		return err
 	}

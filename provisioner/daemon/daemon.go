@@ -26,6 +26,8 @@ import (
 type Settings struct {
 	// AutoInstall installs a node without a request when a new generation marks it install: true.
 	AutoInstall bool
+	// InstallPoweredOn lets it also power cycle machines that may be in use, after a trial of one of them.
+	InstallPoweredOn bool
 	// AutoUpgrade upgrades a cluster without a request when a new generation gives its nodes another
 	// version.
 	AutoUpgrade bool

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -76,7 +77,10 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 			reinstall[n.ID()] = true
 		}
 	}
-	return provisioner.Request{Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, AcceptDataLoss: r.AcceptDataLoss, Until: until, MaxFailures: limit}, nil
+	return provisioner.Request{
+		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
+		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce,
+	}, nil
 }
 
 func selectNodes(tree *inventory.Tree, r web.RunRequest, hostlist string) ([]inventory.Node, error) {

@@ -66,7 +66,7 @@ func (d *Daemon) resumeFirst(l *leading) {
 // out, because the person who confirmed it may not expect it any more (I2). It has begun if the run
 // powered off the machine to wipe it.
 func (d *Daemon) resumeRun(l *leading, r store.Run) {
-	_, g := d.current()
+	settings, g := d.current()
 	until, err := provisioner.ParseGoal(r.Until)
 	if err != nil {
 		until = ""
@@ -75,7 +75,10 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 	if err != nil {
 		limit = lifecycle.Share{}
 	}
-	request := provisioner.Request{Cluster: r.Cluster, Until: until, MaxFailures: limit, Daemon: true}
+	request := provisioner.Request{
+		Cluster: r.Cluster, Until: until, MaxFailures: limit, Daemon: true, Automatic: r.Automatic, InstallPoweredOn: settings.InstallPoweredOn,
+		AllAtOnce: r.AllAtOnce, AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes,
+	}
 	var plan provisioner.Plan
 	if request.Selected, request.Reinstall, err = nodesOf(l.controller, d.opts.Store, g.Tree, r); err == nil {
 		plan, err = l.controller.Plan(l.ctx, request)

@@ -10,7 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -25,15 +27,51 @@ type Admin interface {
 type member struct {
 	inventory.Node
 	role string // controlplane, worker, or "" without a machine config
+	// machine is nil until the cluster was observed.
+	machine *observation.Machine
+}
+
+// address returns where the node is asked, or "".
+func (m member) address() string {
+	if m.machine == nil {
+		return m.IP
+	}
+	return m.machine.Address()
+}
+
+// runsAs returns the role that the node has, or else the one that it is to have.
+func (m member) runsAs() string {
+	if m.machine != nil && m.machine.Role != observation.UnknownRole {
+		return string(m.machine.Role)
+	}
+	return m.role
 }
 
 const roleControlPlane, roleWorker = "controlplane", "worker"
 
 // Cluster is a cluster of the inventory whose nodes can be asked.
 type Cluster struct {
-	Name  string
-	nodes []member
-	admin Admin
+	Name     string
+	nodes    []member
+	admin    Admin
+	observer *observation.Observer
+}
+
+// SetMachines tells the cluster what the state knows, such as the nodes that were removed.
+func (r *Cluster) SetMachines(known *machines.Known) { r.observer.Known = known }
+
+// observe finds the nodes, and leaves out those that are no members.
+func (r *Cluster) observe(ctx context.Context) error {
+	targets := make([]observation.Target, 0, len(r.nodes))
+	for _, n := range r.nodes {
+		targets = append(targets, observation.Target{Node: n.Node})
+	}
+	observed, err := r.observer.Observe(ctx, targets...)
+	for i, m := range observed {
+		r.nodes[i].machine = m
+	}
+	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
+	return err
 }
 
 // ErrNoControlPlane means that the inventory does not say where a control plane node can be asked.
@@ -67,7 +105,12 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 	if access == nil {
 		return nil, fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
 	}
-	running.admin = talos.Admin{Access: access}
+	admin := talos.Admin{Access: access}
+	running.admin = admin
+	running.observer = &observation.Observer{
+		Fleet: observation.NewFleet(nodes), Known: machines.Told(nil, nil), Probe: talos.Prober{}.Probe,
+		Admin: func(inventory.Node) observation.Admin { return admin }, Config: observation.Configs(source),
+	}
 	return running, nil
 }
 
@@ -75,8 +118,10 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 func (r *Cluster) addresses(controlPlane bool) []string {
 	var hosts []string
 	for _, n := range r.nodes {
-		if (n.role == roleControlPlane) == controlPlane && n.IP != "" {
-			hosts = append(hosts, n.IP)
+		// Talos expects a Node object of each worker that it is told about.
+		registers := n.machine == nil || !n.machine.Running.Kubernetes.Unregistered
+		if (n.runsAs() == roleControlPlane) == controlPlane && n.address() != "" && (controlPlane || registers) {
+			hosts = append(hosts, n.address())
 		}
 	}
 	return hosts
@@ -86,7 +131,7 @@ func (r *Cluster) addresses(controlPlane bool) []string {
 // configs, these are all nodes.
 func (r *Cluster) controlPlanes() ([]string, error) {
 	hosts := r.addresses(true)
-	if !slices.ContainsFunc(r.nodes, func(n member) bool { return n.role != "" }) {
+	if !slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() != "" }) {
 		hosts = r.addresses(false)
 	}
 	if len(hosts) == 0 {
@@ -118,6 +163,11 @@ func (r *Cluster) askControlPlane(ctx context.Context, ask func(host string) err
 
 // Kubeconfig returns an administrator's kubeconfig from the first control plane node that answers.
 func (r *Cluster) Kubeconfig(ctx context.Context) (config []byte, err error) {
+	if _, err := r.controlPlanes(); err != nil {
+		if err := r.observe(ctx); err != nil {
+			return nil, err
+		}
+	}
 	err = r.askControlPlane(ctx, func(host string) (err error) {
 		config, err = r.admin.Kubeconfig(ctx, host)
 		return err

@@ -23,6 +23,21 @@ type Node struct {
 	Problems        []string `json:"problems,omitempty"`   // what is unhealthy, or differs from the inventory
 }
 
+// compareMachine notes what was observed of a node.
+func (h *Node) compareMachine(n member) {
+	m, seen := n.machine, n.machine.Running
+	if m.Probe.State != talos.Configured {
+		seen = talos.Running{State: m.Probe.State, Err: m.Probe.Err}
+	}
+	h.compare(n, seen)
+	switch {
+	case m.Conflict != "" && len(h.Problems) == 0:
+		h.add("%s", m.Conflict)
+	case m.RunsConfig() && n.IP != "":
+		h.differ("address", m.Host, n.IP)
+	}
+}
+
 // compare notes what a node reports, and how that differs from the inventory.
 func (h *Node) compare(n member, seen talos.Running) {
 	h.Role, h.Version, h.Schematic, h.Stage, h.Ready = seen.Role, seen.Version, seen.Schematic, seen.Stage, seen.Ready
@@ -52,6 +67,7 @@ func (h *Node) compare(n member, seen talos.Running) {
 		h.add("not ready: %s", strings.Join(seen.Unmet, ", "))
 	}
 	switch {
+	case seen.Kubernetes.Unregistered: // its machine config says so
 	case h.Kubernetes == "":
 		h.add("not in Kubernetes")
 	case h.Kubernetes != "Ready":

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -61,28 +59,21 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 	return c, nil
 }
 
-// Inspect asks all nodes, several at a time, and compares each with the inventory.
+// Inspect asks all members of the cluster, and compares each with the inventory.
 func (r *Cluster) Inspect(ctx context.Context) []Node {
-	const parallel = 16
-	results := make([]Node, len(r.nodes))
-	var group errgroup.Group
-	group.SetLimit(parallel)
-	for i, n := range r.nodes {
-		group.Go(func() error {
-			results[i] = r.inspectNode(ctx, n)
-			return nil
-		})
+	err := r.observe(ctx)
+	results := make([]Node, 0, len(r.nodes))
+	for _, n := range r.nodes {
+		h := Node{Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
+		switch {
+		case err != nil:
+			h.add("not asked: %v", err)
+		case n.machine.Host == "":
+			h.add("not asked: the inventory has no ip, and its cluster does not list it")
+		default:
+			h.compareMachine(n)
+		}
+		results = append(results, h)
 	}
-	_ = group.Wait()
 	return results
-}
-
-func (r *Cluster) inspectNode(ctx context.Context, n member) Node {
-	h := Node{Node: n.Name, Host: n.IP, WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
-	if n.IP == "" {
-		h.Problems = []string{"not asked: the inventory has no ip"}
-		return h
-	}
-	h.compare(n, r.admin.Inspect(ctx, n.IP))
-	return h
 }

@@ -234,6 +234,31 @@ func (f Found) Adopt(reported identity.Facts, now time.Time) store.Machine {
 	return m
 }
 
+// Record returns what the last run stored about the machine, with the present name of its node. It is
+// empty if there is nothing, or no state.
+func (f Found) Record(s *store.Store) (store.Node, error) {
+	if s == nil || f.New {
+		return store.Node{}, nil
+	}
+	record, found, err := s.Node(f.Cluster, f.Node)
+	switch {
+	case err != nil:
+		return store.Node{}, err
+	case found && (record.Machine == "" || record.Machine == f.ID):
+	case f.Left != nil: // another machine has that name now
+		record = *f.Left
+	default:
+		return store.Node{}, nil
+	}
+	record.Cluster, record.Name, record.Machine = f.node.Cluster, f.node.Name, f.ID
+	return record, nil
+}
+
+// Empty reports whether no run has worked on any machine, or met an installation.
+func (k *Known) Empty() bool {
+	return !slices.ContainsFunc(k.all, func(m store.Machine) bool { return m.ConfiguredBy != "" || !m.Seen.IsZero() })
+}
+
 // Displaced returns the machine of a record if it is another one than by. The record is kept in
 // Left, because the record of by will replace it.
 func (k *Known) Displaced(record store.Node, by string) (store.Machine, bool) {
@@ -265,6 +290,14 @@ func NotePowerOn(s *store.Store, n inventory.Node, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	f.LastPowerOn = at.UTC()
+	return f.NotePowerOn(s, identity.Facts{}, at)
+}
+
+// NotePowerOn stores that this program powers on the machine. reported are the values of its BMC, if it
+// has answered. They tell it from the other boards of its chassis.
+func (f Found) NotePowerOn(s *store.Store, reported identity.Facts, at time.Time) error {
+	if f.LastPowerOn = at.UTC(); !isEmpty(reported) {
+		f.Facts = reported
+	}
 	return s.SaveMachines(f.Machine)
 }

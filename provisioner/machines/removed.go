@@ -29,7 +29,7 @@ func Removed(s *store.Store, n inventory.Node, e store.Event, wiped bool) error 
 	m := f.Machine
 	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
 	if wiped {
-		m.ConfiguredBy = ""
+		m.ConfiguredBy, m.Address, m.Role = "", "", ""
 	}
 	if err := s.Forget(m.Cluster, m.Node, e, m); err != nil {
 		return err

@@ -12,7 +12,7 @@ func Told(records []store.Node, holds []store.Hold) *Known {
 	all := make([]store.Machine, 0, len(records)+len(holds))
 	for _, r := range records {
 		if r.Machine != "" {
-			all = append(all, store.Machine{ID: r.Machine, Cluster: r.Cluster, Node: r.Name, Facts: r.Facts})
+			all = append(all, store.Machine{ID: r.Machine, Cluster: r.Cluster, Node: r.Name, Facts: r.Facts, ConfiguredBy: r.ConfiguredBy, Address: r.Address})
 		}
 	}
 	for _, h := range holds {

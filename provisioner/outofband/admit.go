@@ -3,82 +3,109 @@ package outofband
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // admit refuses the machines that must not be changed, and asks the person about the others.
 func (b *Batch) admit(ctx context.Context) error {
-	b.verifyIdentities()
-	if ctx.Err() == nil {
-		b.findHolds(ctx)
-		if asked := b.ToConfirm(); len(asked) > 0 && b.opts.Confirm != nil {
-			return b.opts.Confirm(ctx, asked)
+	remaining := b.remaining()
+	var err error
+	b.opts.Meanwhile(func() { err = b.observe(ctx, remaining...) })
+	if err != nil {
+		return nil //nolint:nilerr // it is that of ctx, and so no change follows
+	}
+	for _, m := range remaining {
+		m.Hold, m.HoldUnknown = m.observed.Known.Hold, m.observed.StateErr
+		if m.observed.RunsConfig() {
+			m.Runs = strings.TrimSpace("a configured Talos at " + m.observed.Host + " " + roleNotes[m.observed.Role])
 		}
+		// If the state is broken, a person can still confirm a machine. If only rights are missing, the
+		// person can find out instead.
+		m.consent.Held = b.opts.Confirm != nil && (m.Hold != nil || m.HoldUnknown != nil && !errors.Is(m.HoldUnknown, fs.ErrPermission))
+		m.check()
+	}
+	if asked := b.ToConfirm(); len(asked) > 0 && b.opts.Confirm != nil {
+		return b.opts.Confirm(ctx, asked)
 	}
 	return nil
 }
 
-// verifyIdentities refuses a node if its BMC belongs to another node, or if its machine cannot be distinguished
-// from that of another node (I1). It compares with the whole inventory, and with what the BMCs of this batch
-// reported. For a machine at --address, there is nothing to compare with.
-func (b *Batch) verifyIdentities() {
-	fleet := provisioner.NewFleet(b.opts.Inventory)
-	nodes := slices.DeleteFunc(b.remaining(), (*Machine).AdHoc)
-	for _, m := range nodes {
-		fleet.Learn(m.Node.ID(), m.Identity.Facts)
+var roleNotes = map[observation.Role]string{observation.ControlPlane: "as a CONTROL PLANE", observation.Worker: "as a worker"}
+
+// check runs the preflight, and reports whether the machine may be changed.
+func (m *Machine) check() bool {
+	permit, refusals := preflight.Check(m.observed, preflight.Manual, m.consent)
+	switch m.permit = permit; {
+	case refusals == nil:
+	case errors.Is(m.observed.StateErr, fs.ErrPermission):
+		m.refuse("cannot find out whether it is on hold", m.observed.StateErr.Error())
+	default:
+		m.refuse(refusals[0].Text, refusals[0].Hint)
 	}
-	for _, m := range nodes {
-		if _, refusal := fleet.Verify(m.Node, m.Identity.Facts); refusal != nil {
-			m.refuse(refusal.Err.Error(), "correct the serials or bmc.address in the inventory, or the cabling")
-		}
+	return refusals == nil
+}
+
+// fresh is for how long an observation and the holds count as made right before a change.
+const fresh = 5 * time.Second
+
+// recheck runs the preflight again if the person or the power window has taken some time (I15).
+func (b *Batch) recheck(ctx context.Context, m *Machine) (allowed bool, err error) {
+	if time.Since(m.observed.At) < fresh {
+		return true, nil
 	}
+	if err := b.observe(ctx, m); err != nil {
+		return false, err
+	}
+	return m.check(), nil
+}
+
+// observe observes machines whose BMC has answered. It fails only if ctx ends.
+func (b *Batch) observe(ctx context.Context, some ...*Machine) error {
+	targets := make([]observation.Target, 0, len(some))
+	for _, m := range some {
+		targets = append(targets, observation.Target{Node: m.node(), BMC: m.session.Identified})
+	}
+	observer, stateErr := b.currentObserver(ctx)
+	observed, err := observer.Observe(ctx, targets...)
+	for i, seen := range observed {
+		seen.StateErr, some[i].observed = stateErr, seen
+	}
+	return err
+}
+
+// currentObserver returns an observer with fresh holds, and why they could not be read.
+func (b *Batch) currentObserver(ctx context.Context) (*observation.Observer, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.holdsRead) < fresh {
+		return b.observer, b.stateErr
+	}
+	limited, cancel := context.WithTimeout(ctx, holdsTimeout)
+	defer cancel()
+	known, err := b.opts.Known(limited)
+	if err != nil {
+		known = machines.Told(nil, nil)
+	}
+	b.observer = &observation.Observer{
+		Fleet: b.fleet, Known: known, Probe: talos.Prober{}.Probe,
+		Admin: observation.Admins(host.NewAccesses(b.opts.Configs).Of, 0), Config: observation.Configs(b.opts.Configs),
+	}
+	b.stateErr, b.holdsRead = err, time.Now()
+	return b.observer, err
 }
 
 // holdsTimeout limits how long the state may take to list the holds. Somebody may have to switch a server off
 // while the state is unavailable.
 const holdsTimeout = 10 * time.Second
-
-// findHolds finds the machines that are on hold. It refuses them if no person will be asked about them.
-func (b *Batch) findHolds(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, holdsTimeout)
-	defer cancel()
-	known, err := b.opts.Known(limited)
-	if err != nil {
-		b.assumeHeld(err)
-		return
-	}
-	for _, m := range b.remaining() {
-		n := m.Node
-		n.BMC = m.BMC
-		if m.Hold = known.Find(n, m.Identity.Facts).Hold; m.Hold == nil || b.opts.Confirm != nil {
-			continue
-		}
-		if m.AdHoc() {
-			n.Cluster, n.Name = m.Hold.Cluster, m.Hold.Node
-		}
-		m.refuse(m.HeldText(), fmt.Sprintf("to end the hold, run provision release %s --cluster %s", n.Name, n.Cluster))
-	}
-}
-
-// assumeHeld treats all machines as if they were on hold, because the state cannot be read (I14). If it is
-// broken, a person can still confirm them. If only rights are missing, the person can find out instead.
-func (b *Batch) assumeHeld(err error) {
-	const why = "cannot find out whether it is on hold"
-	for _, m := range b.remaining() {
-		m.HoldUnknown = err
-		switch {
-		case errors.Is(err, fs.ErrPermission):
-			m.refuse(why, err.Error())
-		case b.opts.Confirm == nil:
-			m.refuse(why+": "+err.Error(), "to go on without the state, run this command at a terminal without --yes, and confirm it")
-		}
-	}
-}
 
 func (m *Machine) refuse(why, hint string) {
 	m.Result.Outcome, m.Result.Error = Refused, why+"; nothing was done; "+hint

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,6 +18,9 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
 
@@ -24,6 +28,8 @@ import (
 type Options struct {
 	// Inventory has the nodes that a machine must be distinguished from. It is empty with --address.
 	Inventory []inventory.Node
+	// Configs is where the inventory's talosconfigs and machine configs are. They tell what a machine runs.
+	Configs machineconfig.Source
 	// Known reads the machines of the state, for their holds.
 	Known func(context.Context) (*machines.Known, error)
 	// Confirm asks the person about machines, and returns an error unless the person agrees. It is nil if
@@ -50,6 +56,12 @@ type Batch struct {
 
 	opts    Options
 	waiting sync.Map // the keys are the machines whose BMC has not answered yet
+	fleet   *observation.Fleet
+
+	mu        sync.Mutex
+	observer  *observation.Observer
+	holdsRead time.Time
+	stateErr  error
 }
 
 // New makes a batch. It contacts no BMC.
@@ -69,16 +81,16 @@ func New(job Job, targets []Target) *Batch {
 // Run reads from all BMCs. For a job with changes, it then checks their identity and holds, asks the person,
 // and makes the changes. The results are in the machines. The only error is that of Confirm.
 func (b *Batch) Run(ctx context.Context, o Options) error {
-	b.opts = o
+	b.opts, b.fleet = o, observation.NewFleet(o.Inventory)
 	b.each(ctx, func(ctx context.Context, m *Machine) error {
-		err := b.logIn(ctx, m)
-		if err == nil {
-			err = b.Job.read(ctx, m)
+		if b.Job.change != nil {
+			return b.open(ctx, m)
 		}
-		if err != nil || b.Job.change == nil {
-			b.logOut(ctx, m)
+		defer b.logOut(ctx, m)
+		if err := b.logIn(ctx, m); err != nil {
+			return err
 		}
-		return err
+		return b.Job.read(ctx, m)
 	})
 	if b.Job.change != nil {
 		if err := b.change(ctx); err != nil {
@@ -110,6 +122,9 @@ func (b *Batch) change(ctx context.Context) error {
 			if err := window.Wait(ctx); err != nil {
 				return err
 			}
+		}
+		if allowed, err := b.recheck(ctx, m); !allowed {
+			return err
 		}
 		return b.Job.change(ctx, m)
 	})
@@ -152,6 +167,20 @@ func (b *Batch) Waiting() (names []string) {
 		}
 	}
 	return names
+}
+
+// open starts the session through which a machine is changed.
+func (b *Batch) open(ctx context.Context, m *Machine) (err error) {
+	dial := func(ctx context.Context, _ inventory.Node) (power.Client, error) {
+		err := b.logIn(ctx, m)
+		return m.client, err
+	}
+	if m.session, err = (power.BMCs{Fleet: b.fleet, Dial: dial}).Open(ctx, m.node()); err != nil {
+		m.client = nil // Open has logged out
+		return err
+	}
+	m.setIdentity(m.session.Identity)
+	return nil
 }
 
 // logIn starts a session with the BMC.

@@ -17,8 +17,8 @@ type Job struct {
 	// WillBe completes the question "These 2 machines will be …".
 	WillBe string
 
-	// read reads from the BMC, and puts the answers into the machine. If it is nil, the identity is read,
-	// which every change needs.
+	// read reads from the BMC, and puts the answers into the machine. If it is nil, or if the job has a
+	// change, the identity is read.
 	read step
 	// change changes the machine or its BMC. It starts after all BMCs were read and a person has agreed. It
 	// is nil for jobs that change nothing.
@@ -41,8 +41,12 @@ func readIdentity(ctx context.Context, m *Machine) error {
 	if err != nil {
 		return err
 	}
-	m.Identity, m.Result.PowerState, m.Result.Boot = id, id.PowerState, &id.Boot
+	m.setIdentity(id)
 	return nil
+}
+
+func (m *Machine) setIdentity(id bmc.Identity) {
+	m.Identity, m.Result.PowerState, m.Result.Boot = id, id.PowerState, &id.Boot
 }
 
 // Consoles reads how the serial line and the screen are reached.
@@ -73,14 +77,14 @@ func PowerOn() Job {
 	return Job{
 		Action: "power on", WillBe: "POWERED ON",
 		powersOn: func(m *Machine) bool { return m.Identity.PowerState != bmc.On },
-		change:   func(ctx context.Context, m *Machine) error { return m.setPower(bmc.On, m.client.PowerOn(ctx)) },
+		change:   func(ctx context.Context, m *Machine) error { return m.setPower(bmc.On, m.session.PowerOn(ctx)) },
 	}
 }
 
 // PowerOff switches machines off. Their operating system has the time grace to shut down.
 func PowerOff(grace time.Duration) Job {
 	return Job{Action: "power off", WillBe: "POWERED OFF", change: func(ctx context.Context, m *Machine) error {
-		return m.setPower(bmc.Off, m.client.PowerOffGracefully(ctx, grace))
+		return m.setPower(bmc.Off, m.session.ShutDown(ctx, m.permit, grace))
 	}}
 }
 
@@ -89,12 +93,7 @@ func PowerCycle(grace time.Duration) Job {
 	return Job{
 		Action: "power cycle", WillBe: "POWER CYCLED", powersOn: func(*Machine) bool { return true },
 		change: func(ctx context.Context, m *Machine) error {
-			if grace > 0 {
-				if err := m.client.PowerOffGracefully(ctx, grace); err != nil {
-					return err
-				}
-			}
-			return m.setPower(bmc.On, m.client.PowerCycle(ctx))
+			return m.setPower(bmc.On, m.session.PowerCycle(ctx, m.permit, grace))
 		},
 	}
 }
@@ -113,7 +112,7 @@ func (m *Machine) setPower(reached bmc.PowerState, err error) error {
 func Boot(r bmc.BootRequest) Job {
 	kind := string(r.Kind)
 	return Job{Action: "boot " + kind, WillBe: "told to boot once by " + kind, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
-		now, err := m.client.Arm(ctx, r)
+		now, err := m.session.Arm(ctx, m.permit, r)
 		m.Result.Boot = &now
 		if err == nil && now.Lasting() {
 			m.Result.Warning = "this BMC keeps the boot override for every boot, not only for the next one; remove it after that boot: provision bmc boot clear " + m.flag()

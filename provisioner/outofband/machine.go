@@ -6,6 +6,9 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -59,12 +62,26 @@ type Machine struct {
 	Hold     *store.Hold // nil if no hold is known
 	// HoldUnknown is why the holds could not be read, or nil.
 	HoldUnknown error
+	// Runs says which Talos was found on the machine before a change. It is empty if none was.
+	Runs string
 	// Consoles and URL are set by the job Consoles. URL is that of the BMC.
 	Consoles []bmc.Console
 	URL      *url.URL
 	Result   Result
 
 	client *bmc.Client // nil if there is no session
+	// The other fields are for jobs with a change.
+	session  *power.Session
+	observed *observation.Machine
+	consent  preflight.Consent
+	permit   preflight.Permit
+}
+
+// node returns the node with the BMC that the command line means.
+func (t Target) node() inventory.Node {
+	n := t.Node
+	n.BMC = t.BMC
+	return n
 }
 
 // HeldText says who holds the machine, and why. There must be a hold.

@@ -26,6 +26,9 @@ type Machine struct {
 	// ConfiguredBy is the run that gave the machine its config, or found it with one. It is empty
 	// after the machine was seen in maintenance (I2).
 	ConfiguredBy string `json:"configuredBy,omitempty"`
+	// Address and Role are where its installation last answered, and as what. They may be empty.
+	Address string `json:"address,omitempty"`
+	Role    string `json:"role,omitempty"`
 	// Seen is when a run last worked on the machine. If two machines have the same BMC, the newer
 	// one is there.
 	Seen time.Time `json:"seen,omitzero"`

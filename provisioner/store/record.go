@@ -46,6 +46,8 @@ type Node struct {
 	// SeenInMaintenance means that this run found the machine in maintenance. At that time it was
 	// not a member of a cluster.
 	SeenInMaintenance bool `json:"seenInMaintenance,omitempty"`
+	// MayBeInUse means that nothing has shown yet that the machine is unused, although the run works on it.
+	MayBeInUse bool `json:"mayBeInUse,omitempty"`
 	// OverrideLasts means that the BMC keeps the boot override for every boot, so that it must be
 	// removed.
 	OverrideLasts bool `json:"overrideLasts,omitempty"`
@@ -56,6 +58,8 @@ type Node struct {
 	ToldToWipe time.Time `json:"toldToWipe,omitzero"`
 	// FormerSystem identifies the installation that this run was to wipe, if it reported that.
 	FormerSystem string `json:"formerSystem,omitempty"`
+	// FormerVolumes identify the system volumes of that installation.
+	FormerVolumes []string `json:"formerVolumes,omitempty"`
 	// ConfiguredBy is the run that gave the machine its config, or found it with one, since it was
 	// last in maintenance. All runs keep this value (I2).
 	ConfiguredBy string `json:"configuredBy,omitempty"`
@@ -128,4 +132,9 @@ type Run struct {
 	Until       string   `json:"until,omitempty"`
 	MaxFailures string   `json:"maxFailures,omitempty"`
 	Nodes       []string `json:"nodes,omitempty"`
+	// Automatic means that no person made that request. The other fields are what the person allowed.
+	Automatic      bool     `json:"automatic,omitempty"`
+	AllAtOnce      bool     `json:"allAtOnce,omitempty"`
+	AcceptDataLoss bool     `json:"acceptDataLoss,omitempty"`
+	WipeVolumes    []string `json:"wipeVolumes,omitempty"`
 }

@@ -17,7 +17,8 @@ var ErrTaken = errors.New("there is a state already")
 
 // Restore writes a backup to an empty location, which is a new bbolt file or a prefix of etcd
 // without keys. It checks the backup first, and writes nothing if that fails. A backup with an
-// older schema is migrated.
+// older schema is migrated. The machines have changed since the backup was made, so no daemon continues
+// the work that it has (I15).
 func Restore(ctx context.Context, backup io.Reader, location string, o Options) error {
 	restore := restoreFile
 	if IsEtcd(location) {
@@ -99,6 +100,9 @@ func sound(path string, o Options) (*boltDB, error) {
 		if report, err = (&Store{db: db, path: db.path}).Check(); err == nil && len(report.Problems) > 0 {
 			err = fmt.Errorf("%w: %s; %d problems in all", ErrDamaged, report.Problems[0], len(report.Problems))
 		}
+	}
+	if err == nil {
+		err = guard(func() error { return db.db.Update(suspendWork) })
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("the backup is not sound: %w; take another one", err), db.Close())

@@ -20,6 +20,10 @@ type RunRequest struct {
 	// AcceptDataLoss allows the reinstallation of control planes even if the data of the cluster may
 	// be lost.
 	AcceptDataLoss bool `json:"acceptDataLoss,omitempty"`
+	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
+	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
+	AllAtOnce bool `json:"allAtOnce,omitempty"`
 	// Until is how far the run takes the nodes. If it is empty, each node has its own goal.
 	Until string `json:"until,omitempty"`
 	// MaxFailures is a number of nodes or a share, such as 3 or 10%. Empty means no limit.
@@ -207,6 +211,8 @@ type RemovalRequest struct {
 	AcceptDataLoss bool   `json:"acceptDataLoss,omitempty"`
 	EvictBarePods  bool   `json:"evictBarePods,omitempty"`
 	DrainTimeout   string `json:"drainTimeout,omitempty"`
+	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
+	WipeVolumes string `json:"wipeVolumes,omitempty"`
 }
 
 // RemovalPlanAnswer is the plan of a removal.

@@ -60,6 +60,8 @@ type Etcd struct {
 type Serve struct {
 	// AutoInstall starts a run if a change of the inventory marks nodes with install: true.
 	AutoInstall bool `yaml:"autoInstall"`
+	// InstallPoweredOn lets such a run also power cycle machines that are on, silent and unknown.
+	InstallPoweredOn bool `yaml:"installPoweredOn"`
 	// AutoUpgrade upgrades a cluster if a change of the inventory gives its nodes another version.
 	AutoUpgrade bool `yaml:"autoUpgrade"`
 	// Git is used instead of the inventory's folder if it has a URL.

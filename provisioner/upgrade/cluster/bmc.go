@@ -2,13 +2,13 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -38,66 +38,74 @@ func (b nodeBMCs) PowerCycle(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := b.mayPowerCycle(n); err != nil {
-		return err
+	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
+		m, err := b.u.observe(ctx, observation.Target{Node: n, BMC: identify})
+		if err != nil {
+			return preflight.Permit{}, err
+		}
+		permit, refusals := preflight.Check(m, preflight.Reboot, preflight.Consent{})
+		if refusals != nil {
+			return permit, refusals[0]
+		}
+		return permit, b.checkInterval(m.Known.PoweredOn())
 	}
-	return b.u.changePower(ctx, n, func(client *bmc.Client) error {
-		if err := machines.NotePowerOn(b.u.State, n, time.Now()); err != nil {
+	return b.u.changePower(ctx, n, check, func(session *power.Session, permit preflight.Permit) error {
+		if err := permit.Machine().Known.NotePowerOn(b.u.State, session.Identity.Facts, time.Now()); err != nil {
 			return err
 		}
-		return client.PowerCycle(ctx)
+		return session.PowerCycle(ctx, permit, 0)
 	})
 }
 
-// mayPowerCycle returns an error if the last power cycle was too recent (I7), or if somebody holds the machine (I11).
-func (b nodeBMCs) mayPowerCycle(n inventory.Node) error {
-	machine, err := machines.At(b.u.State, n)
-	if err == nil && machine.Hold != nil {
-		return errors.New(machine.Hold.Text(n.Cluster, n.Name))
-	}
-	if err != nil || machine.PoweredOn().IsZero() {
-		return err
-	}
-	if last := machine.PoweredOn(); time.Until(last.Add(b.u.MinRebootInterval)) > 0 {
-		wait := time.Until(last.Add(b.u.MinRebootInterval))
+// checkInterval returns an error if the last power cycle was too recent (I7).
+func (b nodeBMCs) checkInterval(last time.Time) error {
+	if wait := time.Until(last.Add(b.u.MinRebootInterval)); wait > 0 {
 		return fmt.Errorf("it was power cycled at %s, and must not be power cycled again for %v (budgets.minRebootInterval)", last.Local().Format(time.DateTime), wait.Round(time.Second))
 	}
 	return nil
 }
 
+// bmcs opens the BMCs of the nodes.
+func (u *Upgrade) bmcs() power.BMCs {
+	return power.BMCs{Fleet: u.fleet, Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return u.Dial(ctx, n) }}
+}
+
+// observe observes one machine anew.
+func (u *Upgrade) observe(ctx context.Context, t observation.Target) (*observation.Machine, error) {
+	observer, err := u.observer()
+	if err != nil {
+		return nil, err
+	}
+	return observer.One(ctx, t)
+}
+
 // powerState also makes sure that the machine is the node's.
-func (u *Upgrade) powerState(ctx context.Context, n inventory.Node) (power string, err error) {
-	err = u.withBMC(ctx, n, func(_ *bmc.Client, seen bmc.Identity) error {
-		power = string(seen.PowerState)
-		return nil
-	})
-	return power, err
+func (u *Upgrade) powerState(ctx context.Context, n inventory.Node) (string, error) {
+	session, err := u.bmcs().Open(ctx, n)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = session.Close(context.WithoutCancel(ctx)) }()
+	return string(session.Identity.PowerState), session.Verify()
 }
 
-// changePower calls do after it has made the next boot an ordinary one. Otherwise, a network boot that was prepared
-// earlier would come next.
-func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, do func(*bmc.Client) error) error {
-	return u.withBMC(ctx, n, func(client *bmc.Client, _ bmc.Identity) error {
-		if err := client.Disarm(ctx); err != nil {
-			return fmt.Errorf("make the next boot an ordinary one: %w", err)
-		}
-		return do(client)
-	})
-}
+// checker runs the preflight for the machine that a BMC reports.
+type checker func(context.Context, observation.Identify) (preflight.Permit, error)
 
-// withBMC logs in to the BMC of a node. It only calls do if the machine behind the BMC is the node's (I1).
-func (u *Upgrade) withBMC(ctx context.Context, n inventory.Node, do func(*bmc.Client, bmc.Identity) error) error {
-	client, err := u.Dial(ctx, n)
+// changePower calls do with the permit of check, after it has made the next boot an ordinary one. Otherwise, a network
+// boot that was prepared earlier would come next.
+func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, check checker, do func(*power.Session, preflight.Permit) error) error {
+	session, err := u.bmcs().Open(ctx, n)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = client.Close(context.WithoutCancel(ctx)) }()
-	seen, err := client.Identify(ctx)
+	defer func() { _ = session.Close(context.WithoutCancel(ctx)) }()
+	permit, err := check(ctx, session.Identified)
 	if err != nil {
 		return err
 	}
-	if err := u.verifyBMC(n, seen.Facts); err != nil {
-		return err
+	if err := session.Disarm(ctx); err != nil {
+		return fmt.Errorf("make the next boot an ordinary one: %w", err)
 	}
-	return do(client, seen)
+	return do(session, permit)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -45,6 +47,8 @@ type Options struct {
 	Access func(inventory.Node) (*talos.Access, error)
 	// Dial logs in to the BMC of a node.
 	Dial func(context.Context, inventory.Node) (*bmc.Client, error)
+	// Leases returns the addresses that our DHCP gave to each MAC. It may be nil.
+	Leases func() map[string][]netip.Addr
 	// Controller boots nodes from the network. Pull downloads their boot files before that.
 	Controller *provisioner.Controller
 	Pull       func(context.Context, []inventory.Node) error
@@ -65,16 +69,15 @@ type Upgrade struct {
 	exclude  []string
 	runner   runner // nil until Plan was called
 	runID    string
+	fleet    *observation.Fleet
 
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
 	kubernetes *kubernetes.Cluster
 	// nodes are those of the whole inventory, as it was last read.
 	nodes []inventory.Node
-	fleet *provisioner.Fleet
-	// factsOfBMC are what the BMC of each node reported, by the node's ID. They come from the state and from this
-	// upgrade.
-	factsOfBMC map[string]identity.Facts
+	// observed are the machines of the cluster's nodes when the plan was made, by the node's ID.
+	observed map[string]*observation.Machine
 	// factsOfNode are what each node last reported about itself, by its address.
 	factsOfNode map[string]identity.Facts
 }
@@ -100,8 +103,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 // newUpgrade only knows the cluster, and not the request.
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, nodes: o.Tree.Nodes, fleet: provisioner.NewFleet(o.Tree.Nodes),
-		factsOfBMC: map[string]identity.Facts{}, factsOfNode: map[string]identity.Facts{},
+		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{},
 	}
 	u.ctx, u.lost = context.WithCancelCause(ctx)
 	return u
@@ -113,6 +115,9 @@ func (u *Upgrade) Plan(ctx context.Context) (upgrade.Plan, error) {
 		return upgrade.Plan{}, err
 	}
 	if err := u.identify(ctx); err != nil {
+		return upgrade.Plan{}, err
+	}
+	if err := u.checkAddresses(); err != nil {
 		return upgrade.Plan{}, err
 	}
 	options, err := u.options(ctx)
@@ -142,6 +147,9 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(u.ctx, cancel)()
+	if err := u.noteInstalled(u.runID); err != nil {
+		return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, err
+	}
 	if err := Admit(plan, u.Request.Continue); err != nil {
 		return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, fmt.Errorf("%w: %w", upgrade.ErrParked, err)
 	}

@@ -2,90 +2,93 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // CodeWrongMachine is not in package upgrade, because finding it needs the whole inventory.
 const CodeWrongMachine upgrade.Code = "wrong-machine"
 
-// identify reads from the state what BMCs have reported about the machines. It asks the BMC of a node if these facts and
-// the inventory do not distinguish the machine from all others. If a BMC does not answer, the machine must identify
-// itself when the node is called.
+// observer returns an observer with the present machines and holds of the state.
+func (u *Upgrade) observer() (*observation.Observer, error) {
+	known, err := machines.Load(u.State)
+	return &observation.Observer{
+		Fleet: u.fleet, Known: known, State: u.State, Identify: u.askBMC, Leases: u.Leases,
+		Probe: talos.Prober{Timeout: min(u.Config.CallTimeout, probeTimeout)}.Probe,
+		Admin: observation.Admins(u.Access, u.Config.CallTimeout), Config: observation.Configs(machineconfig.Source{Inventory: u.Inventory}),
+	}, err
+}
+
+const (
+	probeTimeout = 5 * time.Second
+	bmcTimeout   = 30 * time.Second
+)
+
+// askBMC asks for the machine of a node. If its BMC does not answer, the machine must identify itself when the node is
+// called.
+func (u *Upgrade) askBMC(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
+	ctx, cancel := context.WithTimeout(ctx, bmcTimeout)
+	defer cancel()
+	id, err := u.bmcs().Identify(ctx, n)
+	if err != nil {
+		u.Log.WarnContext(ctx, "the BMC does not report which machine it has", "node", n.ID(), "error", err)
+	}
+	return id, err
+}
+
+// identify observes the nodes of the cluster, and so finds out where each one is, and which are members.
 func (u *Upgrade) identify(ctx context.Context) error {
-	nodes, err := u.State.Nodes("")
+	observer, err := u.observer()
 	if err != nil {
 		return err
 	}
+	nodes := u.listed()
+	targets := make([]observation.Target, 0, len(nodes))
 	for _, n := range nodes {
-		u.learn(n.Cluster+"/"+n.Name, n.Facts)
+		targets = append(targets, observation.Target{Node: n, NoBMC: slices.Contains(u.exclude, n.Name), Trusts: func(store.Node) bool { return true }})
 	}
-	const parallel, timeout = 8, 30 * time.Second
-	var group errgroup.Group
-	group.SetLimit(parallel)
-	for _, n := range u.members() {
-		if n.BMC.Address == "" || slices.Contains(u.exclude, n.Name) || u.isUnique(n) {
-			continue
-		}
-		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
-			if _, err := u.powerState(ctx, n); err != nil {
-				u.Log.WarnContext(ctx, "the BMC does not report which machine it has", "node", n.ID(), "error", err)
-			}
-			return nil
-		})
-	}
-	_ = group.Wait() // the functions return no error
-	return ctx.Err()
-}
-
-// learn remembers what the BMC of a node reported.
-func (u *Upgrade) learn(id string, facts identity.Facts) {
+	observed, err := observer.Observe(ctx, targets...)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.factsOfBMC[id] = facts
-	u.fleet.Learn(id, facts)
+	u.observed = make(map[string]*observation.Machine, len(observed))
+	for _, m := range observed {
+		u.observed[m.Node.ID()] = m
+	}
+	return err
 }
 
-// isUnique says whether the known facts about a node match its machine, and no other.
-func (u *Upgrade) isUnique(n inventory.Node) bool {
+// machineOf returns what identify has observed of a node, or nil.
+func (u *Upgrade) machineOf(n inventory.Node) *observation.Machine {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	facts, known := u.factsOfBMC[n.ID()]
-	if !known {
-		facts = n.Facts()
-	}
-	verdict := u.fleet.Match(facts)
-	return verdict.Outcome == identity.Match && verdict.Name == n.ID()
+	return u.observed[n.ID()]
 }
 
-// verifyBMC returns an error if the machine behind a node's BMC is not the node's (I1).
-func (u *Upgrade) verifyBMC(n inventory.Node, facts identity.Facts) error {
-	u.learn(n.ID(), facts)
+// noteInstalled stores the installations that identify has met.
+func (u *Upgrade) noteInstalled(run string) error {
 	u.mu.Lock()
-	fleet := u.fleet
+	observed := slices.Collect(maps.Values(u.observed))
 	u.mu.Unlock()
-	if _, refusal := fleet.Verify(n, facts); refusal != nil {
-		return fmt.Errorf("%w: correct the serials or bmc.address in the inventory, or the cabling", refusal.Err)
-	}
-	return nil
+	return observation.Note(u.State, run, observed...)
 }
 
 // confirmMachine returns an error if the machine that answers is not proven to be the node. Its certificate only proves
 // the cluster (I5).
 func (u *Upgrade) confirmMachine(n inventory.Node, facts identity.Facts) error {
-	u.mu.Lock()
-	fleet := u.fleet
-	u.mu.Unlock()
-	switch verdict := fleet.Match(facts); {
+	switch verdict := u.fleet.Match(facts); {
 	case verdict.Outcome == identity.Match && verdict.Name == n.ID():
 		return nil
 	case verdict.Outcome == identity.Match:
@@ -110,7 +113,11 @@ func (u *Upgrade) addIdentities(plan *upgrade.Plan) {
 		if !known || !seen {
 			continue // the plan already says that the node does not answer
 		}
-		if err := u.confirmMachine(n, facts); err != nil {
+		err := u.confirmMachine(n, facts)
+		if m := u.machineOf(n); err == nil && m != nil && m.Conflict != "" {
+			err = errors.New(m.Conflict)
+		}
+		if err != nil {
 			p.Findings = append(p.Findings, upgrade.Finding{
 				Code: CodeWrongMachine, Blocks: upgrade.ScopeRun, Node: n.Name, Text: err.Error(),
 				Hint: "correct ip, serial, uuid or mac of the node in the inventory; `provision inventory list` shows which values identify each node",

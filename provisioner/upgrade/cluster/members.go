@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -53,7 +53,7 @@ func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
 	return names, nil
 }
 
-// checkAccess returns an error if a node has no address or no talosconfig.
+// checkAccess returns an error if a node has no talosconfig.
 func (u *Upgrade) checkAccess() error {
 	for _, n := range u.members() {
 		access, err := u.Access(n)
@@ -62,24 +62,43 @@ func (u *Upgrade) checkAccess() error {
 			return web.Invalid(err, "")
 		case access == nil:
 			return web.Invalid(fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", n.ID()), "")
-		case n.IP == "" && !slices.Contains(u.exclude, n.Name):
-			return web.Invalid(fmt.Errorf("the inventory has no ip for %s: add it, or leave the node out with --exclude %s", n.ID(), n.Name), "")
 		}
 	}
 	return nil
 }
 
-// members returns the cluster's nodes, as the inventory was last read.
-func (u *Upgrade) members() []inventory.Node {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	var members []inventory.Node
-	for _, n := range u.nodes {
-		if n.Cluster == u.Request.Cluster {
-			members = append(members, n)
+// checkAddresses returns an error if it is not known where a member is.
+func (u *Upgrade) checkAddresses() error {
+	for _, n := range u.members() {
+		if m := u.machineOf(n); n.IP == "" && !slices.Contains(u.exclude, n.Name) && (m == nil || m.Member()) {
+			return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or leave the node out with --exclude %s", n.ID(), n.Name), "")
 		}
 	}
-	return members
+	return nil
+}
+
+// listed returns the cluster's nodes, as the inventory was last read.
+func (u *Upgrade) listed() []inventory.Node {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	var nodes []inventory.Node
+	for _, n := range u.nodes {
+		if n.Cluster == u.Request.Cluster {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// members is like listed, but the IP of each node is where it was found. If its ip was edited since, that counts.
+func (u *Upgrade) members() []inventory.Node {
+	nodes := u.listed()
+	for i, n := range nodes {
+		if m := u.machineOf(n); m != nil && m.Node.IP == n.IP {
+			nodes[i].IP = m.Address()
+		}
+	}
+	return nodes
 }
 
 // listMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
@@ -95,12 +114,9 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
 		if n.IP == "" || !u.isSelected(n) {
 			continue
 		}
-		u.mu.Lock()
-		reported := u.factsOfBMC[n.ID()]
-		u.mu.Unlock()
-		held, machine := "", known.Find(n, reported)
-		if !machine.Removed.IsZero() {
-			continue // it was removed from the cluster, but is still in the inventory
+		held, machine := "", known.Find(n, u.fleet.Reported(n.ID()))
+		if m := cmp.Or(u.machineOf(n), &observation.Machine{Node: n, Known: machine}); !m.Member() {
+			continue
 		}
 		if machine.Hold != nil {
 			held = machine.Hold.Text(n.Cluster, n.Name)
@@ -110,7 +126,7 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
 			Access: access,
 			Name:   n.Name, Host: n.IP, Schematic: n.SchematicID, SecureBoot: n.SecureBoot, Labels: n.Labels,
 			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
-			Chassis: cmp.Or(reported.Serial, n.Serial), Held: held,
+			Chassis: cmp.Or(u.fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held,
 		})
 	}
 	return members, nil
@@ -140,10 +156,8 @@ func (u *Upgrade) reload(ctx context.Context) {
 	if slices.EqualFunc(u.nodes, tree.Nodes, inventory.Node.Equal) {
 		return
 	}
-	u.nodes, u.fleet = tree.Nodes, provisioner.NewFleet(tree.Nodes)
-	for id, facts := range u.factsOfBMC {
-		u.fleet.Learn(id, facts)
-	}
+	u.nodes = tree.Nodes
+	u.fleet.Replace(tree.Nodes)
 }
 
 // findMember returns the first node of the cluster for which match is true.
@@ -156,9 +170,9 @@ func (u *Upgrade) findMember(match func(inventory.Node) bool) (inventory.Node, b
 	return members[i], true
 }
 
-// member returns the node of the cluster with a name.
+// member returns the node of the cluster with a name, as the inventory has it.
 func (u *Upgrade) member(name string) (inventory.Node, error) {
-	n, known := u.findMember(func(n inventory.Node) bool { return n.Name == name })
+	n, known := u.fleet.Node(u.Request.Cluster + "/" + name)
 	if !known {
 		return n, fmt.Errorf("the inventory no longer has the node %s", name)
 	}

@@ -22,14 +22,14 @@ func (t talosNodes) admin(host string) (talos.Admin, error) {
 	if !known {
 		return talos.Admin{}, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
 	}
-	access, err := t.u.Access(n)
-	if err != nil {
-		return talos.Admin{}, err
-	}
-	return talos.Admin{
-		Access: access, Timeout: t.u.Config.CallTimeout,
-		Confirm: func(facts identity.Facts) error { return t.u.confirmMachine(n, facts) },
-	}, nil
+	_, err := t.u.Access(n)
+	return t.u.adminOf(n), err
+}
+
+// adminOf returns the client for a node. Without a talosconfig, each of its calls fails.
+func (u *Upgrade) adminOf(n inventory.Node) talos.Admin {
+	access, _ := u.Access(n)
+	return talos.Admin{Access: access, Timeout: u.Config.CallTimeout, Confirm: func(facts identity.Facts) error { return u.confirmMachine(n, facts) }}
 }
 
 // ask calls a method of the client for the node at an address.

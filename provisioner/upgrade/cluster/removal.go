@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -38,8 +38,10 @@ type RemovalPlan struct {
 	// Steps are in the order in which they are done.
 	Steps    []string          `json:"steps"`
 	Findings []upgrade.Finding `json:"findings"`
+	// Destroys names each disk and volume that the removal wipes (I16).
+	Destroys []string `json:"destroys,omitempty"`
 
-	observed observation
+	observed situation
 }
 
 // Refused returns the findings that forbid the removal.
@@ -61,8 +63,6 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 		return nil, web.Invalid(err, "")
 	case access == nil:
 		return nil, web.Invalid(fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", r.node.ID()), "")
-	case r.node.IP == "":
-		return nil, web.Invalid(fmt.Errorf("the inventory has no ip for %s: add its current address", r.node.ID()), "")
 	}
 	if _, err := r.u.timeouts(); err != nil {
 		return nil, web.Invalid(err, "")
@@ -83,7 +83,10 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	if err != nil {
 		return RemovalPlan{}, err
 	}
-	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: r.node.IP, Role: s.running.Role, Findings: r.findings(s), Steps: []string{}, observed: s}
+	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: s.Host, Role: s.Running.Role, Findings: r.findings(s), Steps: []string{}, observed: s}
+	for _, loss := range preflight.Losses(s.Machine, preflight.Remove) {
+		plan.Destroys = append(plan.Destroys, loss.String())
+	}
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
@@ -125,6 +128,9 @@ func (r *Removal) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.u.noteInstalled(r.id); err != nil {
+		return err
+	}
 	if refused := plan.Refused(); len(refused) > 0 {
 		return Refused("refused, and nothing was touched: " + Codes(refused))
 	}
@@ -155,44 +161,32 @@ func (r *Removal) Remains() string {
 	return fmt.Sprintf("%s still says install: true: change it to false", origin)
 }
 
-// observation is what we know about the node and its cluster.
-type observation struct {
-	running talos.Running
+// situation is what we know about the node and its cluster.
+type situation struct {
+	*observation.Machine
 	// begun is true if an earlier process has begun the removal.
 	begun bool
-	held  string
 	// unfinished names an upgrade of the cluster that must end first.
 	unfinished string
-
-	// controlPlane is true if the node is a control plane or may be one. last is true if there is no other.
-	controlPlane, last bool
-	spare              upgrade.Spare
 
 	object        *upgrade.KubernetesNode
 	budgets       []string
 	kubernetesErr error
-
-	bmcErr error // why the BMC cannot help
 }
 
 // alive says whether the node can leave the cluster by itself.
-func (s observation) alive() bool { return s.running.Reached }
+func (s situation) alive() bool { return s.System == observation.Configured }
 
 // wiped says whether the machine has no installation after the removal. The disk of a dead machine keeps its machine
 // config and its copy of the cluster's data.
-func (s observation) wiped() bool { return s.alive() || s.running.State == talos.Maintenance }
+func (s situation) wiped() bool { return s.alive() || s.System == observation.Maintenance }
 
-// look asks the node, the control planes, Kubernetes and the BMC.
-func (r *Removal) look(ctx context.Context) (s observation, err error) {
-	machine, err := machines.At(r.u.State, r.node)
-	if err != nil {
+// look observes the machine, and asks Kubernetes about the node.
+func (r *Removal) look(ctx context.Context) (s situation, err error) {
+	if s.Machine, err = r.u.observe(ctx, observation.Target{Node: r.node, BMC: r.u.askBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}
-	if machine.Hold != nil {
-		if s.begun = machine.Hold.Removed; !s.begun {
-			s.held = machine.Hold.Text(r.node.Cluster, r.node.Name)
-		}
-	}
+	s.begun = s.Known.Hold != nil && s.Known.Hold.Removed
 	run, found, err := runStore{r.u}.Run(ctx, r.node.Cluster)
 	if err != nil {
 		return s, err
@@ -200,61 +194,44 @@ func (r *Removal) look(ctx context.Context) (s observation, err error) {
 	if found && run.Finished.IsZero() {
 		s.unfinished = run.ID
 	}
-	s.running = talosNodes{r.u}.Inspect(ctx, r.node.IP)
-	if s.running.Role != upgrade.Worker {
-		r.lookAtEtcd(ctx, &s)
-	}
 	r.lookAtKubernetes(ctx, &s)
-	if s.bmcErr = errors.New("the inventory has no bmc.address for it"); r.node.BMC.Address != "" {
-		_, s.bmcErr = r.u.powerState(ctx, r.node)
-	}
 	return s, ctx.Err()
 }
 
-// lookAtEtcd finds out whether etcd can lose the node. The members of etcd are the control planes.
-func (r *Removal) lookAtEtcd(ctx context.Context, s *observation) {
-	var others []upgrade.EtcdNode
-	for _, n := range r.u.likelyControlPlanes() {
-		if n.Name != r.node.Name {
-			others = append(others, upgrade.EtcdNode{Name: n.Name, Host: n.IP, API: talosNodes{r.u}})
-		}
+// consent returns what the person has allowed for the machine of a plan.
+func (r *Removal) consent(planned situation) preflight.Consent {
+	return preflight.Consent{
+		Installation: planned.Running.SystemVolume, Volumes: preflight.ParseVolumes(r.WipeVolumes), DataLoss: r.AcceptDataLoss, Dead: r.Dead, Begun: planned.begun,
 	}
-	etcd := upgrade.SurveyEtcd(ctx, others, parallel, r.u.Config.CallTimeout)
-	var members []string
-	for _, n := range others {
-		if slices.ContainsFunc(etcd.Members, func(m talos.Member) bool { return m.Of(n.Name, n.Host) }) {
-			members = append(members, n.Name)
-		}
-	}
-	s.spare = upgrade.SpareOf(members, etcd, func(m talos.Member) bool { return m.Of(r.node.Name, r.node.IP) }, maxRaftLag)
-	if etcd.Err == nil && s.spare.Member == 0 {
-		s.spare.Findings = nil // the node is no member, so etcd loses nothing
-	}
-	s.controlPlane = s.running.Role == upgrade.ControlPlane || s.spare.Member != 0 || etcd.Err != nil
-	if s.running.Role == upgrade.ControlPlane && etcd.Err != nil {
-		own, err := talosNodes{r.u}.EtcdMembers(ctx, r.node.IP)
-		s.last = err == nil && len(own) == 1
-	}
-	s.last = s.last || len(others) == 0
 }
 
-const (
-	// parallel is how many nodes are asked at the same time. maxRaftLag is how many entries a member may be behind.
-	parallel   = 16
-	maxRaftLag = 1000
-)
+// permit runs the preflight again, right before a step (I15). identify may be nil if the step does not use the BMC.
+func (r *Removal) permit(ctx context.Context, planned situation, identify observation.Identify) (preflight.Permit, error) {
+	m, err := r.u.observe(ctx, observation.Target{Node: r.node, BMC: identify, NoBMC: true, Hosts: []string{planned.Host}, Loss: true})
+	if err != nil {
+		return preflight.Permit{}, err
+	}
+	permit, refusals := preflight.Check(m, preflight.Remove, r.consent(planned))
+	if refusals != nil {
+		return permit, refusals[0]
+	}
+	return permit, nil
+}
 
-func (r *Removal) lookAtKubernetes(ctx context.Context, s *observation) {
+func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {
 	ctx, cancel := context.WithTimeout(ctx, 3*r.u.Config.CallTimeout)
 	defer cancel()
 	objects, err := r.kubernetes.Nodes(ctx)
 	if s.kubernetesErr = err; err != nil {
 		return
 	}
-	name := cmp.Or(s.running.Kubernetes.Name, r.node.Name)
+	name := r.node.Name
+	if s.alive() {
+		name = cmp.Or(s.Running.Kubernetes.Name, name)
+	}
 	i := slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return k.Name == name })
 	if i < 0 {
-		i = slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return slices.Contains(k.Addresses, r.node.IP) })
+		i = slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
 	}
 	if i < 0 {
 		return

@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"fmt"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -15,88 +15,58 @@ const (
 	CodeBMC        upgrade.Code = "bmc-silent"
 )
 
-// removalChecks are all reasons not to remove a node. Each function returns what it found, or nothing.
+// removalChecks are the reasons not to remove a node that lie in its cluster. The preflight has those that lie in its
+// machine. Each function returns what it found, or nothing.
 var removalChecks = []struct {
 	code   upgrade.Code
 	blocks upgrade.Scope
 	hint   string
-	found  func(r *Removal, s observation) string
+	found  func(r *Removal, s situation) string
 }{
-	{upgrade.CodeHeld, upgrade.ScopeRun, "release it with `provision release NODE --cluster NAME` when the machine may be changed again", func(_ *Removal, s observation) string { return s.held }},
-	{CodeUnfinished, upgrade.ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon", func(_ *Removal, s observation) string {
+	{CodeUnfinished, upgrade.ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon", func(_ *Removal, s situation) string {
 		return withPrefix("an upgrade of the cluster is unfinished: ", s.unfinished)
 	}},
-	{upgrade.CodeUnreachable, upgrade.ScopeRun, "look at its console and its network; if it will never come back, use --dead", func(r *Removal, s observation) string {
-		if r.Dead || s.begun || s.running.State != talos.Unreachable {
+	{CodeAlive, upgrade.ScopeRun, "leave out --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s situation) string {
+		if !r.Dead || s.begun || s.System != observation.Silent || s.object == nil || !s.object.Ready {
 			return ""
 		}
-		return fmt.Sprintf("nothing answers at %s: %v", r.node.IP, s.running.Err)
+		return "the node is not dead, we just cannot reach it: Kubernetes hears from its kubelet, and reports it as Ready"
 	}},
-	{CodeAlive, upgrade.ScopeRun, "leave out --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s observation) string {
-		switch {
-		case !r.Dead || s.begun:
-			return ""
-		case s.running.State != talos.Unreachable:
-			return "the node is not dead: its Talos API answers at " + r.node.IP
-		case s.object != nil && s.object.Ready:
-			return "the node is not dead, we just cannot reach it: Kubernetes hears from its kubelet, and reports it as Ready"
-		}
-		return ""
-	}},
-	{upgrade.CodeWrongCluster, upgrade.ScopeRun, "correct its address in the inventory, or the talosconfig of its cluster", func(_ *Removal, s observation) string {
-		if s.running.State != talos.Configured || s.running.Reached {
-			return ""
-		}
-		return fmt.Sprintf("a node answers, but we cannot log in: %v", s.running.Err)
-	}},
-	{CodeWrongMachine, upgrade.ScopeRun, "correct ip, serial, uuid or mac of the node in the inventory", func(r *Removal, s observation) string {
-		if !s.running.Reached {
-			return ""
-		}
-		return errorText(r.u.confirmMachine(r.node, s.running.Facts))
-	}},
-	{upgrade.CodeSingleNode, upgrade.ScopeRun, "add another control plane first: the cluster would end with its last one", func(_ *Removal, s observation) string {
-		if !s.controlPlane || !s.last {
-			return ""
-		}
-		return "it is the only control plane, and nothing else has the data of the cluster"
-	}},
-	{upgrade.CodeEtcdTwo, upgrade.ScopeRun, "add a third control plane first, or use --accept-data-loss to accept that only one copy remains", func(r *Removal, s observation) string {
-		if r.AcceptDataLoss || s.last || s.spare.Member == 0 || s.spare.Left != 1 {
-			return ""
-		}
-		return "etcd has two members: without this one, only one copy of the cluster's data remains"
-	}},
-	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "give a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s observation) string {
+	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "give a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s situation) string {
 		return withPrefix("the Kubernetes API does not answer: ", errorText(s.kubernetesErr))
 	}},
-	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the endpoint of the cluster to another address (cluster.controlPlane.endpoint), or give a --kubeconfig with another address", func(r *Removal, s observation) string {
-		if r.apiHost != r.node.IP || s.object == nil {
+	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the endpoint of the cluster to another address (cluster.controlPlane.endpoint), or give a --kubeconfig with another address", func(r *Removal, s situation) string {
+		if r.apiHost == "" || r.apiHost != s.Address() || s.object == nil {
 			return ""
 		}
-		return "we reach the Kubernetes API at its address, " + r.node.IP
+		return "we reach the Kubernetes API at its address, " + r.apiHost
 	}},
-	{upgrade.CodeBudget, upgrade.ScopeRun, "let the budgets allow a disruption, with more replicas or another minAvailable; --evict-bare-pods evicts pods that nobody will create again", func(_ *Removal, s observation) string {
+	{upgrade.CodeBudget, upgrade.ScopeRun, "let the budgets allow a disruption, with more replicas or another minAvailable; --evict-bare-pods evicts pods that nobody will create again", func(_ *Removal, s situation) string {
 		if !s.alive() || s.object == nil {
 			return ""
 		}
 		return withPrefix("its pods cannot be evicted now: ", strings.Join(s.budgets, ", "))
 	}},
-	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(_ *Removal, s observation) string {
-		return withPrefix("we will not know whether the machine is off: ", errorText(s.bmcErr))
+	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(_ *Removal, s situation) string {
+		return withPrefix("we will not know whether the machine is off: ", errorText(s.BMCErr))
 	}},
 }
 
 // findings returns the reasons not to remove the node, including those why etcd cannot lose a member now (I13).
-func (r *Removal) findings(s observation) []upgrade.Finding {
+func (r *Removal) findings(s situation) []upgrade.Finding {
 	found := []upgrade.Finding{}
+	_, refusals := preflight.Check(s.Machine, preflight.Remove, r.consent(s))
+	for _, refusal := range refusals {
+		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
+			found = append(found, s.Etcd.Findings...) // each has a code and a remedy of its own
+			continue
+		}
+		found = append(found, upgrade.Finding{Code: upgrade.Code(refusal.Code), Blocks: upgrade.ScopeRun, Node: r.node.Name, Text: refusal.Text, Hint: refusal.Hint})
+	}
 	for _, check := range removalChecks {
 		if text := check.found(r, s); text != "" {
 			found = append(found, upgrade.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint})
 		}
-	}
-	if s.controlPlane && !s.last {
-		found = append(found, s.spare.Findings...)
 	}
 	return found
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -18,16 +22,24 @@ import (
 type removalStep struct {
 	what  string
 	state upgrade.State // in the event of the step
-	do    func(ctx context.Context, s observation) error
+	do    func(ctx context.Context, s situation) error
 }
 
 // steps returns the steps that are left.
-func (r *Removal) steps(s observation) []removalStep {
+func (r *Removal) steps(s situation) []removalStep {
 	name := r.node.Name
 	if s.object != nil {
 		name = s.object.Name
 	}
 	hasBMC := r.node.BMC.Address != ""
+	by := "another control plane"
+	if s.Etcd.By != nil {
+		by = s.Etcd.By.Node.Name
+	}
+	var disks []string
+	for _, loss := range preflight.Losses(s.Machine, preflight.Remove) {
+		disks = append(disks, loss.Disk)
+	}
 	var steps []removalStep
 	for _, step := range []struct {
 		due bool
@@ -37,8 +49,8 @@ func (r *Removal) steps(s observation) []removalStep {
 		{true, removalStep{"hold its machine, so that no other run touches it", upgrade.Drained, r.hold}},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
 		{!s.alive() && hasBMC, removalStep{"switch the machine off by its BMC", upgrade.Drained, r.switchOff}},
-		{s.spare.Member != 0, removalStep{"remove it from etcd, through " + s.spare.By, upgrade.Drained, r.leaveEtcd}},
-		{s.alive(), removalStep{"let Talos wipe its system disk and switch it off", upgrade.Drained, r.reset}},
+		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, upgrade.Drained, r.leaveEtcd}},
+		{s.alive(), removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + " and switch it off", upgrade.Drained, r.reset}},
 		{s.object != nil, removalStep{"delete the Node object " + name, upgrade.Drained, r.deleteNode}},
 		{s.wiped(), removalStep{"note that nothing is installed on it", upgrade.Drained, r.forget}},
 		{!s.wiped(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", upgrade.Drained, r.forget}},
@@ -50,7 +62,7 @@ func (r *Removal) steps(s observation) []removalStep {
 	return steps
 }
 
-func (r *Removal) drain(ctx context.Context, s observation) error {
+func (r *Removal) drain(ctx context.Context, s situation) error {
 	timeouts, err := r.u.timeouts()
 	if err != nil {
 		return err
@@ -72,7 +84,7 @@ func (r *Removal) drain(ctx context.Context, s observation) error {
 	})
 }
 
-func (r *Removal) hold(context.Context, observation) error {
+func (r *Removal) hold(context.Context, situation) error {
 	machine, err := machines.At(r.u.State, r.node)
 	if err != nil {
 		return err
@@ -84,45 +96,35 @@ func (r *Removal) hold(context.Context, observation) error {
 }
 
 // leaveEtcd checks once more that etcd can lose the member, right before the removal (I13).
-func (r *Removal) leaveEtcd(ctx context.Context, _ observation) error {
-	var now observation
-	r.lookAtEtcd(ctx, &now)
-	switch {
-	case len(now.spare.Findings) > 0:
-		return fmt.Errorf("etcd cannot lose it now: %s; it was not removed: repair the other control planes, and run this again", now.spare.Findings[0].Text)
-	case now.spare.Member == 0:
-		return nil
-	}
-	by, err := r.u.member(now.spare.By)
+func (r *Removal) leaveEtcd(ctx context.Context, s situation) error {
+	permit, err := r.permit(ctx, s, nil)
 	if err != nil {
 		return err
 	}
-	admin, err := talosNodes{r.u}.admin(by.IP)
-	if err != nil {
-		return err
-	}
-	return admin.EtcdRemove(ctx, by.IP, now.spare.Member)
+	_, err = permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return r.u.adminOf(m.Node) })
+	return err
 }
 
 // reset makes the node wipe itself, and waits until the machine is off. If the machine hangs during the shutdown, its
 // BMC switches it off, but only if the machine no longer works as a node.
-func (r *Removal) reset(ctx context.Context, s observation) error {
-	admin, err := talosNodes{r.u}.admin(r.node.IP)
+func (r *Removal) reset(ctx context.Context, s situation) error {
+	permit, err := r.permit(ctx, s, nil)
 	if err != nil {
 		return err
 	}
-	if err := admin.Reset(ctx, r.node.IP); err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
+	admin := r.u.adminOf(r.node)
+	if err := permit.Reset(ctx, admin); err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
 		return err
 	}
 	late := r.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
-		if s.bmcErr == nil {
-			power, err := r.u.powerState(ctx, r.node)
-			if err == nil && power == string(bmc.Off) {
+		if s.BMCErr == nil {
+			state, err := r.u.powerState(ctx, r.node)
+			if err == nil && state == string(bmc.Off) {
 				return "", nil
 			}
-			return "its power is " + power, err
+			return "its power is " + state, err
 		}
-		if (talosNodes{r.u}).Inspect(ctx, r.node.IP).State != talos.Unreachable {
+		if admin.Inspect(ctx, s.Host).State != talos.Unreachable {
 			return "its Talos API still answers", nil
 		}
 		return "", nil
@@ -130,21 +132,25 @@ func (r *Removal) reset(ctx context.Context, s observation) error {
 	if late == nil || ctx.Err() != nil {
 		return late
 	}
-	if (talosNodes{r.u}).Inspect(ctx, r.node.IP).State == talos.Configured {
+	if admin.Inspect(ctx, s.Host).State == talos.Configured {
 		return fmt.Errorf("it accepted the order, but still runs: %w; look at its console, and run this again", late)
 	}
+	s.begun = true
 	return r.switchOff(ctx, s)
 }
 
 // switchOff is for a machine that does not switch itself off.
-func (r *Removal) switchOff(ctx context.Context, s observation) error {
-	if s.bmcErr != nil {
+func (r *Removal) switchOff(ctx context.Context, s situation) error {
+	if s.BMCErr != nil {
 		return r.tell(upgrade.Drained, "its BMC does not help: make sure yourself that the machine is off and stays off")
 	}
-	return r.u.changePower(ctx, r.node, func(client *bmc.Client) error { return client.PowerOff(ctx) })
+	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
+		return r.permit(ctx, s, identify)
+	}
+	return r.u.changePower(ctx, r.node, check, func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) })
 }
 
-func (r *Removal) deleteNode(ctx context.Context, s observation) error {
+func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 	api, ok := r.kubernetes.(kubernetesAPI)
 	if !ok {
 		return errors.New("we cannot reach the Kubernetes API")
@@ -154,7 +160,7 @@ func (r *Removal) deleteNode(ctx context.Context, s observation) error {
 	})
 }
 
-func (r *Removal) forget(_ context.Context, s observation) error {
+func (r *Removal) forget(_ context.Context, s situation) error {
 	event := r.event(upgrade.Pending, "removed from its cluster by "+r.by)
 	if err := machines.Removed(r.u.State, r.node, event, s.wiped()); err != nil {
 		return err

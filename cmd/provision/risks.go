@@ -1,0 +1,73 @@
+package main
+
+import (
+	"io"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner"
+)
+
+// risk is a part of a plan that a person must read before saying yes. The table, the Markdown and the
+// question all show the same ones.
+type risk struct {
+	heading string
+	lines   []string
+}
+
+// risksOf returns the machines that may be in use, what is destroyed, and the warnings.
+func risksOf(p provisioner.Plan) []risk {
+	all := []risk{
+		{"These machines are switched on, no Talos answers, and they MAY BE IN USE", maybeInUse(p)},
+		{"This is LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
+		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
+	}
+	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
+}
+
+func maybeInUse(p provisioner.Plan) []string {
+	var names []string
+	order := "All of them are power cycled at once, as --all-at-once says."
+	for _, n := range p.Nodes {
+		if n.MayBeInUse {
+			names = append(names, n.Node)
+		}
+		if n.First {
+			order = n.Node + " is power cycled first. The others follow once it is in maintenance."
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	lines := []string{foldNames(names)}
+	if p.NewState {
+		lines = append(lines, "The state is new, so it cannot tell whether they are installed.")
+	}
+	if len(names) > 1 {
+		lines = append(lines, order)
+	}
+	return lines
+}
+
+// byNodes returns each text once, with the nodes that have it.
+func byNodes(p provisioner.Plan, texts func(provisioner.PlanNode) []string) (lines []string) {
+	type entry struct{ node, text string }
+	var entries []entry
+	for _, n := range p.Nodes {
+		for _, text := range texts(n) {
+			entries = append(entries, entry{n.Node, text})
+		}
+	}
+	for _, g := range grouped(entries, func(e entry) string { return e.text }, func(e entry) string { return e.node }) {
+		lines = append(lines, foldNames(g.names)+": "+g.key)
+	}
+	return lines
+}
+
+func printRisks(w io.Writer, p provisioner.Plan) {
+	for _, r := range risksOf(p) {
+		say(w, "\n%s:\n", r.heading)
+		for _, line := range r.lines {
+			say(w, "  %s\n", line)
+		}
+	}
+}

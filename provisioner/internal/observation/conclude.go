@@ -1,0 +1,182 @@
+package observation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// roleLabel is the label in which an inventory says what a node is.
+const roleLabel = "role"
+
+// conclude decides from all answers what runs on the machine, and whether it is the node.
+func (o *Observer) conclude(m *Machine, seen []sighting) {
+	n := m.Node
+	own := slices.IndexFunc(seen, func(s sighting) bool {
+		return s.probe.State != talos.Unreachable && (o.Fleet.IsNode(n, s.facts()) || s.running.Reached && hasUUID(s, m.Facts))
+	})
+	unproven := slices.IndexFunc(seen, func(s sighting) bool {
+		// Only proof makes it another machine (I14). An address other than its ip may have been given away.
+		return s.probe.State == talos.Configured && !s.foreign && o.another(m, s) == "" && (s.host == n.IP || m.Powered() != No)
+	})
+	var at sighting
+	switch {
+	case own >= 0 && seen[own].probe.State == talos.Maintenance:
+		at, m.System = seen[own], Maintenance
+	case own >= 0:
+		at, m.System = seen[own], Configured
+	case unproven >= 0:
+		at, m.System = seen[unproven], Unproven
+	case len(seen) > 0 && !seen[0].foreign:
+		at.host = seen[0].host
+		if at.host == n.IP {
+			at = seen[0] // whoever reports about the node shows what is at its address
+		}
+	}
+	m.Host, m.Probe, m.Running = at.host, at.probe, at.running
+	m.Conflict = cmp.Or(o.wrongBMC(m), o.wrongTalos(m, seen), o.wrongName(m))
+	m.Role = o.roleOf(m)
+	switch m.System {
+	case Configured:
+		m.SystemDisk = m.Running.SystemDisk
+	case Maintenance:
+		m.Volumes = m.Probe.Volumes
+		if len(m.Volumes) > 0 {
+			config, _ := o.Config(n)
+			disk, _ := config.SelectDisk(m.Probe.Disks) // whoever sends the config reports the error
+			m.SystemDisk = disk.DevPath
+		}
+	case Silent, Unproven:
+	}
+}
+
+// hasUUID reports whether a Talos runs on the machine that a BMC has reported, whatever the files say.
+func hasUUID(s sighting, reported identity.Facts) bool {
+	key, agrees, _ := identity.Compare([]identity.Facts{{UUID: reported.UUID}}, identity.Facts{UUID: s.facts().UUID})
+	return agrees && key == identity.KeyUUID
+}
+
+// another says which other machine a Talos has proven to run on, or returns "".
+func (o *Observer) another(m *Machine, s sighting) string {
+	if !s.running.Reached {
+		return ""
+	}
+	verdict := o.Fleet.Match(s.facts())
+	key, agrees, _ := identity.Compare([]identity.Facts{m.Node.Facts(), m.Facts}, s.facts())
+	switch {
+	case verdict.Outcome == identity.Match && verdict.Name == m.Node.ID():
+		return ""
+	case verdict.Outcome == identity.Match:
+		return fmt.Sprintf("%s (%s)", verdict.Name, describe(s.facts()))
+	case key != "" && !agrees:
+		return "the machine with " + describe(s.facts())
+	}
+	return ""
+}
+
+// wrongBMC says why the machine behind the node's BMC is not the node's, or returns "".
+func (o *Observer) wrongBMC(m *Machine) string {
+	if m.Node.Name == "" || m.Node.BMC.Address == "" || m.BMCErr != nil && isEmpty(m.Facts) {
+		return ""
+	}
+	if _, err := o.Fleet.Verify(m.Node, m.Facts); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// wrongTalos says why the Talos at the node's ip does not run on the node's machine, or returns "".
+func (o *Observer) wrongTalos(m *Machine, seen []sighting) string {
+	n := m.Node
+	if n.IP == "" || seen[0].probe.State != talos.Configured {
+		return ""
+	}
+	const differ = "the Talos at its address %s and its BMC at %s show two different machines: "
+	other := o.another(m, seen[0])
+	switch {
+	case other != "" && isEmpty(m.Facts):
+		return fmt.Sprintf("the Talos at its address %s runs on %s, not on %s", n.IP, other, n.Name)
+	case other != "":
+		return fmt.Sprintf(differ+"Talos runs on %s, and the BMC has the machine with %s", n.IP, n.BMC.Address, other, describe(m.Facts))
+	case m.System == Unproven && m.Powered() == No:
+		return fmt.Sprintf(differ+"a configured Talos answers, and the BMC has the machine with %s, which is off", n.IP, n.BMC.Address, describe(m.Facts))
+	}
+	return ""
+}
+
+// wrongName says as which other node the machine works, or returns "". A machine at its own ip is its
+// node, whatever it is called, because files may be renamed (I11).
+func (o *Observer) wrongName(m *Machine) string {
+	n := m.Node
+	const is = "the machine with %s, which the inventory takes for %s, %s as %s"
+	if m.System == Configured && m.Host != n.IP {
+		for _, id := range []string{o.Fleet.ownerOf(m.Host), n.Cluster + "/" + m.Running.Hostname} {
+			if _, exists := o.Fleet.Node(id); exists && id != n.ID() {
+				return fmt.Sprintf(is, describe(m.Running.Facts), n.Name, "runs at "+m.Host, id)
+			}
+		}
+	}
+	was, at := m.Known.Was(), cmp.Or(m.Known.Address, m.Record.Address)
+	if m.System != Configured && m.System != Maintenance && m.Known.Installed() != "" && was != "" && at != n.IP && o.Fleet.ownerOf(at) == was {
+		return fmt.Sprintf(is, describe(m.Known.Facts), n.Name, "was installed at "+at, was)
+	}
+	return ""
+}
+
+// describe returns the values by which a person recognises a machine.
+func describe(f identity.Facts) string {
+	var parts []string
+	for _, fact := range []struct{ name, value string }{{"serial", f.Serial}, {"board serial", f.BoardSerial}, {"UUID", f.UUID}} {
+		if fact.value != "" {
+			parts = append(parts, fact.name+" "+fact.value)
+		}
+	}
+	if len(parts) == 0 {
+		return "the MACs " + strings.Join(f.MACs, ", ")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// roleOf returns the role of a machine. Its own word is final. Without that, it is a control plane if
+// any source says so.
+func (o *Observer) roleOf(m *Machine) Role {
+	if m.System == Configured && m.Running.Role != "" {
+		return parseRole(m.Running.Role)
+	}
+	said := []Role{m.Role, o.plannedRole(m.Node), parseRole(m.Known.Role)}
+	if m.System == Unproven {
+		said = append(said, parseRole(m.Running.Role))
+	}
+	for _, role := range []Role{ControlPlane, Worker} {
+		if slices.Contains(said, role) {
+			return role
+		}
+	}
+	return UnknownRole
+}
+
+// plannedRole returns what the inventory says that a node is, by its machine config or else by its label.
+func (o *Observer) plannedRole(n inventory.Node) Role {
+	config, has := o.Config(n)
+	switch {
+	case has && config.ControlPlane():
+		return ControlPlane
+	case has:
+		return Worker
+	}
+	return parseRole(n.Labels[roleLabel])
+}
+
+// roles has the words for roles, without blanks, dashes and capitals.
+var roles = map[string]Role{
+	"controlplane": ControlPlane, "init": ControlPlane, "cp": ControlPlane, "master": ControlPlane, "worker": Worker,
+}
+
+var separators = strings.NewReplacer("-", "", "_", "", " ", "")
+
+func parseRole(text string) Role { return roles[separators.Replace(strings.ToLower(text))] }

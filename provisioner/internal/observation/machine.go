@@ -1,0 +1,192 @@
+// Package observation finds out what the machine behind a node is. It gathers what the inventory, the
+// state, the BMC, Talos and the cluster's own list of members say, and changes no machine. What it
+// cannot find out is a value of its own, and never stands for empty, worker or dead (I14).
+package observation
+
+import (
+	"errors"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Answer is the answer to a question that may have none.
+type Answer int
+
+// The answers.
+const (
+	Unknown Answer = iota
+	No
+	Yes
+)
+
+// System is what runs on a machine.
+type System int
+
+// The systems.
+const (
+	// Silent means that no Talos was found on it. It may run anything.
+	Silent System = iota
+	// Maintenance means that it waits for a machine config.
+	Maintenance
+	// Configured means that it runs a Talos of its cluster, which has proven to be on this machine.
+	Configured
+	// Unproven means that a configured Talos answers at one of its addresses, and does not prove on
+	// which machine it runs.
+	Unproven
+)
+
+// Role is what a machine is in its cluster.
+type Role string
+
+// The roles, in the words of Talos.
+const (
+	UnknownRole  Role = ""
+	Worker       Role = "worker"
+	ControlPlane Role = "controlplane"
+)
+
+// These errors say why a BMC has not reported anything.
+var (
+	ErrNoBMC    = errors.New("the inventory has no bmc.address for it")
+	ErrNotAsked = errors.New("its BMC was not asked")
+)
+
+// Machine is what is known about the machine behind a node at one moment.
+type Machine struct {
+	Node inventory.Node
+	// At is when the observation was complete.
+	At time.Time
+
+	// Known is what the state knows about the machine under any name, and Record what the last run
+	// stored about it. StateErr says why the state could not be read.
+	Known    machines.Found
+	Record   store.Node
+	StateErr error
+
+	// BMC is the answer of its BMC, if BMCErr is nil. Facts are the newest report of that BMC, which may be
+	// an earlier one.
+	BMC    bmc.Identity
+	BMCErr error
+	Facts  identity.Facts
+	// Conflict says why the machine may not be the node (I1). It is empty if all sources agree.
+	Conflict string
+
+	System System
+	// Host is where Talos answered. For a silent machine, it is the likeliest address, or "".
+	Host string
+	// Probe is the answer at Host without a certificate, and Running the answer with the cluster's.
+	Probe   talos.Observation
+	Running talos.Running
+	// Listed is whether the cluster lists a member with the node's name or address. The cluster is only
+	// asked about a machine that was not found otherwise.
+	Listed Answer
+	// Role is ControlPlane if any source says so.
+	Role Role
+
+	// Volumes are those on all disks. They are nil if they are unknown. Of a configured node, they are only
+	// read with Target.Loss, and VolumesErr says why that failed.
+	Volumes    []talos.Volume
+	VolumesErr error
+	// SystemDisk is the disk that has Talos. In maintenance, it is the one that the machine config selects,
+	// if any disk has a volume. It is empty if it is unknown.
+	SystemDisk string
+	// Etcd is only read with Target.Loss.
+	Etcd Etcd
+}
+
+// Powered reports whether the machine is switched on.
+func (m *Machine) Powered() Answer {
+	switch {
+	case m.BMCErr != nil:
+		return Unknown
+	case m.BMC.PowerState == bmc.Off:
+		return No
+	case m.BMC.PowerState == bmc.On:
+		return Yes
+	}
+	return Unknown
+}
+
+// RunsConfig reports whether a configured Talos answers for the machine.
+func (m *Machine) RunsConfig() bool { return m.System == Configured || m.System == Unproven }
+
+// Address returns where the node is asked, or "". A machine that runs as another node is not followed
+// there.
+func (m *Machine) Address() string {
+	if m.Conflict != "" || m.Node.IP != "" && m.System != Configured {
+		return m.Node.IP
+	}
+	return m.Host
+}
+
+// MayBeInUse reports whether nothing tells what a machine does that may be switched on.
+func (m *Machine) MayBeInUse() bool {
+	return m.System == Silent && m.Powered() != No && m.Known.Installed() == "" && !m.failedToBoot()
+}
+
+// failedToBoot reports whether the machine is on because a run switched it on, when it was known to be
+// unused, and has never answered since.
+func (m *Machine) failedToBoot() bool {
+	r := m.Record
+	return r.Attempts > 0 && !r.MayBeInUse && !r.SeenInMaintenance
+}
+
+// Member reports whether the node belongs to its cluster. It does unless it was removed, or the
+// inventory does not want it installed and everything confirms that it is not.
+func (m *Machine) Member() bool {
+	switch {
+	case m.RunsConfig():
+		return true
+	case !m.Known.Removed.IsZero():
+		return false
+	case m.Node.Install:
+		return true
+	}
+	return m.System != Maintenance && (m.Known.Installed() != "" || m.Listed != No)
+}
+
+// Note stores that the machines with a configured Talos are installed, whoever did that. The next time
+// they may be silent, or have another name or address (I2, I11). by is the run that has met them.
+func Note(s *store.Store, by string, observed ...*Machine) error {
+	known, err := machines.Load(s)
+	if err != nil {
+		return err
+	}
+	var changed []store.Machine
+	for _, m := range observed {
+		facts := m.Facts
+		if m.System == Configured && isEmpty(facts) {
+			facts = m.Running.Facts
+		}
+		// With a conflict, a Talos without proof may run on another machine.
+		if !m.RunsConfig() || isEmpty(facts) || m.Conflict != "" && m.System != Configured {
+			continue
+		}
+		stored := known.Find(m.Node, facts).Machine
+		next := stored
+		if next.ConfiguredBy == "" {
+			// It needs all facts, because the other boards of its chassis are other machines.
+			next.ConfiguredBy, next.Facts = by, facts
+		}
+		if m.Conflict == "" {
+			next.Address = m.Host
+		}
+		if m.System == Configured && m.Running.Role != "" {
+			next.Role = m.Running.Role
+		}
+		if next.ConfiguredBy != stored.ConfiguredBy || next.Address != stored.Address || next.Role != stored.Role {
+			changed = append(changed, next)
+		}
+	}
+	return s.SaveMachines(changed...)
+}
+
+func isEmpty(f identity.Facts) bool {
+	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && len(f.MACs) == 0
+}

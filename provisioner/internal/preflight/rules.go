@@ -1,0 +1,195 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+)
+
+const (
+	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual
+	powers     = Install | Reinstall | Reboot | Manual
+	wipes      = Reinstall | Wipe
+)
+
+// rules are all reasons to leave a machine alone. A rule returns what it has found and the remedy, or
+// nothing.
+var rules = []struct {
+	actions Action
+	code    Code
+	refuses func(request) (text, hint string)
+}{
+	{everything, CodeHeld, held},
+	{everything, CodeWrongMachine, conflict},
+	{powers, CodeBMC, silentBMC},
+
+	{Install, CodeInstalled, runsConfig},
+	{Install, CodeInstalled, installedBefore},
+	{Install, CodeInstalled, listedByCluster},
+	{Install, CodeInUse, mayBeInUse},
+
+	{Reinstall | Remove, CodeInstalled, anotherInstallation},
+	{Wipe, CodeWrongMachine, stillAnswers},
+	{Sweep | Configure, CodeInstalled, notInMaintenance},
+
+	{Remove, CodeUnreachable, silentButNotDead},
+	{Remove, CodeAlive, deadButAnswers},
+	{Remove, CodeWrongCluster, unproven},
+
+	{wipes | Remove, CodeSingleNode, onlyControlPlane},
+	{wipes | Remove, CodeEtcd, etcdNeedsIt},
+	{Reinstall, CodeEtcd, controlPlaneAbsent},
+	{Wipe, CodeEtcd, stillInEtcd},
+	{Remove, CodeEtcdTwo, leavesOneCopy},
+	{Bootstrap, CodeEtcd, etcdMayExist},
+
+	{Reinstall | Remove, CodeVolumes, volumesUnread},
+	{Reinstall | Remove | Configure, CodeVolumes, userVolumes},
+	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
+}
+
+const reinstallHint = "to wipe and install it anew, name it with --reinstall"
+
+func held(r request) (text, hint string) {
+	n, hold := r.Node, r.Known.Hold
+	switch {
+	case r.action == Manual && r.consent.Held:
+	case r.StateErr != nil:
+		return "cannot find out whether it is on hold: " + r.StateErr.Error(), "to go on without the state, run this command at a terminal without --yes, and confirm it"
+	case hold != nil && (r.action != Remove || !hold.Removed): // a removal holds the machine itself
+		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("when it may be worked on again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
+	}
+	return "", ""
+}
+
+func conflict(r request) (text, hint string) {
+	hint = "correct the serials, ip or bmc.address in the inventory, or the cabling"
+	if r.action == Manual {
+		hint += "; --address reaches a BMC without the inventory"
+	}
+	return r.Conflict, hint
+}
+
+func silentBMC(r request) (text, hint string) {
+	return when(r.BMCErr != nil, "its BMC does not say which machine it has: %v", r.BMCErr), "check the BMC's address, its network and its account"
+}
+
+func runsConfig(r request) (text, hint string) {
+	return when(r.RunsConfig(), "a configured Talos answers at %s", r.Host), reinstallHint
+}
+
+// installedBefore protects a machine that may be installing itself, or may be off with the data of a
+// cluster on its disk (I2, I11).
+func installedBefore(r request) (text, hint string) {
+	run, host := r.Known.Installed(), cmp.Or(r.Host, "any known address")
+	if run == "" || r.System != observation.Silent || r.consent.Begun {
+		return "", ""
+	}
+	if doubt := r.Known.Doubt(); doubt != "" {
+		return fmt.Sprintf("%s; run %s had installed it, and nothing answers at %s", doubt, run, host),
+			"if it still has its old disks, switch it on and wait until it answers; " + reinstallHint
+	}
+	if former := cmp.Or(r.Record.Address, r.Known.Address); former != "" && former != r.Host {
+		host += ", its address; it was at " + former + " before"
+	}
+	return fmt.Sprintf("run %s installed it, and it does not answer at %s", run, host), "switch it on and check its network; " + reinstallHint
+}
+
+func listedByCluster(r request) (text, hint string) {
+	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !r.consent.Begun,
+		"it is switched on and does not answer, and its cluster lists a member with its name or address"), "check the network between here and the node; " + reinstallHint
+}
+
+func mayBeInUse(r request) (text, hint string) {
+	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "it is switched on, no Talos answers, and the state does not know what it runs: it may be in use"),
+		fmt.Sprintf("see what it runs; if it is to be installed, run provision --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
+}
+
+func anotherInstallation(r request) (text, hint string) {
+	return when(r.RunsConfig() && r.Running.SystemVolume != r.consent.Installation, "the installation that runs at %s is not the one that was to be wiped", r.Host),
+		"see what it runs; to wipe this installation too, give the command again"
+}
+
+// stillAnswers finds a BMC at the wrong address when nothing else could. The machine that asks for its
+// script runs no Talos.
+func stillAnswers(r request) (text, hint string) {
+	return when(r.System == observation.Configured || r.System == observation.Unproven && r.Host == r.Node.IP,
+			"a configured Talos still answers at %s, so the BMC at %s has restarted another machine, which was not wiped", r.Host, r.Node.BMC.Address),
+		"correct bmc.address or ip in the inventory"
+}
+
+func notInMaintenance(r request) (text, hint string) {
+	return when(r.System != observation.Maintenance, "it does not answer in maintenance at %s", r.Host), "look at the server's console, and run again"
+}
+
+func silentButNotDead(r request) (text, hint string) {
+	return when(r.System == observation.Silent && !r.consent.Dead && !r.consent.Begun, "nothing answers at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
+		"look at its console and its network; if it will never come back, use --dead"
+}
+
+func deadButAnswers(r request) (text, hint string) {
+	return when(r.System != observation.Silent && r.consent.Dead && !r.consent.Begun, "the node is not dead: its Talos API answers at %s", r.Host),
+		"leave out --dead: a node that is alive leaves the cluster by itself, and no data is lost"
+}
+
+func unproven(r request) (text, hint string) {
+	if r.Running.Reached {
+		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host), "give the node its uuid or mac in the inventory"
+	}
+	return when(r.System == observation.Unproven, "a node answers, but we cannot log in: %v", r.Running.Err), "correct its address in the inventory, or the talosconfig of its cluster"
+}
+
+const dataLossHint = "bring the other control planes back first; --accept-data-loss reinstalls it all the same, and may lose the cluster's data for good"
+
+// guardsEtcd reports whether etcd may lose a member that it needs. No flag lifts this for a removal,
+// because the node does not come back.
+func (r request) guardsEtcd() bool {
+	return r.Role == observation.ControlPlane && r.System != observation.Maintenance && r.Etcd.Member != observation.No && (r.action == Remove || !r.consent.DataLoss) ||
+		r.action == Remove && r.Etcd.Member == observation.Yes
+}
+
+func onlyControlPlane(r request) (text, hint string) {
+	if hint = dataLossHint; r.action == Remove {
+		hint = "add another control plane first: the cluster would end with its last one"
+	}
+	return when(r.guardsEtcd() && r.Etcd.Last, "it is the only control plane, and the cluster's data is on it alone"), hint
+}
+
+func etcdNeedsIt(r request) (text, hint string) {
+	if !r.guardsEtcd() || r.Etcd.Last || r.Etcd.Member == observation.Yes && len(r.Etcd.Findings) == 0 {
+		return "", ""
+	}
+	against := make([]string, 0, len(r.Etcd.Findings))
+	for _, f := range r.Etcd.Findings {
+		against = append(against, strings.TrimSpace(f.Node+" "+f.Text))
+	}
+	return cmp.Or(strings.Join(against, "; "), "etcd was not asked"), dataLossHint
+}
+
+func controlPlaneAbsent(r request) (text, hint string) {
+	return when(r.guardsEtcd() && len(r.Etcd.Absent) > 0, "these control planes are not members of etcd: %s", strings.Join(r.Etcd.Absent, ", ")), dataLossHint
+}
+
+func stillInEtcd(r request) (text, hint string) {
+	return when(r.guardsEtcd() && r.Etcd.Member == observation.Yes, "it is still a member of etcd"), "name it with --reinstall again, which takes it out first"
+}
+
+func leavesOneCopy(r request) (text, hint string) {
+	return when(r.Etcd.Member == observation.Yes && r.Etcd.Left == 1 && !r.consent.DataLoss, "etcd has two members: without this one, only one copy of the cluster's data remains"),
+		"add a third control plane first, or use --accept-data-loss to accept that only one copy remains"
+}
+
+func etcdMayExist(r request) (text, hint string) {
+	return when(r.System != observation.Configured || r.Role != observation.ControlPlane || r.Etcd.Empty != observation.Yes,
+		"it is not proven that this control plane and all others wait for a bootstrap"), "see that every control plane answers, and run again"
+}
+
+// when returns a text if a condition holds, and otherwise "".
+func when(condition bool, format string, args ...any) string {
+	if !condition {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
