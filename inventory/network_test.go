@@ -112,12 +112,44 @@ func TestNetworksThatCannotWorkAreReported(t *testing.T) {
 		{"kernelArgs: bond=bond0:a,b:mode=4", inventory.RuleBond},
 		{"bond: {members: [a]}\nip: null", inventory.RuleBondUnused},
 		{"vip: 10.40.0.11", inventory.RuleVIPTaken},
+		{"vip: 10.40.0.0", inventory.RuleVIPTaken},
+		{"vip: 10.40.0.255", inventory.RuleVIPTaken},
 		{"mtu: 90", inventory.RuleInvalid},
 		{"ip: 10.40.0.11/x", inventory.RuleInvalid},
 		{"installDisk: sda", inventory.RuleInvalid},
 	} {
 		if _, rules := inRack(t, tc.file); len(rules) > 1 || append(rules, "")[0] != tc.want {
 			t.Errorf("%q gives %v, want %q", tc.file, rules, tc.want)
+		}
+	}
+}
+
+func TestVirtualIPsAndCardsHaveOneOwner(t *testing.T) {
+	t.Parallel()
+	const card = "0c:c4:7a:5e:10:20"
+	for _, tc := range []struct {
+		first, second string
+		want          inventory.Rule
+	}{
+		{"vip: 10.40.0.10", "vip: 10.40.0.10", ""},
+		{"vip: 10.40.0.10", "vip: 10.40.0.10, cluster: other", inventory.RuleVIPTaken},
+		{"vip: 10.40.0.12", "cluster: other", inventory.RuleVIPTaken},
+		{"interface: eno1", "interface: eno1", ""},
+		{"interface: " + card, "interface: " + card, inventory.RuleSameMAC},
+		{"bond: {members: [a, " + card + "]}", "bond: {members: [a, 0c:c4:7a:5e:10:22]}", ""},
+		{"bond: {members: [a, " + card + "]}", "bond: {members: [b, 0C-C4-7A-5E-10-20]}", inventory.RuleSameMAC},
+	} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{
+			"_defaults.yaml": "cluster: c", "a.yaml": "{ip: 10.40.0.11/24, " + tc.first + "}", "b.yaml": "{ip: 10.40.0.12/24, " + tc.second + "}",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, findings, err := inventory.Load(dir)
+		if err != nil || (len(findings) == 0) != (tc.want == "") || slices.ContainsFunc(findings, func(f inventory.Finding) bool { return f.Rule != tc.want }) {
+			t.Errorf("%+v: %v\n%s", tc, err, findings)
 		}
 	}
 }

@@ -156,7 +156,7 @@ var ruleInfos = []RuleInfo{
 	{RuleVLANNowhere, Error, "A node with Talos 1.9 has a vlan, and interface is not the name of a card."},
 	{RuleBond, Error, "A bond has no members, has a card twice, is described twice, or has a bond= that Talos cannot read."},
 	{RuleBondUnused, Warning, "A node has a bond without an ip and boots without the bond."},
-	{RuleVIPTaken, Error, "vip is the address of a node or of the gateway."},
+	{RuleVIPTaken, Error, "vip is the address of a node, of the gateway or of another cluster, or the first or last one of its network."},
 	{RuleNoRoute, Warning, "A node to install has a fixed address and no route, so it cannot pull its installer from another network."},
 	{RuleCardRenamed, Warning, "A card has a name like eth0 only while the node boots from the network, because the schematic lacks net.ifnames=0."},
 	{RuleUnidentified, Error, "A node to install has nothing that identifies its machine."},

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/inventory/internal/network"
 )
 
 // networkRules check the model of a node's network.
@@ -63,12 +65,41 @@ func bondFits(n Node, w Network) Findings {
 func vipFits(n Node, w Network) Findings {
 	switch {
 	case !w.VIP.IsValid():
-	case w.VIP == w.Address.Addr():
-		return n.report(RuleVIPTaken, "ip", "give the node or vip another address", "%s has the virtual IP %s as its own address", n.Name, n.VIP)
 	case w.VIP == w.Gateway:
 		return n.report(RuleVIPTaken, "vip", "choose an address that no machine has", "the virtual IP %s is the address of the gateway", n.VIP)
+	case w.Address.Addr().Is4() && w.Address.Bits() < 31 && (w.VIP == w.Address.Masked().Addr() || w.VIP == broadcast(w.Address)):
+		return n.report(RuleVIPTaken, "vip", "choose an address between them", "the virtual IP %s is the first or the last address of the network %s", n.VIP, w.Address.Masked())
 	}
 	return nil
+}
+
+// vipsFree reports a virtual IP that a node or another cluster has too.
+func vipsFree(nodes []Node) Findings {
+	var findings Findings
+	owners := map[string]Node{}
+	for _, n := range nodes {
+		vip := canonicalIP(n.VIP)
+		switch owner, taken := owners[vip]; {
+		case vip == "":
+		case !taken:
+			owners[vip] = n
+		case owner.Cluster != n.Cluster:
+			findings = append(findings, n.report(RuleVIPTaken, "vip", "give each cluster its own",
+				"the virtual IP %s of the cluster %s is also that of %s (%s)", n.VIP, n.Cluster, owner.Cluster, owner.Origin("vip"))...)
+		}
+	}
+	for _, n := range nodes {
+		if owner, taken := owners[canonicalIP(n.IP)]; taken {
+			findings = append(findings, n.report(RuleVIPTaken, "ip", "give the node or vip another address",
+				"%s has the virtual IP %s (%s) as its own address", n.Name, n.IP, owner.Origin("vip"))...)
+		}
+	}
+	return once(findings)
+}
+
+// cardMACs returns the MACs among cards that are given by their name or their MAC.
+func cardMACs(cards ...string) []string {
+	return mapped(cards, func(card string) string { return network.Card(card).MAC() })
 }
 
 // routeGiven leaves a node with a machine config to the check of that config, which may have routes
