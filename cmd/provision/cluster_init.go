@@ -123,6 +123,12 @@ func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.C
 
 // askLayout has the questions answered, and sets the endpoint that follows from the answers.
 func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlags, configs *layout.Configs, given *pflag.FlagSet) (*clusterAnswers, error) {
+	for _, q := range clusterQuestions {
+		// It usually is a variable that a script has not set, and would remove a value or choose another disk.
+		if flag := given.Lookup(q.flag); flag.Changed && strings.TrimSpace(flag.Value.String()) == "" {
+			return nil, usageError("--%s is empty: give a value, or leave the flag out", q.flag)
+		}
+	}
 	if _, err := s.tree.Select(inventory.Selection{Cluster: name}); err != nil {
 		return nil, fmt.Errorf("%w; `provision inventory discover` writes the files of new nodes", err)
 	}
@@ -134,6 +140,7 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 		Layout: layout.New(s.tree, name, records), site: layout.Site{Subnets: s.config.DHCP.Subnets},
 		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag),
 	}
+	c.SetImage(f.talos, f.schematic)
 	for _, prefixes := range ports() {
 		for _, p := range prefixes {
 			c.site.Host = append(c.site.Host, p.Addr())
@@ -185,11 +192,29 @@ func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *la
 	if result.InventoryFiles, err = writeNodeFiles(dir, changes); err != nil {
 		return err
 	}
+	if err := s.reviewConfigs(c); err != nil {
+		return err
+	}
 	if s.asJSON {
 		return s.printJSON(result)
 	}
 	result.printFiles(s.out)
 	return result.printLayout(s.out, c, s.flags)
+}
+
+// reviewConfigs prints what the next run would find in the written configs, such as a missing route.
+// Nodes without a disk are told of separately.
+func (s *session) reviewConfigs(c *clusterAnswers) error {
+	tree, _, err := s.readInventory(s.config)
+	if err != nil {
+		return err
+	}
+	open := layout.Names(c.withoutDisk())
+	findings, err := s.checkMachineConfigs(s.config, slices.DeleteFunc(tree.Nodes, func(n inventory.Node) bool {
+		return n.Cluster != c.Name || !n.Install || slices.Contains(open, n.Name)
+	}))
+	s.printFindings(findings)
+	return err
 }
 
 func (s *session) generate(cluster machineconfig.Cluster) (files machineconfig.Files, err error) {

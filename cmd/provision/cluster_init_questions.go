@@ -76,6 +76,9 @@ var clusterQuestions = []question[clusterAnswers]{
 	{
 		flag: "bond-members", help: "cards of the bond, such as ens1f0,ens1f1 (default: the two cards with a cable)",
 		set: func(c *clusterAnswers, answer string) error {
+			if answer == noneAnswer {
+				return errors.New("a bond needs cards: to remove it, give --bond none")
+			}
 			c.bondMembers = strings.Fields(strings.ReplaceAll(answer, ",", " "))
 			return c.bond((*layout.Node).IsPending, cmp.Or(c.Bond().Mode, "802.3ad"))
 		},
@@ -181,8 +184,10 @@ func (c *clusterAnswers) finish() error {
 			return err
 		}
 	}
-	if !c.pool.Network.IsValid() {
-		return nil
+	if c.pool.Network.IsValid() {
+		if err := c.Assign(c.pool, c.site); err != nil {
+			return err
+		}
 	}
-	return c.Assign(c.pool, c.site)
+	return c.CheckVIP()
 }

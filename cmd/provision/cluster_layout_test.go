@@ -193,6 +193,10 @@ func TestClusterInitWritesNothingForAnAnswerThatCannotWork(t *testing.T) {
 		"--vip 192.0.2.1":                            "--vip",
 		"--vlan 5000":                                "5000",
 		"--bond fast":                                "fast",
+		"--bond-members eno2,eno9":                   "no card eno9",
+		"--bond-members 02:00:00:00:01:02":           "n-2 has no card",
+		"--bond-members none":                        "--bond none",
+		"--vip 192.0.2.255":                          "last address",
 		"--install-disk /dev/vda":                    "/dev/sda, /dev/sdb",
 	} {
 		s.changesNothing(plainAnswers+" "+args, exitUsage, says)
@@ -216,5 +220,45 @@ func TestClusterInitKeepsEditsAndNeverMakesOtherKeys(t *testing.T) {
 	s.init("--secrets "+s.path("secrets.yaml")).says(t, exitDone)
 	if textOf(t, s.path("configs/prod/controlplane.yaml")) != textOf(t, s.path("controlplane.yaml")) {
 		t.Error("the clone got another config from the same secrets")
+	}
+}
+
+func TestASecondClusterInitRefusesWhatDoesNotFitTheFirst(t *testing.T) {
+	t.Parallel()
+	s := newBootedSite(t)
+	s.init(plainAnswers+" --install-disk /dev/sda --bond-members eno1 --bond-members eno2").says(t, exitDone, "bond of eno1 eno2")
+	for args, says := range map[string]string{
+		"--addresses 198.51.100.11-198.51.100.19/24 --gateway 198.51.100.1": "192.0.2.10 is not in the network 198.51.100.0/24",
+		"--vip 198.51.100.10": "198.51.100.10 is not in the network 192.0.2.0/24",
+		"--vip=":              "empty",
+		"--bond=":             "empty",
+		"--install-disk=":     "empty",
+	} {
+		s.changesNothing(args, exitUsage, says)
+	}
+	s.init("--gateway none").says(t, exitDone, "no route")
+}
+
+func TestClusterInitLeavesAValidInventoryWithPrefixesSparesAndAnotherVersion(t *testing.T) {
+	t.Parallel()
+	s := newBootedSite(t)
+	s.put("nodes/prod/n-1.yaml", "install: true\nserial: S1001\nip: 192.0.2.5/28\n")
+	s.put("nodes/prod/n-4.yaml", "serial: S1004\n")
+	s.changesNothing(plainAnswers, exitUsage, "n-4 cannot be a control plane")
+	s.init("--control-planes n-1 --addresses 192.0.2.20-192.0.2.30/26 --talos-version v1.13.9").says(t, exitDone)
+	s.changesNothing("", exitDone, "up to date")
+	provision(t, "inventory", "validate", "--strict", "--config", s.path("provision.yaml")).says(t, exitDone)
+	tree, _, err := inventory.Load(s.path("nodes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := make([]string, len(tree.Nodes))
+	for i, n := range tree.Nodes {
+		w, _ := n.Network()
+		got[i] = fmt.Sprintf("%s %s %t", w.Address, n.TalosVersion, n.MachineConfig != "")
+	}
+	want := []string{"192.0.2.20/26 v1.13.9 true", "192.0.2.21/26 v1.13.9 true", "192.0.2.22/26 v1.13.9 true", "invalid Prefix v1.13.9 false"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the nodes (-want +got):\n%s", diff)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// limit is the kind of a flag that says which machines a command works on, or how far.
+// limit is the kind of a flag that says which machines or cards a command works on, or how far.
 type limit struct {
 	list     bool // its values add up; otherwise it takes one
 	optional bool // it selects no nodes, and the empty value means its default
@@ -19,8 +19,8 @@ type limit struct {
 // limitingFlags must not lose a value, because the command would do more than was asked (I16).
 var limitingFlags = map[string]limit{
 	"node": {list: true}, "exclude": {list: true}, "selector": {list: true},
-	"reinstall": {list: true}, "canary": {list: true}, "control-planes": {list: true},
-	"cluster": {}, "until": {optional: true}, "system": {optional: true},
+	"reinstall": {list: true}, "canary": {list: true}, "control-planes": {list: true}, "bond-members": {list: true},
+	"cluster": {}, "until": {optional: true}, "system": {optional: true}, "bmc": {optional: true},
 }
 
 // limitingValue is the value of one of the limitingFlags.

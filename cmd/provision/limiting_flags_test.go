@@ -36,16 +36,17 @@ func TestI16AnEmptyOrContradictedLimitIsAnError(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	for line, says := range map[string]string{
-		"bmc|power|on|--yes|--node|":              "empty",
-		"bmc|power|on|-l| |--yes":                 "empty",
-		"--yes|--node|node-01|--node|":            "empty",
-		"--yes|--exclude|,":                       "empty",
-		"plan|--reinstall|":                       "empty",
-		"upgrade|--canary|":                       "empty",
-		"release|":                                "empty",
-		"hold||--reason|x":                        "empty",
-		"--yes|--cluster|other":                   `"other"`,
-		"--yes|--until|maintenance|--until|ready": `"maintenance"`,
+		"bmc|power|on|--yes|--node|":   "empty",
+		"bmc|power|on|-l| |--yes":      "empty",
+		"--yes|--node|node-01|--node|": "empty",
+		"--yes|--exclude|,":            "empty",
+		"plan|--reinstall|":            "empty",
+		"upgrade|--canary|":            "empty",
+		"release|":                     "empty",
+		"hold||--reason|x":             "empty",
+		"inventory|discover|--bmc|127.0.0.1:1|--bmc|127.0.0.1:2": "give it once",
+		"--yes|--cluster|other":                                  `"other"`,
+		"--yes|--until|maintenance|--until|ready":                `"maintenance"`,
 	} {
 		provision(t, append(strings.Split(line, "|"), "--config", f.ConfigFile(), "--cluster", "demo")...).says(t, exitUsage, says)
 	}

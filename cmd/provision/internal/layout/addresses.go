@@ -198,3 +198,15 @@ func (l *Layout) SetVIP(text string, p Pool, site Site) error {
 	}
 	return nil
 }
+
+// CheckVIP returns an error if a new control plane could not have the virtual IP, which may stem from
+// earlier answers. No node would find the Kubernetes API there.
+func (l *Layout) CheckVIP() error {
+	for _, n := range l.Where((*Node).IsControlPlane) {
+		network := networkAround(n.IP, n.Netmask)
+		if n.IsPending() && n.VIP != "" && network.IsValid() && !network.IsSingleIP() && !network.Contains(address(n.VIP)) {
+			return fmt.Errorf("the virtual IP %s is not in the network %s of %s: give --vip with a free address there, or with none", n.VIP, network, n.Name)
+		}
+	}
+	return nil
+}

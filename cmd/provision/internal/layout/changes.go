@@ -25,16 +25,37 @@ type key struct {
 
 // keys join the items of a list with spaces. No value contains one.
 var keys = []key{
-	{"ip", false, func(n inventory.Node) string { return n.IP }},
+	{"ip", false, writtenIP},
 	{"installDisk", false, func(n inventory.Node) string { return n.InstallDisk }},
 	{"labels." + RoleLabel, false, func(n inventory.Node) string { return n.Labels[RoleLabel] }},
 	{"bond.mode", false, func(n inventory.Node) string { return n.Bond.Mode }},
 	{"bond.members", false, func(n inventory.Node) string { return strings.Join(n.Bond.Members, " ") }},
-	{"netmask", true, func(n inventory.Node) string { return n.Netmask }},
+	{"netmask", true, writtenNetmask},
 	{"gateway", true, func(n inventory.Node) string { return n.Gateway }},
 	{"vlan", true, func(n inventory.Node) string { return n.VLAN }},
 	{"mtu", true, func(n inventory.Node) string { return n.MTU }},
 	{"vip", true, func(n inventory.Node) string { return n.VIP }},
+	{"talosVersion", true, func(n inventory.Node) string { return n.TalosVersion }},
+	{"schematicID", true, func(n inventory.Node) string { return n.SchematicID }},
+}
+
+// hasPrefix reports whether the node's ip is written with a prefix length, which overrules netmask.
+func hasPrefix(n inventory.Node) bool {
+	return n.Origin("ip").File != "" && n.Origin("ip") == n.Origin("netmask")
+}
+
+func writtenIP(n inventory.Node) string {
+	if hasPrefix(n) {
+		return fmt.Sprintf("%s/%d", n.IP, networkAround(n.IP, n.Netmask).Bits())
+	}
+	return n.IP
+}
+
+func writtenNetmask(n inventory.Node) string {
+	if hasPrefix(n) {
+		return ""
+	}
+	return n.Netmask
 }
 
 // editor collects the fields to set in each file of the inventory.
@@ -139,14 +160,20 @@ func RelativePath(folder, target string) (string, error) {
 }
 
 // useConfigs lets the nodes use the generated configs. The generated patch goes before those that a
-// node has, so that these have the last word.
+// node has, so that these have the last word. A spare gets none, because they would lack its disk.
 func (e *editor) useConfigs(configs string) error {
+	if slices.ContainsFunc(e.Nodes, (*Node).isSpare) {
+		e.defaults = ""
+	}
 	in := func(file string) References { return ReferencesIn(filepath.Join(e.dir, file), configs) }
 	for _, n := range e.Nodes {
 		if from := n.Origin("machineConfig"); n.MachineConfig != "" {
 			if n.MachineConfig != in(from.File).MachineConfig {
 				return fmt.Errorf("%w: %s gives %s another machineConfig than those in %s: name its folder with --out if this command wrote it, or remove that line", ErrRefused, from, n.Name, configs)
 			}
+			continue
+		}
+		if n.isSpare() {
 			continue
 		}
 		file := e.fileFor(n, "machineConfig")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -81,6 +82,9 @@ func (n *Node) SetBond(mode string, members []string) error {
 		n.Bond = inventory.Bond{}
 		return nil
 	}
+	if err := n.hasCards(members); err != nil {
+		return err
+	}
 	if len(members) == 0 {
 		members = n.Bond.Members
 	}
@@ -99,6 +103,21 @@ func (n *Node) SetBond(mode string, members []string) error {
 		}
 	}
 	n.Bond = inventory.Bond{Mode: mode, Members: members}
+	return nil
+}
+
+// hasCards compares names and MACs with the reported cards. A run would only warn of one wrong member,
+// and install the node with half of its bond.
+func (n *Node) hasCards(wanted []string) error {
+	if n.Hardware == nil || len(n.Hardware.Cards) == 0 {
+		return nil
+	}
+	for _, card := range wanted {
+		mac := identity.NormalizeMAC(strings.TrimPrefix(card, "enx"))
+		if !slices.ContainsFunc(n.Hardware.Cards, func(c store.Card) bool { return c.Name == card || mac != "" && c.MAC == mac }) {
+			return fmt.Errorf("%s has no card %s: `provision describe %[1]s` shows its cards", n.Name, card)
+		}
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@
 package layout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -65,6 +66,9 @@ func (n *Node) IsControlPlane() bool { return n.Role() == ControlPlane }
 // IsPending reports whether the next run would install the node.
 func (n *Node) IsPending() bool { return n.Install && !n.Installed }
 
+// isSpare reports whether the node is neither a member of the cluster nor about to become one.
+func (n *Node) isSpare() bool { return !n.Install && !n.Installed && n.IP == "" }
+
 // Where returns the nodes that meet a condition.
 func (l *Layout) Where(meets func(*Node) bool) []*Node {
 	return slices.DeleteFunc(slices.Clone(l.Nodes), func(n *Node) bool { return !meets(n) })
@@ -116,10 +120,20 @@ func (l *Layout) SetControlPlanes(hostlist string) error {
 		maps.Copy(labels, n.Labels)
 		n.Labels, labels[RoleLabel] = labels, Worker
 		if slices.ContainsFunc(chosen, func(c inventory.Node) bool { return c.Name == n.Name }) {
+			if n.isSpare() && n.before.Labels[RoleLabel] != ControlPlane {
+				return fmt.Errorf("%s cannot be a control plane, because no run would install it: write `install: true` into %s, or choose another node", n.Name, n.File)
+			}
 			labels[RoleLabel] = ControlPlane
 		}
 	}
 	return nil
+}
+
+// SetImage gives the nodes that do not run yet a version of Talos and a schematic. "" keeps theirs.
+func (l *Layout) SetImage(version, schematic string) {
+	for _, n := range l.Where(func(n *Node) bool { return n.IsPending() || n.isSpare() }) {
+		n.TalosVersion, n.SchematicID = cmp.Or(version, n.TalosVersion), cmp.Or(schematic, n.SchematicID)
+	}
 }
 
 // Endpoint returns the URL of the Kubernetes API at the virtual IP, or else at the first control
