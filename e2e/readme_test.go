@@ -102,7 +102,10 @@ func TestTheReadmeTakesARackToReady(t *testing.T) {
 			commands := readmeCommands(t, r.bond)
 			lab.Run(t, nil, func(l *lab.Lab) {
 				f := r.start(t, l)
-				for _, command := range commands {
+				if shown := l.Type(commands[0], commandTime, newUser); strings.Count(shown, "sudo") != 1 || strings.Contains(shown, "not ready") {
+					t.Error("init must say once that a run needs sudo, and find the host ready")
+				}
+				for _, command := range commands[1:] {
 					l.Type(command, commandTime, newUser)
 				}
 				r.checkMachines(t, f)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -72,4 +73,12 @@ func TestI16AProposedCommandKeepsTheLimitsAndNoPermission(t *testing.T) {
 			t.Errorf("%q means %+v", line, a.flags)
 		}
 	}
+}
+
+func TestI16AFailedRunProposesItselfWithItsLimits(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Config{Nodes: 2})
+	writeFile(t, filepath.Join(folderOf(f), "bmc-password"), "wrong")
+	limits := "--cluster demo --node node-02 --until maintenance --config " + f.ConfigFile()
+	provision(t, strings.Fields(limits+" --yes")...).says(t, exitFailed, "try again: provision "+limits+"\n")
 }

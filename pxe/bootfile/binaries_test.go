@@ -1,6 +1,8 @@
 package bootfile_test
 
 import (
+	"errors"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -52,5 +54,19 @@ func TestTheTableCannotBeChanged(t *testing.T) {
 	bootfile.Files(bootfile.SNPOnly)[0] = "evil.efi"
 	if got := bootfile.Files(bootfile.SNPOnly)[0]; got != bootfile.SNPOnly {
 		t.Errorf("it is %s now", got)
+	}
+}
+
+func TestRedHatsFilesAreFoundUnderTheNamesThatMachinesAskFor(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, file := range map[string]string{bootfile.SNPOnly: "ipxe-snponly-x86_64.efi", bootfile.ARM64: "arm64-efi/snponly.efi"} {
+		target := filepath.Join(dir, file)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(target), 0o700), os.WriteFile(target, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got := bootfile.Find(dir, name); got != file {
+			t.Errorf("%s is served by %q, want %s", name, got, file)
+		}
 	}
 }
