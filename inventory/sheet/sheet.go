@@ -140,10 +140,17 @@ func bestReading(text string) (rows []record, heading int, columns []string) {
 	return rows, heading, columns
 }
 
-// records returns the rows that are not empty. If a row cannot be read, it is the last one.
+// records returns the rows that are not empty. If a row cannot be read, it is the last one. A quote
+// inside of a cell is text, as in 19". One that begins a cell must be closed at its end (RFC 4180,
+// section 2), or else the cell would swallow its neighbours, and passwords among them.
 func records(text string, separator rune) []record {
 	reader := csv.NewReader(strings.NewReader(text))
 	reader.Comma, reader.FieldsPerRecord, reader.LazyQuotes = separator, -1, true
+	closed := regexp.MustCompile(`^"(?:[^"]|"")*"(?:` + regexp.QuoteMeta(string(separator)) + `|\r?\n|\r?$)`)
+	starts := []int{0} // of the lines
+	for line := range strings.Lines(text) {
+		starts = append(starts, starts[len(starts)-1]+len(line))
+	}
 	var all []record
 	for {
 		cells, err := reader.Read()
@@ -152,6 +159,12 @@ func records(text string, separator rune) []record {
 		}
 		if err != nil {
 			return append(all, record{broken: err})
+		}
+		for i := range cells {
+			line, column := reader.FieldPos(i)
+			if rest := text[min(starts[line-1]+column-1, len(text)):]; strings.HasPrefix(rest, `"`) && !closed.MatchString(rest) {
+				return append(all, record{cells: cells, broken: fmt.Errorf("line %d: a cell begins with a quote, and does not end with one", line)})
+			}
 		}
 		if line, _ := reader.FieldPos(0); slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) != "" }) {
 			all = append(all, record{line: line, cells: cells})
@@ -174,6 +187,9 @@ func (r record) machine(columns []string) (Row, error) {
 		value := strings.TrimFunc(cell, func(c rune) bool { return unicode.IsSpace(c) || !unicode.IsPrint(c) })
 		if nothing[strings.ToLower(value)] {
 			continue
+		}
+		if strings.Contains(value, "\n") { // two stray quotes can enclose other rows
+			return row, fmt.Errorf("%s has several lines: correct the quotes there, or write it on one line", columns[i])
 		}
 		if rounded.MatchString(value) {
 			return row, fmt.Errorf("%s is %q: the spreadsheet has rounded it; make the column one of text, enter the value again, and save", columns[i], value)

@@ -65,6 +65,31 @@ func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 	}
 }
 
+func TestAQuoteThatIsNotClosedIsRefusedWithItsLine(t *testing.T) {
+	t.Parallel()
+	const headings = "name,serial,rack,password\n"
+	for text, want := range map[string]string{
+		headings + "a,A,\"r1,hunter2\nb,B,r2,hunter3\n":                 "line 2: ",
+		headings + "a,A,\"r1,hunter2\nb,B,\"r2,hunter3\n":               "line 2: ",
+		headings + "a,A,\"r1,hunter2\nb,B,r2\",hunter3\n":               "line 2: ",
+		headings + "a,A,r1,\"two\r\nlines\"\r\n\r\nb,B,\"r2,hunter3":    "line 5: ",
+		headings + "a,A,r1,\"hunter2\nb,B,r2,hunter3\n":                 "line 2: ",
+		"name;serial;\"rack;password\na;A;r1;hunter2\nb;B;r2;hunter3\n": "line 1: ",
+	} {
+		if table, err := Read([]byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%q: %v, error %v, want %q", text, table.Rows, err, want)
+		}
+	}
+}
+
+func TestQuotesInsideOfACellAreText(t *testing.T) {
+	t.Parallel()
+	table, err := Read([]byte("name,rack,notes\r\na,19\" left,\"two\r\nlines\"\r\nb,\"19\"\", right\",\"\""))
+	if err != nil || len(table.Rows) != 2 || table.Rows[0].Values["labels.rack"] != `19" left` || table.Rows[1].Values["labels.rack"] != `19", right` {
+		t.Errorf("%v, error %v", table.Rows, err)
+	}
+}
+
 // Passwords are never read. A finding names only the column.
 func TestPasswordsStayInTheTable(t *testing.T) {
 	t.Parallel()
