@@ -178,10 +178,11 @@ func (c *Client) clear(ctx context.Context, m *machine, sys *systemDocument) err
 	if err != nil || now.cleared() {
 		return err
 	}
+	mode := m.vendor.modeFor(c.mode)
 	_, err = c.changeFrom(ctx, m, sys, change{
-		mode:   c.mode,
+		mode:   mode,
 		kept:   func(now BootOverride) bool { return now.cleared() || strings.EqualFold(now.Target, targetHdd) },
-		bodies: func(boot bootDocument, full bool) []bootBody { return clearBodies(m.vendor, boot, c.mode, full) },
+		bodies: func(boot bootDocument, full bool) []bootBody { return clearBodies(m.vendor, boot, mode, full) },
 	})
 	return err
 }

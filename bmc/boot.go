@@ -1,6 +1,7 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,8 +150,9 @@ func clearBodies(v vendor, boot bootDocument, mode string, full bool) []bootBody
 
 // modes returns the boot modes to name in a PATCH, best first. "" means none. Some BMCs start a job
 // for every mode that is named. For them, a mode that is right already is only named if they demand
-// it.
+// it. Without a mode, the machine keeps the one that it shows.
 func (v vendor) modes(boot bootDocument, mode string, full bool) []string {
+	mode = cmp.Or(mode, value(boot.Mode))
 	right := strings.EqualFold(value(boot.Mode), mode)
 	mode = spelled(boot.Modes, mode)
 	switch {
@@ -164,7 +166,7 @@ func (v vendor) modes(boot bootDocument, mode string, full bool) []string {
 
 // notKept says what the BMC shows instead.
 func notKept(now BootOverride, mode string, modeRefused error) error {
-	if now.Armed() && now.Mode != "" && !strings.EqualFold(now.Mode, mode) {
+	if now.Armed() && otherMode(now.Mode, mode) {
 		err := fmt.Errorf("%w: it shows %s, and its boot mode cannot be changed to %s here", ErrOverrideNotKept, now, mode)
 		if modeRefused != nil {
 			err = fmt.Errorf("%w: %w", err, modeRefused)

@@ -25,7 +25,7 @@ type Client struct {
 	*account // shared with other clients of a Pool
 
 	cfg      Config
-	mode     string // Redfish name of the boot mode
+	mode     string // Redfish name of the boot mode; "" if none is asked for
 	boot     BootKind
 	endpoint string
 	log      *slog.Logger

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stmcginnis/gofish/schemas"
-
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -37,7 +35,8 @@ type Config struct {
 	// System names the ComputerSystem by Id or by URI, for BMCs with several. If it is empty,
 	// Expected decides, and then what the systems can do.
 	System string
-	// BootMode is "uefi" (also when empty) or "legacy".
+	// BootMode is "uefi" or "legacy". Empty means uefi, except where the mode of an override is the
+	// BIOS setting itself (Dell). Such a machine keeps its mode: see Identity.ModeChange.
 	BootMode string
 	// Boot is the default for Arm. Empty means BootPXE.
 	Boot BootKind
@@ -131,15 +130,4 @@ func parseAddress(address string) (*url.URL, error) {
 		return nil, errors.New("the BMC address has no host; write bmc.address as https://host[:port]")
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
-}
-
-// parseBootMode returns the Redfish name of a boot mode.
-func parseBootMode(mode string) (string, error) {
-	switch strings.ToLower(strings.TrimSpace(mode)) {
-	case "", "uefi", "efi":
-		return string(schemas.UEFIBootSourceOverrideMode), nil
-	case "legacy", "bios":
-		return string(schemas.LegacyBootSourceOverrideMode), nil
-	}
-	return "", fmt.Errorf("the boot mode %q is unknown; write bmc.bootMode as uefi or legacy", mode)
 }

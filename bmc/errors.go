@@ -77,6 +77,8 @@ var hints = []struct {
 	{ErrAmbiguousSystem, "set bmc.system to one of them"},
 	{errTooMany, "check that bmc.address is a server's own BMC, and not the manager of many"},
 	{ErrLicence, "install the licence on the BMC or use an account of a BMC that has it; the password is fine"},
+	{errNoShutdown, "the power was not cut; shut the machine down from its operating system, or leave out --graceful"},
+	{errLegacyBIOS, "boot it by PXE, or set bmc.bootMode to uefi, which changes the BIOS: a system that was installed in legacy mode will not start then"},
 	{ErrPowerTimeout, "look at the machine's console and at the BMC's event log"},
 	{ErrPowerRefused, "check that the account may control power and that the BMC's own page can do it"},
 	{ErrSessionLimit, "close sessions on the BMC, or wait some 30 minutes until they time out"},

@@ -25,6 +25,8 @@ type Identity struct {
 	PowerState PowerState
 	// Boot is the boot override, as BootOverride gives it.
 	Boot BootOverride
+	// ModeChange is what arming a boot of the kind Config.Boot would do to the BIOS.
+	ModeChange ModeChange
 	// Sources says where each value was read, as a Redfish path with the property after "#". Its
 	// keys are vendor, model, serial, boardSerial, chassisSerial, uuid, powerState, boot, and "mac
 	// <address>" for each address.
@@ -54,6 +56,7 @@ func (c *Client) Identify(ctx context.Context) (Identity, error) {
 
 // addBoot adds the boot override. It ignores a settings resource that cannot be read.
 func (c *Client) addBoot(ctx context.Context, m *machine, sys *systemDocument, id *Identity) error {
+	id.ModeChange = c.modeChange(m.vendor, sys)
 	var at string
 	var err error
 	if id.Boot, at, err = c.overrideAt(ctx, m, sys); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // identityDocument is the JSON form of Identity for scripts. It is flat and always has every key,
-// with "" and [] for unknown values.
+// with "" and [] for unknown values. Only modeChange is left out if there is none.
 type identityDocument struct {
 	Vendor        string            `json:"vendor"`
 	Model         string            `json:"model"`
@@ -19,6 +19,7 @@ type identityDocument struct {
 	MACs          []string          `json:"macs"`
 	PowerState    PowerState        `json:"powerState"`
 	Boot          BootOverride      `json:"boot"`
+	ModeChange    ModeChange        `json:"modeChange,omitzero"`
 	Sources       map[string]string `json:"sources"`
 }
 
@@ -28,7 +29,7 @@ func (id Identity) MarshalJSON() ([]byte, error) {
 	d := identityDocument{
 		Vendor: id.Vendor, Model: id.Model, System: id.System,
 		Serial: id.Facts.Serial, BoardSerial: id.Facts.BoardSerial, ChassisSerial: id.Facts.ChassisSerial,
-		UUID: id.Facts.UUID, MACs: id.Facts.MACs, PowerState: id.PowerState, Boot: id.Boot, Sources: id.Sources,
+		UUID: id.Facts.UUID, MACs: id.Facts.MACs, PowerState: id.PowerState, Boot: id.Boot, ModeChange: id.ModeChange, Sources: id.Sources,
 	}
 	if d.MACs == nil {
 		d.MACs = []string{}
@@ -46,7 +47,7 @@ func (id *Identity) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	*id = Identity{
-		Vendor: d.Vendor, Model: d.Model, System: d.System, PowerState: d.PowerState, Boot: d.Boot, Sources: d.Sources,
+		Vendor: d.Vendor, Model: d.Model, System: d.System, PowerState: d.PowerState, Boot: d.Boot, ModeChange: d.ModeChange, Sources: d.Sources,
 		Facts: identity.Facts{
 			Serial: d.Serial, BoardSerial: d.BoardSerial, ChassisSerial: d.ChassisSerial, UUID: d.UUID, MACs: d.MACs,
 		},

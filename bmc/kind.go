@@ -5,8 +5,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/stmcginnis/gofish/schemas"
 )
 
 // BootKind is a way to boot a machine once.
@@ -56,7 +54,7 @@ type aim struct {
 	kind    BootKind
 	targets []string
 	uri     string // HttpBootUri
-	mode    string
+	mode    string // as it was asked for; see modeFor
 }
 
 // httpTargets and cdTargets are the known spellings. X10 boards list "CD/DVD" (metal-operator#982).
@@ -75,7 +73,7 @@ func aimOf(r BootRequest, mode string) (aim, error) {
 	case BootDisk:
 		a.targets = []string{targetHdd}
 	case BootHTTP:
-		if !strings.EqualFold(mode, string(schemas.UEFIBootSourceOverrideMode)) {
+		if otherMode(mode, modeUEFI) {
 			return aim{}, fmt.Errorf("boot kind %s needs the boot mode UEFI, and bmc.bootMode is %s; set bmc.bootMode to uefi", BootHTTP, strings.ToLower(mode))
 		}
 		if r.HTTPBootURI != "" && !webURI(r.HTTPBootURI) {
@@ -100,8 +98,10 @@ func webURI(s string) bool {
 
 // change returns the requested boot override for one machine.
 func (a aim) change(m *machine) change {
+	a.mode = m.vendor.modeFor(a.mode)
 	return change{
 		mode:   a.mode,
+		uefi:   a.kind == BootHTTP,
 		kept:   func(now BootOverride) bool { return a.keptBy(m.vendor, now) },
 		bodies: func(boot bootDocument, full bool) []bootBody { return armBodies(m.vendor, boot, a, full) },
 	}
@@ -128,7 +128,7 @@ func (a aim) asks(listed []text) []string {
 
 // keptBy reports whether the BMC shows the requested override.
 func (a aim) keptBy(v vendor, now BootOverride) bool {
-	if !now.InForce() || now.Mode != "" && !strings.EqualFold(now.Mode, a.mode) {
+	if !now.InForce() || otherMode(now.Mode, a.mode) {
 		return false
 	}
 	// Without this URI, the machine would boot something else.

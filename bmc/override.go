@@ -9,7 +9,8 @@ import (
 
 // change is a requested boot override.
 type change struct {
-	mode string // the boot mode, for error messages
+	mode string // the boot mode; "" keeps that of the machine
+	uefi bool   // it works only in the mode UEFI
 	kept func(BootOverride) bool
 	// bodies returns the bodies to try in turn, depending on what the resource shows. With full,
 	// those with all three properties come first.
@@ -61,6 +62,9 @@ func (c *Client) changeBoot(ctx context.Context, wish func(*machine) change) (Bo
 
 // changeFrom is changeBoot with a recent reading of the system.
 func (c *Client) changeFrom(ctx context.Context, m *machine, sys *systemDocument, want change) (BootOverride, error) {
+	if want.uefi && want.mode == "" && otherMode(value(sys.Boot.value.Mode), modeUEFI) {
+		return BootOverride{}, errLegacyBIOS
+	}
 	a := &attempt{c: c, m: m, want: want, fresh: map[string]*systemDocument{sys.path: sys}, firmware: sys.Boot.value.Mode, off: powerState(sys.PowerState) == Off}
 	if err := a.plan(ctx, sys); err != nil {
 		return BootOverride{}, err

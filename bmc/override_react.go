@@ -43,7 +43,7 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 	case r.busy():
 		a.writes-- // the time of the operation limits this
 		return a.waitFor(ctx, r.after)
-	case r.status >= 500 && r.status != http.StatusNotImplemented:
+	case r.failedInside():
 		return a.wait(ctx)
 	case r.says("OperationSupportedInFutureStateURI"):
 		a.nextResource()
@@ -81,6 +81,11 @@ func (r *refusal) busy() bool {
 	}
 	return r.status == http.StatusServiceUnavailable || r.status == http.StatusConflict ||
 		r.status == http.StatusTooManyRequests || r.says(notReady...) || r.says("InvalidOperationForSystemState", "ResourceInUse")
+}
+
+// failedInside reports whether the BMC knows the request, and had an error of its own.
+func (r *refusal) failedInside() bool {
+	return r.status >= 500 && r.status != http.StatusNotImplemented
 }
 
 func (a *attempt) wait(ctx context.Context) error { return a.waitFor(ctx, 0) }

@@ -20,7 +20,7 @@ func TestFutureStateResourceTakesTheOverride(t *testing.T) {
 		"announced":              {"GIGABYTE", `,"@Redfish.Settings":{"SettingsObject":{"@odata.id":"/redfish/v1/Systems/1/SD"}}`},
 		"unannounced":            {"GIGABYTE", ""},
 		"of a maker not known":   {"Acme", ""},
-		"of a maker with habits": {"Dell Inc.", ""},
+		"of a maker with habits": {"HPE", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

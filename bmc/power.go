@@ -11,6 +11,11 @@ import (
 	"github.com/stmcginnis/gofish/schemas"
 )
 
+var (
+	errNoShutdown   = errors.New("the operating system cannot be asked to shut down")
+	errNoneAccepted = errors.New("the BMC accepted no reset")
+)
+
 // PowerState is the power state of a machine as its BMC shows it.
 type PowerState string
 
@@ -59,8 +64,9 @@ func (c *Client) PowerOff(ctx context.Context) error {
 	return c.explain("power off", err)
 }
 
-// PowerOffGracefully asks the operating system to shut down. After patience, it switches the
-// machine off like PowerOff, because machines without an operating system ignore the request.
+// PowerOffGracefully asks the operating system to shut down, by GracefulShutdown or else by the
+// power button. After patience, it switches the machine off like PowerOff, because machines without
+// an operating system ignore the request. If the BMC takes neither request, the machine stays on.
 // Without patience, it is the same as PowerOff.
 func (c *Client) PowerOffGracefully(ctx context.Context, patience time.Duration) error {
 	return c.explain("power off", c.shutDown(ctx, patience))
@@ -72,24 +78,19 @@ func (c *Client) shutDown(ctx context.Context, patience time.Duration) error {
 		return err
 	}
 	m, sys, err := c.look(ctx)
-	if err != nil {
+	if err != nil || powerState(sys.PowerState) == Off {
 		return err
 	}
-	if powerState(sys.PowerState) == Off {
-		return nil
-	}
-	resets, err := c.resetsOf(ctx, m, sys)
-	if err != nil {
-		return err
-	}
-	if resets.listed && !resets.offers(schemas.GracefulShutdownResetType) {
-		_, err := c.reach(ctx, way(Off), sys)
+	if _, err := c.resetsOf(ctx, m, sys); err != nil { // read now, so that it takes nothing from patience
 		return err
 	}
 	gently := way(Off)
-	gently.by, gently.budget, gently.presses = []schemas.ResetType{schemas.GracefulShutdownResetType}, patience, 1
+	gently.by, gently.budget, gently.presses = []schemas.ResetType{schemas.GracefulShutdownResetType, powerButton}, patience, 1
 	sys, err = c.reach(ctx, gently, sys)
-	if err == nil || ctx.Err() != nil || !errors.Is(err, ErrPowerTimeout) && !errors.Is(err, ErrPowerRefused) {
+	switch {
+	case errors.Is(err, ErrPowerRefused), errors.Is(err, errNoneAccepted):
+		return fmt.Errorf("%w: %w", errNoShutdown, err)
+	case ctx.Err() != nil || !errors.Is(err, ErrPowerTimeout):
 		return err
 	}
 	c.log.InfoContext(ctx, "the operating system did not shut down; power off", "reason", c.secrets.scrub(err.Error()))
@@ -248,6 +249,9 @@ func final(err error) bool {
 // gaveUp says which state the BMC shows instead, and why that may be.
 func (j *journey) gaveUp(parent context.Context, cause error) error {
 	err := fmt.Errorf("%w: %s wanted, %s shown after %s", ErrPowerTimeout, j.want, j.state, j.budget)
+	if j.count == 0 && !j.moved {
+		err = fmt.Errorf("%w; %w", err, errNoneAccepted)
+	}
 	if parent.Err() != nil { // the caller stopped, and not this operation
 		err = fmt.Errorf("%s wanted, %s shown: %w", j.want, j.state, cause)
 		if j.count > 0 {

@@ -11,11 +11,14 @@ import (
 	"github.com/stmcginnis/gofish/schemas"
 )
 
+// powerButton toggles the power. It is pressed only while the machine shows On, and never again if
+// it may have been pressed.
+const powerButton = schemas.PushPowerButtonResetType
+
 // resets describes how to reset a system.
 type resets struct {
 	target string
 	types  []text
-	listed bool // the BMC has listed them
 }
 
 func (r resets) offers(kind schemas.ResetType) bool { return contains(r.types, string(kind)) }
@@ -32,7 +35,7 @@ func defaultResets() []text {
 // OpenBMC), which is read only once. If there are none, it returns the defaults.
 func (c *Client) resetsOf(ctx context.Context, m *machine, sys *systemDocument) (resets, error) {
 	action := sys.Actions.value.Reset.value
-	out := resets{target: below(sys.path, string(action.Target)), types: action.Types, listed: true}
+	out := resets{target: below(sys.path, string(action.Target)), types: action.Types}
 	if out.target == "" {
 		out.target = strings.TrimRight(sys.path, "/") + "/Actions/ComputerSystem.Reset"
 	}
@@ -59,7 +62,7 @@ func (c *Client) resetsOf(ctx context.Context, m *machine, sys *systemDocument) 
 		}
 	}
 	if len(out.types) == 0 {
-		out.types, out.listed = defaultResets(), false
+		out.types = defaultResets()
 	}
 	if err == nil || absent(err) {
 		c.mu.Lock()
@@ -92,15 +95,11 @@ func (p *presser) press(ctx context.Context, sys *systemDocument) (yes bool, err
 	if len(p.kinds) == 0 {
 		return false, fmt.Errorf("%w: it offers %s: %w", ErrPowerRefused, joined(p.resets.types), p.refused)
 	}
-	req := request{method: http.MethodPost, path: p.resets.target, payload: map[string]string{"ResetType": p.resets.spelled(p.kinds[0])}}
-	a, err := p.c.write(ctx, req)
-	if r, ok := errors.AsType[*refusal](err); ok && r.status == http.StatusPreconditionRequired && sys.etag != "" {
-		req.headers = map[string]string{"If-Match": sys.etag}
-		a, err = p.c.write(ctx, req)
+	toggles := p.kinds[0] == powerButton
+	if toggles && powerState(sys.PowerState) != On {
+		return false, nil
 	}
-	if err == nil {
-		err = p.followReset(ctx, a)
-	}
+	err = p.send(ctx, sys)
 	r, ok := errors.AsType[*refusal](err)
 	switch {
 	case err == nil:
@@ -110,9 +109,11 @@ func (p *presser) press(ctx context.Context, sys *systemDocument) (yes bool, err
 		return false, err
 	case !ok: // no answer: the reset may have been done
 		return true, err
+	case toggles && r.failedInside(): // it may have been done as well
+		return true, err
 	case r.busy() || r.says("UnableToModifyDuringSystemPOST", "ActionParameterValueConflict"):
 		return false, err // the wait for the state limits this
-	case r.status >= 500 && r.status != http.StatusNotImplemented:
+	case r.failedInside():
 		if p.failed++; p.failed < maxFailed {
 			return false, err
 		}
@@ -123,6 +124,20 @@ func (p *presser) press(ctx context.Context, sys *systemDocument) (yes bool, err
 		return false, err
 	}
 	return false, fmt.Errorf("%w (it offers %s): %w", ErrPowerRefused, joined(p.resets.types), err)
+}
+
+// send sends the first of the reset types, and waits for its task.
+func (p *presser) send(ctx context.Context, sys *systemDocument) error {
+	req := request{method: http.MethodPost, path: p.resets.target, payload: map[string]string{"ResetType": p.resets.spelled(p.kinds[0])}}
+	a, err := p.c.write(ctx, req)
+	if r, ok := errors.AsType[*refusal](err); ok && r.status == http.StatusPreconditionRequired && sys.etag != "" {
+		req.headers = map[string]string{"If-Match": sys.etag}
+		a, err = p.c.write(ctx, req)
+	}
+	if err != nil {
+		return err
+	}
+	return p.followReset(ctx, a)
 }
 
 // prepare reads once what the BMC offers.

@@ -168,17 +168,17 @@ func TestGracefulPowerOff(t *testing.T) {
 			}
 			return off(body, h)
 		}
-		if err := s.run(t, s.config(t), shut(20*time.Second)); err != nil {
-			t.Error(err)
+		if err := s.run(t, s.config(t), shut(20*time.Second)); !errors.Is(err, errNoShutdown) {
+			t.Errorf("error is %v", err)
 		}
-		wantWrites(t, s, `{"ResetType":"GracefulShutdown"}`, `{"ResetType":"ForceOff"}`)
+		wantWrites(t, s, `{"ResetType":"GracefulShutdown"}`)
 	})
 	for name, tt := range map[string]struct {
 		state, types string
 		patience     time.Duration
 		want         []string
 	}{
-		"not offered":    {"On", `,"ResetType@Redfish.AllowableValues":["On","ForceOff"]`, 20 * time.Second, []string{`{"ResetType":"ForceOff"}`}},
+		"badly listed":   {"On", `,"ResetType@Redfish.AllowableValues":["On","GracefulShutdownGracefulRestart"]`, 20 * time.Second, []string{`{"ResetType":"GracefulShutdown"}`}},
 		"no patience":    {"On", "", 0, []string{`{"ResetType":"ForceOff"}`}},
 		"is off already": {"Off", "", 20 * time.Second, nil},
 	} {

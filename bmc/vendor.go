@@ -32,6 +32,8 @@ type vendor struct {
 	progress []source
 	// mode says when a boot override must name the boot mode.
 	mode modeHabit
+	// modeIsBIOS means that the mode of an override is the BIOS setting itself, and outlasts the boot.
+	modeIsBIOS bool
 	// kept are values, besides Pxe, that the BMC shows for an override that it has kept.
 	kept []string
 	// bootURI is the BIOS setting that replaces HttpBootUri. It has no attribute if there is none.

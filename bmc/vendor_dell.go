@@ -22,6 +22,7 @@ func dell() vendor {
 		},
 		boardEntry: []string{"Dell", "DellAssembly", "SerialNumber"}, // the standard property is null
 		mode:       modeWhenDifferent,
+		modeIsBIOS: true, // Ironic changes the BIOS by this property; metal-operator#81
 		bootURI:    uriSetting{attribute: "HttpDev1Uri", with: map[string]string{"HttpDev1EnDis": "Enabled"}, onReset: true},
 		mediaBoot:  dellMediaBoot,
 		console:    shellConsole{enter: "console com2", leave: `Ctrl-\`, unlisted: true},

@@ -1,6 +1,7 @@
 package redfishtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -25,9 +26,9 @@ const (
 	targetHTTP = "UefiHttp"
 )
 
-// restOverride is what the BMC shows without an override.
+// restOverride is what the BMC shows without an override. The caller holds the lock.
 func (s *Service) restOverride() Override {
-	o := Override{Target: targetNone, Enabled: enabledDisabled, Mode: s.config.BootMode}
+	o := Override{Target: targetNone, Enabled: enabledDisabled, Mode: s.biosMode}
 	if rest := s.profile.Boot.RestTarget; rest != "" {
 		o.Target = rest
 	}
@@ -46,7 +47,9 @@ func (s *Service) bootDocument(settings bool) Document {
 	rules := s.profile.Boot
 	o := s.Override()
 	if rules.Settings.Deferred && !settings {
+		s.mu.Lock()
 		o = s.restOverride()
+		s.mu.Unlock()
 	}
 	if o.Target == targetPxe && o.Mode == modeUEFI && o.Enabled != enabledDisabled && rules.PxeReadBack != "" {
 		o.Target = rules.PxeReadBack
@@ -244,7 +247,10 @@ func (s *Service) takeBoot(soft bool, dropped bool) (boot Boot, undo func()) {
 	defer s.mu.Unlock()
 	s.settle()
 	before := s.override
-	boot = Boot{Mode: s.config.BootMode, Media: s.inserted()}
+	if s.profile.Boot.ModeIsBIOS {
+		s.biosMode = cmp.Or(before.Mode, s.biosMode)
+	}
+	boot = Boot{Mode: s.biosMode, Media: s.inserted()}
 	s.applyBIOS()
 	if s.virtualCD {
 		boot.Target, s.virtualCD = "Cd", false

@@ -15,7 +15,7 @@ func Dell() Profile {
 		Targets: []string{"None", "Pxe", "Floppy", "Cd", "Hdd", "BiosSetup", "Utilities", "UefiTarget", "SDCard", "UefiHttp"},
 		Enabled: []string{"Disabled", "Once", "Continuous"},
 		// If a PATCH contains the mode, a Lifecycle Controller job starts.
-		JobOnMode: true, NoHTTPBootURI: true, URIAttribute: "HttpDev1Uri",
+		JobOnMode: true, ModeIsBIOS: true, NoHTTPBootURI: true, URIAttribute: "HttpDev1Uri",
 		Settings: Settings{ID: "Settings", Annotated: true, Keys: []string{keyMode}},
 	}
 	p.Reset.Types = []string{"On", "ForceOff", "ForceRestart", "GracefulRestart", "GracefulShutdown", "PushPowerButton", "Nmi", "PowerCycle"}

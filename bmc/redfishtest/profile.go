@@ -120,6 +120,10 @@ type BootRules struct {
 	// answer is 202, and the task runs until the machine boots. The override is shown at once
 	// (metal-operator#80, #81).
 	JobOnMode bool
+	// ModeIsBIOS means that the mode is the BIOS setting itself: the next boot applies it, and it
+	// stays. Ironic changes the boot mode of a Dell in this way (drivers/modules/redfish/management.py;
+	// metal-operator#81).
+	ModeIsBIOS bool
 	// AlwaysContinuous changes Once into Continuous, and never clears it.
 	AlwaysContinuous bool
 	// IgnoredByRestart ignores the override at a graceful restart, and keeps it for the next boot.

@@ -1,6 +1,7 @@
 package redfishtest
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -99,6 +100,7 @@ type Service struct {
 	closed   bool
 	revision int // of the boot settings; the entity tag depends on it
 	override Override
+	biosMode string
 	dropNext bool // the next boot ignores the override
 	onAt     time.Time
 	offAt    time.Time
@@ -153,9 +155,7 @@ func New(config Config) *Service {
 	if s.username == "" && s.password == "" {
 		s.username, s.password = DefaultUsername, DefaultPassword
 	}
-	if s.config.BootMode == "" {
-		s.config.BootMode = modeUEFI
-	}
+	s.biosMode = cmp.Or(config.BootMode, modeUEFI)
 	if s.config.RequestLimit == 0 {
 		s.config.RequestLimit = 1000
 	}
