@@ -72,7 +72,7 @@ func (o Object) Consistent() error {
 		return errors.New("is not complete: write apiVersion, kind and expression")
 	case o.Name != "" && o.Selector != "":
 		return errors.New("has a name and a selector: write one of them")
-	case o.APIVersion == "v1" && o.Kind == "Secret":
+	case o.APIVersion == "v1" && o.Kind == "Secret": // the check itself refuses every spelling, by what the API resolves
 		return errors.New("reads a Secret, and events show what a check sees: write another kind")
 	}
 	return nil

@@ -15,6 +15,8 @@ import (
 // ErrNoKind means that the cluster does not have a kind.
 var ErrNoKind = errors.New("the cluster has no such kind: see `kubectl api-resources` for its apiVersion and kind, or install its CustomResourceDefinition")
 
+var errSecrets = errors.New("its objects are Secrets, and events show what a check sees: check another kind")
+
 // Query selects objects of a kind. Empty fields select all of them.
 type Query struct {
 	// APIVersion and Kind have the form of a manifest, such as apps/v1 and Deployment.
@@ -25,7 +27,7 @@ type Query struct {
 	Selector string
 }
 
-// Find returns the objects that a query selects.
+// Find returns the objects that a query selects. It refuses Secrets (I9).
 func (c *Cluster) Find(ctx context.Context, q Query) ([]unstructured.Unstructured, error) {
 	resource, err := c.resourceOf(ctx, q)
 	if err != nil {
@@ -59,6 +61,8 @@ func (c *Cluster) resourceOf(ctx context.Context, q Query) (schema.GroupVersionR
 		return resource, fmt.Errorf("%s: %w", what, ErrNoKind)
 	case err != nil:
 		return resource, fmt.Errorf("%s: %w", what, err)
+	case resource.Group == "" && resource.Resource == "secrets":
+		return resource, fmt.Errorf("%s: %w", what, errSecrets)
 	case !namespaced && q.Namespace != "":
 		return resource, fmt.Errorf("%s: its objects are in no namespace: leave the namespace out", what)
 	}

@@ -82,7 +82,7 @@ func (u *Upgrade) kubeconfig(ctx context.Context) ([]byte, error) {
 		}
 		kubeconfig, err := admin.Kubeconfig(ctx, n.IP)
 		if err == nil {
-			return kubeconfig, nil
+			return kubeconfig, kubernetes.SelfContained(kubeconfig)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
