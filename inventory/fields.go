@@ -60,7 +60,7 @@ var fields = []field{
 	},
 	{
 		path: "bmc.bootMode", format: bootModeFormat, example: "legacy", set: func(n *Node, v value) { n.BMC.BootMode = v.text },
-		doc: "Firmware mode of the boot from the network, uefi (default) or legacy.",
+		doc: "Firmware mode of the boot from the network, uefi (default) or legacy. On a Dell it changes the BIOS, and without it a Dell keeps its mode.",
 	},
 	{
 		path: "bmc.caFile", example: "/etc/provision/bmc-ca.pem", set: func(n *Node, v value) { n.BMC.CAFile = v.text },

@@ -93,6 +93,12 @@ const (
 	RuleConfigClient   Rule = "config-client-certificate"
 )
 
+// The rules about what an inventory names on the controller's host.
+const (
+	RuleJobFile    Rule = "job-file"
+	RuleNotAllowed Rule = "not-allowed"
+)
+
 // The rules about values that nodes share.
 const (
 	RuleSameName        Rule = "duplicate-hostname"
@@ -187,6 +193,8 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would not answer."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not one for clients."},
+	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not the manifest of a Job."},
+	{RuleNotAllowed, Error, "A commit that is not verified names a program, a Job, a variable or a file of the host that serve.git.allow does not list. Only the daemon reports this."},
 	{RuleSameName, Error, "Two nodes of a cluster have one hostname."},
 	{RuleSameIP, Error, "Two nodes have one ip."},
 	{RuleSameSerial, Error, "Nodes share a serial and nothing tells them apart."},

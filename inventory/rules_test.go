@@ -129,10 +129,12 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleSameBMC: {broken: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:443'}\n"), sound: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:444'}\n")},
 }
 
-// ownRules returns the rules that Load applies. Rules about machine configs are applied and tested
-// where these are read.
+// ownRules returns the rules that Load applies. Rules about other files and about the host are applied
+// and tested where these are read.
 func ownRules() []inventory.RuleInfo {
-	return slices.DeleteFunc(inventory.Rules(), func(r inventory.RuleInfo) bool { return strings.HasPrefix(string(r.Rule), "config-") })
+	return slices.DeleteFunc(inventory.Rules(), func(r inventory.RuleInfo) bool {
+		return strings.HasPrefix(string(r.Rule), "config-") || r.Rule == inventory.RuleJobFile || r.Rule == inventory.RuleNotAllowed
+	})
 }
 
 func TestEveryRuleFindsWhatIsWrongAndOnlyThat(t *testing.T) {

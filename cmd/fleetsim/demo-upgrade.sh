@@ -82,7 +82,11 @@ by_commit() {
     program: [sh, -c, 'test "\$PROVISION_NODE" != node-05 || test -e "$dir/storage-is-healthy" || { echo "the storage copies data"; exit 1; }']
 serve:
   autoUpgrade: true
-  git: {url: "file://$repository", branch: main, path: nodes, poll: 1s}
+  git:
+    url: "file://$repository"
+    path: nodes
+    poll: 1s
+    allow: {bmc.passwordFile: ["$dir/bmc-password"], bmc.caFile: ["$dir/bmc-ca.pem"]}
 END
   echo "A daemon follows the git repository $repository."
   PROVISION_ADMIN_LISTEN=none "$bin/provision" serve --config "$config" 2>"$dir/serve.err" &

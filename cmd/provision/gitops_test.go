@@ -63,7 +63,7 @@ func newSite(t *testing.T, p pipeline) *site {
 	}
 	s.repository.commit("the first nodes", false)
 	// The daemon does not look at the repository again during the test, unless it is told to.
-	edit(t, f, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', branch: main, path: nodes, poll: 1h}\ntalos:\n", dir))
+	edit(t, f, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', branch: main, path: nodes, poll: 1h, allow: {%s}}\ntalos:\n", dir, allowBMCFiles(f)))
 	s.remoteSite = newRemoteSite(t, f)
 	credentials := filepath.Dir(s.admin)
 	writeFile(t, filepath.Join(dir, "provision.yaml"), fmt.Sprintf("inventory: nodes\nclient: {caFile: %s/cert.pem}\n", credentials))

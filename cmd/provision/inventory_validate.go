@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
 type validateFlags struct {
@@ -84,7 +85,7 @@ func (a *app) inventoryValidate(f validateFlags) error {
 	if err != nil {
 		return err
 	}
-	findings = findings.With(configFindings).With(a.checkRanges(c, tree.Nodes))
+	findings = findings.With(configFindings).With(custom.CheckJobs(c.Inventory, tree.Nodes)).With(a.checkRanges(c, tree.Nodes))
 	if f.strict {
 		findings = findings.Strict()
 	}

@@ -18,11 +18,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
 // boot switches a machine off and on, and returns how it booted.
@@ -125,29 +123,6 @@ func TestATemplateThatNeverEndsIsRefusedAndARestartGoesOn(t *testing.T) {
 	d.stop()
 	d = startDaemon(t, f)
 	d.until("the refusal after a restart", refused)
-}
-
-// A person who may push must not be able to run programs on the controller.
-func TestAProgramFromARepositoryThatIsNotVerifiedIsRefused(t *testing.T) {
-	t.Parallel()
-	program := inventory.Node{Name: "n1", BMC: inventory.BMC{PasswordCommand: []string{"touch", "proof"}}}
-	checked := inventory.Node{Name: "n2", Upgrade: &maintenance.Policy{Hooks: maintenance.Hooks{{After: maintenance.Step{Program: []string{"touch", "proof"}}}}}}
-	for name, tt := range map[string]struct {
-		from    settings.Git
-		refused bool
-	}{
-		"anybody's commits": {settings.Git{URL: "https://git.example/nodes"}, true},
-		"verified commits":  {settings.Git{URL: "https://git.example/nodes", VerifyKeys: []string{"keys"}}, false},
-		"a folder":          {settings.Git{}, false},
-	} {
-		// The nodes of a cluster share its defaults, so a mistake there is reported once.
-		for _, nodes := range [][]inventory.Node{{{Name: "n0"}, program}, {checked, checked}} {
-			found := checkPrograms(tt.from, nodes)
-			if found.HasErrors() != tt.refused || len(found) > 1 {
-				t.Errorf("%s: found %v, want it refused: %t", name, found, tt.refused)
-			}
-		}
-	}
 }
 
 // signedRepository is a git repository to which the test commits.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"text/template"
 	syntax "text/template/parse"
@@ -86,6 +87,9 @@ func (b *budget) functions() template.FuncMap {
 		"print":  bounded(fmt.Sprint), "println": bounded(fmt.Sprintln),
 		"html": bounded(template.HTMLEscaper), "js": bounded(template.JSEscaper), "urlquery": bounded(template.URLQueryEscaper),
 		"printf": func(format string, args ...any) (string, error) {
+			if addressVerb.MatchString(strings.ReplaceAll(format, "%%", "")) {
+				return "", errors.New("it prints an address")
+			}
 			largest := widest(format)
 			for _, arg := range args {
 				largest = max(largest, sizeOf(arg))
@@ -97,6 +101,10 @@ func (b *budget) functions() template.FuncMap {
 		},
 	}
 }
+
+// addressVerb matches %p. With it, a template could give one path when it is checked, and another when
+// it is used.
+var addressVerb = regexp.MustCompile(`%[^a-zA-Z]*p`)
 
 func sizeOf(arg any) int {
 	if text, ok := arg.(string); ok {

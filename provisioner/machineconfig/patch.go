@@ -25,7 +25,7 @@ type patch struct {
 func (s Source) patches(n inventory.Node) ([]patch, error) {
 	patches := make([]patch, 0, len(n.ConfigPatches))
 	for _, written := range n.ConfigPatches {
-		file, err := s.path(n, "configPatches", written)
+		file, err := s.Path(n, "configPatches", written)
 		if err != nil {
 			return nil, err
 		}

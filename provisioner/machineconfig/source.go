@@ -54,7 +54,7 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	if n.MachineConfig == "" {
 		return Config{}, nil, nil
 	}
-	file, err := s.path(n, "machineConfig", n.MachineConfig)
+	file, err := s.Path(n, "machineConfig", n.MachineConfig)
 	if err != nil {
 		return Config{}, nil, err
 	}
@@ -86,15 +86,17 @@ func (s Source) Talosconfig(n inventory.Node) (path string, ok bool, err error) 
 	if n.Talosconfig == "" {
 		return "", false, nil
 	}
-	path, err = s.path(n, "talosconfig", n.Talosconfig)
+	path, err = s.Path(n, "talosconfig", n.Talosconfig)
 	return path, err == nil, err
 }
 
-// path resolves a path in a field.
-func (s Source) path(n inventory.Node, field, written string) (string, error) {
+// Path returns the file that a node means by a path in its field machineConfig, configPatches or
+// talosconfig. It does not depend on the card that boots, so the file that was checked is the one
+// that is read.
+func (s Source) Path(n inventory.Node, field, written string) (string, error) {
 	name := written
 	if strings.Contains(written, "{{") {
-		filled, err := fill(field, []byte(written), n, Config{})
+		filled, err := fill(field, []byte(written), n.BootedFrom(""), Config{})
 		if err != nil {
 			return "", problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "the path: %w", bare(err))
 		}

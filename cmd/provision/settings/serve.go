@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -99,6 +100,9 @@ type Git struct {
 	CAFile string `yaml:"caFile"`
 	// VerifyKeys are files with public keys. One of them must have signed the commit.
 	VerifyKeys []string `yaml:"verifyKeys"`
+	// Allow lists, by field of the inventory, the programs, Jobs, variables and files of this host that commits
+	// may name without VerifyKeys.
+	Allow map[string][]string `yaml:"allow"`
 	// AllowRewind accepts a branch with a rewritten history.
 	AllowRewind bool `yaml:"allowRewind"`
 }
@@ -165,6 +169,9 @@ func (c *Serve) check() error {
 	}
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
 		return fmt.Errorf("serve.git has no url")
+	}
+	if err := reach.Allowed(c.Git.Allow).Check(); err != nil {
+		return fmt.Errorf("serve.git.allow.%w", err)
 	}
 	return nil
 }

@@ -11,3 +11,6 @@ serve:
     branch: main
     path: nodes
     tokenFile: /run/secrets/git/token
+    # Without verifyKeys, commits may name only these secrets of the pod.
+    allow:
+      bmc.passwordEnv: [BMC_PASSWORD]

@@ -1,11 +1,14 @@
 package custom
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
@@ -54,16 +57,37 @@ func (s *Set) runStep(ctx context.Context, hook, node, name string, of func(main
 }
 
 // Check reads the files of the hooks. It is called before an upgrade begins, and returns an error if a file is wrong.
-func (s *Set) Check() error {
-	for _, h := range s.Hooks {
+func (s *Set) Check() error { return cmp.Or(wrongJobs(s.Hooks)...) }
+
+// CheckJobs reads the files of the hooks of an inventory in a folder, and returns what is wrong in them.
+func CheckJobs(folder string, nodes []inventory.Node) inventory.Findings {
+	var findings inventory.Findings
+	checked := map[inventory.Origin]bool{}
+	for _, n := range nodes {
+		o := n.Origin("upgrade")
+		if n.Upgrade == nil || checked[o] {
+			continue
+		}
+		checked[o] = true
+		for _, err := range wrongJobs(n.Upgrade.In(filepath.Join(folder, filepath.Dir(o.File))).Hooks) {
+			findings = append(findings, inventory.Finding{
+				Severity: inventory.Error, Rule: inventory.RuleJobFile, File: o.File, Line: o.Line, Column: o.Column, Field: "upgrade", Message: err.Error(),
+			})
+		}
+	}
+	return findings
+}
+
+func wrongJobs(hooks maintenance.Hooks) (wrong []error) {
+	for _, h := range hooks {
 		for _, step := range []maintenance.Step{h.Before, h.After} {
 			if step.JobFile == "" {
 				continue
 			}
 			if _, err := jobFile(step.JobFile).read(); err != nil {
-				return fmt.Errorf("the hook %s: %w", h.Name, err)
+				wrong = append(wrong, fmt.Errorf("the hook %s: %w", h.Name, err))
 			}
 		}
 	}
-	return nil
+	return wrong
 }

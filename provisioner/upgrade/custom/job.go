@@ -19,8 +19,14 @@ type jobFile string
 // maxName is the longest name of a Job. Its pods get the name as a label, which cannot be longer.
 const maxName = 63
 
+// maxManifest limits the file, in bytes.
+const maxManifest = 1 << 20
+
 // read returns the manifest, or an error if it is no Job that can run.
 func (j jobFile) read() (*unstructured.Unstructured, error) {
+	if info, err := os.Stat(string(j)); err == nil && (!info.Mode().IsRegular() || info.Size() > maxManifest) { // a pipe would block
+		return nil, fmt.Errorf("jobFile %s is no regular file of at most 1 MiB: name the manifest of a Job", j)
+	}
 	text, err := os.ReadFile(string(j))
 	if err != nil {
 		return nil, fmt.Errorf("read jobFile: %w", err)
@@ -30,8 +36,8 @@ func (j jobFile) read() (*unstructured.Unstructured, error) {
 	if err == nil {
 		err = manifest.UnmarshalJSON(text)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("jobFile %s: %w", j, err)
+	if err != nil { // the decoder's error quotes the file, which may be a secret (I9)
+		return nil, fmt.Errorf("jobFile %s is no manifest in YAML or JSON: name a file that begins with apiVersion: batch/v1 and kind: Job", j)
 	}
 	switch {
 	case manifest.GetAPIVersion() != "batch/v1" || manifest.GetKind() != "Job":

@@ -1,0 +1,120 @@
+// Package reach has the rule for what a commit that is not verified may name: a program, a Job, a
+// variable or a file outside of the repository only if provision.yaml allows it. Otherwise everybody
+// who may push could use the secrets of the controller's host.
+package reach
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// Allowed lists by field what commits may name in it. It is by field, because a file that may be read
+// as a machine config must not be sent to a server as a token.
+type Allowed map[string][]string
+
+// anything allows every value of a field.
+const anything = "*"
+
+// kind is what the values of a field name.
+type kind struct {
+	name, example string
+	// path means that values are files. harmlessInside means that the repository's own need no permission.
+	path, harmlessInside bool
+}
+
+var (
+	program  = kind{name: "the program", example: "PROGRAM ARGUMENTS"}
+	variable = kind{name: "the host's variable", example: "NAME"}
+	file     = kind{name: "the host's file", example: "/PATH/OF/FILE/OR/FOLDER", path: true, harmlessInside: true}
+	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
+	job = kind{name: "the Job", example: "/PATH/OF/A/COPY/ON/THE/HOST", path: true}
+)
+
+// Check returns an error for an entry that can allow nothing. It begins with the entry's field.
+func (a Allowed) Check() error {
+	for _, path := range slices.Sorted(maps.Keys(a)) {
+		i := slices.IndexFunc(fields, func(f field) bool { return f.path == path })
+		if i < 0 {
+			var paths []string
+			for _, f := range fields {
+				paths = append(paths, f.path)
+			}
+			return fmt.Errorf("%s is no field that needs to be allowed: write one of %s", path, strings.Join(paths, ", "))
+		}
+		for _, entry := range a[path] {
+			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) {
+				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
+			}
+		}
+	}
+	return nil
+}
+
+// Refusals returns an error for everything that the nodes name and that is not allowed. It reads no
+// file. The inventory is in folder, which is in the checkout repository. A checkout has no symbolic
+// link that leads out of it, so paths can be compared as text.
+func (a Allowed) Refusals(repository, folder string, nodes []inventory.Node) inventory.Findings {
+	var findings inventory.Findings
+	reported := map[inventory.Finding]bool{} // many nodes share one default
+	for i := range nodes {
+		n := node{&nodes[i], folder}
+		for _, f := range fields {
+			for _, v := range f.values(n) {
+				if f.kind.permits(v, repository, a[f.path]) {
+					continue
+				}
+				if refusal := f.refusal(n, v); !reported[refusal] {
+					reported[refusal], findings = true, append(findings, refusal)
+				}
+			}
+		}
+	}
+	return findings
+}
+
+// permits is the rule. entries are what provision.yaml allows in the value's field.
+func (k kind) permits(v value, repository string, entries []string) bool {
+	switch {
+	case v.err != nil:
+		return false
+	case slices.Contains(entries, anything), k.harmlessInside && v.relative && within(repository, v.words[0]):
+		return true
+	case k.path:
+		return slices.ContainsFunc(entries, func(folder string) bool { return within(folder, v.words[0]) })
+	}
+	return slices.ContainsFunc(entries, func(line string) bool { return slices.Equal(strings.Fields(line), v.words) })
+}
+
+// within reports whether a path is that of a file or folder, or is below the folder. After a symbolic
+// link, ".." leads elsewhere than the text says, so only leading ones are followed.
+func within(folder, path string) bool {
+	if path != filepath.Clean(path) && slices.Contains(strings.Split(path, "/"), "..") {
+		return false
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return false
+	}
+	below, err := filepath.Rel(folder, path)
+	return err == nil && filepath.IsLocal(below)
+}
+
+func (f field) refusal(n node, v value) inventory.Finding {
+	if problem, ok := errors.AsType[*machineconfig.Problem](v.err); ok {
+		return problem.Finding
+	}
+	o := f.origin(n)
+	return inventory.Finding{
+		Severity: inventory.Error, Rule: inventory.RuleNotAllowed, File: o.File, Line: o.Line, Column: o.Column, Field: f.path,
+		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
+		Hint: fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or write `%s: [%s]` below serve.git.allow if everybody who may push may use it",
+			f.path, f.kind.example),
+	}
+}

@@ -1,0 +1,182 @@
+package reach
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// harmless are the fields that name no program, Job, variable or file. A new field belongs here or
+// into the table fields.
+var harmless = strings.Fields(`
+	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
+	schematicID secureBoot serial talosVersion uuid
+	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
+	bmc.address bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
+	schematic.owner schematic.overlay.image schematic.overlay.name schematic.overlay.options
+	schematic.customization.bootloader schematic.customization.diskImage.sectorSize
+	schematic.customization.embeddedMachineConfiguration schematic.customization.extraKernelArgs
+	schematic.customization.meta.key schematic.customization.meta.value
+	schematic.customization.secureboot.enrollKeys schematic.customization.secureboot.includeWellKnownCertificates
+	schematic.customization.systemExtensions.officialExtensions
+	upgrade.windows.cron upgrade.windows.duration upgrade.windows.timeZone
+	upgrade.checks.name upgrade.checks.timeout
+	upgrade.checks.object.apiVersion upgrade.checks.object.expression upgrade.checks.object.kind
+	upgrade.checks.object.name upgrade.checks.object.namespace upgrade.checks.object.selector
+	upgrade.checks.prometheus.alert upgrade.checks.prometheus.query upgrade.checks.prometheus.url
+	upgrade.hooks.around upgrade.hooks.name upgrade.hooks.timeout
+`)
+
+type schema struct {
+	Properties map[string]schema `json:"properties"`
+	Items      *schema           `json:"items"`
+}
+
+// leaves returns the paths of the fields that have a value of their own.
+func (s schema) leaves(path string) (paths []string) {
+	switch {
+	case s.Items != nil:
+		return s.Items.leaves(path)
+	case len(s.Properties) == 0:
+		return []string{path}
+	}
+	for key, below := range s.Properties {
+		paths = append(paths, below.leaves(strings.TrimPrefix(path+"."+key, "."))...)
+	}
+	return paths
+}
+
+func TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless(t *testing.T) {
+	t.Parallel()
+	text, err := inventory.Schema()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var root schema
+	if err := json.Unmarshal(text, &root); err != nil {
+		t.Fatal(err)
+	}
+	judged := slices.Clone(harmless)
+	for _, f := range fields {
+		judged = append(judged, f.path)
+	}
+	if diff := cmp.Diff(slices.Sorted(slices.Values(root.leaves(""))), slices.Sorted(slices.Values(judged))); diff != "" {
+		t.Errorf("a field that names a program, a Job, a variable or a file belongs into fields, any other into harmless (-inventory +judged):\n%s", diff)
+	}
+}
+
+// defaults returns an inventory file in which a field has a value.
+func defaults(field, value string) string {
+	key := field[strings.LastIndex(field, ".")+1:]
+	if value = "'" + value + "'"; key == "program" || key == "configPatches" {
+		value = "[" + strings.ReplaceAll(value, ",", "','") + "]"
+	}
+	entry := key + ": " + value
+	switch parts := strings.Split(field, "."); {
+	case len(parts) == 1:
+		return entry
+	case parts[0] == "bmc":
+		return "bmc: {" + entry + "}"
+	case parts[1] == "hooks":
+		return "upgrade: {hooks: [{name: a, around: node, " + parts[2] + ": {" + entry + "}}]}"
+	case parts[2] == "prometheus":
+		return "upgrade: {checks: [{name: a, prometheus: {url: 'http://prometheus.test', alert: A, " + entry + "}}]}"
+	}
+	return "upgrade: {checks: [{name: a, " + entry + "}]}"
+}
+
+// refusals judges two nodes in /repository/nodes/prod that share the value of a field.
+func refusals(t *testing.T, a Allowed, field, value string) inventory.Findings {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "prod"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"_defaults": "labels: {dir: ../../..}\n" + defaults(field, value), "n1": "serial: A1", "n2": "serial: A2"} {
+		if err := os.WriteFile(filepath.Join(dir, "prod", name+".yaml"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tree, findings, err := inventory.Load(dir)
+	if err != nil || findings.HasErrors() {
+		t.Fatalf("%s: %v\n%s", field, err, findings)
+	}
+	return a.Refusals("/repository", "/repository/nodes", tree.Nodes)
+}
+
+func TestEachFieldNeedsAPermissionOfItsOwn(t *testing.T) {
+	t.Parallel()
+	for _, f := range fields {
+		value := "SECRET"
+		if f.kind.path {
+			value = "/host/secret"
+		}
+		others := Allowed{}
+		for _, other := range fields {
+			others[other.path] = []string{anything}
+		}
+		others[f.path] = []string{value + "2"}
+		found := refusals(t, others, f.path, value)
+		if len(found) != 1 || found[0].Field != f.path || found[0].File != "prod/_defaults.yaml" || found[0].Line != 2 || !found.HasErrors() {
+			t.Errorf("%s: found %v, want one error at its place", f.path, found)
+		}
+		for _, entry := range []string{value, anything} {
+			if found := refusals(t, Allowed{f.path: {entry}}, f.path, value); len(found) > 0 {
+				t.Errorf("%s: %s is allowed, and yet: %v", f.path, entry, found)
+			}
+		}
+	}
+}
+
+func TestAValueIsJudgedByWhatItLeadsTo(t *testing.T) {
+	t.Parallel()
+	const token, jobFile, hook = "upgrade.checks.prometheus.tokenFile", "upgrade.hooks.before.jobFile", "upgrade.hooks.after.program"
+	here, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		field, value, allowed string
+		refused               bool
+	}{
+		{"machineConfig", "../../configs/{{ .name }}.yaml", "", false},
+		{"machineConfig", "../../../{{ .name }}.yaml", "", true},
+		{"machineConfig", "{{ .labels.dir }}/secret", "", true},
+		{"machineConfig", `{{ if eq .name "n2" }}/host/{{ end }}secret`, "", true},
+		{"machineConfig", "/host/configs/{{ .name }}.yaml", "/host/configs/", false},
+		{"machineConfig", "/host/configs/../secret", "/host/configs", true},
+		{"machineConfig", "/host/configs-old/a.yaml", "/host/configs", true},
+		{"machineConfig", "{{ .labels.unknown }}", anything, true},
+		{"configPatches", "../../a.yaml,../../../repository-2/a.yaml", "", true},
+		{"talosconfig", "../../configs/talosconfig", "", false},
+		{token, "../../token", "", false},
+		{token, "../../../token", "", true},
+		{token, "/host/tokens/link/../a", "/host/tokens", true},
+		{"bmc.passwordFile", "bmc-password", "", true}, // it is read from the working directory
+		{"bmc.passwordFile", "./bmc-password", filepath.Join(here, "bmc-password"), false},
+		{jobFile, "../../jobs/a.yaml", "", true},
+		{jobFile, "/host/jobs/a.yaml", "/host/jobs", false},
+		{hook, "ceph,osd,unset,noout", "ceph osd unset noout", false},
+		{hook, "ceph,osd,unset,noout,more", "ceph osd unset noout", true},
+		{hook, "ceph,osd unset,noout", "ceph osd unset noout", true},
+	} {
+		found := refusals(t, Allowed{tt.field: slices.DeleteFunc([]string{tt.allowed}, func(s string) bool { return s == "" })}, tt.field, tt.value)
+		if found.HasErrors() != tt.refused {
+			t.Errorf("%s: %s with %q allowed: found %v, want it refused: %t", tt.field, tt.value, tt.allowed, found, tt.refused)
+		}
+	}
+}
+
+func TestARefusalDoesNotShowTheArgumentsOfAProgram(t *testing.T) {
+	t.Parallel()
+	if found := refusals(t, nil, "bmc.passwordCommand", "vault --token hunter2"); len(found) != 1 || strings.Contains(found.String(), "hunter2") {
+		t.Errorf("found %v", found)
+	}
+}
