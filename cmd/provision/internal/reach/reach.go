@@ -42,7 +42,7 @@ func (a Allowed) Check() error {
 	for _, path := range slices.Sorted(maps.Keys(a)) {
 		i := slices.IndexFunc(fields, func(f field) bool { return f.path == path })
 		if i < 0 {
-			var paths []string
+			paths := make([]string, 0, len(fields))
 			for _, f := range fields {
 				paths = append(paths, f.path)
 			}
