@@ -36,6 +36,9 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
+	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
+		p.Warnings = append(p.Warnings, change)
+	}
 	return p
 }
 

@@ -114,10 +114,14 @@ func Boot(r bmc.BootRequest) Job {
 	return Job{Action: "boot " + kind, WillBe: "told to boot once by " + kind, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
 		now, err := m.session.Arm(ctx, m.permit, r)
 		m.Result.Boot = &now
-		if err == nil && now.Lasting() {
-			m.Result.Warning = "this BMC keeps the boot override for every boot, not only for the next one; remove it after that boot: provision bmc boot clear " + m.flag()
+		if err != nil {
+			return err
 		}
-		return err
+		m.Result.Warning = m.Identity.ModeChange.String()
+		if now.Lasting() {
+			m.Result.Warning = strings.TrimPrefix(m.Result.Warning+"; this BMC keeps the boot override for every boot, not only for the next one; remove it after that boot: provision bmc boot clear "+m.flag(), "; ")
+		}
+		return nil
 	}}
 }
 

@@ -1,0 +1,216 @@
+package preflight
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+type (
+	machine = observation.Machine
+	// dimension has every value of one input.
+	dimension []func(*machine, *Consent)
+)
+
+func unchanged(*machine, *Consent) {}
+
+var (
+	errSilent = errors.New("no answer")
+	state     = talos.Volume{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda"}
+	varOnB    = talos.Volume{Name: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sdb"}
+	dataOnA   = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda"}
+	dataOnB   = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdb"}
+	sick      = []upgrade.Finding{{Text: "is behind"}}
+)
+
+var (
+	holds = dimension{
+		unchanged,
+		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{} },
+		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{Removed: true} },
+		func(m *machine, _ *Consent) { m.StateErr = errSilent },
+	}
+	conflicts = dimension{unchanged, func(m *machine, _ *Consent) { m.Conflict = "it is another machine" }}
+	powered   = dimension{
+		func(m *machine, _ *Consent) { m.BMC.PowerState = bmc.On },
+		func(m *machine, _ *Consent) { m.BMC.PowerState = bmc.Off },
+		func(m *machine, _ *Consent) { m.BMC.PowerState = bmc.Unknown },
+		func(m *machine, _ *Consent) { m.BMCErr = errSilent },
+	}
+	systems = dimension{
+		unchanged,
+		func(m *machine, _ *Consent) { m.System = observation.Maintenance },
+		func(m *machine, _ *Consent) { m.System = observation.Unproven },
+		func(m *machine, _ *Consent) { m.System, m.Running.SystemVolume = observation.Configured, "new" },
+		func(m *machine, c *Consent) {
+			m.System, m.Running.SystemVolume, c.Installation = observation.Configured, "old", "old"
+		},
+	}
+	histories = dimension{
+		unchanged,
+		func(m *machine, _ *Consent) { m.Known.ConfiguredBy = "run" },
+		func(m *machine, _ *Consent) { m.Listed = observation.Yes },
+		func(m *machine, _ *Consent) { m.Record.Attempts = 1 },
+		func(m *machine, _ *Consent) { m.Record.Attempts, m.Record.MayBeInUse = 1, true },
+	}
+	etcds = dimension{
+		unchanged,
+		func(m *machine, _ *Consent) { m.Role = observation.Worker },
+		controlPlane(observation.Etcd{}),
+		controlPlane(observation.Etcd{Empty: observation.Yes}),
+		controlPlane(observation.Etcd{Last: true}),
+		controlPlane(observation.Etcd{Findings: sick}),
+		controlPlane(observation.Etcd{Member: observation.No, Findings: sick}),
+		controlPlane(observation.Etcd{Member: observation.Yes, Left: 2, Findings: sick}),
+		controlPlane(observation.Etcd{Member: observation.Yes, Left: 1, Absent: []string{"b"}}),
+		controlPlane(observation.Etcd{Member: observation.Yes, Left: 1}),
+		controlPlane(observation.Etcd{Member: observation.Yes, Left: 2}),
+	}
+	disks = dimension{
+		unchanged, func(m *machine, _ *Consent) { m.VolumesErr = errSilent },
+		with(state), with(state, dataOnA), with(state, dataOnB), with(state, varOnB, dataOnB),
+	}
+	consents = []dimension{
+		{unchanged, func(_ *machine, c *Consent) { c.DataLoss = true }},
+		{unchanged, func(_ *machine, c *Consent) { c.Volumes = []string{"data"} }},
+		{unchanged, func(_ *machine, c *Consent) { c.OtherDisks = true }},
+		{unchanged, func(_ *machine, c *Consent) { c.InUse = true }},
+		{unchanged, func(_ *machine, c *Consent) { c.Held = true }},
+		{unchanged, func(_ *machine, c *Consent) { c.Dead = true }},
+		{unchanged, func(_ *machine, c *Consent) { c.Begun = true }},
+	}
+)
+
+func controlPlane(etcd observation.Etcd) func(*machine, *Consent) {
+	return func(m *machine, _ *Consent) { m.Role, m.Etcd = observation.ControlPlane, etcd }
+}
+
+func with(volumes ...talos.Volume) func(*machine, *Consent) {
+	return func(m *machine, _ *Consent) {
+		m.Volumes, m.SystemDisk, m.Running.Version = volumes, "/dev/sda", "v1.14.1"
+	}
+}
+
+// product calls visit with every combination of the values of some dimensions.
+func product(m *machine, c Consent, dimensions []dimension, visit func(*machine, Consent)) {
+	if len(dimensions) == 0 {
+		visit(m, c)
+		return
+	}
+	before := *m
+	for _, set := range dimensions[0] {
+		consent := c
+		set(m, &consent)
+		product(m, consent, dimensions[1:], visit)
+		*m = before
+	}
+}
+
+// breach returns the invariant that an action would break, or "". It is written from the invariants, and
+// uses nothing of the rules.
+func breach(m *machine, a Action, c Consent) string {
+	is := func(actions Action) bool { return a&actions != 0 }
+	has := func(v talos.Volume) bool { return slices.Contains(m.Volumes, v) }
+	configured := m.System == observation.Configured || m.System == observation.Unproven
+	silent, off := m.System == observation.Silent, m.BMC.PowerState == bmc.Off
+	inEtcd := m.Role == observation.ControlPlane && m.Etcd.Member != observation.No && (m.System != observation.Maintenance || a == Remove && m.Etcd.Member == observation.Yes)
+	spare := m.Etcd.Member == observation.Yes && m.Etcd.Findings == nil
+	losesData := has(dataOnA) && is(Reinstall|Configure) || a == Remove && m.System == observation.Configured && (has(dataOnA) || has(dataOnB) && has(varOnB))
+	for _, invariant := range []struct {
+		name   string
+		broken bool
+	}{
+		{"I1: its identity is in doubt", m.Conflict != "" || m.BMCErr != nil && is(Install|Reinstall|Reboot|Manual)},
+		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (a != Remove || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
+		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
+		{"I2: it was installed", a == Install && silent && !c.Begun && (m.Known.ConfiguredBy != "" || m.Listed == observation.Yes && !off)},
+		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (m.Record.Attempts == 0 || m.Record.MayBeInUse)},
+		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
+		{"I14: it is taken for dead, or for the node", a == Remove && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
+		{"I15: it is another installation", is(Reinstall|Remove) && m.System == observation.Configured && c.Installation == ""},
+		{"I13: etcd needs it", inEtcd && (a == Remove && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
+		{"I13: one copy is left", a == Remove && m.Etcd.Left == 1 && !c.DataLoss},
+		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
+		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove)},
+		{"I16: an old system volume stays", has(varOnB) && is(Reinstall|Sweep|Configure) && !c.OtherDisks},
+	} {
+		if invariant.broken {
+			return invariant.name
+		}
+	}
+	return ""
+}
+
+// The preflight permits exactly the actions that break no invariant. Unless the test is exhaustive, it
+// tries the products of those inputs that one rule reads together.
+func TestI12ThePreflightPermitsWhatBreaksNoInvariantAndNothingElse(t *testing.T) {
+	t.Parallel()
+	for action := Adopt; action <= Manual; action <<= 1 {
+		t.Run(fmt.Sprint(action), func(t *testing.T) {
+			t.Parallel()
+			permits, failures := 0, 0
+			check := func(m *machine, c Consent) {
+				permit, refusals := Check(m, action, c)
+				why := breach(m, action, c)
+				if refusals == nil {
+					permits++
+				}
+				unexplained := slices.ContainsFunc(refusals, func(r Refusal) bool { return r.Code == "" || r.Hint == "" })
+				if (why == "") != (refusals == nil) || (permit.Machine() == nil) != (refusals != nil) || unexplained {
+					if failures++; failures == 1 {
+						t.Errorf("it breaks %q, and is refused for %q\nconsent %+v\nmachine %+v", why, refusals, c, *m)
+					}
+				}
+			}
+			all := slices.Concat([]dimension{holds, conflicts, powered, systems, histories, etcds, disks}, consents)
+			if !exhaustive() {
+				product(&machine{}, Consent{}, slices.Concat([]dimension{holds, conflicts, powered, systems}, consents[3:]), check)
+				product(&machine{}, Consent{}, slices.Concat([]dimension{powered, systems, histories}, consents), check)
+				all = slices.Concat([]dimension{powered[:2], systems, etcds, disks}, consents[:3], consents[5:])
+			}
+			if product(&machine{}, Consent{}, all, check); permits == 0 {
+				t.Error("it is never permitted")
+			}
+		})
+	}
+}
+
+// exhaustive reports whether all 61 million combinations are tried, as `make chaos` does.
+func exhaustive() bool { return os.Getenv("PREFLIGHT") == "all" }
+
+func TestI15APermitCoversOnlyItsActionAndOnlyForAWhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		permit, _ := Check(&machine{At: time.Now(), BMC: bmc.Identity{PowerState: bmc.Off}}, Install, Consent{})
+		covered := func(p Permit) (list []Effect) {
+			for effect := range effects {
+				if err := p.Covers(effect); err == nil {
+					list = append(list, effect)
+				} else if !errors.Is(err, ErrNoPermit) {
+					t.Errorf("%s: %v", effect, err)
+				}
+			}
+			slices.Sort(list)
+			return list
+		}
+		if diff := cmp.Diff([]Effect{Arm, PowerOff}, covered(permit)); diff != "" {
+			t.Errorf("effects of an installation (-want +got):\n%s", diff)
+		}
+		time.Sleep(lifetime + time.Second)
+		if late, none := covered(permit), covered(Permit{}); late != nil || none != nil {
+			t.Errorf("an old permit covers %v, and none covers %v", late, none)
+		}
+	})
+}
