@@ -65,6 +65,9 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if m.Volumes == nil {
 		p.Destroys = []string{"all of its system disk, with any volume of the user on it, and old system volumes on other disks; they cannot be read before"}
 	}
+	if m.System == observation.Unproven && m.Powered() == observation.No {
+		p.Warnings = append(p.Warnings, "its BMC says that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos answers")
+	}
 	switch {
 	case m.Role == observation.UnknownRole:
 		p.Warnings = append(p.Warnings, "nothing tells its role, so it may be a control plane, and etcd was not checked")

@@ -48,7 +48,8 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 		}
 		targets = append(targets, observation.Target{
 			Node: n, BMC: identify, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
-			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) },
+			StateOnly: n.BMC.Address == "", // a run can do nothing with it
+			Trusts:    func(r store.Node) bool { return r.Run == unfinished && touched(r) },
 		})
 	}
 	observed, err := c.observer(known).Observe(ctx, targets...)

@@ -19,6 +19,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled, and Talos be installed on the disks of %d, and nobody is here to ask: give --yes", len(cycled), len(installed))}
 	}
+	printRisks(s.errOut, plan)
 	say(s.errOut, "\n")
 	if len(cycled) > 0 {
 		these := "This machine"
@@ -36,7 +37,6 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if len(installed) > 0 {
 		say(s.errOut, "Talos will be INSTALLED on a disk of these %d, by their machine configs:\n  %s\n", len(installed), strings.Join(installed, ", "))
 	}
-	printRisks(s.errOut, plan)
 	say(s.errOut, "Go on? Type yes: ")
 	return s.askYes(ctx)
 }

@@ -23,15 +23,15 @@ func TestARangeThatHoldsAddressesOfSomebodyIsWarnedOfOnce(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "nodes", "harbour"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, filepath.Join(dir, "nodes", "harbour", "silo-1.yaml"), "serial: S1\nip: 10.40.0.51\nnetmask: 255.255.255.0\nbmc:\n  address: 10.40.0.53\n  username: admin\n  passwordEnv: BMC_PASSWORD\n")
-	config := "inventory: " + dir + "/nodes\nstate: " + dir + "\nipxeDir: " + dir + "\nassets: {factory: 'http://127.0.0.1:9'}\nnetwork: {interface: lo, address: 10.40.0.52}\n" +
-		"dhcp:\n  subnets:\n  - {cidr: 10.40.0.0/24, range: 10.40.0.50-10.40.0.60, gateway: 10.40.0.1, dns: [10.40.0.50]}\n"
+	writeFile(t, filepath.Join(dir, "nodes", "harbour", "silo-1.yaml"), "serial: S1\nip: 127.2.0.51\nnetmask: 255.255.255.0\nbmc:\n  address: 127.2.0.53\n  username: admin\n  passwordEnv: BMC_PASSWORD\n")
+	config := "inventory: " + dir + "/nodes\nstate: " + dir + "\nipxeDir: " + dir + "\nassets: {factory: 'http://127.0.0.1:9'}\nnetwork: {interface: lo, address: 127.2.0.52}\n" +
+		"dhcp:\n  subnets:\n  - {cidr: 127.2.0.0/24, range: 127.2.0.50-127.2.0.60, gateway: 127.2.0.1, dns: [127.2.0.50]}\n"
 	writeFile(t, file, config)
 
-	const whose = "10.40.0.50 (a DNS server), 10.40.0.51 (harbour/silo-1), 10.40.0.52 (this host), 10.40.0.53 (the BMC of harbour/silo-1)"
+	const whose = "127.2.0.50 (a DNS server), 127.2.0.51 (harbour/silo-1), 127.2.0.52 (this host), 127.2.0.53 (the BMC of harbour/silo-1)"
 	validated := provision(t, "inventory", "validate", "--config", file)
 	if validated.status != exitDone || strings.Count(validated.out, "DHCP range") != 1 || !strings.Contains(validated.out, "../provision.yaml: warning: ") ||
-		!strings.Contains(validated.out, whose) || !strings.Contains(validated.out, "use a free part as the range: 10.40.0.54-10.40.0.60") {
+		!strings.Contains(validated.out, whose) || !strings.Contains(validated.out, "use a free part as the range: 127.2.0.54-127.2.0.60") {
 		t.Errorf("validate: status %d:\n%s", validated.status, validated.out)
 	}
 	var told []doctor.Finding
@@ -40,11 +40,11 @@ func TestARangeThatHoldsAddressesOfSomebodyIsWarnedOfOnce(t *testing.T) {
 			told = append(told, f)
 		}
 	}
-	if len(told) != 1 || !strings.Contains(told[0].Message, whose) || !strings.Contains(told[0].Hint, "10.40.0.54-10.40.0.60") {
+	if len(told) != 1 || !strings.Contains(told[0].Message, whose) || !strings.Contains(told[0].Hint, "127.2.0.54-127.2.0.60") {
 		t.Errorf("doctor: %+v", told)
 	}
 
-	writeFile(t, file, strings.Replace(config, "10.40.0.50-", "10.40.0.54-", 1))
+	writeFile(t, file, strings.Replace(config, "127.2.0.50-", "127.2.0.54-", 1))
 	if r := provision(t, "inventory", "validate", "--strict", "--config", file); strings.Contains(r.out, "DHCP range") {
 		t.Errorf("the program warns of the range that it proposed:\n%s", r.out)
 	}

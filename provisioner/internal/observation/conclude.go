@@ -93,20 +93,18 @@ func (o *Observer) wrongBMC(m *Machine) string {
 // wrongTalos says why the Talos at the node's ip does not run on the node's machine, or returns "".
 func (o *Observer) wrongTalos(m *Machine, seen []sighting) string {
 	n := m.Node
-	if n.IP == "" || seen[0].probe.State != talos.Configured {
+	if n.IP == "" || len(seen) == 0 || seen[0].probe.State != talos.Configured {
 		return ""
 	}
-	const differ = "the Talos at its address %s and its BMC at %s show two different machines: "
-	other := o.another(m, seen[0])
-	switch {
-	case other != "" && isEmpty(m.Facts):
+	switch other := o.another(m, seen[0]); {
+	case other == "":
+		return ""
+	case isEmpty(m.Facts):
 		return fmt.Sprintf("the Talos at its address %s runs on %s, not on %s", n.IP, other, n.Name)
-	case other != "":
-		return fmt.Sprintf(differ+"Talos runs on %s, and the BMC has the machine with %s", n.IP, n.BMC.Address, other, describe(m.Facts))
-	case m.System == Unproven && m.Powered() == No:
-		return fmt.Sprintf(differ+"a configured Talos answers, and the BMC has the machine with %s, which is off", n.IP, n.BMC.Address, describe(m.Facts))
+	default:
+		return fmt.Sprintf("the Talos at its address %s and its BMC at %s show two different machines: Talos runs on %s, and the BMC has the machine with %s",
+			n.IP, n.BMC.Address, other, describe(m.Facts))
 	}
-	return ""
 }
 
 // wrongName says as which other node the machine works, or returns "". A machine at its own ip is its

@@ -145,10 +145,10 @@ func (m *Machine) Member() bool {
 		return true
 	case !m.Known.Removed.IsZero():
 		return false
-	case m.Node.Install:
+	case m.Node.Install, m.Known.Installed() != "", m.Probe.State == talos.Configured:
 		return true
 	}
-	return m.System != Maintenance && (m.Known.Installed() != "" || m.Listed != No)
+	return m.System != Maintenance && m.Listed != No
 }
 
 // Note stores that the machines with a configured Talos are installed, whoever did that. The next time

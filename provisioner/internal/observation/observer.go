@@ -76,6 +76,8 @@ type Target struct {
 	// Trusts reports, by the node's record, whether the facts in the state may stand for those of a silent
 	// BMC. It may be nil.
 	Trusts func(store.Node) bool
+	// StateOnly asks neither BMC nor Talos.
+	StateOnly bool
 	// Hosts are further addresses at which it may be.
 	Hosts []string
 	// Loss also asks for what is lost with its disks: its volumes and its part in etcd.
@@ -105,7 +107,7 @@ func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, 
 		err = each(ctx, targets, func(i int, t Target) error {
 			m := observed[i]
 			o.conclude(m, seen[i])
-			if t.Loss && m.System != Maintenance {
+			if t.Loss && !t.StateOnly && m.System != Maintenance {
 				o.readVolumes(ctx, m)
 				return o.readEtcd(ctx, m)
 			}
@@ -147,6 +149,10 @@ func each[T any](ctx context.Context, items []T, do func(int, T) error) error {
 func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sighting, err error) {
 	n := t.Node
 	m = &Machine{Node: n, BMCErr: ErrNotAsked}
+	if t.StateOnly {
+		m.Known = o.Known.Find(n, identity.Facts{})
+		return m, nil, nil
+	}
 	// The BMC and the node are asked at the same time. Otherwise the timeouts of a silent one would add up.
 	atIP := make(chan []sighting, 1)
 	go func() { atIP <- o.ask(ctx, n, nil, n.IP) }()
