@@ -118,8 +118,11 @@ type cluster struct {
 	index      uint64
 	alarms     []alarm
 	removed    []uint64 // former members
-	outages    int
-	changed    chan struct{} // closed at the next change
+	// forming marks the change that shows a node to this process for the first time. If it is a
+	// member already, it has no part in an outage.
+	forming bool
+	outages int
+	changed chan struct{} // closed at the next change
 }
 
 // change modifies the state under the lock and notifies everybody who waits.

@@ -45,8 +45,10 @@ func (c *cluster) quorum() bool {
 
 // elect makes a running member the leader if there is none. The caller holds the lock.
 func (c *cluster) elect() {
+	forming := c.forming
+	c.forming = false
 	if !c.quorum() {
-		if c.leader != 0 {
+		if c.leader != 0 && !forming {
 			c.outages++
 		}
 		c.leader = 0

@@ -57,7 +57,7 @@ func (s *system) join() {
 		p := s.cluster.peers[s.key()]
 		if p == nil {
 			p = &peer{key: s.key()}
-			s.cluster.peers[s.key()] = p
+			s.cluster.peers[s.key()], s.cluster.forming = p, true
 		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
 		p.up, p.authority, p.ready, p.serves = true, authority, false, false
