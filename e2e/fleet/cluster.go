@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
@@ -152,7 +153,20 @@ func (m *Machine) machineConfig(input *generate.Input) (string, error) {
 		return "", err
 	}
 	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	return string(text) + m.volumes, err
+	if err != nil || m.volumes == "" {
+		return string(text), err
+	}
+	// From 1.14 on, a generated config has a document for EPHEMERAL already.
+	patch, err := configpatcher.LoadPatch([]byte(m.volumes))
+	if err != nil {
+		return "", err
+	}
+	patched, err := configpatcher.Apply(configpatcher.WithBytes(text), []configpatcher.Patch{patch})
+	if err != nil {
+		return "", err
+	}
+	text, err = patched.Bytes()
+	return string(text), err
 }
 
 // configureAddress adds the machine's address to a config. The kernel arguments of the network boot

@@ -70,7 +70,7 @@ type Machine struct {
 	onBridge netip.Addr
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
-	// volumes are the documents that AddVolume has made for its machine config.
+	// volumes is the patch that AddVolume has made for its machine config.
 	volumes   string
 	firewall  talosnode.Firewall
 	unplugged atomic.Bool // from the boot services

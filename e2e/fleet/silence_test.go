@@ -26,7 +26,7 @@ func running(t *testing.T, cluster Cluster, adjust func(*Machine)) (*Fleet, talo
 	t.Helper()
 	f := startFleet(t, Config{
 		Clusters: []Cluster{cluster}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 20, 39), Adjust: adjust,
-		Releases: []string{"v1.13.9"},
+		TalosVersion: "v1.14.1", Releases: []string{"v1.14.1"},
 	})
 	access, err := talos.LoadAccess(filepath.Join(f.config.Dir, "configs", cluster.Name, "talosconfig"), "")
 	must(t, err, f.AwaitReady(t.Context()))
