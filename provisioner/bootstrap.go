@@ -235,6 +235,7 @@ func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool
 		empty, err = reader.EtcdEmpty(ctx, host)
 	}
 	switch {
+	case fresh && errors.Is(err, talos.ErrNotSupported), fresh && errors.Is(err, talos.ErrNotAuthorized): // nothing better is to be had
 	case err != nil:
 		return fmt.Sprintf("it is not known whether the etcd of control plane %s has data: %v", name, err)
 	case !empty:

@@ -265,7 +265,7 @@ func TestI15TheWorkOfARestoredBackupDoesNotGoOn(t *testing.T) {
 	provision(t, "state", "restore", backup, "--config", s.ConfigFile()).says(t, exitDone, "of prod, which was to wipe node-02")
 	d = startDaemon(t, s.Fleet)
 	for _, r := range d.runs() {
-		if r.Active {
+		if r.Finished.IsZero() && !r.Stopped {
 			t.Errorf("the daemon continues %+v", r)
 		}
 	}
