@@ -164,24 +164,26 @@ func TestI2MembersOfARunningClusterAreFoundWithoutTheirIP(t *testing.T) {
 
 	// Without machine configs, only the cluster knows the addresses.
 	s.dropDefaults("machineConfig")
-	edit(t, s.Fleet, "nodes/prod/node-03.yaml", "install:", "ip: "+s.machine("node-03").IP.Next().Next().String()+"\ninstall:")
+	stale := "ip: " + s.machine("node-03").IP.Next().Next().String() + "\n"
+	edit(t, s.Fleet, "nodes/prod/node-03.yaml", "install:", stale+"install:")
 	wantPlan(t, planned(t, s.Fleet, "prod"), provisioner.ActionHold, provisioner.CauseConfigured)
 	s.provision("--yes").says(t, exitRefused)
 	s.wantHarmed()
 
 	// The run has noted where they are, so the other commands find them too.
+	s.provision(slices.Concat([]string{"upgrade", "--to", after, "--single-node", "--yes"}, withoutKubernetes)...).says(t, exitDone)
+	s.allRun(after)
+	edit(t, s.Fleet, "nodes/prod/node-03.yaml", stale, "")
 	var report health.Report
 	r := provision(t, "cluster", "health", "prod", "--config", s.ConfigFile(), "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 		t.Fatalf("%v\n%s", err, r.err)
 	}
 	for i, n := range report.Nodes {
-		if want := s.Machines()[i].IP.String(); n.Host != want || (len(n.Problems) > 0) != (n.Node == "node-03") {
-			t.Errorf("health has %+v, want it at %s, and a problem only for the wrong ip", n, want)
+		if want := s.Machines()[i].IP.String(); n.Host != want || n.Version != after {
+			t.Errorf("health has %+v, want it at %s", n, want)
 		}
 	}
-	s.provision(slices.Concat([]string{"upgrade", "--to", after, "--single-node", "--yes"}, withoutKubernetes)...).says(t, exitDone)
-	s.allRun(after)
 }
 
 func TestANodeWithoutAnIPIsFollowedToTheAddressOfItsConfig(t *testing.T) {
@@ -280,12 +282,12 @@ func TestI15TheWorkOfARestoredBackupDoesNotGoOn(t *testing.T) {
 func TestI13AControlPlaneIsReinstalledThroughBoardsThatOnlyTheirBMCsTellApart(t *testing.T) {
 	t.Parallel()
 	s := running(t, 3, 0, nil)
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
 	for range 2 { // without a state, and with one
 		r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-03", "--reinstall", "node-03")
 		if r.status != exitDone || last["node-03"].State != "Ready" {
 			t.Fatalf("status %d, last event %+v", r.status, last["node-03"])
 		}
-		edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 1", "minRebootInterval: 0.01")
 	}
 	if s.wantHarmed("node-03"); s.Outages("prod") != 0 {
 		t.Errorf("etcd lost its quorum %d times", s.Outages("prod"))

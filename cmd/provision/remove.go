@@ -146,7 +146,10 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 		say(out, "  %d. %s\n", i+1, step)
 	}
 	if len(plan.Destroys) > 0 {
-		say(out, "\nThis is LOST:\n  %s\n", strings.Join(plan.Destroys, "\n  "))
+		say(out, "\nThis is LOST:\n")
+	}
+	for _, lost := range plan.Destroys {
+		say(out, "  %s\n", lost)
 	}
 	for _, f := range plan.Findings {
 		say(out, "\n%s\n", f)

@@ -64,7 +64,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 	if err := s.Kubernetes("prod").AddPod(t.Context(), kubeapi.Pod{Name: "web", Node: "node-04", Owner: "ReplicaSet"}); err != nil {
 		t.Fatal(err)
 	}
-	s.remove("node-04", "--dry-run").says(t, exitDone, "cordon and drain node-04", "let Talos wipe its system disk")
+	s.remove("node-04", "--dry-run").says(t, exitDone, "cordon and drain node-04", "let Talos wipe /dev/vda")
 	s.remove("node-04").says(t, exitRefused, "give --yes")
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots after a dry run (-want +got):\n%s", diff)
@@ -106,7 +106,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 func TestI8AKilledRemovalGoesOn(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, POST: 300 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
-	for _, at := range []string{"cordon and drain node-03", "remove it from etcd, through node-02", "let Talos wipe its system disk and switch it off", "delete the Node object node-03"} {
+	for _, at := range []string{"cordon and drain node-03", "remove it from etcd, through node-02", "let Talos wipe /dev/vda and switch it off", "delete the Node object node-03"} {
 		p := startCommand(t, "remove", "node-03", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
 		p.await(at, func(e store.Event) bool { return e.Message == at })
 		if err := p.cmd.Process.Signal(syscall.SIGKILL); err != nil {

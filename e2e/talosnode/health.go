@@ -171,10 +171,12 @@ func etcdMembersAreControlPlanes(c *cluster, nodes []*peer) error {
 	return nil
 }
 
+// allNodesReport compares the nodes with the Node objects, which Talos lists (pkg/cluster/check,
+// K8sAllNodesReportedAssertion). A deleted object is not among them.
 func allNodesReport(c *cluster, nodes []*peer) error {
 	reported, expected := make([]string, 0, len(nodes)), make([]string, 0, len(nodes))
 	for _, p := range c.sorted() {
-		if p.registered {
+		if p.registered && !p.unlisted() {
 			reported = append(reported, p.address)
 		}
 	}
