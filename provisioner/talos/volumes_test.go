@@ -59,9 +59,9 @@ func (s *twoDisks) boot(args string) {
 }
 
 // install makes a control plane of a node in maintenance mode, and waits until it runs from its disk.
-func (s *twoDisks) install(documents string) {
+func (s *twoDisks) install() {
 	s.t.Helper()
-	data := append(s.made.config(s.t, machinetype.TypeControlPlane), documents...)
+	data := append(s.made.config(s.t, machinetype.TypeControlPlane), onSecondDisk...)
 	if _, err := (talos.Prober{}).Apply(s.t.Context(), s.host, data, false, anyMachine); err != nil {
 		s.t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestI16AResetWipesTheDisksThatWereNamed(t *testing.T) {
 	}}, nil)
 	s.boot("")
 	wantVolumes(t, talos.Prober{}.Probe(t.Context(), s.host).Volumes, "/dev/nvme0n1 /dev/nvme0n1p1 foreign ext4", "/dev/vda /dev/vda1 foreign EFI")
-	s.install(onSecondDisk)
+	s.install()
 	volumes := s.volumes()
 	wantVolumes(t, volumes, "/dev/nvme0n1 /dev/nvme0n1p1 foreign ext4",
 		"/dev/vda /dev/vda1 system EFI", "/dev/vda /dev/vda2 system META", "/dev/vda /dev/vda3 system STATE",
@@ -131,7 +131,7 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 	s := newTwoDisks(t, "127.77.4.2", "v1.13.9")
 	s.boot("")
 	wantVolumes(t, talos.Prober{}.Probe(t.Context(), s.host).Volumes)
-	s.install(onSecondDisk)
+	s.install()
 	if err := s.admin.Bootstrap(t.Context(), s.host); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 	if diff := cmp.Diff(old, s.wiped().Volumes); diff != "" {
 		t.Fatalf("after the kernel argument (-want +got):\n%s", diff)
 	}
-	s.install(onSecondDisk)
+	s.install()
 	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); empty || err != nil || !slices.Equal(old, s.volumes()[3:]) {
 		t.Fatalf("etcd is empty: %t, %v; volumes %+v, want the old ones with their data", empty, err, s.volumes())
 	}
@@ -150,7 +150,7 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 	if err := (talos.Prober{}).WipeVolumes(t.Context(), s.host, old[:1], isSerial("S-1")); err != nil {
 		t.Fatal(err)
 	}
-	s.install(onSecondDisk)
+	s.install()
 	now := s.volumes()[3:]
 	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); !empty || err != nil || now[0] != old[1] || now[1].Name != "EPHEMERAL" || now[1].UUID == old[0].UUID {
 		t.Errorf("etcd is empty: %t, %v; volumes %+v, want the old archive and a new EPHEMERAL", empty, err, now)
