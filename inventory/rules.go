@@ -93,6 +93,12 @@ const (
 	RuleConfigClient   Rule = "config-client-certificate"
 )
 
+// The rules about what an inventory names on the controller's host.
+const (
+	RuleJobFile    Rule = "job-file"
+	RuleNotAllowed Rule = "not-allowed"
+)
+
 // The rules about values that nodes share.
 const (
 	RuleSameName        Rule = "duplicate-hostname"
@@ -156,7 +162,7 @@ var ruleInfos = []RuleInfo{
 	{RuleVLANNowhere, Error, "A node with Talos 1.9 has a vlan, and interface is not the name of a card."},
 	{RuleBond, Error, "A bond has no members, has a card twice, is described twice, or has a bond= that Talos cannot read."},
 	{RuleBondUnused, Warning, "A node has a bond without an ip and boots without the bond."},
-	{RuleVIPTaken, Error, "vip is the address of a node or of the gateway."},
+	{RuleVIPTaken, Error, "vip is the address of a node, of the gateway or of another cluster, or the first or last one of its network."},
 	{RuleNoRoute, Warning, "A node to install has a fixed address and no route, so it cannot pull its installer from another network."},
 	{RuleCardRenamed, Warning, "A card has a name like eth0 only while the node boots from the network, because the schematic lacks net.ifnames=0."},
 	{RuleUnidentified, Error, "A node to install has nothing that identifies its machine."},
@@ -187,6 +193,8 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would not answer."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not one for clients."},
+	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not the manifest of a Job."},
+	{RuleNotAllowed, Error, "A commit that is not verified names a program, a Job, a variable or a file of the host that serve.git.allow does not list. Only the daemon reports this."},
 	{RuleSameName, Error, "Two nodes of a cluster have one hostname."},
 	{RuleSameIP, Error, "Two nodes have one ip."},
 	{RuleSameSerial, Error, "Nodes share a serial and nothing tells them apart."},

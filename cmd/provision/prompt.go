@@ -19,6 +19,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled, and Talos be installed on the disks of %d, and nobody is here to ask: give --yes", len(cycled), len(installed))}
 	}
+	printRisks(s.errOut, plan)
 	say(s.errOut, "\n")
 	if len(cycled) > 0 {
 		these := "This machine"
@@ -44,7 +45,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 // write to.
 func (s *session) affected(plan provisioner.Plan) (cycled, installed []string) {
 	for _, n := range plan.Nodes {
-		install := n.Action == provisioner.ActionInstall
+		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > 0
 		if install {
 			name := n.Node
 			if n.Was != "" {
