@@ -1,5 +1,5 @@
-// Package chaos_test kills controllers of a fleet with all kinds of faults, and then asks the fleet
-// itself about the state of its machines.
+// Package chaos_test kills controllers of a fleet with all kinds of faults, or gives them orders in
+// worlds that they did not make. Then it asks the fleet itself about the state of its machines.
 package chaos_test
 
 import (

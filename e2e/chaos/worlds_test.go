@@ -1,0 +1,125 @@
+package chaos_test
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/programs"
+)
+
+// fewWorlds are the seeds of make e2e. They have files without ip, exchanged BMC addresses, a backup
+// from the middle of a reinstallation, and the removal of a node with a user's volume.
+const fewWorlds = "10 46 63 75"
+
+// The program works on clusters that it did not install, with wrong inventories, a cut network and
+// lost or old states. Whatever it makes of that, these rules hold (I2 and I11 to I16):
+//
+//   - named, once: only the installation that a person has named is wiped or reset.
+//   - member: no unnamed machine is armed or switched off if the program could know that it is in use.
+//   - silent: of the machines about which it could not, a person's run tries one, and a daemon none.
+//   - quorum: etcd keeps its quorum, unless the loss was accepted or nothing told a node's role.
+//   - volume: no volume of a user that could be read is lost, unless that was accepted.
+//   - leftover: a finished reinstallation leaves no old system volume.
+//
+// WORLD_SEEDS chooses the stories, such as "1-100 250". WORLD_PROGRAM is the path of another build
+// to test. With WORLD_OUTPUT=1, the log has the output of every order.
+func TestWorldsThatTheProgramDidNotMake(t *testing.T) {
+	needs.E2E(t, "takes a minute")
+	t.Parallel()
+	p := findProgram(t)
+	var mu sync.Mutex
+	tally, began := map[string]int{}, false
+	t.Cleanup(func() {
+		t.Logf("orders by their exit status: %v", tally)
+		// A program that refuses everything would keep all rules.
+		if os.Getenv("WORLD_SEEDS") == "" && len(tally) > 0 && !began {
+			t.Error("every reinstallation was refused")
+		}
+	})
+	for _, seed := range parseSeeds(t, cmp.Or(os.Getenv("WORLD_SEEDS"), fewWorlds)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			live(t, p, drawStory(seed), func(v verb, status int) {
+				mu.Lock()
+				defer mu.Unlock()
+				tally[fmt.Sprint(v, " ", status)]++
+				began = began || (v == reinstall || v == delegate) && status != exitRefused
+			})
+		})
+	}
+}
+
+// live plays a story, and judges each step.
+func live(t *testing.T, p program, s story, count func(verb, int)) {
+	t.Helper()
+	at := newSite(t, p, s)
+	j := &judge{story: s, fleet: at.Fleet, consents: map[int]consent{}, old: map[int][]string{}, met: map[int]bool{}}
+	t.Logf("%s: %d control planes, %d workers, spares %+v, %d in a chassis, volumes %v", s.version, s.controlPlanes, s.workers, s.spares, s.perChassis, s.volumes)
+	for _, one := range s.steps {
+		one = at.prepare(one)
+		before := j.begin(one)
+		c := at.obey(one)
+		at.settle()
+		t.Logf("%s: status %d of %s", one, c.status(), c)
+		count(one.verb, c.status())
+		violations := j.end(before, c.status())
+		if len(violations) > 0 || os.Getenv("WORLD_OUTPUT") != "" {
+			t.Log(c.output())
+		}
+		if len(violations) > 0 {
+			t.Error(strings.Join(violations, "\n"))
+		}
+	}
+}
+
+func (s step) String() string {
+	text := string(s.verb)
+	if len(s.dies) > 0 {
+		text += "; " + names(s.dies) + " is off"
+	}
+	for _, remark := range append([]string{string(s.state)}, s.remarks...) {
+		if remark != "" {
+			text += "; " + remark
+		}
+	}
+	return "[" + text + "]"
+}
+
+func findProgram(t *testing.T) program {
+	t.Helper()
+	path := os.Getenv("WORLD_PROGRAM")
+	if path == "" {
+		var err error
+		if path, err = programs.Plain("provision"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	help, err := exec.CommandContext(t.Context(), path, "--help").Output()
+	if err != nil {
+		t.Fatalf("%s --help: %v", path, err)
+	}
+	return program{path: path, asksFirst: strings.Contains(string(help), "--wipe-volumes")}
+}
+
+func parseSeeds(t *testing.T, text string) (seeds []uint64) {
+	t.Helper()
+	for field := range strings.FieldsSeq(text) {
+		from, to, _ := strings.Cut(field, "-")
+		first, errFirst := strconv.ParseUint(from, 10, 32)
+		last, errLast := strconv.ParseUint(cmp.Or(to, from), 10, 32)
+		if errFirst != nil || errLast != nil {
+			t.Fatalf("%q is neither a seed nor a range such as 1-100", field)
+		}
+		for seed := first; seed <= last; seed++ {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
