@@ -15,8 +15,9 @@ import (
 )
 
 // fewWorlds are the seeds of make e2e. They have files without ip, exchanged BMC addresses, a backup
-// from the middle of a reinstallation, and the removal of a node with a user's volume.
-const fewWorlds = "10 46 63 75"
+// from the middle of a reinstallation, the removal of a node with a user's volume, and a node that only its
+// name reveals.
+const fewWorlds = "10 46 63 75 169"
 
 // The program works on clusters that it did not install, with wrong inventories, a cut network and
 // lost or old states. Whatever it makes of that, these rules hold (I2 and I11 to I16):

@@ -39,7 +39,7 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 		}
 	}
 	m.Host, m.Probe, m.Running = at.host, at.probe, at.running
-	m.Conflict = cmp.Or(o.wrongBMC(m), o.wrongTalos(m, seen), o.wrongName(m))
+	m.Conflict = cmp.Or(o.wrongBMC(m), o.wrongTalos(m, seen), o.wrongName(m), o.namesake(m, seen))
 	m.Role = o.roleOf(m)
 	switch m.System {
 	case Configured:
@@ -122,6 +122,21 @@ func (o *Observer) wrongName(m *Machine) string {
 	was, at := m.Known.Was(), cmp.Or(m.Known.Address, m.Record.Address)
 	if m.System != Configured && m.System != Maintenance && m.Known.Installed() != "" && was != "" && at != n.IP && o.Fleet.ownerOf(at) == was {
 		return fmt.Sprintf(is, describe(m.Known.Facts), n.Name, "was installed at "+at, was)
+	}
+	return ""
+}
+
+// namesake says which other machine works under the name of a node that was not found, or returns "". The
+// node's BMC then most likely belongs to a neighbour. A machine at the ip of another file was renamed (I11).
+func (o *Observer) namesake(m *Machine, seen []sighting) string {
+	if m.System == Configured {
+		return ""
+	}
+	for _, s := range seen {
+		hostname, _, _ := strings.Cut(s.running.Hostname, ".")
+		if other := o.another(m, s); hostname == m.Node.Name && other != "" && o.Fleet.ownerOf(s.host) == "" {
+			return fmt.Sprintf("%s runs at %s on %s, but its file and its BMC show another machine: %s", hostname, s.host, other, describe(m.Facts))
+		}
 	}
 	return ""
 }

@@ -64,6 +64,16 @@ func (r roster) hostsOf(facts ...identity.Facts) (hosts []string) {
 	return hosts
 }
 
+// hostsNamed returns the addresses of the members that have the name of a node.
+func (r roster) hostsNamed(name string) (hosts []string) {
+	for _, m := range r.members {
+		if m.is(name) {
+			hosts = append(hosts, m.host)
+		}
+	}
+	return hosts
+}
+
 // rosterAge is how long a list of members is used. All machines of a run share it, and it only says
 // where to ask.
 const rosterAge = 15 * time.Second

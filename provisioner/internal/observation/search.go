@@ -81,7 +81,7 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 	roster := o.roster(ctx, n)
 	m.Listed, m.Role = roster.lists(m)
 	own := len(seen)
-	seen = o.ask(ctx, n, seen, roster.hostsOf(n.Facts(), m.Facts, m.Known.Facts)...)
+	seen = o.ask(ctx, n, seen, slices.Concat(roster.hostsOf(n.Facts(), m.Facts, m.Known.Facts), roster.hostsNamed(n.Name))...)
 	for i := own; i < len(seen); i++ {
 		seen[i].foreign = true
 	}
