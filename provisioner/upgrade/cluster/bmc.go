@@ -67,7 +67,7 @@ func (b nodeBMCs) checkInterval(last time.Time) error {
 
 // bmcs opens the BMCs of the nodes.
 func (u *Upgrade) bmcs() power.BMCs {
-	return power.BMCs{Fleet: u.fleet, Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return u.Dial(ctx, n) }}
+	return power.BMCs{Fleet: u.fleet, Dial: u.clients.Dial}
 }
 
 // observe observes one machine anew.

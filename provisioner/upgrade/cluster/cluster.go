@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -70,6 +71,7 @@ type Upgrade struct {
 	runner   runner // nil until Plan was called
 	runID    string
 	fleet    *observation.Fleet
+	clients  clients.Set
 
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
@@ -105,6 +107,7 @@ func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
 		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{},
 	}
+	u.clients = clients.Of(ctx, u.realClients())
 	u.ctx, u.lost = context.WithCancelCause(ctx)
 	return u
 }

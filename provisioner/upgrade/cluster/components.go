@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -65,7 +66,7 @@ var (
 )
 
 func (t talosNodes) Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error) {
-	return ask(ctx, t, host, talos.Admin.Components)
+	return ask(ctx, t, host, clients.Talos.Components)
 }
 
 func (t talosNodes) SetComponent(ctx context.Context, host string, component talos.Component, image string) error {
@@ -85,7 +86,7 @@ func (t talosNodes) PullComponent(ctx context.Context, host string, component ta
 }
 
 func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]any, error) {
-	return ask(ctx, t, host, talos.Admin.Manifests)
+	return ask(ctx, t, host, clients.Talos.Manifests)
 }
 
 // chooseKubernetes sets the target to the version in the request, or to that in the inventory.

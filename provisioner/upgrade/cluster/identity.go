@@ -12,10 +12,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -25,11 +23,9 @@ const CodeWrongMachine upgrade.Code = "wrong-machine"
 // observer returns an observer with the present machines and holds of the state.
 func (u *Upgrade) observer() (*observation.Observer, error) {
 	known, err := machines.Load(u.State)
-	return &observation.Observer{
-		Fleet: u.fleet, Known: known, State: u.State, Identify: u.askBMC, Leases: u.Leases,
-		Probe: talos.Prober{Timeout: min(u.Config.CallTimeout, probeTimeout)}.Probe,
-		Admin: observation.Admins(u.Access, u.Config.CallTimeout), Config: observation.Configs(machineconfig.Source{Inventory: u.Inventory}),
-	}, err
+	o := u.clients.Observer()
+	o.Fleet, o.Known, o.State, o.Identify, o.Leases = u.fleet, known, u.State, u.askBMC, u.Leases
+	return o, err
 }
 
 const (

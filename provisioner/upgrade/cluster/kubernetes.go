@@ -22,6 +22,9 @@ import (
 // reachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
 // says so, and reachKubernetes returns no error.
 func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error {
+	if o.Kubernetes = u.clients.Kubernetes; o.Kubernetes != nil {
+		return nil
+	}
 	cluster, err := u.connect(ctx)
 	switch {
 	case ctx.Err() != nil:

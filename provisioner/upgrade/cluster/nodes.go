@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -17,23 +18,22 @@ type talosNodes struct{ u *Upgrade }
 var _ upgrade.Talos = talosNodes{}
 
 // admin returns the client for the node at an address.
-func (t talosNodes) admin(host string) (talos.Admin, error) {
+func (t talosNodes) admin(host string) (clients.Talos, error) {
 	n, known := t.u.findMember(func(n inventory.Node) bool { return n.IP == host })
 	if !known {
-		return talos.Admin{}, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
+		return nil, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
 	}
 	_, err := t.u.Access(n)
 	return t.u.adminOf(n), err
 }
 
 // adminOf returns the client for a node. Without a talosconfig, each of its calls fails.
-func (u *Upgrade) adminOf(n inventory.Node) talos.Admin {
-	access, _ := u.Access(n)
-	return talos.Admin{Access: access, Timeout: u.Config.CallTimeout, Confirm: func(facts identity.Facts) error { return u.confirmMachine(n, facts) }}
+func (u *Upgrade) adminOf(n inventory.Node) clients.Talos {
+	return u.clients.Talos(n, func(facts identity.Facts) error { return u.confirmMachine(n, facts) })
 }
 
 // ask calls a method of the client for the node at an address.
-func ask[T any](ctx context.Context, t talosNodes, host string, method func(talos.Admin, context.Context, string) (T, error)) (T, error) {
+func ask[T any](ctx context.Context, t talosNodes, host string, method func(clients.Talos, context.Context, string) (T, error)) (T, error) {
 	admin, err := t.admin(host)
 	if err != nil {
 		return *new(T), err
@@ -56,19 +56,19 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 }
 
 func (t talosNodes) Details(ctx context.Context, host string) (talos.Details, error) {
-	return ask(ctx, t, host, talos.Admin.Details)
+	return ask(ctx, t, host, clients.Talos.Details)
 }
 
 func (t talosNodes) EtcdMembers(ctx context.Context, host string) ([]talos.Member, error) {
-	return ask(ctx, t, host, talos.Admin.EtcdMembers)
+	return ask(ctx, t, host, clients.Talos.EtcdMembers)
 }
 
 func (t talosNodes) EtcdStatus(ctx context.Context, host string) (talos.MemberStatus, error) {
-	return ask(ctx, t, host, talos.Admin.EtcdStatus)
+	return ask(ctx, t, host, clients.Talos.EtcdStatus)
 }
 
 func (t talosNodes) EtcdAlarms(ctx context.Context, host string) ([]talos.Alarm, error) {
-	return ask(ctx, t, host, talos.Admin.EtcdAlarms)
+	return ask(ctx, t, host, clients.Talos.EtcdAlarms)
 }
 
 func (t talosNodes) ForfeitLeadership(ctx context.Context, host string) error {

@@ -150,8 +150,15 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	return r.u.changePower(ctx, r.node, check, func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) })
 }
 
+// nodeDeleter is a Kubernetes API that was reached.
+type nodeDeleter interface {
+	DeleteNode(ctx context.Context, name string) error
+}
+
+var _ nodeDeleter = kubernetesAPI{}
+
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
-	api, ok := r.kubernetes.(kubernetesAPI)
+	api, ok := r.kubernetes.(nodeDeleter)
 	if !ok {
 		return errors.New("we cannot reach the Kubernetes API")
 	}
