@@ -189,7 +189,9 @@ func (o *Observer) askBMC(ctx context.Context, m *Machine, identify Identify) {
 // identifiedWithoutBMC reports whether the machine of a node can be told from all others. The facts in
 // the state count once the Talos at the node's address has confirmed them.
 func (o *Observer) identifiedWithoutBMC(n inventory.Node, seen []sighting) bool {
-	if !isEmpty(o.Fleet.Reported(n.ID())) || o.Fleet.IsNode(n, n.Facts()) {
+	shown := n.Facts()
+	shown.BoardSerial = "" // Talos does not report it, so only the BMC can tie it to what answers
+	if !isEmpty(o.Fleet.Reported(n.ID())) || o.Fleet.IsNode(n, shown) {
 		return true
 	}
 	stored := o.Known.Find(n, identity.Facts{})
