@@ -62,6 +62,7 @@ var (
 		unchanged,
 		func(m *machine, _ *Consent) { m.Known.ConfiguredBy = "run" },
 		func(m *machine, _ *Consent) { m.Listed = observation.Yes },
+		func(m *machine, _ *Consent) { m.Listed, m.Record.Reinstall = observation.Yes, true },
 		func(m *machine, _ *Consent) { m.Record.Attempts = 1 },
 		func(m *machine, _ *Consent) { m.Record.Attempts, m.Record.MayBeInUse = 1, true },
 	}
@@ -135,7 +136,8 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I1: its identity is in doubt", m.Conflict != "" || m.BMCErr != nil && is(Install|Reinstall|Reboot|Manual)},
 		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (a != Remove || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
 		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
-		{"I2: it was installed", a == Install && silent && !c.Begun && (m.Known.ConfiguredBy != "" || m.Listed == observation.Yes && !off)},
+		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
+		{"I2: it is a member", a == Install && silent && !off && m.Listed == observation.Yes && (!c.Begun || !m.Record.Reinstall)},
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
 		{"I14: it is taken for dead, or for the node", a == Remove && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
@@ -187,7 +189,7 @@ func TestI12ThePreflightPermitsWhatBreaksNoInvariantAndNothingElse(t *testing.T)
 	}
 }
 
-// exhaustive reports whether all 61 million combinations are tried, as `make chaos` does.
+// exhaustive reports whether all combinations are tried, as `make chaos` does.
 func exhaustive() bool { return os.Getenv("PREFLIGHT") == "all" }
 
 func TestI15APermitCoversOnlyItsActionAndOnlyForAWhile(t *testing.T) {

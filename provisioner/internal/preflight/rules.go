@@ -97,8 +97,11 @@ func installedBefore(r request) (text, hint string) {
 	return fmt.Sprintf("run %s installed it, and it does not answer at %s", run, host), "switch it on and check its network; " + reinstallHint
 }
 
+// listedByCluster also ends the attempts of a run, because the machine may have joined its cluster since it
+// was switched on. A cluster goes on listing a machine that is being reinstalled.
 func listedByCluster(r request) (text, hint string) {
-	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !r.consent.Begun,
+	reinstalling := r.consent.Begun && r.Record.Reinstall
+	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
 		"it is switched on and does not answer, and its cluster lists a member with its name or address"), "check the network between here and the node; " + reinstallHint
 }
 
