@@ -95,7 +95,7 @@ func (t *trial) fail(n *node, f *Failure) {
 			t.stopped = n.Name + " looked the same, and turned out to be installed"
 		case n.mayRunUnseen():
 			t.stopped = n.Name + " was tried first, loaded its kernel, and cannot be reached"
-		case t.members[n] && (n.begun || n.snapshot().Attempts > 0):
+		case t.members[n] && (touched(n.snapshot()) || n.snapshot().Attempts > 0): // a power-off that failed may have had its effect
 			t.triedControlPlane = n.Name
 		}
 	})

@@ -1,12 +1,14 @@
 package provisioner
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -91,6 +93,39 @@ func TestI15AMachineThatWasSwitchedOnSinceThePlanIsHeld(t *testing.T) {
 		}
 		if r, touched := l.record("a/node-1"), l.deeds("", didArm, didOff); Cause(r.Cause) != CauseInUse || len(touched) > 0 {
 			t.Errorf("it is %s (%s), and was touched %d times", r.State, r.Error, len(touched))
+		}
+	})
+}
+
+// unsureBMC cuts the power, and answers with an error.
+type unsureBMC struct{ BMC }
+
+func (b unsureBMC) PowerOff(ctx context.Context) error {
+	_ = b.BMC.PowerOff(ctx)
+	return bmc.ErrPowerTimeout
+}
+
+func TestI14AControlPlaneWhosePowerOffFailsCountsAsTried(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := []inventory.Node{nodeOf("a", 1), nodeOf("a", 2)}
+		for i := range nodes {
+			nodes[i].Labels = map[string]string{"role": "controlplane"}
+		}
+		l := newLab(t, 1, nodes...)
+		l.trial = true
+		defer l.close()
+		c := l.open()
+		dial := c.opts.Dial
+		c.opts.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
+			client, err := dial(ctx, n)
+			return unsureBMC{client}, err
+		}
+		if _, err := l.run(c, l.request("a")); err != nil {
+			t.Fatal(err)
+		}
+		if off, second := l.deeds("", didOff), l.record("a/node-2"); len(off) != 1 || State(second.State) != Held {
+			t.Errorf("%d power-offs, and the second control plane is %s; want 1, and Held", len(off), second.State)
 		}
 	})
 }
