@@ -84,13 +84,20 @@ func (r *Removal) drain(ctx context.Context, s situation) error {
 	})
 }
 
-func (r *Removal) hold(context.Context, situation) error {
-	machine, err := machines.At(r.u.State, r.node)
+func (r *Removal) hold(_ context.Context, s situation) error {
+	known, err := machines.Load(r.u.State)
 	if err != nil {
 		return err
 	}
+	machine := known.Find(r.node, s.Facts)
 	if machine.Hold != nil && !machine.Hold.Removed { // somebody has held it since the plan
 		return Refused(machine.Hold.Text(r.node.Cluster, r.node.Name))
+	}
+	if s.BMCErr == nil { // with only the serial of its chassis, the hold would cover the other boards too
+		machine.Facts = s.Facts
+		if err := r.u.State.SaveMachines(machine.Machine); err != nil {
+			return err
+		}
 	}
 	return machines.Remove(r.u.State, r.node, r.by, time.Now())
 }
