@@ -81,6 +81,10 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
 	case !c.overtaken(p, m):
 		return c.judgeInterrupted(p, m, request)
+	case p.Reinstall && m.Record.FormerSystem == "":
+		f := held(CauseConfigured, "it was silent when run %s was told to wipe it, so nothing shows whether the installation at %s is that one or a newer one", unfinished, m.Host)
+		f.Hint = "see what it runs; to wipe this installation, name it with --reinstall again"
+		return p.refuse(f)
 	default:
 		p.Reinstall = false // the permission was for an installation that is gone (I15)
 		p = judgeConfigured(p, m)

@@ -1,0 +1,38 @@
+package provisioner
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// judgeNamed returns the decision about a machine that is named with --reinstall, while the run "earlier"
+// is unfinished.
+func judgeNamed(t *testing.T, m *observation.Machine) PlanNode {
+	t.Helper()
+	m.Node = nodeOf("a", 1)
+	l := newLab(t, 1, m.Node)
+	defer l.close()
+	c, request := l.open(), l.request("a")
+	m.Host, m.Facts = m.Node.IP, l.w.machines[0].facts
+	m.Probe = talos.Observation{State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: m.Facts}
+	c.fleet.Learn(m.Node.ID(), m.Facts)
+	request.Reinstall[m.Node.ID()] = true
+	return c.judge(t.Context(), m.Node, m, request, "earlier")
+}
+
+// I15: A run was interrupted before it wiped a machine, which has then booted its disk.
+func TestI15AnInstallationIsTakenForANewOneOnlyIfTheFormerIsKnown(t *testing.T) {
+	t.Parallel()
+	for former, want := range map[string]Action{"": ActionHold, "running": ActionResume, "another": ActionSkip} {
+		p := judgeNamed(t, &observation.Machine{
+			System: observation.Configured, Running: talos.Running{SystemVolume: "running", Version: "v1.12.0"},
+			Record: store.Node{Run: "earlier", State: string(PowerCycled), Reinstall: true, FormerSystem: former},
+		})
+		if p.Action != want {
+			t.Errorf("with the former installation %q: %s (%s), want %s", former, p.Action, p.Reason, want)
+		}
+	}
+}
