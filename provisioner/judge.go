@@ -150,6 +150,11 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
 	reason := "already in maintenance at " + p.host + ", confirmed by its identity"
 	if !p.Until.Installs() {
+		if left := preflight.Losses(m, preflight.Sweep); p.Reinstall && len(left) > 0 {
+			f := held(CauseVolumes, "it is in maintenance, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
+			f.Hint = "wipe them with `talosctl wipe disk`, or name it with --reinstall in a run that gives it its machine config"
+			return p.refuse(f)
+		}
 		return p.decide(ActionDone, reason)
 	}
 	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {

@@ -36,3 +36,15 @@ func TestI15AnInstallationIsTakenForANewOneOnlyIfTheFormerIsKnown(t *testing.T) 
 		}
 	}
 }
+
+func TestI16ANamedMachineInMaintenanceIsNotDoneWhileItHasOldSystemVolumes(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[talos.VolumeKind]Action{talos.SystemVolume: ActionHold, talos.UserVolume: ActionDone} {
+		p := judgeNamed(t, &observation.Machine{
+			System: observation.Maintenance, Volumes: []talos.Volume{{Name: "EPHEMERAL", Kind: kind, Disk: "/dev/vdb"}},
+		})
+		if p.Action != want {
+			t.Errorf("with a %s volume: %s (%s), want %s", kind, p.Action, p.Reason, want)
+		}
+	}
+}
