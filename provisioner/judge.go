@@ -236,7 +236,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 func (c *Controller) consentOf(p PlanNode, request Request) preflight.Consent {
 	return preflight.Consent{
 		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss,
-		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: !request.Automatic || request.InstallPoweredOn,
+		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: request.risksUse(),
 	}
 }
 

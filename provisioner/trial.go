@@ -23,11 +23,14 @@ var (
 	trialCauses = map[Cause]int{CauseKernelNeverCameUp: -1, CauseNoDHCP: 1, CauseNoScript: 1, CauseOverrideNotKept: 1, CausePower: 1}
 )
 
+// risksUse reports whether a request may switch off a machine that may be in use.
+func (r Request) risksUse() bool { return !r.Automatic || r.InstallPoweredOn }
+
 // orderTrial gives each machine of a plan that may be in use its turn.
 func orderTrial(nodes []PlanNode, request Request) {
 	var doubtful []*PlanNode
 	for i, p := range nodes {
-		if !request.AllAtOnce && (p.MayBeInUse || p.Action == ActionResume && p.record.MayBeInUse && !p.Reinstall) {
+		if !request.AllAtOnce && request.risksUse() && (p.MayBeInUse || p.Action == ActionResume && p.record.MayBeInUse && !p.Reinstall) {
 			doubtful = append(doubtful, &nodes[i])
 		}
 	}

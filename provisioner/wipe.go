@@ -193,12 +193,13 @@ func isWipe(arg string) bool {
 }
 
 // BegunReinstalls returns the nodes, as cluster/name, that an unfinished run was told to reinstall
-// and began to power cycle. A run that continues must name them too.
+// and began to power cycle. A run that continues must name them too. The permissions of a backup have
+// ended: a restore marks their machines as ones that may be in use (I15).
 func (c *Controller) BegunReinstalls(run store.Run) (map[string]bool, error) {
 	records, err := c.opts.Store.Nodes(run.Cluster)
 	begun := map[string]bool{}
 	for _, r := range records {
-		if r.Run == run.ID && r.Reinstall && touched(r) {
+		if r.Run == run.ID && r.Reinstall && !r.MayBeInUse && touched(r) {
 			begun[recordID(r)] = true
 		}
 	}

@@ -11,7 +11,8 @@ import (
 var ErrNoRun = errors.New("no such run")
 
 // BeginRun returns the unfinished run of the cluster and site if there is one. It is continued with
-// the new request and the nodes of both (I8). Otherwise it writes the new run.
+// the new request and the nodes of both (I8). Otherwise it writes the new run. A run that was stopped,
+// or is from a backup, goes on only with the nodes that are asked for (I15).
 func (s *Store) BeginRun(asked Run) (run Run, resumed bool, err error) {
 	key := runKey(asked.Cluster, asked.Site)
 	err = s.db.update(func(tx writer) error {
@@ -23,6 +24,8 @@ func (s *Store) BeginRun(asked Run) (run Run, resumed bool, err error) {
 		run, resumed = asked, found && known.Finished.IsZero()
 		if resumed {
 			run.ID, run.Started = known.ID, known.Started
+		}
+		if resumed && !known.Stopped {
 			run.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known.Nodes, asked.Nodes))))
 		}
 		return putJSON(tx, bucketRuns, key, run)
