@@ -77,6 +77,9 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		return p
 	}
 	p.Facts, p.IdentifiedBy = m.Facts, identifiedBy(p.node, m.Facts, m.Known)
+	if refusal := c.checkSameMachine(p, m, unfinished); refusal != nil {
+		return p.refuse(refusal)
+	}
 	switch {
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
 	case !c.overtaken(p, m):

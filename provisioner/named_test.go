@@ -2,6 +2,7 @@ package provisioner
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -47,4 +48,29 @@ func TestI16ANamedMachineInMaintenanceIsNotDoneWhileItHasOldSystemVolumes(t *tes
 			t.Errorf("with a %s volume: %s (%s), want %s", kind, p.Action, p.Reason, want)
 		}
 	}
+}
+
+func TestI15AReinstallationDoesNotGoOnWithAnotherMachineBehindItsBMC(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, nodeOf("a", 1), nodeOf("a", 2))
+		defer l.close()
+		first, second := l.w.machines[0], l.w.machines[1]
+		first.configured, second.configured = true, true
+		l.onEvent = func(e store.Event) {
+			if State(e.State) == PowerCycled {
+				l.kill()
+			}
+		}
+		r := l.request("a")
+		r.Selected, r.Reinstall["a/node-1"] = r.Selected[:1], true
+		_, _ = l.run(l.open(), r) // it is killed
+		l.onEvent, first.bmc, second.bmc = nil, second.bmc, first.bmc
+		if _, err := l.run(l.open(), r); err != nil {
+			t.Fatal(err)
+		}
+		if off, record := l.deeds("a/node-2", didOff), l.record("a/node-1"); len(off) != 0 || Cause(record.Cause) != CauseIdentity {
+			t.Errorf("the other machine had %d power-offs, and the node is %s (%s)", len(off), record.State, record.Cause)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -81,6 +82,25 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 		reason = append(reason, unknown)
 	}
 	return p.decide(ActionInstall, strings.Join(reason, "; "))
+}
+
+// checkSameMachine refuses to go on with a reinstallation if the node's BMC has another machine than the one
+// that the unfinished run began with. A daemon names the node again without a person (I15).
+func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfinished string) *Failure {
+	if !p.Reinstall || unfinished == "" {
+		return nil
+	}
+	before, errMachine := machines.At(c.opts.Store, p.node)
+	r, errRecord := before.Record(c.opts.Store)
+	switch err := errors.Join(errMachine, errRecord); {
+	case err != nil:
+		return held(CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
+	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
+		return nil
+	}
+	f := held(CauseIdentity, "run %s began to reinstall it, and its BMC at %s has another machine since", unfinished, p.BMC)
+	f.Hint = "correct bmc.address or the cabling; if this machine is to be wiped, name it with --reinstall again"
+	return f
 }
 
 // puller is an Admin that can let a node pull an image.
