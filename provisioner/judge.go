@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // judge decides what a run would do with a node. m is nil if the node is not part of the run. It also
@@ -122,6 +123,9 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 		f.Hint = "to continue, name it with --reinstall again"
 		return p.refuse(f)
 	}
+	if r.Reinstall && !p.Reinstall && step(r.Step) == stepPoweringOff && p.installedBy != "" && switchedOff(m) {
+		return p.refuseLeftOff(r)
+	}
 	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, strings.TrimPrefix(r.Message, goesOn))
 	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
 	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
@@ -184,9 +188,7 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 		p.state = Configured
 		return p.decide(ActionFollow, fmt.Sprintf("run %s gave it its machine config, and it installs itself", p.installedBy))
 	case switchedOff(m):
-		f := held(CauseConfigured, "run %s switched it off to wipe it and install it anew, and was cut short", r.Run)
-		f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and install it anew, name it with --reinstall", p.Cluster, p.Node)
-		return p.refuse(f)
+		return p.refuseLeftOff(r)
 	}
 	p.unknown, p.lastCause = m.MayBeInUse(), Cause(r.Cause)
 	if p = p.permitted(m, preflight.Install, c.consentOf(p, request)); p.failure != nil {
@@ -205,6 +207,13 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 func switchedOff(m *observation.Machine) bool {
 	at := step(m.Record.Step)
 	return m.Powered() == observation.No && State(m.Record.State) == Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
+}
+
+// refuseLeftOff holds an installed machine that a run has switched off, and says so.
+func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
+	f := held(CauseConfigured, "run %s switched it off to wipe it and install it anew, and was cut short", r.Run)
+	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and install it anew, name it with --reinstall", p.Cluster, p.Node)
+	return p.refuse(f)
 }
 
 // judgeConfigured decides about a node whose Talos has a config (I2). If the cluster's certificate

@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -71,6 +72,28 @@ func TestI15AReinstallationDoesNotGoOnWithAnotherMachineBehindItsBMC(t *testing.
 		}
 		if off, record := l.deeds("a/node-2", didOff), l.record("a/node-1"); len(off) != 0 || Cause(record.Cause) != CauseIdentity {
 			t.Errorf("the other machine had %d power-offs, and the node is %s (%s)", len(off), record.State, record.Cause)
+		}
+	})
+}
+
+// I6: The run died before it stored that the machine is off. The next one does not name it, and so may not go on.
+func TestI6APersonIsToldOfAMachineThatAReinstallationHasLeftOff(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, nodeOf("a", 1))
+		defer l.close()
+		l.w.machines[0].configuredNow()
+		l.w.hook = func(what string, _ *machine) {
+			if what == "read the power state" {
+				l.kill()
+			}
+		}
+		r := l.request("a")
+		r.Reinstall["a/node-1"] = true
+		_, _ = l.run(l.open(), r) // it is killed
+		l.w.hook = nil
+		if p := l.planned(t); p.Action != ActionHold || !strings.Contains(p.Hint, "provision bmc power on") {
+			t.Errorf("%s: %s; %s", p.Action, p.Reason, p.Hint)
 		}
 	})
 }
