@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -89,7 +90,7 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 	_, epoch := l.w.controller()
 	var c *Controller
 	made, err := New(Options{
-		Inventory: Inventory{Nodes: l.nodes}, Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site,
+		Inventory: l.inventory(epoch), Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site,
 		Power: l.power, Budgets: l.budgets, PollInterval: 5 * time.Second, Leases: l.w.leases,
 		OnEvent: func(e store.Event) {
 			if _, now := l.w.controller(); now == epoch {
@@ -113,6 +114,19 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 		}
 	}
 	return c
+}
+
+// inventory returns the nodes, with the machine configs and the talosconfigs of the world's clusters.
+func (l *lab) inventory(epoch int) Inventory {
+	if len(l.w.clusters) == 0 {
+		return Inventory{Nodes: l.nodes}
+	}
+	return Inventory{Nodes: l.nodes, Configs: l.w, Access: func(n inventory.Node, confirm func(identity.Facts) error) (admin Admin, _ error) {
+		if l.w.clusters[n.Cluster].talosconfig {
+			admin = worldAdmin{w: l.w, node: n, epoch: epoch, confirm: confirm}
+		}
+		return admin, nil
+	}}
 }
 
 // kill ends the controller like kill -9. It writes nothing more, and sends no request to any BMC.

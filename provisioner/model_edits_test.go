@@ -27,6 +27,11 @@ func (m *model) edit() {
 	if m.isTwin(m.nodes[i]) {
 		change = renameNode
 	}
+	m.apply(change, i)
+}
+
+// apply changes the file of one node.
+func (m *model) apply(change func(*model, []inventory.Node, int) []inventory.Node, i int) {
 	before := m.nodes
 	m.nodes = change(m, slices.Clone(m.nodes), i)
 	m.w.noteEdits(before, m.nodes)

@@ -51,7 +51,8 @@ func (m *model) configureByHand(n inventory.Node) {
 		return
 	}
 	of.configured, of.talos, of.frozen, of.since = true, configuredNow, configuredByOthers, time.Now()
-	of.found = false
+	of.found, m.w.stirred = false, time.Now()
+	of.generation++
 	m.w.note(entry{what: didEdit, m: of, run: "a config by hand"})
 	m.good = slices.DeleteFunc(m.good, func(o *machine) bool { return o == of })
 }
@@ -63,11 +64,11 @@ const anotherBoard = "another board"
 // address and its power cycles stay the same.
 func (m *model) replaceBoard() {
 	of := m.w.machines[m.rng.IntN(len(m.w.machines))]
+	m.w.mu.Lock()
+	defer m.w.mu.Unlock()
 	if m.rng.IntN(4) > 0 || of.frozen != "" && !of.found || of.facts.BoardSerial != of.reports.BoardSerial {
 		return
 	}
-	m.w.mu.Lock()
-	defer m.w.mu.Unlock()
 	number := 100 + m.number()
 	of.facts.BoardSerial, of.facts.UUID = fmt.Sprintf("B-new-%d", number), fmt.Sprintf("7a1e0000-0000-4000-8000-%012d", number)
 	of.facts.MACs = []string{macOf(number)}
@@ -107,16 +108,16 @@ func (m *model) installEarlier() {
 }
 
 // nameForReinstall sometimes names an installed machine with --reinstall. From now on it may be
-// touched and wiped.
-func (m *model) nameForReinstall(r Request) {
-	m.w.mu.Lock()
-	defer m.w.mu.Unlock()
+// touched.
+func (m *model) nameForReinstall(o *order, r Request) {
 	for _, n := range r.Selected {
+		m.w.mu.Lock()
 		of := m.w.behind(n.BMC.Address)
-		if m.rng.IntN(20) > 0 || !of.configured || of.frozen == "" {
-			continue
+		installed := of.configured && of.frozen != ""
+		m.w.mu.Unlock()
+		if m.oneIn(20) && installed {
+			r.Reinstall[n.ID()] = true
+			m.name(o, n)
 		}
-		r.Reinstall[n.ID()] = true
-		of.frozen, of.named = "", true
 	}
 }

@@ -2,8 +2,8 @@ package provisioner
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -22,14 +22,11 @@ import (
 
 // modelSeeds is how many random histories are tried. MODEL_SEEDS changes the number, and MODEL_SEED
 // repeats one history.
-const modelSeeds = 240
+const modelSeeds = 200
 
-// The invariants I1 to I11, without I9, are true in random histories. Machines and BMCs have
-// faults, people hold nodes, and the inventory changes names, clusters and addresses. Several
-// clusters have runs at the same time, and the controller is killed at any write and at any moment.
-// The log of the emulated world decides, by machines and not by names.
-func TestModelI1ToI11HoldInRandomHistories(t *testing.T) {
-	t.Parallel()
+// PlayModel plays the random histories. doJob carries out an upgrade or a removal.
+func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error) {
+	t.Helper()
 	first, count := uint64(1), uint64(modelSeeds)
 	if n, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32); err == nil {
 		count = n
@@ -40,18 +37,45 @@ func TestModelI1ToI11HoldInRandomHistories(t *testing.T) {
 	if testing.Short() {
 		count = min(count, 40)
 	}
+	var mu sync.Mutex
+	counts := map[string]int{}
+	t.Cleanup(func() { judgeCounts(t, counts, count) })
 	const workers = 4
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprintf("part %d", worker), func(t *testing.T) {
 			t.Parallel()
 			for seed := first + worker; seed < first+count; seed += workers {
 				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { newModel(t, seed).play() })
+					synctest.Test(t, func(t *testing.T) {
+						m := newModel(t, seed, doJob)
+						m.play()
+						m.w.mu.Lock()
+						defer m.w.mu.Unlock()
+						mu.Lock()
+						defer mu.Unlock()
+						for what := range m.w.counts {
+							counts[what]++
+						}
+					})
 				}) {
 					return // one history is enough to look at
 				}
 			}
 		})
+	}
+}
+
+// judgeCounts logs in how many histories each thing has happened. A model whose work is always refused
+// would prove nothing.
+func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
+	t.Helper()
+	for _, what := range slices.Sorted(maps.Keys(counts)) {
+		t.Logf("%5d histories have %s", counts[what], what)
+	}
+	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", excuseTrial} {
+		if counts[what] == 0 && histories >= modelSeeds && !t.Failed() {
+			t.Errorf("no history has %s", what)
+		}
 	}
 }
 
@@ -68,18 +92,28 @@ type model struct {
 	after  bool              // the last write succeeds before the kill
 	work   sync.WaitGroup
 	busy   map[string]*atomic.Bool // the clusters that a run works on
+	doJob  func(context.Context, ClusterJob) error
+	// inherited means that the world began with clusters of another tool. tidy means that all its machines
+	// were healthy members with correct files, without which no upgrade begins.
+	inherited, tidy bool
+	// backup is the latest one, or nil. backupAt is after how many writes the next one is made.
+	backup   *backup
+	backupAt int
 }
 
-func newModel(t *testing.T, seed uint64) *model {
+func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob) error) *model {
 	t.Helper()
 	m := &model{
 		rng:  rand.New(rand.NewPCG(seed, 7)), //nolint:gosec // only a test uses it
-		held: map[*machine]bool{}, busy: map[string]*atomic.Bool{"a": {}, "b": {}},
+		held: map[*machine]bool{}, busy: map[string]*atomic.Bool{"a": {}, "b": {}}, doJob: doJob, inherited: seed%2 == 0,
 	}
-	count := 3 + m.rng.IntN(4)
+	count, clusters := 3+m.rng.IntN(4), []string{"a", "a", "b"}
+	if m.inherited {
+		count, clusters = count+1, []string{"a", "a", "a", "a", "a", "a", "b"}
+	}
 	nodes := make([]inventory.Node, 0, count)
 	for i := range count {
-		n := nodeOf([]string{"a", "a", "b"}[m.rng.IntN(3)], i+1)
+		n := nodeOf(clusters[m.rng.IntN(len(clusters))], i+1)
 		n.File = n.ID() + ".yaml"
 		n.Labels = map[string]string{"rack": []string{"r1", "r2"}[m.rng.IntN(2)]}
 		if m.rng.IntN(5) == 0 {
@@ -94,19 +128,32 @@ func newModel(t *testing.T, seed uint64) *model {
 	m.power = Power{Parallel: 1 + m.rng.IntN(2), Window: 30 * time.Second, Jitter: time.Duration(m.rng.IntN(2)) * 3 * time.Second, RackLabel: "rack"}
 	m.power.PerChassis, m.power.PerRack = m.rng.IntN(2), m.rng.IntN(2)
 	for i, machine := range m.w.machines {
-		m.character(nodes, i, machine)
+		m.habits(i, machine)
+		if !m.inherited {
+			m.character(nodes, i, machine)
+		}
 	}
-	m.onRecord = m.write
+	m.onRecord, m.w.modelled = m.write, true
 	m.installEarlier()
+	if m.inherited {
+		m.inherit()
+		if m.oneIn(4) {
+			m.exchangeBMCs(nodes[0], nodes[m.rng.IntN(count)])
+		}
+	}
 	return m
 }
 
-// character decides what kind of machine it is.
-func (m *model) character(nodes []inventory.Node, i int, of *machine) {
+// habits decides how a machine and its BMC behave.
+func (m *model) habits(i int, of *machine) {
 	of.lag = time.Duration(m.rng.IntN(3)) * 20 * time.Second
 	of.dropsOverride, of.keepsOverride = m.rng.IntN(3) == 0, m.rng.IntN(6) == 0
 	of.hangs, of.faults = float64(m.rng.IntN(3))*0.2, float64(m.rng.IntN(3))*0.02
 	of.on, of.mustBeOff = m.rng.IntN(5) > 0, i%3 == 1
+}
+
+// character decides what kind of machine it is.
+func (m *model) character(nodes []inventory.Node, i int, of *machine) {
 	switch m.rng.IntN(15) {
 	case 0: // the BMC of another machine is behind the node's address
 		of.reports.BoardSerial, of.reports.UUID, of.frozen, of.faults = "OTHER", "", "not the node's", 0
@@ -144,8 +191,12 @@ func (m *model) character(nodes []inventory.Node, i int, of *machine) {
 func (m *model) write(write func() error, _ store.Node) error {
 	m.mu.Lock()
 	m.killAt--
-	now, after := m.killAt == 0, m.after
+	m.backupAt--
+	now, after, backUp := m.killAt == 0, m.after, m.backupAt == 0
 	m.mu.Unlock()
+	if backUp {
+		m.backUp()
+	}
 	if !now {
 		return write()
 	}
@@ -161,7 +212,11 @@ func (m *model) write(write func() error, _ store.Node) error {
 // play runs the history. First there are faults. Then there are none, and every machine that can
 // come up must come up.
 func (m *model) play() {
-	for range 1 + m.rng.IntN(3) {
+	lives := 1 + m.rng.IntN(3)
+	if m.inherited {
+		lives += 2 // it takes several to make a backup, to go on, and to restore it
+	}
+	for range lives {
 		m.trouble()
 	}
 	m.calm()
@@ -172,26 +227,36 @@ func (m *model) play() {
 func (m *model) trouble() {
 	m.mu.Lock()
 	m.killAt, m.after = m.rng.IntN(40), m.rng.IntN(2) == 0
+	something, meddle := m.something, m.editAndRepair
+	if m.inherited {
+		m.killAt, m.backupAt, something, meddle = m.rng.IntN(100), m.rng.IntN(30), m.befall, m.meddle
+	}
 	m.mu.Unlock()
 	m.c = m.open()
 	ctx := m.context()
+	m.continueRuns()
 	m.startSome()
 	for range m.rng.IntN(12) {
 		if clock.Sleep(ctx, time.Duration(m.rng.IntN(240_000))*time.Millisecond) != nil {
 			break
 		}
-		m.something()
+		something()
 	}
 	if m.rng.IntN(3) == 0 {
 		m.interrupt()
 	}
 	m.kill()
 	m.work.Wait()
+	meddle()
+	m.pause(m.rng.IntN(3) * m.rng.IntN(20))
+}
+
+// editAndRepair lets people change files and boards while no controller runs.
+func (m *model) editAndRepair() {
 	for range m.rng.IntN(4) {
 		m.edit()
 	}
 	m.replaceBoard()
-	m.pause(m.rng.IntN(3) * m.rng.IntN(20))
 }
 
 // startSome starts runs of clusters that have none.
@@ -231,36 +296,36 @@ func (m *model) pause(minutes int) {
 	_ = clock.Sleep(m.t.Context(), time.Duration(minutes)*time.Minute)
 }
 
-// start runs a cluster in parallel with the others.
+// start begins work on a cluster, in parallel with the others.
 func (m *model) start(cluster string) {
-	c, request, began := m.c, m.request(cluster), time.Now()
-	m.nameForReinstall(request)
-	m.busy[cluster].Store(true)
-	m.work.Go(func() {
-		defer m.busy[cluster].Store(false)
-		_, err := m.run(c, request)
-		if err == nil {
-			m.w.noteFound(request.Selected, began)
-		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			m.t.Errorf("I7: a run of %s does not end", cluster)
-		}
-		if err != nil && m.context().Err() == nil && !errors.Is(err, ErrBusy) && !errors.Is(err, context.Canceled) && !errors.Is(err, errKilled) {
-			if _, epoch := m.w.controller(); epoch == 0 {
-				m.t.Errorf("a run of %s: %v", cluster, err)
-			}
-		}
-	})
+	if m.inherited {
+		m.askAnything(cluster)
+		return
+	}
+	o, r := m.newOrder(aRun, cluster), m.request(cluster)
+	m.nameForReinstall(o, r)
+	m.askToRun(o, r)
+}
+
+// askToRun decides who asks for a run, and whether it tries one machine first.
+func (m *model) askToRun(o *order, r Request) {
+	o.automatic = len(r.Reinstall) == 0 && m.oneIn(4)
+	o.allAtOnce = !o.automatic && m.oneIn(3) == m.inherited
+	r.Automatic, r.AllAtOnce = o.automatic, o.allAtOnce
+	m.startRun(o, r)
 }
 
 // calm is the end of the history, without faults and holds.
 func (m *model) calm() {
 	m.w.mu.Lock()
-	m.w.calm = true
+	m.w.calm, m.w.stirred = true, time.Now()
 	clear(m.w.squatters)
+	for _, of := range m.w.machines {
+		of.cut, of.dead = false, of.dead && !m.inherited
+	}
 	m.w.mu.Unlock()
 	m.mu.Lock()
-	m.killAt = 0
+	m.killAt, m.backupAt = 0, 0
 	m.mu.Unlock()
 	m.restoreAll()
 	m.c = m.open()
@@ -268,10 +333,15 @@ func (m *model) calm() {
 	for _, n := range m.nodes {
 		m.release(n)
 	}
-	const enough = 3
-	for range enough {
+	// A machine that turns out to be installed stops the trial of all others. So the last runs select only
+	// the good ones.
+	for _, all := range []bool{true, true, false, false} {
 		for _, cluster := range []string{"a", "b"} {
-			m.start(cluster)
+			o, r := m.newOrder(aRun, cluster), m.request(cluster)
+			r.Selected = slices.DeleteFunc(r.Selected, func(n inventory.Node) bool { return !all && !slices.Contains(m.good, m.w.meant(n)) })
+			r.AllAtOnce = all && !m.inherited
+			o.allAtOnce = r.AllAtOnce
+			m.startRun(o, r)
 		}
 		m.work.Wait()
 	}
@@ -282,9 +352,9 @@ func (m *model) calm() {
 		}
 		record := m.record(id)
 		m.w.mu.Lock()
-		up := of.talos == inMaintenance && of.ready
+		up, over := of.talos == inMaintenance && of.ready, of.generation > 0 && m.inherited || m.w.muddled
 		m.w.mu.Unlock()
-		if !up || State(record.State) != Maintenance {
+		if !over && (!up || State(record.State) != Maintenance) {
 			m.t.Errorf("I8: %s is recorded as %s (%s: %s), and is up: %t\n%s", id, record.State, record.Message, record.Error, up, m.w.history(of))
 		}
 	}

@@ -25,6 +25,27 @@ const latency = time.Second
 //	survey ignores a configured Talos without a known owner     I2, I11
 //	newNode forgets when the machine was powered on             I7
 //	countEarlier finds labels by the machine's former name      I10
+//
+// verdict_harm_test.go judges each deed at its moment, and check reports that. Each of these mistakes
+// breaks a rule in at least one of 1,000 histories:
+//
+//	the preflight lacks runsConfig, installedBefore or listedByCluster  I2, I14
+//	the preflight lacks mayBeInUse                                      I14
+//	the preflight lacks stillAnswers                                    I15
+//	the preflight lacks onlyControlPlane or etcdNeedsIt                 I13
+//	the preflight lacks userVolumes                                     I16
+//	preflight.Losses takes a reset for one of the system disk alone     I16
+//	the observation lacks wrongTalos or wrongName                       I14, I15
+//	the observation ignores the label role                              I13
+//	the observation does not ask the cluster for its members            I2, I14
+//	an upgrade or a removal notes no installation                       I2, I14
+//	a restore does not suspend the work of the backup                   I15
+//	the trial lets all machines go, or a second control plane           I14
+//	sweep wipes nothing                                                 I16
+//	judgeMachine resumes a run before it looks at --reinstall           I16
+//
+// The lack of anotherInstallation, stillInEtcd or oldSystemVolumes was not found in 500 histories. The test
+// of the preflight covers them.
 func (m *model) verdict() {
 	m.t.Helper()
 	m.check()
@@ -48,7 +69,7 @@ func (m *model) judgeTouched(of *machine) {
 	case of.refuses != nil && len(power) > 0:
 		m.t.Errorf("I4: the BMC of %s keeps no override, and its power was touched\n%s", of.name, m.w.history(of))
 	}
-	if wipes := m.deeds(of.name, didWipe); len(wipes) > 0 && !of.named {
+	if wipes := m.deeds(of.name, didWipe); len(wipes) > 0 && !of.named && of.bmc == of.ownBMC && !m.w.muddled {
 		m.t.Errorf("I6, I11: %s was wiped, and nobody had named it\n%s", of.name, m.w.history(of))
 	}
 	changed := false
@@ -61,7 +82,7 @@ func (m *model) judgeTouched(of *machine) {
 		return e.Cluster+"/"+e.Node == m.nameOf(of) && strings.Contains(e.Error, "switched it off")
 	})
 	if changed && !of.on && !of.spoiled && (!of.named || !told) {
-		m.t.Errorf("I6: %s was on, and was left off\n%s", of.name, m.w.history(of))
+		m.t.Errorf("I6: %s was on, and was left off: %s\n%s", of.name, m.lastError(of), m.w.history(of))
 	}
 	if of.sessions[m.w.epoch] != 0 {
 		m.t.Errorf("%s: %d sessions were left open at its BMC", of.name, of.sessions[m.w.epoch])
@@ -73,7 +94,11 @@ func (m *model) judgeBudgets(of *machine) {
 	attempts := map[string]int{}
 	cluster, _, _ := cutNode(of.name)
 	var last time.Time
-	for _, e := range m.deeds(of.name, didOn, didEdit) {
+	for _, e := range m.deeds(of.name, didOn, didEdit, didForget) {
+		if e.what == didForget {
+			clear(attempts)
+			continue
+		}
 		if now, _, _ := cutNode(e.run); e.what == didEdit && (now != cluster || e.run == anotherBoard) {
 			cluster = now
 			clear(attempts) // it now belongs to another run, or somebody has replaced its board
@@ -139,6 +164,16 @@ func (m *model) judgeHeld(of *machine) {
 			off = e.what == didOff
 		}
 	}
+}
+
+// lastError returns the latest error that was reported about a machine under its present name.
+func (m *model) lastError(of *machine) string {
+	for _, e := range slices.Backward(m.events) {
+		if e.Cluster+"/"+e.Node == m.nameOf(of) && e.Error != "" {
+			return e.Error
+		}
+	}
+	return "no error"
 }
 
 // nameOf returns the present name of a machine in the inventory.

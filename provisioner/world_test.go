@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // world emulates machines, their BMCs and the network between them, in fake time. It has a log of
@@ -37,6 +38,21 @@ type world struct {
 	calm bool
 	// hook is called with every request that a BMC has accepted, before its effect. It may be nil.
 	hook func(what string, m *machine)
+
+	// modelled means that every piece of work has an order.
+	modelled bool
+	// clusters are by name. A world without them has neither talosconfigs nor machine configs.
+	clusters map[string]*cluster
+	configs  sync.Map // the machine configs by their text
+	members  uint64   // counts the members of etcd
+	// stirred is when something last began to answer.
+	stirred time.Time
+	// truths are by the cluster and the ID of a run.
+	truths map[string]*runTruth
+	// muddled means that a wrong machine was wiped with an excuse. Nobody can say what a node means since.
+	muddled bool
+	// counts says how often some things have happened.
+	counts map[string]int
 }
 
 // entry is one thing that happened.
@@ -69,13 +85,20 @@ const (
 	didKill    deed = "kill"
 	didHold    deed = "hold"
 	didRelease deed = "release"
-	didEdit    deed = "edit" // a person changed its file or the machine itself
+	didEdit    deed = "edit"    // a person changed its file or the machine itself
+	didInstall deed = "install" // the machine took a config
+	didReboot  deed = "reboot"  // by the Talos API
+	didLeave   deed = "leave"   // its member was removed from etcd
+	didOrder   deed = "order"   // work was asked for, or has ended
+	didForget  deed = "forget"  // the state was lost, or replaced by a backup
 )
 
 // machine is one server with its BMC.
 type machine struct {
 	name string // its first node, as cluster/name, whatever its present name is; empty for an unknown machine
 	bmc  string // the address of its BMC, which the inventory has for its node
+	// file is that of the node by which people mean it. ownBMC is the address in that file.
+	file, ownBMC string
 	habits
 	facts   identity.Facts // reported by its firmware and Talos
 	reports identity.Facts // reported by its BMC
@@ -105,7 +128,7 @@ type machine struct {
 	asker    string
 	sessions map[int]int
 	offBy    int  // the epoch of the controller that powered it off, plus one
-	squatted bool // another machine used its address for some time
+	squatted bool // another machine used its address for some time, or its network was cut
 	spoiled  bool // a fault may have left its power in any state, which breaks no rule
 	// since is when it became frozen. It is zero if it always was. found means that the program can
 	// know about it.
@@ -119,6 +142,24 @@ type machine struct {
 	// edited means that its node was changed after the machine was booted. Then it may be booted
 	// again.
 	edited bool
+
+	// volumes are nil in a world without clusters, and so is system. generation counts its installations
+	// and wipes, and partitions the volumes that it ever had.
+	volumes                []talos.Volume
+	system                 *installation
+	generation, partitions int
+	version                string // of the configured Talos that runs
+	// otherSystem means that its disk has another system than Talos, and works that this runs.
+	otherSystem, works bool
+	cut                bool // the controller does not reach its Talos API
+
+	permissions []permission
+	// stopped is how the program last stopped it, and told how it was told to wipe its disk.
+	stopped, told circumstances
+	wiped         bool // with a permission
+	// cycledOn means that it may have been on when a run switched it off. risked means that a run was
+	// allowed to take it for empty.
+	cycledOn, risked bool
 }
 
 // habits are how a machine differs from others.
@@ -134,11 +175,19 @@ type habits struct {
 	faults        float64       // probability that a BMC request fails
 	frozen        string        // why nobody may touch it (I1, I2); empty for a good one
 	dhcp          bool          // it has no static address
+	controlPlane  bool          // in its machine config and its label
+	splitVar      bool          // its machine config puts EPHEMERAL on the second disk
 }
 
 func newWorld(ctx context.Context) *world {
-	return &world{ctx: ctx, squatters: map[string]*machine{}, runs: map[string]string{}}
+	return &world{
+		ctx: ctx, squatters: map[string]*machine{}, runs: map[string]string{},
+		clusters: map[string]*cluster{}, truths: map[string]*runTruth{}, counts: map[string]int{},
+	}
 }
+
+// count notes that something has happened once more. The caller has the lock.
+func (w *world) count(what string) { w.counts[what]++ }
 
 // note adds to the log. The caller has the lock.
 func (w *world) note(e entry) {
@@ -180,7 +229,7 @@ func (w *world) at(host string) *machine {
 		return m
 	}
 	for _, m := range w.machines {
-		if m.address == host && m.on {
+		if m.address == host && m.on && !m.cut {
 			return m
 		}
 	}
@@ -203,7 +252,7 @@ func machineOf(n inventory.Node, number int, seed uint64) *machine {
 		facts.Serial = fmt.Sprintf("S-%d", number)
 	}
 	return &machine{
-		name: n.ID(), bmc: n.BMC.Address, facts: facts, reports: facts, address: fmt.Sprintf("10.0.1.%d", number), on: true,
+		name: n.ID(), bmc: n.BMC.Address, file: n.File, ownBMC: n.BMC.Address, facts: facts, reports: facts, address: fmt.Sprintf("10.0.1.%d", number), on: true,
 		rng: rand.New(rand.NewPCG(seed, uint64(number))), sessions: map[int]int{}, //nolint:gosec // only a test uses it
 		habits: habits{post: 20 * time.Second, lag: 2 * time.Second, dhcp: n.IP == ""},
 	}
@@ -214,7 +263,7 @@ func macOf(number int) string { return fmt.Sprintf("0c:c4:7a:00:00:%02x", number
 // nodeOf returns a node of the model's inventory.
 func nodeOf(cluster string, number int) inventory.Node {
 	n := inventory.Node{
-		Name: fmt.Sprintf("node-%d", number), Cluster: cluster, Install: true, Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s",
+		Name: fmt.Sprintf("node-%d", number), Cluster: cluster, Install: true, Arch: "amd64", TalosVersion: inventoryVersion, SchematicID: "s",
 		IP: fmt.Sprintf("10.0.1.%d", number), KernelArgs: "talos.platform=metal",
 	}
 	n.BMC.Address = fmt.Sprintf("10.9.0.%d", number)

@@ -106,11 +106,13 @@ func (b *board) ask(ctx context.Context, what string, effect func() error) error
 }
 
 // awaitTurn waits while the BMC works for another node. If a machine has two names, the daemon must
-// ask its BMC in turns. Two requests for the same node are a mistake.
+// ask its BMC in turns. Two requests for the same node are a mistake, unless nodes look at each other,
+// as they do before a wipe and in a cluster.
 func (b *board) awaitTurn(ctx context.Context) error {
+	o := orderOf(ctx)
 	for {
 		b.w.mu.Lock()
-		free := b.m.busy != b.epoch+1 || b.m.asker == b.node.ID()
+		free := b.m.busy != b.epoch+1 || b.m.asker == b.node.ID() && (o == nil || o.kind == aRun && len(o.reinstalls) == 0 && len(b.w.clusters) == 0)
 		b.w.mu.Unlock()
 		if free {
 			return nil
@@ -193,16 +195,34 @@ func (b *board) PowerOff(ctx context.Context) error {
 		w.note(e)
 		m.armed = false
 		m.launched = false
-		if m.on {
-			m.offBy = b.epoch + 1
-			w.powerDown(m)
-		}
+		w.stop(m, orderOf(ctx), b.node, func() {
+			if m.on {
+				m.offBy = b.epoch + 1
+				w.powerDown(m)
+			}
+		})
 		return nil
 	})
 	if err != nil {
 		return err
 	}
 	return b.settle(ctx)
+}
+
+// PowerOffGracefully and PowerCycle are the orders that a run does not need.
+func (b *board) PowerOffGracefully(ctx context.Context, _ time.Duration) error {
+	return b.PowerOff(ctx)
+}
+
+func (b *board) PowerCycle(ctx context.Context) error {
+	w, m := b.w, b.m
+	return b.ask(ctx, "power cycle", func() error {
+		w.count("a rescue by the BMC")
+		w.note(entry{what: didOff, m: m, run: b.run(), changed: m.on})
+		w.stop(m, orderOf(ctx), b.node, func() { w.powerDown(m) })
+		w.powerUp(m)
+		return nil
+	})
 }
 
 // settle waits until the machine reaches its power state.

@@ -3,6 +3,7 @@ package provisioner
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 
 // powerDown and powerUp are the effects of power changes on a machine. The caller has the lock.
 func (w *world) powerDown(m *machine) {
-	m.on, m.talos, m.ready = false, nothing, false
+	m.on, m.talos, m.ready, m.works = false, nothing, false, false
 	m.cycle++
 	if m.dropsOverride {
 		m.override = bmc.BootOverride{}
@@ -83,6 +84,7 @@ func (w *world) boot(m *machine, cycle int, network bool) {
 	w.mu.Lock()
 	hang := !w.calm && w.chance(m, m.hangs)
 	where := m.rng.IntN(4)
+	network = network && !m.dead
 	post := m.post/2 + time.Duration(m.rng.Int64N(int64(m.post)))
 	w.mu.Unlock()
 	if !hang {
@@ -91,13 +93,17 @@ func (w *world) boot(m *machine, cycle int, network bool) {
 	if !w.pass(m, cycle, post) || where == 0 {
 		return
 	}
-	if network && !m.dead && w.netboot(m, cycle, where) {
+	if network && w.netboot(m, cycle, where) {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if m.on && m.cycle == cycle && m.configured {
-		m.talos, m.ready, m.leased = configuredNow, true, true
+	if !m.on || m.cycle != cycle {
+		return
+	}
+	if m.works = m.otherSystem; m.configured {
+		m.leased = m.leased || m.system == nil // an installation has its address in its config
+		w.runInstallation(m, "")
 	}
 }
 
@@ -163,6 +169,9 @@ func (w *world) script(m *machine, c *Controller) httpboot.Answer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.note(entry{what: didServe, m: m})
+	if strings.Contains(answer.Args, wipeArg) {
+		w.tellToWipe(m)
+	}
 	switch {
 	case aimed != nil && aimed != m:
 		w.breach("I3: %q was served the install of %s", m.name, answer.Node)
@@ -188,6 +197,8 @@ func (w *world) aimed(c *Controller, id string) *machine {
 	if n == nil {
 		return nil
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	return w.behind(n.BMC.Address)
 }
 
@@ -208,20 +219,21 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 	w.tokens = append(w.tokens, answer.ConfigToken)
 	m.address = addressIn(answer.Args, m.address)
 	wipes := strings.Contains(answer.Args, wipeArg)
+	w.judgeKernel(m)
 	w.mu.Unlock()
 	if !w.pass(m, cycle, 20*time.Second) || hang == 3 {
 		return
 	}
 	w.mu.Lock()
 	if wipes { // Talos resets the disk and reboots at once, in every boot with wipeArg
-		w.note(entry{what: didWipe, m: m})
-		m.configured = false
+		w.wipe(m, m.told, firstDisk)
 		w.resetItself(m)
 		w.mu.Unlock()
 		return
 	}
 	if m.configured {
-		m.talos, m.ready = configuredNow, true
+		w.count("a boot over an installation")
+		w.runInstallation(m, inventoryVersion)
 		w.mu.Unlock()
 		return
 	}
@@ -278,27 +290,20 @@ func (w *world) Probe(ctx context.Context, host string) talos.Observation {
 		return talos.Observation{Host: host, State: talos.Configured}
 	}
 	o := talos.Observation{
-		Host: host, State: talos.Maintenance, Version: "v1.13.9", Stage: "booting",
-		Facts: identity.Facts{Serial: m.facts.Serial, UUID: m.facts.UUID, MACs: m.facts.MACs},
+		Host: host, State: talos.Maintenance, Version: inventoryVersion, Stage: "booting", Facts: m.talosFacts(),
 	}
 	if m.ready {
 		o.Stage, o.Ready = "maintenance", true
 		m.answered = time.Now()
+		if m.volumes != nil {
+			o.Disks, o.Volumes = m.disks(), slices.Clone(m.volumes)
+		}
 	}
 	return o
 }
 
-// Disks and Apply are calls to a machine in maintenance.
-func (w *world) Disks(context.Context, string) ([]talos.Disk, error) {
-	return []talos.Disk{{DevPath: "/dev/vda", Type: "ssd", Size: 20 << 30}}, nil
-}
-
 func (w *world) MaintenanceLog(context.Context, string, func(talos.Observation) error) ([]string, error) {
 	return []string{}, nil
-}
-
-func (w *world) Apply(ctx context.Context, host string, _ []byte, _ bool, confirm func(talos.Observation) error) (talos.Applied, error) {
-	return talos.Applied{}, confirm(w.Probe(ctx, host))
 }
 
 // judge checks what the controller reports, at the moment when it reports it.
@@ -308,15 +313,28 @@ func (w *world) judge(c *Controller, e store.Event) {
 	defer w.mu.Unlock()
 	switch State(e.State) {
 	case PowerCycled:
+		if m != nil && m.edited && State(e.Previous) == PowerCycled {
+			return // a run that goes on repeats its record, and the BMC may have another machine by now
+		}
 		if m == nil || !m.launched {
-			w.breach("I4: %s/%s is said to be power cycled, and was not switched on with an override that was read back", e.Cluster, e.Node)
+			w.breach("I4: %s/%s is said to be power cycled, and was not switched on with an override that was read back\n%s", e.Cluster, e.Node, w.history(m))
 		}
 	case Maintenance:
+		if State(e.Previous) == Maintenance {
+			return // it is no news
+		}
 		if m == nil || m.answered.IsZero() || time.Since(m.answered) > 2*time.Second {
 			w.breach("I5: %s/%s is said to be in maintenance, and did not answer as that", e.Cluster, e.Node)
 			return
 		}
 		m.launched, m.ended = false, time.Now()
+		if truth := w.truths[e.Cluster+" "+e.Run]; truth != nil && m.cycledOn && State(e.Previous) != Pending {
+			truth.passed = true
+		}
+	case Configured:
+		if m != nil && m.system != nil {
+			m.found = true
+		}
 	case Failed, Held:
 		if m != nil {
 			m.launched, m.ended = false, time.Now()
