@@ -72,3 +72,33 @@ func TestI15ARunForAnotherNodeDoesNotRenewTheWorkOfABackup(t *testing.T) {
 		}
 	})
 }
+
+// I7, I8: A run that never ends would never give its nodes new attempts.
+func TestARunEndsAlthoughItsInterruptedNodeWasInstalledByOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, nodeOf("a", 1))
+		defer l.close()
+		l.w.clusters["a"] = &cluster{talosconfig: true}
+		l.onEvent = func(e store.Event) {
+			if State(e.State) == PowerCycled {
+				l.kill()
+			}
+		}
+		_, _ = l.run(l.open(), l.request("a")) // it is killed
+		l.onEvent = nil
+		m := l.w.machines[0]
+		l.w.mu.Lock()
+		m.cycle++
+		m.install(installation{cluster: "a", address: m.address, version: olderVersion})
+		l.w.runInstallation(m, "")
+		l.w.mu.Unlock()
+		summary, err := l.run(l.open(), l.request("a"))
+		if err != nil || len(summary.Skipped) != 1 {
+			t.Fatalf("%+v, %v; want one skipped node", summary, err)
+		}
+		if left, err := l.state.Unfinished(); err != nil || len(left) != 0 {
+			t.Errorf("unfinished: %+v, %v", left, err)
+		}
+	})
+}

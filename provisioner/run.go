@@ -156,7 +156,7 @@ func (c *Controller) carryOut(ctx context.Context, r *run, plan Plan, nodes []*n
 	if ctx.Err() != nil {
 		return summary, context.Cause(ctx)
 	}
-	left, err := c.abandoned(r, nodes)
+	left, err := c.abandoned(r, plan)
 	if err != nil {
 		return summary, err
 	}
@@ -170,7 +170,7 @@ func (c *Controller) carryOut(ctx context.Context, r *run, plan Plan, nodes []*n
 // abandoned returns the nodes that an earlier process of the run may have power cycled, and that
 // this process did not work on. The run stays unfinished because of them, so that a later process
 // can continue (I8). Nodes that are no longer in the inventory do not count.
-func (c *Controller) abandoned(r *run, nodes []*node) ([]string, error) {
+func (c *Controller) abandoned(r *run, plan Plan) ([]string, error) {
 	records, err := c.opts.Store.Nodes(r.Cluster)
 	if err != nil {
 		return nil, err
@@ -184,8 +184,8 @@ func (c *Controller) abandoned(r *run, nodes []*node) ([]string, error) {
 			open[recordID(record)] = true
 		}
 	}
-	for _, n := range nodes {
-		delete(open, n.ID())
+	for _, p := range plan.Nodes { // also one that is skipped because it turned out to be installed
+		delete(open, p.node.ID())
 	}
 	var left []string
 	for _, n := range c.current().of(r.Cluster) {
