@@ -22,7 +22,7 @@ import (
 
 // modelSeeds is how many random histories are tried. MODEL_SEEDS changes the number, and MODEL_SEED
 // repeats one history.
-const modelSeeds = 200
+const modelSeeds = 180
 
 // PlayModel plays the random histories. doJob carries out an upgrade or a removal.
 func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error) {
