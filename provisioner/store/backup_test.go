@@ -85,7 +85,12 @@ func TestABackupIsRestoredFromEitherIntoEither(t *testing.T) {
 		if err := s.Backup(&backup); err != nil {
 			t.Fatal(err)
 		}
+		// A restore leaves unfinished work to a person (I15), and is otherwise exact.
+		if err := s.StopRun("a", "east", "r1"); err != nil {
+			t.Fatal(err)
+		}
 		want := everything(t, s)
+		want["marks"] = map[string]string{}
 		for _, target := range []string{filepath.Join(t.TempDir(), "new", "state.db"), etcdLocation(t)} {
 			if err := store.Restore(t.Context(), bytes.NewReader(backup.Bytes()), target, store.Options{}); err != nil {
 				t.Fatal(err)
