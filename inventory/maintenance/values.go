@@ -3,6 +3,7 @@ package maintenance
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 	_ "time/tzdata" // a container may have no time zones
 
@@ -20,7 +21,7 @@ var fields = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cr
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (c *Cron) UnmarshalText(text []byte) error {
-	schedule, err := fields.Parse(string(text))
+	schedule, err := fields.Parse(withSunday(string(text)))
 	if spec, ok := schedule.(*cron.SpecSchedule); err != nil || !ok || spec.Location != time.Local {
 		return fmt.Errorf("%q does not say when: write minute, hour, day of the month, month and day of the week, such as \"0 22 * * 1-5\"", text)
 	}
@@ -29,6 +30,24 @@ func (c *Cron) UnmarshalText(text []byte) error {
 	}
 	*c = Cron{string(text), schedule}
 	return nil
+}
+
+// withSunday rewrites the day of the week 7, which crontab(5) allows for Sunday and the library does not.
+func withSunday(text string) string {
+	parts := strings.Fields(text)
+	if len(parts) == 0 {
+		return text
+	}
+	days := strings.Split(parts[len(parts)-1], ",")
+	for i, day := range days {
+		if first, isRange := strings.CutSuffix(day, "-7"); day == "7" || first == "7" {
+			days[i] = "0"
+		} else if isRange {
+			days[i] = first + "-6,0"
+		}
+	}
+	parts[len(parts)-1] = strings.Join(days, ",")
+	return strings.Join(parts, " ")
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -34,7 +34,19 @@ func (all Windows) At(now time.Time) (open bool, opens time.Time) {
 
 // next returns when the window opens, or when it opened if it is open.
 func (w Window) next(now time.Time) time.Time {
-	return w.Cron.schedule.Next(now.In(w.TimeZone.location()).Add(-w.Duration.length))
+	from := now.In(w.TimeZone.location()).Add(-w.Duration.length)
+	next := w.Cron.schedule.Next(from)
+	// The library skips a time that does not exist when summer time begins (robfig/cron#541). As in
+	// cron(8), such a window opens when the clocks have been put forward.
+	for _, change := from.ZoneBounds(); !change.IsZero() && change.Before(next); _, change = change.ZoneBounds() {
+		_, before := change.Add(-time.Second).Zone()
+		_, after := change.Zone()
+		skipped := w.Cron.schedule.Next(change.Add(-time.Second).In(time.FixedZone("", before)))
+		if skipped.Before(change.Add(time.Duration(after-before) * time.Second)) {
+			return change
+		}
+	}
+	return next
 }
 
 // Check returns an error if a window lacks a value. The values themselves were checked when they

@@ -35,6 +35,9 @@ func TestAWindowIsOpenFromItsBeginningUntilItsDurationIsOver(t *testing.T) {
 		nights   = `[{cron: "0 22 * * 1-5", duration: 6h}]`
 		berlin   = `[{cron: "0 22 * * 1-5", duration: 6h, timeZone: Europe/Berlin}]`
 		overlaps = `[{cron: "0 * * * *", duration: 90m}]`
+		skipped  = `[{cron: "0 2 28 3 *", duration: 4h, timeZone: Europe/Berlin}]` // there is no 02:00 on that day in 2027
+		weekend  = `[{cron: "0 6 * * 6-7", duration: 1h}]`
+		sunday   = `[{cron: "0 6 * * 7", duration: 1h}]`
 		both     = `[{cron: "0 22 * * 1-5", duration: 6h}, {cron: "0 3 * * 6", duration: 1h}]`
 	)
 	for _, test := range []struct {
@@ -50,6 +53,11 @@ func TestAWindowIsOpenFromItsBeginningUntilItsDurationIsOver(t *testing.T) {
 		{overlaps, "2026-12-22T21:59:59Z", ""},
 		{both, "2026-12-26T03:30:00Z", ""},
 		{both, "2026-12-26T04:00:00Z", "2026-12-28T22:00:00Z"},
+		{skipped, "2026-12-22T12:00:00Z", "2027-03-28T03:00:00+02:00"},
+		{skipped, "2027-03-28T06:59:00+02:00", ""},
+		{skipped, "2027-03-28T07:00:00+02:00", "2028-03-28T02:00:00+02:00"},
+		{weekend, "2026-12-26T12:00:00Z", "2026-12-27T06:00:00Z"},
+		{sunday, "2026-12-22T12:00:00Z", "2026-12-27T06:00:00Z"},
 		{`[]`, "2026-12-22T12:00:00Z", ""},
 	} {
 		open, opens := windows(t, test.windows).At(at(t, test.now))
