@@ -39,6 +39,9 @@ type job struct {
 // of the same name, because an earlier process left it behind. It waits for the API if that does not
 // answer, because control planes may reboot. An error has the last lines of the Job's log.
 func (c *Cluster) RunJob(ctx context.Context, manifest *unstructured.Unstructured, poll time.Duration) error {
+	// Kubernetes could remove a finished Job before we have seen how it ended. We remove it ourselves.
+	manifest = manifest.DeepCopy()
+	unstructured.RemoveNestedField(manifest.Object, "spec", "ttlSecondsAfterFinished")
 	j := job{c, manifest, cmp.Or(manifest.GetNamespace(), metav1.NamespaceDefault), manifest.GetName()}
 	var err error
 	for _, step := range []func(context.Context) (bool, error){j.remove, j.create, j.succeeded} {

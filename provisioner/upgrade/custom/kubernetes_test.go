@@ -152,6 +152,9 @@ func TestAHookRunsAJobAndTakesItAwayAgain(t *testing.T) {
 		for _, v := range container.Env {
 			told += " " + v.Name + "=" + v.Value
 		}
+		if job.Spec.TTLSecondsAfterFinished != nil { // Kubernetes would remove it before its end is seen
+			told += " with a TTL"
+		}
 		ran = append(ran, told)
 		switch container.Args[0] {
 		case "fails":
@@ -166,7 +169,7 @@ func TestAHookRunsAJobAndTakesItAwayAgain(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, does := range []string{"works", "fails", "hangs"} {
-		manifest := "apiVersion: batch/v1\nkind: Job\nmetadata: {name: noout, namespace: kube-system}\nspec:\n  backoffLimit: 0\n" +
+		manifest := "apiVersion: batch/v1\nkind: Job\nmetadata: {name: noout, namespace: kube-system}\nspec:\n  backoffLimit: 0\n  ttlSecondsAfterFinished: 0\n" +
 			"  template: {spec: {restartPolicy: Never, containers: [{name: main, image: example.test/ceph, args: [" + does + "], env: [{name: A, value: b}]}]}}\n"
 		if err := os.WriteFile(filepath.Join(dir, does+".yaml"), []byte(manifest), 0o600); err != nil {
 			t.Fatal(err)

@@ -54,7 +54,26 @@ func (p prometheusCheck) checkAlert(ctx context.Context, client prometheus.API) 
 			firing = append(firing, a.Labels.String())
 		}
 	}
-	return firingError("the alert "+p.Alert+" fires", firing)
+	if len(firing) > 0 {
+		return firingError("the alert "+p.Alert+" fires", firing)
+	}
+	return p.checkRule(ctx, client)
+}
+
+// checkRule returns an error if no rule has the name of the alert, because a misspelt alert never fires.
+func (p prometheusCheck) checkRule(ctx context.Context, client prometheus.API) error {
+	rules, err := client.Rules(ctx, nil)
+	if err != nil {
+		return p.queryError(err)
+	}
+	for _, group := range rules.Groups {
+		for _, rule := range group.Rules {
+			if alerting, ok := rule.(prometheus.AlertingRule); ok && alerting.Name == p.Alert {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("%s has no rule for the alert %s: correct its name", p.URL, p.Alert)
 }
 
 // checkQuery treats a query like the expression of an alerting rule: the check fails if there is any result.

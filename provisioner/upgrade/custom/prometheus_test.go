@@ -16,7 +16,7 @@ import (
 )
 
 // prometheus answers as https://prometheus.io/docs/prometheus/latest/querying/api/ says of
-// /api/v1/alerts and /api/v1/query; the alerts and the vector are those of its examples.
+// /api/v1/alerts, /api/v1/rules and /api/v1/query; the alerts and the vector are those of its examples.
 func prometheus(t *testing.T) *httptest.Server {
 	mux := http.NewServeMux()
 	answer := func(w http.ResponseWriter, status int, text string) {
@@ -29,6 +29,13 @@ func prometheus(t *testing.T) *httptest.Server {
 			{"activeAt": "2018-07-04T20:27:12.60602144+02:00", "annotations": {}, "labels": {"alertname": "my-alert"}, "state": "firing", "value": "1e+00"},
 			{"activeAt": "2018-07-04T20:27:12.60602144+02:00", "annotations": {}, "labels": {"alertname": "young"}, "state": "pending", "value": "1e+00"}
 		]}, "status": "success"}`)
+	})
+	mux.HandleFunc("/prom/api/v1/rules", func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, http.StatusOK, `{"data": {"groups": [{"name": "example", "file": "/rules.yaml", "interval": 60, "rules": [
+			{"type": "alerting", "name": "other", "query": "up == 0", "health": "ok"},
+			{"type": "alerting", "name": "young", "query": "up == 0", "health": "ok"},
+			{"type": "recording", "name": "ohter", "query": "up", "health": "ok"}
+		]}]}, "status": "success"}`)
 	})
 	mux.HandleFunc("/prom/api/v1/query", func(w http.ResponseWriter, r *http.Request) {
 		switch r.FormValue("query") {
@@ -71,6 +78,7 @@ func TestPrometheusIsAskedForAlertsAndQueries(t *testing.T) {
 	text := strings.ReplaceAll(`checks:
 - {name: quiet, prometheus: {WAY, alert: other}}
 - {name: pending, prometheus: {WAY, alert: young}}
+- {name: misspelt, prometheus: {WAY, alert: ohter}}
 - {name: fires, prometheus: {WAY, alert: my-alert}}
 - {name: nothing, prometheus: {WAY, query: up > 1}}
 - {name: something, prometheus: {WAY, query: up}}
@@ -83,6 +91,7 @@ func TestPrometheusIsAskedForAlertsAndQueries(t *testing.T) {
 	text = strings.NewReplacer("WRONG", strings.Replace(way, "/token", "/wrong", 1), "EMPTY", strings.Replace(way, "/token", "/empty", 1), "URL", server.URL).Replace(text)
 	want := map[string]string{
 		"fires":     `the alert my-alert fires: {alertname="my-alert"}`,
+		"misspelt":  server.URL + "/prom/ has no rule for the alert ohter: correct its name",
 		"something": `the query up finds something 2 times, first: up{instance="localhost:9090", job="prometheus"} is 1`,
 		"scalar":    `the query 1 finds something: 1`,
 		"broken":    "ask " + server.URL + `/prom/: bad_data: invalid parameter "query": 1:4: parse error: unexpected end of input`,
