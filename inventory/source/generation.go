@@ -1,6 +1,9 @@
 package source
 
 import (
+	"errors"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -23,6 +26,29 @@ type Generation struct {
 	// Restored means that the newest generation was unavailable, and that this one was in use
 	// before this process.
 	Restored bool
+
+	checkout string // the folder with all files of the commit
+}
+
+// Pin keeps the files of the generation until release is called, also after Keep newer generations.
+func (g Generation) Pin() (release func()) {
+	folder, err := lockFolder(g.checkout, syscall.LOCK_SH)
+	if err != nil { // a folder that is not a checkout is never removed
+		return func() {}
+	}
+	return func() { _ = folder.Close() }
+}
+
+// lockFolder opens a folder and locks it, without waiting. The lock ends with the process.
+func lockFolder(path string, how int) (*os.File, error) {
+	folder, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(folder.Fd()), how|syscall.LOCK_NB); err != nil {
+		return nil, errors.Join(err, folder.Close())
+	}
+	return folder, nil
 }
 
 // Commit is the commit of a generation from git. Its names and subject are unchanged texts of the

@@ -60,7 +60,7 @@ func (g *git) opened(hash string, commit *Commit, tree string, keep func() error
 		return opened{}, &Refusal{Reason: Unreadable, Err: fmt.Errorf("commit %s of %s has no folder %q: correct the path", short(hash), g.where, g.options.Path)}
 	}
 	return opened{
-		folder: folder, commit: commit, keep: keep, drop: drop,
+		folder: folder, checkout: tree, commit: commit, keep: keep, drop: drop,
 		load: func() (*inventory.Tree, inventory.Findings, error) { return inventory.Load(folder) },
 	}, nil
 }

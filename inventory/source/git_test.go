@@ -64,8 +64,14 @@ func TestManyCommitsKeepTheFolderSmall(t *testing.T) {
 		u.commit(t, map[string]string{"a/n1.yaml": "serial: S1\n"})
 		work := filepath.Join(t.TempDir(), "work")
 		s, _ := following(t, u, func(o *source.GitOptions) { reach(o); o.Folder = work })
-		load(t, s)
+		first := load(t, s)
+		release := first.Pin()
 		for i := range 5 {
+			if i == 4 { // until here, something has used the files of the first commit
+				_, err := os.Stat(filepath.Join(first.Folder, "a", "n1.yaml"))
+				must(t, err)
+				release()
+			}
 			hash := u.commit(t, map[string]string{"a/n1.yaml": fmt.Sprintf("serial: S1%d\n", i)})
 			if g := load(t, s); g.ID != hash || serials(g) != fmt.Sprintf("n1=S1%d", i) {
 				t.Fatalf("loaded %s: %s", g.ID, serials(g))

@@ -58,7 +58,7 @@ func (s *Source) load(files opened) (Generation, error) {
 		return Generation{}, &Refusal{Reason: Emptied, Findings: findings, Err: fmt.Errorf(
 			"the inventory of %s has no node any more, and had %d: see whether its folder is mounted, or allow an empty inventory", s.name, len(last.Nodes))}
 	}
-	return Generation{Tree: tree, Folder: files.folder, Warnings: findings, Loaded: time.Now(), Commit: files.commit}, nil
+	return Generation{Tree: tree, Folder: files.folder, Warnings: findings, Loaded: time.Now(), Commit: files.commit, checkout: files.checkout}, nil
 }
 
 func firstError(findings inventory.Findings) string {

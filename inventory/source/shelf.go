@@ -3,10 +3,12 @@ package source
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -110,7 +112,7 @@ func (s shelf) put(ctx context.Context, hash string, raw []byte) error {
 	return renameio.WriteFile(filepath.Join(s.generation(hash), metaFile), content, 0o600, renameio.WithTempDir(s.generation(hash)))
 }
 
-// use makes a checkout the current one, and removes the oldest others.
+// use makes a checkout the current one, and removes the oldest others that nothing uses.
 func (s shelf) use(hash string) error {
 	now := time.Now()
 	if err := os.Chtimes(filepath.Join(s.generation(hash), metaFile), now, now); err != nil {
@@ -126,9 +128,20 @@ func (s shelf) use(hash string) error {
 	others = slices.DeleteFunc(others, func(e fs.DirEntry) bool { return e.Name() == hash })
 	slices.SortFunc(others, func(a, b fs.DirEntry) int { return s.used(b.Name()).Compare(s.used(a.Name())) })
 	for _, old := range others[min(len(others), s.keep-1):] {
-		s.drop(old.Name())
+		if !s.pinned(old.Name()) {
+			s.drop(old.Name())
+		}
 	}
 	return nil
+}
+
+// pinned reports whether something still uses a checkout.
+func (s shelf) pinned(hash string) bool {
+	folder, err := lockFolder(s.tree(hash), syscall.LOCK_EX)
+	if err == nil {
+		_ = folder.Close()
+	}
+	return errors.Is(err, syscall.EWOULDBLOCK)
 }
 
 // used returns when a checkout was last made the current one.

@@ -105,9 +105,10 @@ type candidate struct {
 
 // opened has the files of a candidate. The functions may be nil.
 type opened struct {
-	folder string
-	commit *Commit
-	load   func() (*inventory.Tree, inventory.Findings, error)
+	folder   string
+	checkout string // it is empty for a folder that is not from git
+	commit   *Commit
+	load     func() (*inventory.Tree, inventory.Findings, error)
 	// confirm returns an error if the files have changed while they were read.
 	confirm func(ctx context.Context) error
 	// former means that the nodes are older than the files to which they refer. An error in those
