@@ -30,7 +30,7 @@ func (c *Cluster) inventory(ctx context.Context) (*corev1.ConfigMap, error) {
 }
 
 // prune deletes the objects of the inventory that were not applied, and updates the inventory.
-func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.ConfigMap, applied map[string]bool, tell func(string)) error {
+func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.ConfigMap, applied map[string]bool, o SyncOptions, tell func(string)) error {
 	listed := map[string]string{}
 	for key := range applied {
 		listed[key] = ""
@@ -39,7 +39,7 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 		if applied[key] {
 			continue
 		}
-		gone, err := c.pruneObject(ctx, known, key, tell)
+		gone, err := c.pruneObject(ctx, known, key, o, tell)
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 			listed[key] = ""
 		}
 	}
-	if maps.Equal(listed, inventory.Data) {
+	if o.DryRun || maps.Equal(listed, inventory.Data) {
 		return nil
 	}
 	inventory.Data = listed
@@ -59,7 +59,7 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 
 // pruneObject deletes an object, and reports whether it is gone. An object that is not marked as a part
 // of the inventory stays, because Talos did not create it.
-func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, tell func(string)) (gone bool, err error) {
+func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, o SyncOptions, tell func(string)) (gone bool, err error) {
 	kind, namespace, name := readInventoryKey(key)
 	resource, _, err := known.of(ctx, kind)
 	if apierrors.IsNotFound(err) {
@@ -78,13 +78,16 @@ func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, 
 	case object.GetAnnotations()[annotationInventory] != constants.KubernetesBootstrapManifestsInventoryName:
 		tell(what + " stays: Talos does not make it any more, and it does not say that it was Talos'")
 		return false, nil
+	case o.NoPrune:
+		tell(what + " stays, although Talos does not make it any more")
+		return false, nil
 	}
 	background := metav1.DeletePropagationBackground
-	options := metav1.DeleteOptions{PropagationPolicy: &background, Preconditions: metav1.NewUIDPreconditions(string(object.GetUID()))}
+	options := metav1.DeleteOptions{DryRun: o.dryRun(), PropagationPolicy: &background, Preconditions: metav1.NewUIDPreconditions(string(object.GetUID()))}
 	if err := client.Delete(ctx, name, options); err != nil && !apierrors.IsNotFound(err) {
 		return false, c.failure(ctx, "delete "+what, err)
 	}
-	tell(what + " is deleted: Talos does not make it any more")
+	tell(what + o.done("deleted") + ": Talos does not make it any more")
 	return true, nil
 }
 

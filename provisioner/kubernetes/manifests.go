@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,6 +24,34 @@ const annotationInventory = "config.k8s.io/owning-inventory"
 // inventory that are not in objects any more. tell gets a line for each object that was changed,
 // deleted, or left alone because it belongs to another inventory.
 func (c *Cluster) ApplyManifests(ctx context.Context, objects []map[string]any, tell func(string)) error {
+	return c.SyncManifests(ctx, objects, SyncOptions{}, tell)
+}
+
+// SyncOptions limit what SyncManifests does.
+type SyncOptions struct {
+	// DryRun changes nothing, and tells what would be done.
+	DryRun bool
+	// NoPrune deletes nothing. The objects stay in the inventory, so that a later upgrade can delete them.
+	NoPrune bool
+}
+
+// done returns the words for something that is done, or that would be done.
+func (o SyncOptions) done(what string) string {
+	if o.DryRun {
+		return " will be " + what
+	}
+	return " is " + what
+}
+
+func (o SyncOptions) dryRun() []string {
+	if o.DryRun {
+		return []string{metav1.DryRunAll}
+	}
+	return nil
+}
+
+// SyncManifests is ApplyManifests with options.
+func (c *Cluster) SyncManifests(ctx context.Context, objects []map[string]any, o SyncOptions, tell func(string)) error {
 	inventory, err := c.inventory(ctx)
 	if err != nil {
 		return err
@@ -31,7 +60,7 @@ func (c *Cluster) ApplyManifests(ctx context.Context, objects []map[string]any, 
 	applied := map[string]bool{}
 	for _, object := range sortByStage(objects) {
 		// applyManifest changes the object, so it gets a copy.
-		key, err := c.applyManifest(ctx, known, (&unstructured.Unstructured{Object: object}).DeepCopy(), inventory != nil, tell)
+		key, err := c.applyManifest(ctx, known, (&unstructured.Unstructured{Object: object}).DeepCopy(), inventory != nil, o, tell)
 		if err != nil {
 			return err
 		}
@@ -40,7 +69,7 @@ func (c *Cluster) ApplyManifests(ctx context.Context, objects []map[string]any, 
 	if inventory == nil {
 		return nil
 	}
-	return c.prune(ctx, known, inventory, applied, tell)
+	return c.prune(ctx, known, inventory, applied, o, tell)
 }
 
 // stages are the kinds that other objects depend on, in the order in which they are applied. All other
@@ -60,7 +89,7 @@ func sortByStage(objects []map[string]any) []map[string]any {
 
 // applyManifest applies one object, and returns its key in the inventory. If hasInventory is true, it
 // also marks the object as a part of the inventory.
-func (c *Cluster) applyManifest(ctx context.Context, known resources, object *unstructured.Unstructured, hasInventory bool, tell func(string)) (string, error) {
+func (c *Cluster) applyManifest(ctx context.Context, known resources, object *unstructured.Unstructured, hasInventory bool, o SyncOptions, tell func(string)) (string, error) {
 	name := object.GetKind() + " " + object.GetName()
 	resource, namespaced, err := known.of(ctx, object.GroupVersionKind())
 	if err != nil {
@@ -76,6 +105,9 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 	client := c.objects.Resource(resource).Namespace(object.GetNamespace())
 	before, err := client.Get(ctx, object.GetName(), metav1.GetOptions{})
 	switch {
+	case apierrors.IsNotFound(err) && o.DryRun: // its namespace may be missing too
+		tell(name + " will be created")
+		return key, nil
 	case apierrors.IsNotFound(err):
 		before = &unstructured.Unstructured{}
 	case err != nil:
@@ -93,12 +125,19 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 		annotations[annotationInventory] = constants.KubernetesBootstrapManifestsInventoryName
 		object.SetAnnotations(annotations)
 	}
-	after, err := client.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true})
+	after, err := client.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true, DryRun: o.dryRun()})
 	if err != nil {
 		return "", c.failure(ctx, "apply the bootstrap manifest "+name, err)
 	}
-	if after.GetResourceVersion() != before.GetResourceVersion() {
-		tell(name + " is brought up to date")
+	if after.GetResourceVersion() != before.GetResourceVersion() || o.DryRun && !sameContent(before, after) {
+		tell(name + o.done("brought up to date"))
 	}
 	return key, nil
+}
+
+// sameContent ignores who owns which field. A dry run keeps the version of an object, so only the content shows a change.
+func sameContent(a, b *unstructured.Unstructured) bool {
+	a.SetManagedFields(nil)
+	b.SetManagedFields(nil)
+	return reflect.DeepEqual(a.Object, b.Object)
 }

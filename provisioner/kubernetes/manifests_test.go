@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
 func object(api, kind, namespace, name string, fields map[string]any) map[string]any {
@@ -66,7 +67,17 @@ func TestManifestsAreAppliedAndWhatTalosMakesNoMoreIsDeleted(t *testing.T) {
 	must(t, err)
 	others := object("v1", "ConfigMap", "kube-system", "others", map[string]any{"data": map[string]any{"a": "1"}})
 	apply(proxy("registry.example.test/kube-proxy:v1.35.0"), role, old, others)
-	apply(proxy("registry.example.test/kube-proxy:v1.36.3"), role, others)
+	var rehearsed []string
+	next := []map[string]any{proxy("registry.example.test/kube-proxy:v1.36.3"), role, others}
+	must(t, l.cluster.SyncManifests(t.Context(), next, kubernetes.SyncOptions{DryRun: true}, func(line string) {
+		rehearsed = append(rehearsed, strings.Replace(line, "will be", "is", 1))
+	}))
+	// Neither the rehearsal nor this takes away what the next call has to do.
+	must(t, l.cluster.SyncManifests(t.Context(), []map[string]any{role}, kubernetes.SyncOptions{NoPrune: true}, func(string) {}))
+	apply(next...)
+	if slices.Sort(rehearsed); !slices.Equal(rehearsed, told) {
+		t.Errorf("the rehearsal told %q", rehearsed)
+	}
 	want := []string{
 		"ConfigMap extension-apiserver-authentication stays: Talos does not make it any more, and it does not say that it was Talos'",
 		"ConfigMap kube-proxy-config-1 is deleted: Talos does not make it any more",
