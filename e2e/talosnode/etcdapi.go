@@ -1,10 +1,14 @@
 package talosnode
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -114,6 +118,20 @@ func (s *machineService) EtcdAlarmList(context.Context, *emptypb.Empty) (*machin
 		}
 	})
 	return &machine.EtcdAlarmListResponse{Messages: []*machine.EtcdAlarm{list}}, nil
+}
+
+// EtcdSnapshot streams a stand-in for the database. As etcd does, it sends whole pages and then their
+// SHA-256 (etcd-io/etcd, server/etcdserver/api/v3rpc/maintenance.go). Talos passes the stream on.
+func (s *machineService) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, stream grpc.ServerStreamingServer[common.Data]) error {
+	if err := s.system.needEtcd("etcd snapshot"); err != nil {
+		return err
+	}
+	pages := bytes.Repeat([]byte("emulated etcd..."), 4096)
+	sum := sha256.Sum256(pages)
+	if err := stream.Send(&common.Data{Bytes: pages}); err != nil {
+		return err
+	}
+	return stream.Send(&common.Data{Bytes: sum[:]})
 }
 
 // EtcdForfeitLeadership makes another member the leader and returns its name. The name is empty if

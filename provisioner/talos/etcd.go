@@ -1,9 +1,15 @@
 package talos
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"hash"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
@@ -109,6 +115,44 @@ func (a Admin) EtcdAlarms(ctx context.Context, host string) ([]Alarm, error) {
 		return nil
 	})
 	return alarms, err
+}
+
+// snapshotTimeout limits the copy of a database, which may have some gigabytes.
+const snapshotTimeout = 15 * time.Minute
+
+// EtcdSnapshot copies the database of the node's etcd member, as `talosctl etcd snapshot` does. etcd
+// ends a snapshot with its SHA-256, which shows whether the copy is complete.
+func (a Admin) EtcdSnapshot(ctx context.Context, host string, to io.Writer) error {
+	return a.callWithin(ctx, snapshotTimeout, host, func(ctx context.Context, c *session) error {
+		stream, err := c.EtcdSnapshot(ctx, &machine.EtcdSnapshotRequest{})
+		if err != nil {
+			return callError(ctx, "taking a snapshot of etcd", host, err)
+		}
+		defer func() { _ = stream.Close() }()
+		sum := &trailingSum{hash: sha256.New()}
+		if _, err := io.Copy(io.MultiWriter(to, sum), stream); err != nil {
+			return callError(ctx, "taking a snapshot of etcd", host, err)
+		}
+		if !bytes.Equal(sum.hash.Sum(nil), sum.tail) {
+			return fmt.Errorf("the snapshot of etcd from %s is incomplete: it does not end with its checksum", host)
+		}
+		return nil
+	})
+}
+
+// trailingSum hashes everything except the last bytes, which should be the sum.
+type trailingSum struct {
+	hash hash.Hash
+	tail []byte
+}
+
+// Write implements io.Writer.
+func (t *trailingSum) Write(p []byte) (int, error) {
+	t.tail = append(t.tail, p...)
+	body := max(len(t.tail)-sha256.Size, 0)
+	t.hash.Write(t.tail[:body])
+	t.tail = t.tail[:copy(t.tail, t.tail[body:])]
+	return len(p), nil
 }
 
 // ForfeitLeadership moves the leadership from the node's etcd member to another one, before the
