@@ -97,6 +97,7 @@ nav:
   - Secure Boot: howto/secure-boot.md
   - Change the BMC passwords: howto/rotate-bmc-passwords.md
   - Upgrade Talos: howto/upgrade-talos.md
+  - Restore etcd: howto/restore-etcd.md
   - Move the controller: howto/restore-the-controller.md
   - Two controllers: howto/two-controllers.md
 - Reference:

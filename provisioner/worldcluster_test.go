@@ -109,7 +109,7 @@ func (w *world) listedBy(asked *machine) (listed []*machine) {
 	return listed
 }
 
-// kubernetes is the API of a cluster without pods. It has no calls that only an upgrade with drains needs.
+// kubernetes is the API of a cluster without pods. It cannot uncordon, which only an upgrade with drains needs.
 type kubernetes struct {
 	upgrade.Kubernetes
 	w       *world
@@ -137,3 +137,5 @@ func (kubernetes) Cordon(context.Context, string, string, string) (bool, error) 
 func (kubernetes) Drain(context.Context, string, time.Duration, func(string)) error { return nil }
 func (kubernetes) Attached(context.Context, string) ([]string, error)               { return nil, nil }
 func (kubernetes) DeleteNode(context.Context, string) error                         { return nil }
+
+func (kubernetes) Version(context.Context) (string, error) { return "v1.35.0", nil }

@@ -16,8 +16,8 @@ func historyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history [--cluster NAME]",
 		Short: "Show the newest runs and upgrades of each cluster",
-		Long: `history shows when runs and upgrades began, who asked for them, how they ended and how
-long they took. The state keeps the newest fifty of each cluster.` + exitOfState,
+		Long: `history shows when installations, upgrades, reboots and removals began, who asked for
+them, how they ended and how long they took. The state keeps the newest fifty of each cluster.` + exitOfState,
 		Example: `  provision history --cluster k8s-prod
   provision history -o json`,
 		Args: cobra.NoArgs,
@@ -47,8 +47,8 @@ func (a *app) history(ctx context.Context) error {
 
 func historyRow(p store.Past) []string {
 	what := "install"
-	if p.Upgrade {
-		what = "upgrade"
+	if p.Upgrade || p.Kind != "" {
+		what = p.What()
 	}
 	took := "-"
 	if !p.Finished.IsZero() {

@@ -40,9 +40,13 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 func (s *session) daemonOptions(h host.Options) (daemon.Options, error) {
 	c := &s.config
 	changeable, err := reloadable(c)
-	return daemon.Options{
+	o := daemon.Options{
 		Store: h.Store, Host: host.New(h), Site: c.Site, Settings: changeable, KeepEvents: c.Serve.KeepEvents, Checks: c.Checks, Log: s.log,
-	}, err
+	}
+	if store.IsEtcd(c.State) { // otherwise no other controller could take over
+		o.Link = c.HasLink
+	}
+	return o, err
 }
 
 // controllerName returns the name of this controller for other controllers. It is the same for each of

@@ -27,6 +27,7 @@ not to, and asks. Then it cordons and drains the node, and takes it out of etcd 
 control plane. Talos wipes every disk with a system volume, and switches the machine off.
 The plan names these disks and their volumes. remove checks the power at the BMC, and
 deletes the Node object. It never takes out a control plane that etcd needs for its quorum.
+The windows, checks and hooks of upgrades also protect a node that still works.
 If it was interrupted, run it again to continue.
 
 Use --dead for a node that does not come back. remove then checks that the node does not
@@ -50,6 +51,7 @@ safety; 130 interrupted (run it again to go on).`,
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "take out one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
+	p.BoolVar(&f.OutsideWindow, "outside-window", false, "begin although no maintenance window is open")
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "how long the node may take to be drained (default that of provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
 	p.BoolVar(&a.flags.yes, "yes", false, "do not ask before the node is drained and wiped")

@@ -62,6 +62,9 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				{Label: p.Software.String(), Value: n.Version.String()}, {Label: "image", Value: n.Image}, {Label: "reasons", Value: cluster.Codes(n.Findings)},
 			},
 		}
+		if p.Software == upgrade.SoftwareReboot {
+			row.Message = "waits for its reboot"
+		}
 		switch n.Action {
 		case upgrade.ActionExclude:
 			continue

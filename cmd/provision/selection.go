@@ -16,7 +16,7 @@ var selectionFlags = []string{"cluster", "node", "selector", "exclude"}
 
 // acceptedFlags has the selection flags that each command and its subcommands accept. Other commands accept none.
 var acceptedFlags = map[string][]string{
-	"": selectionFlags, "plan": selectionFlags, "upgrade": selectionFlags, "bmc": selectionFlags, "doctor": selectionFlags, "status": selectionFlags, "events": selectionFlags, "watch": selectionFlags,
+	"": selectionFlags, "plan": selectionFlags, "upgrade": selectionFlags, "reboot": selectionFlags, "bmc": selectionFlags, "doctor": selectionFlags, "status": selectionFlags, "events": selectionFlags, "watch": selectionFlags,
 	"inventory list": selectionFlags, "inventory show": selectionFlags, "inventory render": selectionFlags, "assets list": selectionFlags, "assets pull": selectionFlags,
 	"hold": {"cluster", "selector", "exclude"}, "release": {"cluster", "selector", "exclude"},
 	"console": {"cluster", "selector", "exclude"},

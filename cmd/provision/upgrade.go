@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -87,6 +86,8 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 	p.StringVar(&f.ToKubernetes, "kubernetes", "", "version of Kubernetes to upgrade to, instead of Talos and without a reboot; inventory takes the kubernetesVersion of the inventory")
 	p.StringVar(&f.Method, "method", cluster.MethodDisk, "disk: the node writes the new version and reboots; pxe: the node boots the new version from the network once, and that writes itself over the installation, for nodes whose old version cannot do it")
 	p.BoolVar(&f.Stops, "stops", false, "take the newest patch of each minor version on the way, one after the other")
+	p.BoolVar(&f.Downgrade, "downgrade", false, "allow a version of Talos that is older than what runs, as far as its installer accepts")
+	p.StringVar(&f.Manifests, "manifests", "", "with --kubernetes, what happens to the objects that Talos keeps in the cluster: prune updates them and deletes old ones, apply deletes none, skip leaves all alone (default prune)")
 	p.StringVar(&f.MaxUnavailable, "max-unavailable", "", "workers that may be unavailable at the same time: 2 or 25% (default upgrade.maxUnavailable)")
 	p.StringVar(&f.Canary, "canary", "", "nodes that go first, each alone, in this order")
 	p.StringVar(&f.Order, "order", "", "label whose value decides the order of the nodes")
@@ -153,6 +154,8 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 	switch {
 	case err != nil:
 		return err
+	case r.Reboot && plan.Software != upgrade.SoftwareReboot: // an older daemon would upgrade instead
+		return usageError("the daemon of this host cannot reboot a cluster: restart it with this version of the program")
 	case s.flags.dryRun:
 		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
 	case !plan.Opens.IsZero():
@@ -182,12 +185,12 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 		ended, err = d.WaitUpgrade(ctx, info.Cluster, info.ID)
 		return err
 	}}
-	v := viewOf(d, fmt.Sprintf("upgrade of %s to %s %s", plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))
+	v := viewOf(d, titleOf(plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))
 	if err := s.showing(ctx, v, func(ctx context.Context) error { return s.follow(ctx, d, w) }); err != nil {
 		return err
 	}
 	if !s.asJSON {
-		s.tellResult(ended)
+		s.tellResult(ended, pastTense(plan.Software))
 	}
 	return outcomeStatus(ended.Outcome, ended.Error, "carry the upgrade on with --continue")
 }

@@ -36,7 +36,7 @@ func tag(image string) string { return image[strings.LastIndexByte(image, ':')+1
 func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, TalosVersion: "v1.13.9", ReadyTime: 100 * time.Millisecond})
-	s.command("--dry-run", "--kubernetes", "v1.36.3").says(t, exitDone, "COMPONENTS", "v1.35.0", "prod to Kubernetes v1.36.3: 5 to upgrade")
+	s.command("--dry-run", "--kubernetes", "v1.36.3").says(t, exitDone, "COMPONENTS", "v1.35.0", "note (manifest): ", "prod to Kubernetes v1.36.3: 5 to upgrade")
 	s.command("--dry-run", "--kubernetes", "v1.36.3", "-o", "markdown").says(t, exitDone, "### Upgrade of `prod` to Kubernetes v1.36.3")
 
 	first := s.start("--kubernetes", "v1.36.3")
@@ -61,6 +61,9 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 	}
 	if diff := gocmp.Diff([]string{"node-02", "node-03", "node-04", "node-05", "node-01"}, order(eventsOf(t, r.out))); diff != "" {
 		t.Errorf("order (-want +got):\n%s", diff)
+	}
+	if !strings.Contains(r.out, "is brought up to date") {
+		t.Error("no event names a manifest that was applied")
 	}
 	s.command("--kubernetes", "inventory", "--dry-run").says(t, exitUsage, "different versions in the inventory (none: node-01", "--kubernetes")
 	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone, "5 done")

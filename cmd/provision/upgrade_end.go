@@ -9,7 +9,7 @@ import (
 )
 
 // tellResult prints how the nodes ended.
-func (s *session) tellResult(result web.UpgradeInfo) {
+func (s *session) tellResult(result web.UpgradeInfo, done string) {
 	counts := map[upgrade.State]int{}
 	var cordoned []string
 	for _, n := range result.Nodes {
@@ -19,7 +19,7 @@ func (s *session) tellResult(result web.UpgradeInfo) {
 		}
 	}
 	ended := counts[upgrade.Upgraded] + counts[upgrade.Failed] + counts[upgrade.Held]
-	say(s.out, "\n%d upgraded, %d failed, %d held", counts[upgrade.Upgraded], counts[upgrade.Failed], counts[upgrade.Held])
+	say(s.out, "\n%d %s, %d failed, %d held", counts[upgrade.Upgraded], done, counts[upgrade.Failed], counts[upgrade.Held])
 	if open := len(result.Nodes) - ended; open > 0 {
 		say(s.out, ", %d on their way", open)
 	}
@@ -56,7 +56,7 @@ func (s *session) abandonUpgrade(ctx context.Context, d client) error {
 	if s.asJSON {
 		return s.printJSON(result)
 	}
-	say(s.out, "The upgrade %s of %s to %s %s is ended.\n", result.Run, result.Cluster, result.Software, result.Target)
+	say(s.out, "%s: the %s is ended.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
 	for _, n := range result.Nodes {
 		if n.State != upgrade.Upgraded && n.State != upgrade.Held {
 			say(s.out, "%s was left in state %s (%s); look at it\n", n.Node, n.State, n.Message)
@@ -66,4 +66,20 @@ func (s *session) abandonUpgrade(ctx context.Context, d client) error {
 		}
 	}
 	return nil
+}
+
+// titleOf names a rollout, such as "upgrade of k8s-prod to Talos v1.14.1".
+func titleOf(cluster string, software upgrade.Software, target upgrade.Version) string {
+	if software == upgrade.SoftwareReboot {
+		return "reboot of " + cluster
+	}
+	return "upgrade of " + cluster + " to " + software.At(target)
+}
+
+// pastTense says what a rollout has done to a node.
+func pastTense(software upgrade.Software) string {
+	if software == upgrade.SoftwareReboot {
+		return "rebooted"
+	}
+	return "upgraded"
 }

@@ -103,8 +103,8 @@ func TestUpgradeOverARealKubernetesAPI(t *testing.T) {
 	budget := kubeapi.Budget{Name: "web", Match: map[string]string{"app": "web"}, MinAvailable: 1, Expected: 1, Healthy: 1, Desired: 1, Allowed: 0}
 	must(api.AddBudget(t.Context(), budget))
 
-	// A budget that cannot be met holds its node in the plan.
-	s.command("--dry-run", "--to", after).says(t, exitRefused, "held (disruption-budget): node-04", "web-1", "4 to upgrade, 0 to go on with, 0 done, 1 held")
+	// A budget that allows nothing now is a note in the plan.
+	s.command("--dry-run", "--to", after).says(t, exitDone, "note (disruption-budget): node-04", "web-1", "5 to upgrade")
 	budget.Healthy, budget.Expected, budget.Allowed = 2, 2, 1
 	must(api.SetBudget(t.Context(), budget))
 	seen := s.watchCordons()

@@ -18,6 +18,9 @@ func upgradeMarkdown(w io.Writer, plan upgrade.Plan) error {
 	if !plan.Opens.IsZero() {
 		say(&text, "\nThe next maintenance window opens at %s.\n", whenOpens(plan))
 	}
+	for _, note := range planNotes(plan) {
+		say(&text, "\n%s\n", escapeMarkdown(note))
+	}
 	var rows []string
 	for _, n := range inOrder(plan) {
 		if n.Action == upgrade.ActionDone || n.Action == upgrade.ActionExclude {

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -30,9 +33,58 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	if plan.Continues != "" {
 		say(s.out, "The upgrade %s of %s is unfinished.\n\n", plan.Continues, plan.Cluster)
 	}
+	if err := upgradeTable(s.out, plan); err != nil {
+		return err
+	}
+	for _, f := range plan.All() {
+		say(s.out, "\n%s\n", f)
+	}
+	for _, note := range planNotes(plan) {
+		say(s.out, "\n%s\n", note)
+	}
+	if !plan.Opens.IsZero() {
+		say(s.out, "\nNo maintenance window is open: the next one opens at %s.\n", whenOpens(plan))
+	}
+	what, verb := plan.Cluster+" to "+plan.Software.At(plan.Target), "upgrade"
+	if plan.Software == upgrade.SoftwareReboot {
+		what, verb = plan.Cluster, "reboot"
+	}
+	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to go on with, %d done, %d held, %d left out\n", what,
+		count(plan, upgrade.ActionUpgrade), verb, count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
+		count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
+	return err
+}
+
+// planNotes says how long a rollout takes, and whether it takes a snapshot.
+func planNotes(plan upgrade.Plan) []string {
+	var notes []string
+	if plan.Withdrawn != "" {
+		notes = append(notes, "No further node begins: "+plan.Withdrawn+".")
+	}
+	if plan.Reboots > 0 {
+		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, they take about %s; --max-unavailable lets several workers go at the same time.",
+			plan.Reboots, board.Span(time.Duration(plan.EstimatedMinutes)*time.Minute)))
+	}
+	switch {
+	case plan.Snapshot != "":
+		notes = append(notes, "A snapshot of etcd goes to "+plan.Snapshot+" before the first control plane changes.")
+	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
+		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
+	}):
+		notes = append(notes, "No snapshot of etcd is taken; upgrade.snapshots names a folder for one.")
+	}
+	return notes
+}
+
+// upgradeTable prints a row for each node. The columns in the middle depend on the kind of rollout.
+func upgradeTable(w io.Writer, plan upgrade.Plan) error {
 	header := []string{"ORDER", "NODE", "ROLE", "ACTION", "FROM", "TO", "IMAGE", "API", "REASONS"}
-	if plan.Software == upgrade.SoftwareKubernetes {
+	switch plan.Software {
+	case upgrade.SoftwareKubernetes:
 		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "FROM", "TO", "COMPONENTS", "REASONS"}
+	case upgrade.SoftwareReboot:
+		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "TALOS", "REASONS"}
+	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
 	}
 	rows := make([][]string, 0, len(plan.Nodes))
 	for _, n := range inOrder(plan) {
@@ -40,26 +92,20 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 		if n.Batch > 0 {
 			order = strconv.Itoa(n.Batch)
 		}
-		how := []string{orDash(shortImage(n.Image)), orDash(string(n.API))}
-		if plan.Software == upgrade.SoftwareKubernetes {
-			how = []string{orDash(strings.Join(n.Components, " "))}
+		cells := map[string]string{
+			"ORDER": order, "NODE": n.Node, "ROLE": n.Role, "ACTION": string(n.Action), "FROM": n.Version.String(), "TALOS": n.Version.String(),
+			"TO": stopsText(n.Stops), "IMAGE": shortImage(n.Image), "API": string(n.API), "COMPONENTS": strings.Join(n.Components, " "), "REASONS": reasonsOf(n),
 		}
-		row := []string{order, n.Node, orDash(n.Role), string(n.Action), orDash(n.Version.String()), orDash(stopsText(n.Stops))}
-		rows = append(rows, append(append(row, how...), orDash(reasonsOf(n))))
+		if plan.Software == upgrade.SoftwareReboot && n.Action == upgrade.ActionUpgrade {
+			cells["ACTION"] = "reboot"
+		}
+		row := make([]string, 0, len(header))
+		for _, column := range header {
+			row = append(row, orDash(cells[column]))
+		}
+		rows = append(rows, row)
 	}
-	if err := table(s.out, header, rows); err != nil {
-		return err
-	}
-	for _, f := range plan.All() {
-		say(s.out, "\n%s\n", f)
-	}
-	if !plan.Opens.IsZero() {
-		say(s.out, "\nNo maintenance window is open: the next one opens at %s.\n", whenOpens(plan))
-	}
-	_, err := fmt.Fprintf(s.out, "\n%s to %s %s: %d to upgrade, %d to go on with, %d done, %d held, %d left out\n", plan.Cluster, plan.Software, plan.Target,
-		count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
-		count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
-	return err
+	return table(w, header, rows)
 }
 
 // inOrder returns the nodes in the order of the upgrade, followed by those that it does not touch.
@@ -156,14 +202,19 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	if len(nodes) == 0 || s.flags.yes {
 		return nil
 	}
-	does, how := "upgraded and rebooted", "and REBOOTED, in this order"
-	if plan.Software == upgrade.SoftwareKubernetes {
-		does, how = "upgraded", "without a reboot. Each component goes through them in this order"
+	upgraded := "UPGRADED to " + plan.Software.At(plan.Target)
+	does, how := "upgraded and rebooted", upgraded+" and REBOOTED, in this order"
+	switch plan.Software {
+	case upgrade.SoftwareKubernetes:
+		does, how = "upgraded", upgraded+" without a reboot. Each component goes through them in this order"
+	case upgrade.SoftwareReboot:
+		does, how = "rebooted", "REBOOTED, in this order"
+	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
 	}
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, and nobody is here to ask: give --yes", len(nodes), plan.Cluster, does)}
 	}
-	say(s.errOut, "\nThese nodes of %s (%d) will be UPGRADED to %s %s %s:\n", plan.Cluster, len(nodes), plan.Software, plan.Target, how)
+	say(s.errOut, "\nThese nodes of %s (%d) will be %s:\n", plan.Cluster, len(nodes), how)
 	for i := 0; i < len(nodes); {
 		end := i + 1
 		for end < len(nodes) && nodes[end].Batch == nodes[i].Batch {

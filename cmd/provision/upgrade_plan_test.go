@@ -55,7 +55,7 @@ func TestUpgradeIsRefusedByItsPlan(t *testing.T) {
 		want   []string
 	}{
 		{"single node", []string{"--to", after}, exitRefused, []string{"single-node", "--single-node"}},
-		{"downgrade", []string{"--to", "v1.12.0", "--single-node"}, exitRefused, []string{"downgrade", "talosctl rollback"}},
+		{"downgrade", []string{"--to", "v1.12.0", "--single-node"}, exitRefused, []string{"downgrade", "--downgrade"}},
 		{"no version", []string{"--to", "latest"}, exitUsage, []string{`"latest" is no version of Talos`}},
 		{"no such canary", []string{"--to", after, "--canary", "node-77"}, exitUsage, []string{"--canary", "node-77"}},
 		{"no such share", []string{"--to", after, "--max-unavailable", "none"}, exitUsage, []string{"--max-unavailable"}},

@@ -16,6 +16,29 @@ type Policy struct {
 	// Checks must pass before and after each node. Hooks are run around nodes, or around the whole upgrade.
 	Checks Checks `yaml:"checks" json:"checks,omitempty"`
 	Hooks  Hooks  `yaml:"hooks" json:"hooks,omitempty"`
+
+	// The following keys say what the flags of `provision upgrade` with the same names say. An upgrade
+	// by commit has no flags.
+	SingleNode     bool      `yaml:"singleNode" json:"singleNode,omitempty"`
+	BMCRescue      bool      `yaml:"bmcRescue" json:"bmcRescue,omitempty"`
+	PowerCycle     bool      `yaml:"powercycle" json:"powercycle,omitempty"`
+	EvictBarePods  bool      `yaml:"evictBarePods" json:"evictBarePods,omitempty"`
+	Canary         string    `yaml:"canary" json:"canary,omitempty"`
+	Exclude        string    `yaml:"exclude" json:"exclude,omitempty"`
+	MaxUnavailable string    `yaml:"maxUnavailable" json:"maxUnavailable,omitempty"`
+	Manifests      Manifests `yaml:"manifests" json:"manifests,omitempty"`
+}
+
+// Manifests says what an upgrade of Kubernetes does with the objects that Talos keeps in the cluster.
+type Manifests string
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (m *Manifests) UnmarshalText(text []byte) error {
+	if !slices.Contains([]string{"prune", "apply", "skip"}, string(text)) {
+		return fmt.Errorf("%q is not a way to treat the manifests: write prune, apply or skip", text)
+	}
+	*m = Manifests(text)
+	return nil
 }
 
 // Consistent is implemented by values whose parts must fit together. Whoever reads a file asks each

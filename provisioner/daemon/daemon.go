@@ -28,8 +28,8 @@ type Settings struct {
 	AutoInstall bool
 	// InstallPoweredOn lets it also power cycle machines that may be in use, after a trial of one of them.
 	InstallPoweredOn bool
-	// AutoUpgrade upgrades a cluster without a request when a new generation gives its nodes another
-	// version.
+	// AutoUpgrade upgrades a cluster without a request when its nodes run other versions than the
+	// inventory names.
 	AutoUpgrade bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
@@ -49,7 +49,10 @@ type Options struct {
 	KeepEvents int
 	// Checks returns more checks for Health while the daemon leads. It may be nil.
 	Checks func() []web.Check
-	Log    *slog.Logger
+	// Link returns an error while this host has no link in the provisioning network. The daemon then
+	// leaves the lead to another controller. It is nil if there is no other.
+	Link func() error
+	Log  *slog.Logger
 }
 
 const (
@@ -71,12 +74,12 @@ type Daemon struct {
 	leading    *leading // nil on standby
 	standby    string   // tells people why the daemon does not lead
 
-	runs          map[string]*runJob     // the active run of each cluster
-	endedRuns     map[string]*runJob     // the newest ended run of each cluster
-	upgrades      map[string]*upgradeJob // the newest upgrade of each cluster in this process
-	removals      map[string]*removalJob // the newest removal of each cluster in this process
-	requested     map[string]*requestedUpgrade
-	upgradesEnded int // counts them, because the next automatic upgrade may have waited for one
+	runs      map[string]*runJob     // the active run of each cluster
+	endedRuns map[string]*runJob     // the newest ended run of each cluster
+	upgrades  map[string]*upgradeJob // the newest upgrade of each cluster in this process
+	removals  map[string]*removalJob // the newest removal of each cluster in this process
+	requested map[string]*requestedUpgrade
+	changes   map[string]int // counts for each cluster what makes a new comparison with the inventory due
 
 	shown    []shownPlan
 	planning map[*provisioner.Looking]string // the clusters of the plans that are being made
@@ -103,7 +106,7 @@ func New(o Options) (*Daemon, error) {
 		opts: o, settings: o.Settings, standby: "has just been started",
 		runs: map[string]*runJob{}, endedRuns: map[string]*runJob{}, upgrades: map[string]*upgradeJob{},
 		removals: map[string]*removalJob{}, requested: map[string]*requestedUpgrade{},
-		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{},
+		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{},
 		stored: make(chan struct{}), settled: make(chan struct{}),
 	}, nil
 }

@@ -3,6 +3,8 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
@@ -76,6 +78,10 @@ func (d *Daemon) Health(context.Context) []web.Check {
 		inventory.What = "the newest inventory is refused, the last good one goes on: " + refusal.Error()
 	}
 	checks := []web.Check{site, state, inventory}
+	blocked := d.blockedUpgrades()
+	for _, name := range slices.Sorted(maps.Keys(blocked)) {
+		checks = append(checks, web.Check{Name: "upgrade of " + name, OK: true, Warns: true, What: "the upgrade of " + name + " waits for " + blocked[name]})
+	}
 	if leads && d.opts.Checks != nil {
 		checks = append(checks, d.opts.Checks()...)
 	}

@@ -124,7 +124,7 @@ func withOutcome(p store.Past, stopped bool) store.Past {
 
 // newPast describes an upgrade that begins.
 func newPast(j job, plan upgrade.Plan, site string) store.Past {
-	p := store.Past{ID: j.id, Cluster: j.cluster, Site: site, Upgrade: true, Target: plan.Target.String(), By: j.by, Started: time.Now(), Outcome: store.PastRunning}
+	p := store.Past{ID: j.id, Cluster: j.cluster, Site: site, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: j.by, Started: time.Now(), Outcome: store.PastRunning}
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
 			p.Nodes++
@@ -140,7 +140,7 @@ func endedUpgrade(p store.Past, result upgrade.Result, err error) store.Past {
 		countGivenUp(&p, string(n.State))
 	}
 	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, upgrade.ErrClosed):
+	case errors.Is(err, context.Canceled), errors.Is(err, upgrade.ErrClosed), errors.Is(err, upgrade.ErrWithdrawn):
 		p.Outcome = store.PastStopped
 	case err != nil:
 		p.Outcome, p.Error = store.PastFailed, err.Error()
@@ -150,7 +150,7 @@ func endedUpgrade(p store.Past, result upgrade.Result, err error) store.Past {
 
 func pastUpgrade(u web.UpgradeInfo) store.Past {
 	p := store.Past{
-		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Target: u.Target, By: u.By, Started: u.Started, Finished: u.Finished,
+		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, Target: u.Target, By: u.By, Started: u.Started, Finished: u.Finished,
 		Nodes: len(u.Nodes), Outcome: store.PastRunning, Error: cmp.Or(u.Error, u.Stopped),
 	}
 	for _, n := range u.Nodes {

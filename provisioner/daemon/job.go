@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -48,6 +50,19 @@ func (j *job) stop(ctx context.Context) error {
 	}
 }
 
+// surviving turns a panic of a job into its error, so that the boot services keep answering.
+func surviving(work func() error) (err error) {
+	defer fault.Recover(&err)
+	return work()
+}
+
+// pinned returns the current generation. Its files stay until ctx ends, whatever is committed meanwhile.
+func (d *Daemon) pinned(ctx context.Context) source.Generation {
+	_, g := d.current()
+	context.AfterFunc(ctx, g.Pin())
+	return g
+}
+
 // outcomes says how an upgrade or a removal with an error has ended. The first match counts. Every other
 // error is a failure.
 var outcomes = []struct {
@@ -59,6 +74,7 @@ var outcomes = []struct {
 	{upgrade.ErrLocked, web.UpgradeRefused},
 	{upgrade.ErrParked, web.UpgradeRefused},
 	{upgrade.ErrClosed, web.UpgradeRefused},
+	{upgrade.ErrWithdrawn, web.UpgradeRefused},
 	{upgrade.ErrFailed, web.UpgradeFailed},
 	{upgrade.ErrHeld, web.UpgradeRefused},
 }

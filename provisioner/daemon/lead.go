@@ -24,8 +24,9 @@ type leading struct {
 	jobs       sync.WaitGroup
 	woken      chan struct{} // has room for one signal to look for work
 	resumed    chan struct{} // closed when the interrupted runs have their nodes again
-	// installsSeen and upgradesSeen identify what autoInstall and autoUpgrade have completely handled.
-	installsSeen, upgradesSeen string
+	// installsSeen identifies what autoInstall has completely handled.
+	installsSeen string
+	compared     map[string]*comparison // by cluster
 }
 
 func (l *leading) wake() {
@@ -59,7 +60,13 @@ func (d *Daemon) campaign(ctx context.Context) error {
 			d.forgetRequested()
 			d.settle()
 		})
-		leadership, err := d.opts.Store.Lead(ctx, d.opts.Site)
+		var leadership *store.Leadership
+		err := d.link()
+		if err == nil {
+			leadership, err = d.opts.Store.Lead(ctx, d.opts.Site)
+		} else {
+			d.settle()
+		}
 		standby.Stop()
 		if err == nil {
 			err = d.lead(ctx, leadership, d.work)
@@ -101,6 +108,7 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 	defer l.services.Close()
 	defer d.savePace()
 	group.Go(func() error { return d.learnPace(ctx) })
+	group.Go(func() error { return d.watchLink(ctx) })
 	group.Go(func() error {
 		if leadership == nil {
 			return nil
@@ -137,6 +145,28 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 	return group.Wait()
 }
 
+// link returns an error while the controller cannot reach the machines.
+func (d *Daemon) link() error {
+	if d.opts.Link == nil {
+		return nil
+	}
+	return d.opts.Link()
+}
+
+// watchLink ends the leadership when the link is missing at two looks in a row. A shorter loss is not
+// worth a takeover.
+func (d *Daemon) watchLink(ctx context.Context) error {
+	var before error
+	for d.opts.Link != nil && !d.own && clock.Sleep(ctx, retryInterval) == nil {
+		err := d.link()
+		if err != nil && before != nil {
+			return err
+		}
+		before = err
+	}
+	return nil
+}
+
 // resign lets another controller lead the site at once.
 func (d *Daemon) resign(ctx context.Context, leadership *store.Leadership) {
 	if leadership == nil {
@@ -164,7 +194,7 @@ func (d *Daemon) setUp(ctx context.Context) (*leading, error) {
 		return nil, err
 	}
 	controller.SetLimits(settings.Power, settings.Budgets)
-	l := &leading{controller: controller, services: services, ctx: ctx, woken: make(chan struct{}, 1), resumed: make(chan struct{})}
+	l := &leading{controller: controller, services: services, ctx: ctx, woken: make(chan struct{}, 1), resumed: make(chan struct{}), compared: map[string]*comparison{}}
 	d.mu.Lock()
 	d.leading, d.standby = l, ""
 	newest := d.generation
@@ -186,8 +216,7 @@ func (d *Daemon) work(l *leading) error {
 		if err := d.opts.Store.Alive(); err == nil {
 			d.resumeRuns(l)
 			d.autoInstall(l)
-			d.autoUpgrade(l)
-			d.continueUpgrades(l)
+			d.reconcile(l)
 		}
 		select {
 		case <-l.ctx.Done():

@@ -14,7 +14,7 @@ import (
 type metrics struct {
 	d *Daemon
 
-	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown *prometheus.Desc
+	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked *prometheus.Desc
 }
 
 // Collector returns the metrics of the daemon. The labels are clusters, states and severities, so their
@@ -35,13 +35,14 @@ func (d *Daemon) Collector() prometheus.Collector {
 		states:   desc("nodes", "Nodes by the state that they were last known in.", "cluster", "state"),
 		ages:     desc("node_longest_in_state_seconds", "For how long a node of a run that goes on has been in its state, of those in the state the longest. Nodes that have reached their goal or were given up do not count.", "cluster", "state"),
 		unknown:  desc("unknown_machines", "Machines that asked for a boot script and were no node of the inventory, or not to be told apart; at most 1,000 are kept."),
+		blocked:  desc("upgrade_blocked", "Whether the upgrade that a cluster needs cannot go on (1). A closed maintenance window does not count.", "cluster"),
 		holds:    desc("nodes_held_by_a_person", "Nodes that a person holds.", "cluster"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown} {
+	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked} {
 		to <- desc
 	}
 }
@@ -75,6 +76,10 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	if g.Tree != nil {
 		m.inventory(g.Tree.Nodes, gauge)
+		blocked := m.d.blockedUpgrades()
+		for _, name := range m.d.ownClusters(g.Tree) {
+			gauge(m.blocked, truth(blocked[name] != ""), name)
+		}
 	}
 	if alive { // otherwise each request would wait for its timeout, and Prometheus would give up
 		m.state(to, gauge, plans)

@@ -58,6 +58,7 @@ func TestAScrapeTellsHowThingsStand(t *testing.T) {
 		"provision_inventory_findings{severity=warning}":   1,
 		"provision_inventory_nodes{cluster=demo}":          2,
 		"provision_inventory_install_nodes{cluster=demo}":  1,
+		"provision_upgrade_blocked{cluster=demo}":          0,
 		"provision_runs_active{}":                          0,
 		"provision_nodes{cluster=demo}{state=Failed}":      1,
 		"provision_nodes{cluster=demo}{state=Maintenance}": 1,

@@ -53,6 +53,7 @@ func (d *Daemon) Release(_ context.Context, cluster, node string) error {
 	if err == nil && !found {
 		return web.NotFound("nobody holds %s/%s", cluster, node)
 	}
+	d.retryUpgrades() // one may wait for this node
 	return err
 }
 

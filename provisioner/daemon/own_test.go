@@ -122,7 +122,7 @@ func TestI6AnUpgradeThatWasAbandonedWithoutTheDaemonDoesNotBeginAgain(t *testing
 	state := openState(t)
 	h, d := newUpgrading(t, state, untilStopped)
 	stop := start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
 	until(t, "the upgrade to begin", func() bool { return h.executed() != "" })
 	stop()

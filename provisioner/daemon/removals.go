@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -50,8 +53,7 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (info w
 			cancel()
 		}
 	}()
-	_, g := d.current()
-	removal, err := d.opts.Host.Removal(running, r, web.Caller(ctx), g, d.published)
+	removal, err := d.opts.Host.Removal(running, r, web.Caller(ctx), d.pinned(running), d.published)
 	if err != nil {
 		return web.RemovalInfo{}, err
 	}
@@ -70,7 +72,14 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (info w
 	d.removals[r.Cluster] = j
 	l.jobs.Go(func() {
 		defer cancel()
-		d.concludeRemoval(running, j, removal, removal.Run(running))
+		past := store.Past{
+			ID: j.id, Cluster: j.cluster, Site: d.opts.Site, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: j.by,
+			Started: time.Now(), Nodes: 1, Outcome: store.PastRunning,
+		}
+		d.keepPast(past)
+		err := surviving(func() error { return removal.Run(running) })
+		d.keepPast(endedUpgrade(past, upgrade.Result{}, err))
+		d.concludeRemoval(running, j, removal, err)
 	})
 	return j.info, nil // the goroutine changes it only after d.mu is unlocked
 }
@@ -79,6 +88,7 @@ func (d *Daemon) concludeRemoval(ctx context.Context, j *removalJob, removal Rem
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer close(j.ended)
+	d.changes[j.cluster]++
 	j.info.Active, j.info.Outcome, j.info.Remains = false, outcomeOf(ctx, err), removal.Remains()
 	if err != nil {
 		j.info.Error = err.Error()

@@ -11,6 +11,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -28,7 +30,7 @@ type requestedUpgrade struct {
 	// The following fields belong to this process.
 	waits   string  // the reason for the wait, for people
 	backoff backoff // the upgrade waits until its end
-	working bool    // a goroutine plans or executes it
+	working bool    // the request of a person is being executed
 }
 
 const (
@@ -115,7 +117,7 @@ func (d *Daemon) dropRequested(cluster string) error {
 	d.mu.Lock()
 	found := d.requested[cluster] != nil
 	delete(d.requested, cluster)
-	d.upgradesEnded++
+	d.changes[cluster]++
 	d.mu.Unlock()
 	if !found {
 		return nil
@@ -132,62 +134,46 @@ func (d *Daemon) retryUpgrades() {
 	}
 }
 
-// continueUpgrades works on every requested upgrade that is not active and does not wait.
-func (d *Daemon) continueUpgrades(l *leading) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for cluster, r := range d.requested {
-		off := r.Automatic && !d.settings.AutoUpgrade
-		if off || r.working || d.activeUpgrade(cluster) != nil || time.Now().Before(r.backoff.until) {
-			continue
-		}
-		r.working = true
-		l.jobs.Go(func() {
-			d.continueUpgrade(l, r)
-			d.mu.Lock()
-			r.working = false
-			d.mu.Unlock()
-			l.wake()
-		})
-	}
-}
-
-// continueUpgrade plans a requested upgrade, and executes it if nothing prevents this.
-func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) {
+// continueUpgrade plans a requested upgrade, and executes it if nothing prevents this. After an error, the
+// upgrade has not begun.
+func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	request, err := d.nextRequest(r)
 	if err != nil {
-		d.retryLater(r, err)
-		return
-	}
-	u, plan, err := d.planUpgrade(l.ctx, request)
-	switch {
-	case l.ctx.Err() != nil:
-		return
-	case err != nil:
-		d.retryLater(r, err)
-		return
-	case !plan.Opens.IsZero() && !plan.Has(upgrade.ActionResume): // a half upgraded node does not wait for the window
-		d.wait(r, lifecycle.Pending, waitsForWindow, plan.Opens)
-		return
+		return err
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
+	u, plan, err := d.planFollowing(ctx, request, r.Automatic)
+	// A half upgraded node, a step "after" and the end of a withdrawn upgrade do not wait for the window.
+	urgent := plan.Has(upgrade.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
+	switch {
+	case err != nil:
+		return err
+	case r.Automatic && cluster.Admit(plan, request.Continue) != nil:
+		return errors.New(cluster.Explain(plan))
+	case !plan.Opens.IsZero() && !urgent:
+		d.wait(r, lifecycle.Pending, waitsForWindow, plan.Opens)
+		return nil
+	}
 	j, err := d.registerUpgrade(l, u, plan, r.By, cancel)
 	if err != nil {
-		d.retryLater(r, err)
-		return
+		return err
 	}
 	if err := d.saveRun(r, j.id); err != nil {
 		d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.id, "error", err)
 	}
 	result, err := d.executeUpgrade(ctx, l, j, u, plan)
 	d.settleRequested(l, r, result, err)
+	return nil
 }
 
 // saveRun stores the ID of an upgrade that has begun. Another process recognises the upgrade by it.
 func (d *Daemon) saveRun(r *requestedUpgrade, run string) error {
 	d.mu.Lock()
 	r.Run = run
+	if r.waits == waitsForWindow {
+		r.waits = ""
+	}
 	d.mu.Unlock()
 	if !d.isRequested(r) {
 		return nil
@@ -208,6 +194,9 @@ var errManual = errors.New("an earlier upgrade of the cluster is unfinished: car
 // nextRequest returns the request for an upgrade. If the upgrade has begun, the request continues it.
 func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 	request := r.Request
+	if r.Automatic && request.ToKubernetes != "" && request.Manifests == "" { // schema 4 stored it so
+		request.Manifests = string(components.ManifestsApply)
+	}
 	var run upgrade.Run
 	found, err := d.opts.Store.UpgradeRun(request.Cluster, &run)
 	switch {
@@ -228,24 +217,38 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 	switch {
 	case !d.isRequested(r), l.ctx.Err() != nil: // a person stopped it, or the next leader continues it
 		return
+	case errors.Is(err, upgrade.ErrHook) && (errors.Is(err, upgrade.ErrClosed) || errors.Is(err, upgrade.ErrWithdrawn)):
+		d.retryLater(r, err)
+		return
 	case errors.Is(err, upgrade.ErrClosed):
 		d.retryUpgrades() // the next plan says when the maintenance window opens
 		return
-	case err != nil && r.Automatic && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld):
+	case err != nil && r.Automatic && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn):
 		d.retryLater(r, err)
 		return
 	}
 	// The upgrade is complete, or a person must look at the failure.
-	cluster := r.Request.Cluster
-	switch {
-	case !r.Automatic:
-	case err == nil:
-		d.announce(cluster, result.Run, lifecycle.Upgraded, "every node runs "+result.Software.String()+" "+result.Target.String(), nil)
-	default:
-		d.announce(cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: look at the node that failed, then continue it with `provision upgrade --cluster "+cluster+" --continue`", err)
+	name := r.Request.Cluster
+	if r.Automatic {
+		d.announceEnd(r.Request, result, err)
 	}
-	if err := d.dropRequested(cluster); err != nil {
-		d.opts.Log.Error("the end of an upgrade is not stored, so the daemon may start it again", "cluster", cluster, "error", err)
+	if err := d.dropRequested(name); err != nil {
+		d.opts.Log.Error("the end of an upgrade is not stored, so the daemon may start it again", "cluster", name, "error", err)
+	}
+}
+
+// announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
+func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
+	target := result.Software.At(result.Target)
+	switch {
+	case err == nil && r.Nodes == "":
+		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every node runs "+target, nil)
+	case err == nil:
+		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
+	case errors.Is(err, upgrade.ErrFailed):
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: look at the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
+	case errors.Is(err, upgrade.ErrWithdrawn):
+		d.announce(r.Cluster, result.Run, lifecycle.Pending, "the upgrade to "+target+" has ended, because the inventory no longer asks for it", nil)
 	}
 }
 

@@ -1,11 +1,14 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,10 +27,14 @@ type upgrading struct {
 	opens    time.Time // the start of the next maintenance window, or zero while one is open
 	run      func(ctx context.Context) error
 	requests []web.UpgradeRequest // the executed ones
+	// talos has the version of each node, and kubernetes that of the cluster. held names a node.
+	talos            map[string]string
+	kubernetes, held string
+	plans            int
 }
 
-func (h *upgrading) Upgrade(_ context.Context, r web.UpgradeRequest, _ source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
-	return &upgradeOf{h, r}, nil
+func (h *upgrading) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
+	return &upgradeOf{h, r, g.Tree}, nil
 }
 
 func (h *upgrading) set(change func()) {
@@ -52,19 +59,49 @@ func (h *upgrading) executed() string {
 }
 
 type upgradeOf struct {
-	h *upgrading
-	r web.UpgradeRequest
+	h    *upgrading
+	r    web.UpgradeRequest
+	tree *inventory.Tree
 }
 
+// Plan compares the selected nodes with their inventory. A node that is not known yet runs v1.13.9.
 func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
-	return upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens}, nil
+	u.h.plans++
+	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens}
+	if u.r.Continue {
+		plan.Continues = u.RunID()
+	}
+	for _, n := range u.tree.Nodes {
+		if u.r.Nodes != "" && !slices.Contains(strings.Split(u.r.Nodes, ","), n.Name) {
+			continue
+		}
+		runs, wanted := cmp.Or(u.h.talos[n.Name], "v1.13.9"), n.TalosVersion
+		if u.r.ToKubernetes != "" {
+			runs, wanted, plan.Software = u.h.kubernetes, n.KubernetesVersion, upgrade.SoftwareKubernetes
+		}
+		p := upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionUpgrade}
+		p.Version, _ = upgrade.ParseVersion(runs)
+		plan.Target, _ = upgrade.ParseVersion(wanted)
+		switch order := p.Version.Compare(plan.Target); {
+		case n.Name == u.h.held:
+			p.Action, p.Findings = upgrade.ActionHold, []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, n.Name, "mei holds it")}
+		case order == 0:
+			p.Action = upgrade.ActionDone
+		case order > 0:
+			p.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeDowngrade, n.Name, "it is ahead")}
+		case u.r.ToKubernetes == "" && u.h.kubernetes != "" && upgrade.RunsKubernetes(plan.Target, u.h.kubernetes) != nil:
+			p.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeKubernetes, n.Name, "its Kubernetes is too old")}
+		}
+		plan.Nodes = append(plan.Nodes, p)
+	}
+	return plan, nil
 }
 
 func (u *upgradeOf) RunID() string { return "U1" }
 
-func (u *upgradeOf) Run(ctx context.Context, _ upgrade.Plan) (upgrade.Result, error) {
+func (u *upgradeOf) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
 	u.h.mu.Lock()
 	u.h.requests = append(u.h.requests, u.r)
 	run := u.h.run
@@ -75,6 +112,15 @@ func (u *upgradeOf) Run(ctx context.Context, _ upgrade.Plan) (upgrade.Result, er
 	}
 	err := run(ctx)
 	if err == nil {
+		u.h.set(func() {
+			for _, n := range plan.Nodes {
+				if plan.Software == upgrade.SoftwareKubernetes {
+					u.h.kubernetes = plan.Target.String()
+				} else if n.Action == upgrade.ActionUpgrade {
+					u.h.talos[n.Node] = plan.Target.String()
+				}
+			}
+		})
 		state.Finished = time.Now()
 		err = u.h.state.SaveUpgradeRun(u.r.Cluster, state)
 	}
@@ -104,16 +150,39 @@ func versions(id string, of ...string) source.Generation {
 
 func newUpgrading(t *testing.T, state *store.Store, run func(context.Context) error) (*upgrading, *Daemon) {
 	t.Helper()
-	h := &upgrading{fakeHost: &fakeHost{state: state}, run: run}
+	h := &upgrading{fakeHost: &fakeHost{state: state}, run: run, talos: map[string]string{}}
 	d := newDaemon(t, h.fakeHost)
 	d.opts.Host = h
 	d.settings.AutoUpgrade = true
 	return h, d
 }
 
-func seen(t *testing.T, d *Daemon) {
+// seen waits until the daemon has made a plan.
+func seen(t *testing.T, h *upgrading) {
 	t.Helper()
-	until(t, "the first look at the versions", func() bool { return marks(t, d.opts.Store)[versionsMark("demo")] != "" })
+	until(t, "the first comparison", func() (planned bool) {
+		h.set(func() { planned = h.plans > 0 })
+		return planned
+	})
+}
+
+// hasUpgrade reports whether the cluster has a requested or an active upgrade.
+func (d *Daemon) hasUpgrade(cluster string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.requested[cluster] != nil || d.activeUpgrade(cluster) != nil
+}
+
+// told returns the events about the cluster.
+func told(t *testing.T, d *Daemon) (events []store.Event) {
+	t.Helper()
+	if err := d.opts.Store.EventsAfter(0, func(_ uint64, e store.Event) bool {
+		events = append(events, e)
+		return true
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return events
 }
 
 func ended(d *Daemon) func() bool {
@@ -124,7 +193,7 @@ func TestACommitWithAnotherVersionUpgradesTheCluster(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), done)
 	start(t, d, versions("g1", "v1.13.9", "v1.13.9", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1", "v1.14.1", "v1.14.1"))
 	until(t, "the upgrade", func() bool { return h.executed() == "demo[] continue=false" && ended(d)() })
 	d.Apply(versions("g3", "v1.14.1", "v1.14.2", "v1.14.1"))
@@ -143,29 +212,107 @@ func TestACommitWithBothVersionsUpgradesTheOneThatCanGoFirst(t *testing.T) {
 	}
 	for _, tt := range []struct{ from, to, want string }{
 		{"v1.35.0", "v1.36.3", "demo[] continue=false; demo[] continue=false kubernetes"},
-		{"v1.29.0", "v1.30.1", "demo[] continue=false kubernetes; demo[] continue=false"}, // Talos 1.14 does not support Kubernetes 1.29
+		{"v1.29.0", "v1.33.1", "demo[] continue=false kubernetes; demo[] continue=false"}, // Talos 1.14 does not support Kubernetes 1.29
 	} {
 		t.Run(tt.from, func(t *testing.T) {
 			t.Parallel()
 			h, d := newUpgrading(t, openState(t), done)
+			h.kubernetes = tt.from
 			start(t, d, kubernetes(versions("g1", "v1.13.9", "v1.13.9"), tt.from))
-			seen(t, d)
+			seen(t, h)
 			d.Apply(kubernetes(versions("g2", "v1.14.1", "v1.14.1"), tt.to))
 			until(t, "both upgrades", func() bool { return h.executed() == tt.want && ended(d)() })
 		})
 	}
 }
 
-func TestI6WhatAnInventorySaysAtFirstUpgradesNobody(t *testing.T) {
+func TestNodesThatWereLeftBehindCatchUp(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), done)
-	start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
-	d.Apply(versions("g2", "v1.13.9", "v1.14.1")) // the second node is new
-	until(t, "a look at the new node", func() bool { return strings.Contains(marks(t, d.opts.Store)[versionsMark("demo")], "node-2") })
+	h.held = "node-2"
+	start(t, d, versions("g1", "v1.14.1", "v1.14.1")) // no commit follows
+	until(t, "the held node to block", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "node-2: mei holds it") })
+	if !slices.ContainsFunc(d.Health(t.Context()), func(c web.Check) bool { return c.Warns && strings.Contains(c.What, "provision release") }) {
+		t.Errorf("no warning has the remedy: %+v", d.Health(t.Context()))
+	}
+	h.set(func() { h.held = "" })
+	d.retryUpgrades()
+	until(t, "both upgrades", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
+	if past, err := d.History(t.Context(), "demo"); err != nil || len(past) != 1 { // both have the same ID here
+		t.Errorf("the history has %+v, %v", past, err)
+	}
+}
+
+func TestI17ARevertWithdrawsAnUpgradeThatWaits(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), done)
+	h.opens = time.Now().Add(time.Hour)
+	start(t, d, versions("g1", "v1.14.1"))
+	until(t, "the upgrade to wait", func() bool { return len(told(t, d)) > 0 })
+	d.Apply(versions("g2", "v1.13.9"))
+	until(t, "its end", ended(d))
 	if got := h.executed(); got != "" {
 		t.Errorf("upgraded %s", got)
 	}
+}
+
+func TestNodesThatAreAheadAreNamedAndDoNotDelayKubernetes(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), done)
+	h.talos["node-2"], h.kubernetes = "v1.14.1", "v1.35.0"
+	g := versions("g1", "v1.13.9", "v1.13.9")
+	g.Tree.Nodes[0].KubernetesVersion, g.Tree.Nodes[1].KubernetesVersion = "v1.35.2", "v1.35.2"
+	start(t, d, g)
+	until(t, "the node that is ahead to be named", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "node-2: it is ahead") })
+	if got := h.executed(); got != "demo[] continue=false kubernetes" || h.requests[0].Manifests != "apply" {
+		t.Errorf("upgraded %+v", h.requests)
+	}
+}
+
+func TestAnAbandonedUpgradeIsNotBegunAgainUntilTheVersionsChange(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrFailed })
+	start(t, d, versions("g1", "v1.14.1"))
+	until(t, "the failed upgrade to block", func() bool { return d.blockedUpgrades()["demo"] != "" })
+	h.set(func() { h.run = done })
+	if _, err := d.AbandonUpgrade(t.Context(), "demo"); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the daemon to say why it does nothing", func() bool {
+		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return e.Error == errDeclined.Error() })
+	})
+	d.Apply(versions("g2", "v1.14.2"))
+	until(t, "the next upgrade", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
+}
+
+func TestAPanicFailsItsUpgradeAndTheDaemonKeepsLeading(t *testing.T) {
+	t.Parallel()
+	_, d := newUpgrading(t, openState(t), func(context.Context) error { panic("out of range") })
+	start(t, d, versions("g1", "v1.14.1"))
+	until(t, "the failure", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "out of range") })
+	if _, err := d.leader(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAControllerWithoutALinkGivesUpTheLeadUntilItIsBack(t *testing.T) {
+	t.Parallel()
+	d := newDaemon(t, &fakeHost{state: openState(t)})
+	var unplugged atomic.Bool
+	d.opts.Link = func() error {
+		if unplugged.Load() {
+			return errors.New("eth1 has no link")
+		}
+		return nil
+	}
+	start(t, d, generation("g1"))
+	unplugged.Store(true)
+	until(t, "the daemon to stand by", func() bool { return strings.Contains(d.Standing(), "eth1 has no link") })
+	unplugged.Store(false)
+	until(t, "the daemon to lead", func() bool {
+		_, err := d.leader()
+		return err == nil
+	})
 }
 
 func TestI8AnUpgradeThatARestartCutShortGoesOnByItself(t *testing.T) {
@@ -173,7 +320,7 @@ func TestI8AnUpgradeThatARestartCutShortGoesOnByItself(t *testing.T) {
 	state := openState(t)
 	h, d := newUpgrading(t, state, untilStopped)
 	stop := start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
 	until(t, "the upgrade to begin", func() bool { return h.executed() != "" })
 	stop()
@@ -187,16 +334,18 @@ func TestAnUpgradeThatAPersonStoppedStaysSo(t *testing.T) {
 	state := openState(t)
 	h, d := newUpgrading(t, state, untilStopped)
 	stop := start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
 	until(t, "the upgrade to begin", func() bool { return h.executed() != "" })
 	if err := d.StopUpgrade(t.Context(), "demo"); err != nil {
 		t.Fatal(err)
 	}
 	stop()
-	_, d = newUpgrading(t, state, done)
-	d.loadRequested()
-	if d.hasUpgrade("demo") {
+	h, d = newUpgrading(t, state, done)
+	before := len(told(t, d))
+	start(t, d, versions("g2", "v1.14.1"))
+	until(t, "the daemon to say why it does nothing", func() bool { return len(told(t, d)) > before })
+	if d.hasUpgrade("demo") || h.executed() != "" {
 		t.Error("a daemon that is started anew goes on with it")
 	}
 }
@@ -207,19 +356,19 @@ func TestAnUpgradeWaitsForItsWindowAndSaysSo(t *testing.T) {
 	opens := time.Now().Add(time.Hour)
 	h.set(func() { h.opens = opens })
 	start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
-	var told web.UpgradeInfo
+	var info web.UpgradeInfo
 	until(t, "the upgrade to wait", func() bool {
 		all, err := d.Upgrades(t.Context())
 		if err != nil || len(all) != 1 {
 			return false
 		}
-		told = all[0]
-		return told.Waits == waitsForWindow
+		info = all[0]
+		return info.Waits == waitsForWindow
 	})
-	if told.Cluster != "demo" || told.Waits != "the next maintenance window" || !told.Until.Equal(opens) || h.executed() != "" {
-		t.Errorf("told %+v, carried out %q", told, h.executed())
+	if info.Cluster != "demo" || info.Waits != "the next maintenance window" || !info.Until.Equal(opens) || h.executed() != "" {
+		t.Errorf("told %+v, carried out %q", info, h.executed())
 	}
 	h.set(func() { h.opens = time.Time{} })
 	d.Set(d.settings) // the daemon tries again
@@ -230,22 +379,19 @@ func TestAnUpgradeThatIsNotFitIsTriedAgainAndAFailedOneIsNot(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), func(context.Context) error { return fmt.Errorf("demo: %w", upgrade.ErrParked) })
 	start(t, d, versions("g1", "v1.13.9"))
-	seen(t, d)
+	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
 	until(t, "the first try", func() bool { return h.executed() != "" })
 	h.set(func() { h.run = func(context.Context) error { return errors.Join(upgrade.ErrFailed) } })
-	until(t, "the second, which fails", func() bool {
+	until(t, "the second, which fails and is left to a person", func() bool {
 		d.retryUpgrades()
-		return ended(d)()
+		return strings.HasSuffix(d.blockedUpgrades()["demo"], errManual.Error()) && len(told(t, d)) == 3
 	})
-	var events []string
-	if err := d.opts.Store.EventsAfter(0, func(_ uint64, e store.Event) bool {
+	events := make([]string, 0, 3)
+	for _, e := range told(t, d) {
 		events = append(events, e.Subject()+" "+e.State)
-		return true
-	}); err != nil {
-		t.Fatal(err)
 	}
-	if got := strings.Join(events, "; "); got != "demo Held; demo Failed" {
+	if got := strings.Join(events, "; "); got != "demo Held; demo Failed; demo Held" {
 		t.Errorf("told %q", got)
 	}
 }

@@ -103,7 +103,10 @@ func (d *Daemon) execute(ctx context.Context, l *leading, j *runJob) {
 	}
 	var summary provisioner.Summary
 	if err == nil {
-		summary, err = l.controller.Run(ctx, j.plan)
+		err = surviving(func() (err error) {
+			summary, err = l.controller.Run(ctx, j.plan)
+			return err
+		})
 	}
 	failed := err != nil && ctx.Err() == nil
 	if failed {
@@ -134,6 +137,7 @@ func (d *Daemon) conclude(j *runJob, summary provisioner.Summary, err error, fai
 		d.endedRuns[j.cluster] = j
 	}
 	delete(d.runs, j.cluster)
+	d.changes[j.cluster]++
 	d.backoffs.note(j.cluster, failed)
 	past := j.past(d.opts.Site, j.stopped)
 	d.mu.Unlock()

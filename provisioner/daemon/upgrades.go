@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -50,14 +51,29 @@ func convert(from, to any) error {
 }
 
 func (d *Daemon) planUpgrade(ctx context.Context, r web.UpgradeRequest) (Upgrade, upgrade.Plan, error) {
+	return d.planFollowing(ctx, r, false)
+}
+
+// follower is an Upgrade that can ask the newest inventory before each node.
+type follower interface {
+	Follow(newest func() *inventory.Tree, always bool)
+}
+
+// planFollowing makes an upgrade and its plan. The files of its generation stay until ctx ends.
+func (d *Daemon) planFollowing(ctx context.Context, r web.UpgradeRequest, automatic bool) (Upgrade, upgrade.Plan, error) {
 	l, err := d.leader()
 	if err != nil {
 		return nil, upgrade.Plan{}, err
 	}
-	_, g := d.current()
-	u, err := d.opts.Host.Upgrade(ctx, r, g, l.controller, d.published)
+	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
 	if err != nil {
 		return nil, upgrade.Plan{}, err
+	}
+	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
+		f.Follow(func() *inventory.Tree {
+			_, g := d.current()
+			return g.Tree
+		}, automatic)
 	}
 	plan, err := u.Plan(ctx)
 	return u, plan, err
@@ -166,13 +182,17 @@ func (d *Daemon) activeUpgrade(cluster string) *upgradeJob {
 func (d *Daemon) executeUpgrade(ctx context.Context, l *leading, j *upgradeJob, u Upgrade, plan upgrade.Plan) (upgrade.Result, error) {
 	defer l.jobs.Done()
 	d.keepPast(j.past)
-	result, err := u.Run(ctx, plan)
+	var result upgrade.Result
+	err := surviving(func() (err error) {
+		result, err = u.Run(ctx, plan)
+		return err
+	})
 	d.keepPast(endedUpgrade(j.past, result, err))
+	if err == nil && result.Software != upgrade.SoftwareReboot { // whoever declined an upgrade has carried one out since
+		err = d.opts.Store.SetMarks(map[string]string{declinedMark(j.cluster): ""})
+	}
 	j.outcome, j.err, j.result = outcomeOf(ctx, err), err, result
 	close(j.ended)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.upgradesEnded++
 	return result, err
 }
 
@@ -181,8 +201,10 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	d.mu.Lock()
 	active, requested := d.activeUpgrade(cluster), d.requested[cluster] != nil
 	d.mu.Unlock()
-	if err := d.dropRequested(cluster); err != nil {
-		return err
+	if active != nil || requested {
+		if err := errors.Join(d.decline(cluster), d.dropRequested(cluster)); err != nil {
+			return err
+		}
 	}
 	switch {
 	case active != nil:
@@ -205,12 +227,11 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	if active != nil {
 		return web.UpgradeInfo{}, web.BusyWith(active.busy())
 	}
-	_, g := d.current()
-	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: cluster}, g, l.controller, d.published)
+	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: cluster}, d.pinned(ctx), l.controller, d.published)
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	if err := d.dropRequested(cluster); err != nil {
+	if err := errors.Join(d.decline(cluster), d.dropRequested(cluster)); err != nil {
 		return web.UpgradeInfo{}, err
 	}
 	result, err := u.Abandon(ctx)

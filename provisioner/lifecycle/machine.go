@@ -3,7 +3,9 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"fmt"
 
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -41,7 +43,7 @@ type Node[R any] interface {
 // store.
 func Drive[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) error {
 	for !n.Ended() {
-		next, err := handlers[n.State()](ctx, n)
+		next, err := handle(ctx, n, handlers)
 		if err == nil {
 			err = n.Enter(ctx, next)
 		}
@@ -58,6 +60,17 @@ func Drive[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handle
 		}
 	}
 	return nil
+}
+
+// handle calls the handler of the node's state. A fault of the program fails this node, and not the process, which may
+// serve other machines.
+func handle[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) (next Transition[R], err error) {
+	handler, known := handlers[n.State()]
+	if !known {
+		return next, fmt.Errorf("this program cannot continue from the state %s", n.State())
+	}
+	defer fault.Recover(&err)
+	return handler(ctx, n)
 }
 
 // Commit stores a change of a node together with its event. Only after that, rely makes the change valid

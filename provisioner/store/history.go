@@ -15,7 +15,9 @@ type Past struct {
 	Site    string `json:"site,omitempty"`
 	// Upgrade means that it is a rolling upgrade and not an installation.
 	Upgrade bool `json:"upgrade,omitempty"`
-	// Target is the goal of a run or the version of an upgrade.
+	// Kind is kubernetes, reboot or removal. It is empty for an installation and for an upgrade of Talos.
+	Kind string `json:"kind,omitempty"`
+	// Target is the goal of a run, the version of an upgrade, or the node of a removal.
 	Target string `json:"target,omitempty"`
 	// By is who started it, and Started is when.
 	By       string    `json:"by,omitempty"`
@@ -29,6 +31,19 @@ type Past struct {
 	Outcome string `json:"outcome"`
 	// Error is the reason if it ended early.
 	Error string `json:"error,omitempty"`
+}
+
+// What names the kind of work for people.
+func (p Past) What() string {
+	switch {
+	case p.Kind == "kubernetes":
+		return "upgrade of Kubernetes"
+	case p.Kind != "":
+		return p.Kind
+	case p.Upgrade:
+		return "upgrade"
+	}
+	return "installation"
 }
 
 // The outcomes of a run or an upgrade.

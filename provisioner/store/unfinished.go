@@ -75,8 +75,8 @@ func (s *Store) unfinishedRuns() ([]Work, error) {
 	return all, err
 }
 
-// suspendWork leaves everything that a backup was in the middle of to a person. A daemon takes the
-// inventory as it does at its first start, because the marks would make old changes look new. A machine
+// suspendWork leaves everything that a backup was in the middle of to a person. A daemon looks for
+// nodes to install as it does at its first start, because the marks would make old changes look new. A machine
 // that had not come up may have been installed since.
 func suspendWork(tx *bbolt.Tx) error {
 	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {

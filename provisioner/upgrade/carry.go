@@ -9,14 +9,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
-// A Way that upgrades something else than Talos uses the methods in this file.
+// The methods in this file are for a Change of another package, and for a Way that brings a loop of its own.
 
 // Fitness returns the reasons not to touch any node of a cluster now, whatever is upgraded.
 func (r *Runner) Fitness(s Survey) []Finding {
 	p := planner{Options: r.o, Survey: s}
 	found := p.addressFindings()
 	for _, m := range s.Machines {
-		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" {
+		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" || m.InFlight {
 			continue
 		}
 		found = append(append(found, checkPresence(p, m, nil)...), checkKubernetesNode(p, m, &PlanNode{})...)
@@ -24,15 +24,14 @@ func (r *Runner) Fitness(s Survey) []Finding {
 	if s.KubernetesErr != nil {
 		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not answer: %v", s.KubernetesErr))
 	}
-	// No node goes down, so etcd may have only two members.
-	etcd := slices.DeleteFunc(EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag), func(f Finding) bool { return f.Code == CodeEtcdTwo })
+	etcd := withoutTwoMembers(EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag))
 	return append(append(found, etcd...), p.strangerFindings()...)
 }
 
 // Begin stores that the run has begun, and runs the step "before" of each hook around the upgrade. It must be
 // called before the first node is touched.
 func (r *Runner) Begin(ctx context.Context, first Record) error {
-	if err := r.o.Store.SaveRun(context.WithoutCancel(ctx), r.run); err != nil {
+	if err := r.saveRun(ctx, func(*Run) {}); err != nil {
 		return err
 	}
 	return r.runBeforeHooks(ctx, "", first)
@@ -53,7 +52,7 @@ func (r *Runner) AwaitTurn(ctx context.Context, nodes []Record) error {
 // NewRecord returns the first record of a node in this run.
 func (r *Runner) NewRecord(m Machine) Record {
 	record := Record{
-		Cluster: r.o.Cluster, Node: m.Name, Run: r.run.ID, Host: m.Host, Role: m.Running.Role, State: Pending, Since: time.Now().UTC(),
+		Cluster: r.o.Cluster, Node: m.Name, Run: r.runID(), Host: m.Host, Role: m.Running.Role, State: Pending, Since: time.Now().UTC(),
 		Target: r.o.Target, Schematic: m.Running.Schematic, BootID: m.Running.BootID, UUID: m.Running.Facts.UUID,
 	}
 	if m.Kubernetes != nil {

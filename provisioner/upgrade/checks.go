@@ -9,9 +9,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// nodeChecks find the reasons not to upgrade a node. They also fill in the plan of the node, so a check can use what
-// earlier ones decided.
-var nodeChecks = []func(p planner, m Machine, n *PlanNode) []Finding{
+// nodeCheck finds reasons not to change a node. It also fills in the plan of the node, so a check can use what earlier
+// ones decided.
+type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
+
+// nodeChecks are those of an upgrade of Talos.
+var nodeChecks = []nodeCheck{
 	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkAPI, chooseInstaller, checkNetBoot, checkKubernetesNode,
 }
 
@@ -47,6 +50,8 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	stops, err := Path(running, p.Target, p.Releases)
 	var unknown *UnknownStopError
 	switch {
+	case errors.Is(err, ErrDowngrade) && p.Downgrade:
+		stops = []Version{p.Target} // checkCompatibility knows how far back the installer goes
 	case errors.Is(err, ErrDowngrade):
 		return []Finding{Find(CodeDowngrade, m.Name, "it runs %s, which is newer than %s", running, p.Target)}
 	case errors.As(err, &unknown):
@@ -220,11 +225,25 @@ func checkKubernetesNode(p planner, m Machine, n *PlanNode) []Finding {
 		found = append(found, Find(CodeCordoned, m.Name, "somebody else cordoned its Node object %s", k.Name))
 	}
 	// If the cluster has only one node, its pods are not evicted.
-	if len(m.Budgets) > 0 && len(p.Machines) > 1 {
-		found = append(found, Find(CodeBudget, m.Name, "its pods cannot be evicted now: %s", strings.Join(m.Budgets, ", ")))
+	if len(p.Machines) > 1 {
+		found = append(found, DrainFindings(m.Name, m.Budgets, m.Unevictable)...)
 	}
 	if m.ServesAPI {
 		found = append(found, Find(CodeServesAPI, m.Name, "we reach the Kubernetes API at this node, so the API is unavailable during its turn"))
 	}
 	return found
+}
+
+// DrainFindings reports the pods of a node that cannot be evicted now. A budget is only a note, because operators such
+// as Longhorn lift theirs when the node is cordoned. The drain then tries until its timeout, as kubectl does.
+func DrainFindings(node string, budgets, unevictable []string) []Finding {
+	switch {
+	case len(unevictable) > 0:
+		f := Find(CodeBudget, node, "its pods cannot be evicted: %s", strings.Join(unevictable, ", "))
+		f.Blocks, f.Hint = ScopeNode, "delete these pods; --evict-bare-pods evicts pods that nobody will create again"
+		return []Finding{f}
+	case len(budgets) > 0:
+		return []Finding{Find(CodeBudget, node, "its pods cannot be evicted now: %s", strings.Join(budgets, ", "))}
+	}
+	return nil
 }

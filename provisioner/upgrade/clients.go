@@ -48,6 +48,21 @@ type Kubernetes interface {
 	Uncordon(ctx context.Context, node string) error
 }
 
+// DrainChecker is a Kubernetes that can tell disruption budgets from what a drain can never overcome.
+type DrainChecker interface {
+	// CheckDrains returns what Budgets returns, and those of the pods for which a drain is refused.
+	CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error)
+}
+
+// CheckDrains asks any Kubernetes like a DrainChecker.
+func CheckDrains(ctx context.Context, k Kubernetes) (all, unevictable map[string][]string, err error) {
+	if checker, ok := k.(DrainChecker); ok {
+		return checker.CheckDrains(ctx)
+	}
+	all, err = k.Budgets(ctx)
+	return all, nil, err
+}
+
 // ErrVolumesHidden is returned if the user of the kubeconfig may drain nodes, but not see their volumes.
 var ErrVolumesHidden = errors.New("the kubeconfig does not allow us to see the volumes of the node")
 

@@ -40,8 +40,13 @@ type Machine struct {
 	DetailsErr error
 	// Kubernetes is its Node object, or nil if there is none.
 	Kubernetes *KubernetesNode
-	// Budgets are the pods of the node that cannot be evicted now, with the reasons.
-	Budgets []string
+	// Budgets are the pods of the node that cannot be evicted now, with the reasons. Unevictable are those of them that
+	// neither a cordon nor waiting will set free, such as pods without a controller.
+	Budgets, Unevictable []string
+	// Last is the record of the node in the unfinished run, or zero. InFlight is true while this run has a task of the
+	// node unfinished. The node may then be unavailable, which is no finding.
+	Last     Record
+	InFlight bool
 	// ServesAPI is true if we reach the Kubernetes API at this node.
 	ServesAPI bool
 }

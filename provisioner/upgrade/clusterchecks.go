@@ -9,7 +9,7 @@ func (p planner) clusterFindings(plan Plan) []Finding {
 	if len(controlPlanes) > 0 {
 		found = append(found, EtcdFindings(controlPlanes, p.Etcd, p.MaxRaftLag)...)
 	}
-	if len(controlPlanes) == 1 && !p.SingleNode && len(p.inFlight) == 0 {
+	if len(controlPlanes) == 1 && !p.SingleNode && !slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Last.Node != "" }) {
 		if n, planned := plan.node(controlPlanes[0]); planned && n.Action == ActionUpgrade && len(n.Stops) > 0 {
 			found = append(found, Find(CodeSingleNode, n.Node, "it is the only control plane: etcd and the Kubernetes API are unavailable while it reboots"))
 		}
@@ -42,8 +42,8 @@ func (p planner) canaryFindings(plan Plan) []Finding {
 		switch n, planned := plan.node(name); {
 		case !planned:
 			found = append(found, Find(CodeCanaryUnknown, name, "the canary is no node of the cluster"))
-		case heldByBudgets(n):
-			found = append(found, Find(CodeCanaryHeld, name, "the canary waits for its disruption budgets"))
+		case heldByPods(n):
+			found = append(found, Find(CodeCanaryHeld, name, "the canary has pods that cannot be evicted"))
 		case n.Action == ActionHold || n.Action == ActionExclude:
 			found = append(found, Find(CodeCanaryUnknown, name, "the canary would not be upgraded"))
 		}
@@ -51,8 +51,8 @@ func (p planner) canaryFindings(plan Plan) []Finding {
 	return found
 }
 
-// heldByBudgets says whether disruption budgets are the only reason not to upgrade a node.
-func heldByBudgets(n PlanNode) bool {
+// heldByPods says whether pods that cannot be evicted are the only reason not to upgrade a node.
+func heldByPods(n PlanNode) bool {
 	return n.Action == ActionHold && !slices.ContainsFunc(blocking(n.Findings, ScopeNode), func(f Finding) bool { return f.Code != CodeBudget })
 }
 

@@ -13,7 +13,7 @@ import (
 // cordon prevents new pods on the node.
 func cordon(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Cordoned, Message: "it is upgraded without cordon and drain"}, nil
+		return transition{State: Cordoned, Message: "it is neither cordoned nor drained"}, nil
 	}
 	err := n.enterStep(ctx, stepCordoning, "cordoning "+n.record.KubernetesName, func(r *Record) { r.Cordoned = true })
 	if err != nil {
@@ -21,7 +21,7 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 	}
 	var ours bool
 	err = n.retryKubernetes(ctx, func(ctx context.Context) (err error) {
-		ours, err = n.r.o.Kubernetes.Cordon(ctx, n.record.KubernetesName, n.record.Run, "upgrading to "+n.record.Target.String())
+		ours, err = n.r.o.Kubernetes.Cordon(ctx, n.record.KubernetesName, n.record.Run, kinds[n.r.o.Software].reason(n.record))
 		return err
 	})
 	if err != nil {

@@ -9,22 +9,32 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// gate waits until nothing prevents the next batch, and returns the plan with this batch.
-func (r *Runner) gate(ctx context.Context) (plan Plan, found []Finding, err error) {
-	found, err = r.await(ctx, func() (found []Finding, wait bool, err error) {
+// gate waits until nothing prevents the next task, and returns the plan with this task. It does not wait for a task that
+// may not begin anyway, so that the steps "after" that are owed run at once.
+func (r *Runner) gate(ctx context.Context) (plan Plan, err error) {
+	found, err := r.await(ctx, func() (found []Finding, wait bool, err error) {
 		if plan, err = r.plan(ctx, ""); err != nil {
 			return nil, false, err
 		}
-		if found = plan.Blocked(); len(found) == 0 && len(plan.batches) > 0 {
+		if len(plan.tasks) > 0 {
+			if err := r.mayBegin(ctx, plan.tasks[0]); err != nil {
+				return nil, false, err
+			}
+		}
+		if found = plan.Blocked(); len(found) == 0 && len(plan.tasks) > 0 {
 			found = r.health(ctx, plan.survey)
 		}
-		// The pods of the previous node may still be starting, and the budgets then allow nothing yet.
-		return found, len(plan.batches) == 0 && slices.ContainsFunc(plan.Nodes, heldByBudgets), nil
+		// A pod that prevents a drain may still end.
+		return found, len(plan.tasks) == 0 && slices.ContainsFunc(plan.Nodes, heldByPods), nil
 	})
-	return plan, found, err
+	if err == nil && len(found) > 0 {
+		err = Parked(r.o.Cluster, found)
+	}
+	return plan, err
 }
 
 // Gate waits until judge finds nothing in a survey, and the health check of Talos passes. It returns the findings
@@ -44,10 +54,10 @@ func (r *Runner) Gate(ctx context.Context, judge func(Survey) ([]Finding, error)
 }
 
 // await calls look until it finds nothing and does not ask to wait, at most for the time of a gate. It returns at once
-// if a finding cannot pass by itself.
+// if a finding cannot pass by itself. An event says what it waits for.
 func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait bool, err error)) ([]Finding, error) {
 	deadline := time.Now().Add(r.o.Timeouts.Gate)
-	for {
+	for announced := map[Code]bool{}; ; {
 		found, wait, err := look()
 		if err != nil {
 			return nil, err
@@ -55,6 +65,12 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 		permanent := slices.ContainsFunc(found, func(f Finding) bool { return !transient[f.Code] })
 		if len(found) == 0 && !wait || permanent || time.Now().After(deadline) {
 			return found, nil
+		}
+		if len(found) > 0 && !announced[found[0].Code] {
+			announced[found[0].Code] = true
+			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waits: " + textOf(found), Hint: found[0].Hint}); err != nil {
+				return nil, err
+			}
 		}
 		if err := clock.Sleep(ctx, r.o.Timeouts.Poll); err != nil {
 			return nil, err

@@ -28,8 +28,8 @@ func (b BegunHook) failed(step string, err error) Finding {
 
 // beforeBatch runs the step "before" of each hook around the nodes of a batch. Before the first batch, it also runs those
 // of the hooks around the upgrade. Nothing is done to the nodes until all steps have succeeded.
-func (e *execution) beforeBatch(ctx context.Context, batch []*node) error {
-	if len(batch) == 0 {
+func (e *rollout) beforeBatch(ctx context.Context, batch []*node) error {
+	if len(batch) == 0 || batch[0].task.Dead {
 		return nil
 	}
 	if !e.hooksBegun {
@@ -51,7 +51,7 @@ func (e *execution) beforeBatch(ctx context.Context, batch []*node) error {
 func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record) error {
 	for _, name := range r.o.Custom.Around(node) {
 		hook := BegunHook{name, node}
-		err := r.saveHooks(ctx, func(begun []BegunHook) []BegunHook { return append(without(begun, hook), hook) })
+		err := r.saveRun(ctx, func(run *Run) { run.Begun = append(without(run.Begun, hook), hook) })
 		if err != nil {
 			return err
 		}
@@ -74,10 +74,8 @@ func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record)
 // it does so for all hooks that are left. If a step fails, the hook stays begun, and the step runs again at the end.
 func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Finding, err error) {
 	ctx = context.WithoutCancel(ctx) // the steps must also run after an interruption, and each has its own time limit
-	r.hooks.Lock()
-	run, begun := r.run.ID, slices.Clone(r.run.Begun)
-	r.hooks.Unlock()
-	for _, hook := range slices.Backward(begun) {
+	run := r.currentRun()
+	for _, hook := range slices.Backward(run.Begun) {
 		if node != "" && hook.Node != node {
 			continue
 		}
@@ -89,13 +87,13 @@ func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Fin
 		if failure != nil {
 			f := hook.failed("after", failure)
 			failures = append(failures, f)
-			err := r.publish(ctx, store.Event{Run: run, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
+			err := r.publish(ctx, store.Event{Run: run.ID, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
 			if err != nil {
 				return failures, err
 			}
 		}
 		if failure == nil || !known {
-			if err := r.saveHooks(ctx, func(begun []BegunHook) []BegunHook { return without(begun, hook) }); err != nil {
+			if err := r.saveRun(ctx, func(run *Run) { run.Begun = without(run.Begun, hook) }); err != nil {
 				return failures, err
 			}
 		}
@@ -121,19 +119,6 @@ func (r *Runner) endHooks(ctx context.Context, ended error) ([]Finding, error) {
 
 func without(begun []BegunHook, hook BegunHook) []BegunHook {
 	return slices.DeleteFunc(begun, func(b BegunHook) bool { return b == hook })
-}
-
-// saveHooks stores which hooks are begun. The nodes of one batch may call it at the same time.
-func (r *Runner) saveHooks(ctx context.Context, change func([]BegunHook) []BegunHook) error {
-	r.hooks.Lock()
-	defer r.hooks.Unlock()
-	run := r.run
-	run.Begun = change(slices.Clone(run.Begun))
-	if err := r.o.Store.SaveRun(context.WithoutCancel(ctx), run); err != nil {
-		return &lifecycle.StoreError{Err: err}
-	}
-	r.run = run
-	return nil
 }
 
 // announce publishes an event for each of some nodes, without changing their records.

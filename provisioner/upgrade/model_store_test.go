@@ -83,7 +83,9 @@ func (w *world) Record(ctx context.Context, r upgrade.Record, e store.Event) err
 		if open, _ := w.windows.At(time.Now()); r.State == upgrade.Gated && e.Previous == string(upgrade.Pending) && !open {
 			w.blame("%s begins at %s, outside of every window", r.Node, time.Now())
 		}
-		w.records[r.Node] = r
+		if w.records[r.Node] = r; w.onRecord != nil {
+			w.onRecord(r)
+		}
 		w.events = append(w.events, e)
 		return nil
 	})
@@ -120,10 +122,14 @@ func (w *world) members(ctx context.Context) (members []upgrade.Member, err erro
 
 // upgrade runs a controller until its end, or its death.
 func (w *world) upgrade(o upgrade.Options) (upgrade.Result, error) {
+	return w.carryOut(func() (*upgrade.Runner, error) { return upgrade.New(o) })
+}
+
+func (w *world) carryOut(newRunner func() (*upgrade.Runner, error)) (upgrade.Result, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	w.cancel, w.dead = cancel, false
-	runner, err := upgrade.New(o)
+	runner, err := newRunner()
 	if err != nil {
 		w.t.Fatal(err)
 	}

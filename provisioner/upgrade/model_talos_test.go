@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -195,10 +196,10 @@ func (w *world) Reboot(ctx context.Context, host string, _ talos.RebootMode) err
 			b.fault = noFault
 			return nil
 		}
-		if b.staged == "" {
+		if b.staged == "" && !w.onlyReboots {
 			w.blame("%s is rebooted with nothing installed", b.Name)
 		}
-		w.goDown(b, 3*time.Minute)
+		w.goDown(b, cmp.Or(b.takes, 3*time.Minute))
 		return nil
 	})
 }

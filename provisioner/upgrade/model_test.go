@@ -77,7 +77,9 @@ type box struct {
 	orders, installs   int
 	cycles             int
 	busyUntil          time.Time
-	flips              func(*box) // what happens to it at its next boot
+	takes              time.Duration     // for a reboot; 0 means three minutes
+	replaced           []talos.Component // with their new version
+	flips              func(*box)        // what happens to it at its next boot
 }
 
 // world is a cluster and a controller's store. Every call of the code under test
@@ -104,15 +106,18 @@ type world struct {
 	badTags map[string]bool
 	unsound []string // what must never happen, and did
 
-	calls      int
-	killAt     int
-	killBefore bool
-	dead       bool
-	cancel     context.CancelFunc
-	limit      int // of workers that may be cordoned by us
-	windows    maintenance.Windows
-	onCall     func(name, host string)
-	habits     *habits // nil where the user has added nothing
+	calls       int
+	killAt      int
+	killBefore  bool
+	dead        bool
+	cancel      context.CancelFunc
+	limit       int // of workers that may be cordoned by us
+	windows     maintenance.Windows
+	onCall      func(name, host string)
+	onRecord    func(upgrade.Record)
+	onlyReboots bool
+	manifests   int     // how often they were applied
+	habits      *habits // nil where the user has added nothing
 }
 
 func newWorld(t *testing.T, controlPlanes, workers int, version string) *world {

@@ -12,7 +12,11 @@ import (
 // node is a node that a run works on. One goroutine drives it.
 type node struct {
 	r      *Runner
+	task   Task
 	record Record
+	// over is true if the task has ended in a state that may also begin one. stopped is the objection that ended it.
+	over    bool
+	stopped error
 	// resumed is true until this process has done something to the node. Until then, the stored step may or may
 	// not have had its effect.
 	resumed bool
@@ -23,24 +27,11 @@ type (
 	handler    = lifecycle.Handler[*node, Record]
 )
 
-// handlers returns the state machine. Each state has a handler, except those in which a node ends.
-func handlers() map[State]handler {
-	return map[State]handler{
-		Gated:      cordon,
-		Cordoned:   drain,
-		Drained:    install,
-		Upgrading:  orderReboot,
-		Rebooting:  awaitReboot,
-		Verifying:  verify,
-		Uncordoned: finish,
-	}
-}
-
 // State returns the state of the node.
 func (n *node) State() State { return n.record.State }
 
 // Ended says whether the run has nothing more to do for the node.
-func (n *node) Ended() bool { return n.record.ended() }
+func (n *node) Ended() bool { return n.over || n.record.ended() }
 
 // Enter stores the transition that a handler returned.
 func (n *node) Enter(ctx context.Context, t transition) error {
@@ -92,6 +83,8 @@ func (n *node) retry(ctx context.Context) error {
 		state, at = resume, stepNone
 	}
 	switch {
+	case r.Disruption == DisruptionNone:
+		state, at = Gated, step(r.Component)
 	case r.Verdict == VerdictNeverRebooted && r.API == Legacy:
 		state = Drained // with the legacy API, only a new order to install leads to a reboot
 	case state == Rebooting:

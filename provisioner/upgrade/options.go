@@ -18,8 +18,14 @@ type Options struct {
 	Cluster string
 	// Software is what is upgraded. Empty means Talos. Package components upgrades Kubernetes.
 	Software Software
+	// Change is the kind of rollout. It is nil for an upgrade of Talos and for a reboot.
+	Change Change
 	// Target is the version that every node will run.
 	Target Version
+	// Downgrade allows a target of Talos that is older than what runs.
+	Downgrade bool
+	// Wanted returns the reason why the task of a node is no longer asked for. It is nil if the target cannot be withdrawn.
+	Wanted func(context.Context, Record) error
 	// Stops allows a run to take several minor versions, one stop after the other.
 	Stops bool
 	// Releases are the existing versions of Talos. If there are none, a list in this program is used.
@@ -77,8 +83,9 @@ type Options struct {
 	// BMC may be nil.
 	BMC   BMC
 	Store Store
-	// Custom may be nil.
-	Custom Custom
+	// Custom and Snapshots may be nil.
+	Custom    Custom
+	Snapshots Snapshots
 	// Locks also exclude controllers that use another store.
 	Locks []Locker
 	// Holder names this controller to others.
@@ -137,7 +144,7 @@ func (o Options) complete() (Options, error) {
 		what string
 		have bool
 	}{
-		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{}}, {"Members", o.Members != nil},
+		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || o.Software == SoftwareReboot || o.Software == SoftwareRemoval}, {"Members", o.Members != nil},
 		{"Talos", o.Talos != nil}, {"Store", o.Store != nil}, {"Kubernetes or NoDrain", o.Kubernetes != nil || o.NoDrain},
 	} {
 		if !need.have {

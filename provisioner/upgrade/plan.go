@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -60,13 +61,23 @@ type Plan struct {
 	// Continues names the unfinished run, if there is one.
 	Continues string `json:"continues,omitempty"`
 	// Opens is when the next maintenance window opens. It is zero if one is open. No node begins before.
-	Opens time.Time  `json:"opens,omitzero"`
-	Nodes []PlanNode `json:"nodes"`
+	Opens time.Time `json:"opens,omitzero"`
+	// Withdrawn says why the inventory no longer asks for the unfinished run. To continue it then ends it.
+	Withdrawn string `json:"withdrawn,omitempty"`
+	// Owed are the hooks of the unfinished run whose step "after" must still run.
+	Owed []BegunHook `json:"owed,omitempty"`
+	// Reboots is the number of reboots. EstimatedMinutes is how long they take if each needs five minutes.
+	Reboots          int `json:"reboots,omitempty"`
+	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
+	// Snapshot is the folder that gets a snapshot of etcd before the first control plane changes. It is empty if none is taken.
+	Snapshot string     `json:"snapshot,omitempty"`
+	Nodes    []PlanNode `json:"nodes"`
 	// Findings concern the cluster. Each node has its own.
 	Findings []Finding `json:"findings"`
 
 	batches [][]string // on the way to the first stop
 	survey  Survey
+	tasks   []Task
 }
 
 // All returns the findings of the cluster and of each node.
@@ -80,6 +91,19 @@ func (p Plan) All() []Finding {
 
 // Blocked returns the findings that forbid the whole run.
 func (p Plan) Blocked() []Finding { return blocking(p.All(), ScopeRun) }
+
+// Differing names the nodes that are known to run something else than the plan asks for.
+func (p Plan) Differing() []string {
+	var names []string
+	for _, n := range p.Nodes {
+		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
+		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic
+		if n.Action != ActionExclude && n.Version != (Version{}) && differs {
+			names = append(names, n.Node)
+		}
+	}
+	return names
+}
 
 // Has says whether an action is planned for any node.
 func (p Plan) Has(action Action) bool { return len(p.with(action)) > 0 }
@@ -107,8 +131,6 @@ func (p Plan) node(name string) (PlanNode, bool) {
 type planner struct {
 	Options
 	Survey
-	// inFlight are the nodes that an unfinished run has begun with. They may be unavailable, which is no finding.
-	inFlight map[string]bool
 	// builtIn is true if Releases is the list in this program.
 	builtIn bool
 }
@@ -122,10 +144,10 @@ func (p planner) plan() Plan {
 	if p.builtIn = len(p.Releases) == 0; p.builtIn {
 		p.Releases = knownReleases
 	}
-	plan := Plan{Cluster: p.Cluster, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
+	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
 	for _, m := range p.Machines {
 		n := p.planNode(m)
-		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude {
+		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software != SoftwareReboot {
 			plan.Stops = n.Stops
 		}
 		plan.Nodes = append(plan.Nodes, n)
@@ -149,7 +171,7 @@ func (p planner) planNode(m Machine) PlanNode {
 	case slices.Contains(p.Exclude, m.Name):
 		n.Action = ActionExclude
 		return n
-	case p.inFlight[m.Name]:
+	case m.InFlight:
 		n.Action = ActionResume
 		if m.Held != "" {
 			f := Find(CodeHeld, m.Name, "%s", m.Held)
@@ -162,7 +184,11 @@ func (p planner) planNode(m Machine) PlanNode {
 		return n
 	}
 	n.Action = ActionUpgrade
-	for _, check := range nodeChecks {
+	checks := nodeChecks
+	if p.Software == SoftwareReboot {
+		checks = rebootChecks
+	}
+	for _, check := range checks {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
 	}
 	switch {
@@ -174,25 +200,37 @@ func (p planner) planNode(m Machine) PlanNode {
 	return n
 }
 
-// schedule puts the nodes into order. All nodes reach a stop before any continues to the next one, so this is the
-// order on the way to the first stop.
+// minutesPerReboot is what an estimate assumes for a drain, a reboot and the gates of one node.
+const minutesPerReboot = 5
+
+// schedule puts the nodes into order, and estimates the time. All nodes reach a stop before any continues to the next
+// one, so the order is that on the way to the first stop.
 func (p planner) schedule(plan *Plan) {
-	var stop Version
+	byStop := map[Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
-		if len(n.Stops) > 0 && (stop == Version{} || n.next().Compare(stop) < 0) {
-			stop = n.next()
-		}
-	}
-	var turns []Turn
-	for _, n := range plan.with(ActionUpgrade) {
-		if len(n.Stops) > 0 && n.next() == stop {
-			turns = append(turns, Turn{
+		for _, stop := range n.Stops {
+			byStop[p.stage(stop)] = append(byStop[p.stage(stop)], Turn{
 				Node: n.Node, ControlPlane: n.Role == ControlPlane, Leader: n.Leader, ServesAPI: n.machine.ServesAPI,
 				Chassis: n.machine.Chassis, Label: n.machine.Labels[p.OrderLabel],
 			})
 		}
 	}
-	plan.SetBatches(Order(turns, p.Canary, p.MaxUnavailable.Of(plan.Workers())))
+	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
+		batches := Order(byStop[stop], p.Canary, p.MaxUnavailable.Of(plan.Workers()))
+		if i == 0 {
+			plan.SetBatches(batches)
+		}
+		plan.Reboots += len(byStop[stop])
+		plan.EstimatedMinutes += len(batches) * minutesPerReboot
+	}
+}
+
+// stage is the same for the stops that nodes reach together. A reboot has one stage, whatever versions the nodes run.
+func (o Options) stage(stop Version) Version {
+	if o.Software == SoftwareReboot {
+		return Version{}
+	}
+	return stop
 }
 
 // Workers returns the number of workers.

@@ -166,7 +166,8 @@ var refusals = []struct {
 		s.Strangers = []upgrade.KubernetesNode{{Name: "cloud-1"}}
 	}},
 	{upgrade.CodeCordoned, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes.Unschedulable = true }},
-	{upgrade.CodeBudget, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Budgets = []string{"default/web"} }}, // siderolabs/talos#9882
+	{upgrade.CodeBudget, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Unevictable = []string{"default/bare"} }},
+	{upgrade.CodeBudget, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Budgets = []string{"default/web"} }}, // siderolabs/talos#9882
 	{upgrade.CodeServesAPI, upgrade.ScopeNote, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[2].ServesAPI = true }},
 	{upgrade.CodeSingleNode, upgrade.ScopeRun, "cp-1", func(_ *upgrade.Options, s *upgrade.Survey) { *s = goodSurvey(1, 1, "v1.13.4") }}, // home-operations/tuppr#65
 	{upgrade.CodeAccessExpires, upgrade.ScopeNote, "", func(_ *upgrade.Options, s *upgrade.Survey) {
@@ -180,7 +181,7 @@ var refusals = []struct {
 		o.Canary, s.Machines[3].Details.SecureBoot = []string{"w-1"}, true
 	}},
 	{upgrade.CodeCanaryHeld, upgrade.ScopeRun, "w-1", func(o *upgrade.Options, s *upgrade.Survey) {
-		o.Canary, s.Machines[3].Budgets = []string{"w-1"}, []string{"default/web"}
+		o.Canary, s.Machines[3].Unevictable = []string{"w-1"}, []string{"default/web"}
 	}},
 }
 
@@ -251,6 +252,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 	tested := map[upgrade.Code]bool{
 		// Of the health check, in TestAnUnhealthyClusterIsWaitedFor.
 		upgrade.CodeHealth: true,
+		// Of the snapshot, in rollout_test.go. Of the manifests, in the tests of the command.
+		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.
@@ -329,6 +332,8 @@ func TestThePlansJSONIsStable(t *testing.T) {
   "stops": [
     "v1.13.9"
   ],
+  "reboots": 1,
+  "estimatedMinutes": 5,
   "nodes": [
     {
       "node": "cp-1",

@@ -21,18 +21,6 @@ type Pull struct {
 	By                func(ctx context.Context, host, image string, progress func(string)) error
 }
 
-// prePull makes every remaining node pull the installers of all stops, before any node is cordoned. If a tag or a
-// schematic does not exist, the run ends here and no node was touched.
-func (e *execution) prePull(ctx context.Context, plan Plan) error {
-	var pulls []Pull
-	for _, p := range plan.with(ActionUpgrade) {
-		for _, image := range p.images(e.o.Registry) {
-			pulls = append(pulls, Pull{p.Node, p.Host, image, e.o.Talos.Pull})
-		}
-	}
-	return e.PullAhead(ctx, pulls)
-}
-
 // PullAhead makes nodes pull images, except those that they have pulled for this process already.
 func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	var (

@@ -99,6 +99,7 @@ const (
 	CodeCheckPassed      Code = "check-passed"
 	CodeCheckFailed      Code = "check-failed"
 	CodeHookFailed       Code = "hook-failed"
+	CodeSnapshot         Code = "snapshot-failed"
 
 	// These codes only appear in an upgrade of Kubernetes.
 	CodeKubernetesPath      Code = "kubernetes-path"
@@ -110,6 +111,7 @@ const (
 	CodeControlPlaneLeftOut Code = "control-plane-left-out"
 	CodeObsolete            Code = "obsolete"
 	CodeObsoleteUnknown     Code = "obsolete-unknown"
+	CodeManifest            Code = "manifest"
 )
 
 // reason says what a code prevents, and what a person can do.
@@ -142,7 +144,7 @@ var reasons = map[Code]reason{
 	CodePathUnknown:      {ScopeRun, "name each stop yourself with --to; the Image Factory lists its versions under /versions"},
 	CodeReleasesBuiltIn:  {ScopeNote, "compare the stops with the Image Factory's list under /versions; if that has newer ones, name each stop with --to"},
 	CodeReleasesKept:     {ScopeNote, "there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)"},
-	CodeDowngrade:        {ScopeRun, "name a version that is not older than that of any node; `talosctl rollback` returns a node to its previous version"},
+	CodeDowngrade:        {ScopeRun, "name a version that is not older than that of any node, or take the nodes back with --downgrade"},
 	CodeIncompatible:     {ScopeRun, "upgrade to a version in between first"},
 	CodeKubernetes:       {ScopeRun, "first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target"},
 	CodeKubernetesAPI:    {ScopeRun, "give a --kubeconfig that reaches the Kubernetes API, or use --no-drain to upgrade without evicting pods"},
@@ -169,11 +171,11 @@ var reasons = map[Code]reason{
 	CodeNodeDoubled:      {ScopeNote, "delete the old Node object with `kubectl delete node`; a changed host name leaves one behind (siderolabs/talos#10760)"},
 	CodeNodeForeign:      {ScopeNote, "add it to the inventory if it should be upgraded too"},
 	CodeCordoned:         {ScopeNote, "it stays cordoned, because this program only uncordons what it cordoned itself"},
-	CodeBudget:           {ScopeNode, "let the budget allow a disruption, with more replicas or another minAvailable; otherwise the drain would fail"},
+	CodeBudget:           {ScopeNote, "nothing, if an operator lifts the budget after the cordon; otherwise let it allow a disruption, with more replicas or another minAvailable, or the drain will fail"},
 	CodeServesAPI:        {ScopeNote, "to reach Kubernetes during its turn, give a --kubeconfig with an address that several control planes share"},
 	CodeSingleNode:       {ScopeRun, "use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots"},
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that can be upgraded"},
-	CodeCanaryHeld:       {ScopeRun, "let its disruption budgets allow a disruption, or choose another canary"},
+	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
 	CodeNetBoot:          {ScopeNode, "upgrade it by its disk, without --method pxe, or correct in the inventory what the reason names"},
 	CodeAccessExpires:    {ScopeNote, "name the new talosconfig in the inventory"},
 	CodeNoClientAuth:     {ScopeRun, "name the new talosconfig in the inventory; otherwise nobody could reach the upgraded nodes"},
@@ -181,6 +183,7 @@ var reasons = map[Code]reason{
 	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
 	CodeCheckFailed:      {ScopeRun, "repair what the check reports, then run the upgrade again; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks by hand to see why it fails, then use --continue"},
+	CodeSnapshot:         {ScopeRun, "look at the folder upgrade.snapshots and at `talosctl etcd status`, then use --continue"},
 
 	CodeKubernetesPath:      {ScopeRun, "take the stops one after the other, each with --kubernetes, or all of them with --stops"},
 	CodeKubernetesDowngrade: {ScopeRun, "name a version that is not older than that of any node; Kubernetes cannot be downgraded"},
@@ -191,6 +194,7 @@ var reasons = map[Code]reason{
 	CodeControlPlaneLeftOut: {ScopeRun, "leave out workers only; release a held control plane with `provision release NODE --cluster NAME`"},
 	CodeObsolete:            {ScopeRun, "before the upgrade, remove it from the machine config, or move the objects to the newer kind"},
 	CodeObsoleteUnknown:     {ScopeRun, "run the command again; the kubeconfig needs a user who may read the metrics of the API server"},
+	CodeManifest:            {ScopeNote, "to delete nothing, use --manifests apply; to leave all these objects alone, use --manifests skip"},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.

@@ -71,7 +71,7 @@ func orderReboot(ctx context.Context, n *node) (transition, error) {
 func awaitReboot(ctx context.Context, n *node) (transition, error) {
 	switch step(n.record.Step) {
 	case stepOrdering:
-		return n.reboot(ctx)
+		return guarded(func(ctx context.Context, n *node) (transition, error) { return n.reboot(ctx) })(ctx, n)
 	case stepPowerCycling:
 		return transition{State: Rebooting, Step: stepOrdered, Message: "waits for the node after the power cycle"}, n.powerCycle(ctx)
 	default:

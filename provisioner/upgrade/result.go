@@ -19,6 +19,8 @@ var (
 	ErrFailed = errors.New("a node failed to upgrade")
 	// ErrHook means that the step "after" of a hook failed. It says nothing about the nodes.
 	ErrHook = errors.New("a hook failed")
+	// ErrWithdrawn means that nobody asks for the change any more. The nodes that were not changed stay as they are.
+	ErrWithdrawn = errors.New("the change is no longer wanted")
 	// ErrHeld means that some nodes were held. All others run the target.
 	ErrHeld = errors.New("nodes were held")
 )

@@ -4,19 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
-// Run upgrades the cluster. It returns nil if every node that should be upgraded runs the target. The process may be
-// killed at any moment. With Continue, the next one resumes the run.
-func (r *Runner) Run(ctx context.Context) (Result, error) {
-	return r.Carry(ctx, func(ctx context.Context, records []Record) ([]Record, []Finding, error) {
-		e := execution{Runner: r, nodes: map[string]*node{}}
-		for _, record := range records {
-			e.nodes[record.Node] = &node{r: r, record: record, resumed: true}
-		}
-		found, err := e.upgradeAll(ctx)
-		return e.records(), found, err
+// Run carries out the change. It returns nil if every node that should be changed was changed. The process may be killed
+// at any moment. With Continue, the next one resumes the run.
+func (r *Runner) Run(ctx context.Context) (result Result, err error) {
+	if r.kind, err = r.change(); err != nil {
+		return Result{Cluster: r.o.Cluster, Target: r.o.Target}, err
+	}
+	return r.Carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []Finding, error) {
+		e := rollout{Runner: r, running: map[string]Task{}, ended: make(chan outcome), finished: map[taskKey]bool{}}
+		found, err := e.rollOut(ctx)
+		return r.records(), found, err
 	})
 }
 
@@ -63,17 +66,21 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 	case err != nil:
 		return nil, err
 	case unfinished && !r.o.Continue:
-		return nil, fmt.Errorf("upgrade %s: %w: run %s to %s %s stopped (%s); continue it with --continue", r.o.Cluster, ErrUnfinished, run.ID, run.Software, run.Target, run.Stopped)
+		return nil, fmt.Errorf("upgrade %s: %w: run %s to %s stopped (%s); continue it with --continue", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped)
 	case unfinished && (run.Target != r.o.Target || run.Software != r.o.Software):
-		return nil, fmt.Errorf("upgrade %s: %w: the target of run %s is %s %s, and not %s %s; finish it first", r.o.Cluster, ErrUnfinished, run.ID, run.Software, run.Target, r.o.Software, r.o.Target)
+		return nil, fmt.Errorf("upgrade %s: %w: the target of run %s is %s, and not %s; finish it first", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), r.o.Software.At(r.o.Target))
 	case !unfinished && r.o.Continue:
 		return nil, fmt.Errorf("upgrade %s: %w; begin one without --continue", r.o.Cluster, ErrNothingToContinue)
 	case !unfinished:
-		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Started: time.Now().UTC()}
+		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
+		if r.o.Software == SoftwareReboot {
+			r.run.Excluded = r.o.Exclude
+		}
+		clear(r.latest)
 		return nil, nil
 	}
 	r.run = run
-	return r.loadRecords(ctx, run.ID)
+	return r.loadRecords(ctx, run)
 }
 
 // end stores how the run ended, if it has begun.
@@ -84,10 +91,37 @@ func (r *Runner) end(ctx context.Context, err error) error {
 		return storeErr
 	}
 	run.Stopped = ""
-	if err == nil || errors.Is(err, ErrHeld) && !errors.Is(err, ErrHook) {
+	withdrawn := errors.Is(err, ErrWithdrawn) && !slices.ContainsFunc(r.records(), Record.touched)
+	switch {
+	case err == nil, errors.Is(err, ErrHeld) && !errors.Is(err, ErrHook):
 		run.Finished = time.Now().UTC()
-	} else {
+	case withdrawn && !errors.Is(err, ErrHook):
+		run.Finished, run.Stopped = time.Now().UTC(), err.Error()
+	default:
 		run.Stopped = err.Error()
 	}
 	return r.o.Store.SaveRun(ctx, run)
+}
+
+// currentRun returns the run as it was last stored.
+func (r *Runner) currentRun() Run {
+	r.runMu.Lock()
+	defer r.runMu.Unlock()
+	return r.run
+}
+
+func (r *Runner) runID() string { return r.currentRun().ID }
+
+// saveRun stores a change of the run. The goroutines of several nodes may call it at the same time.
+func (r *Runner) saveRun(ctx context.Context, change func(*Run)) error {
+	r.runMu.Lock()
+	defer r.runMu.Unlock()
+	run := r.run
+	run.Begun = slices.Clone(run.Begun)
+	change(&run)
+	if err := r.o.Store.SaveRun(context.WithoutCancel(ctx), run); err != nil {
+		return &lifecycle.StoreError{Err: err}
+	}
+	r.run = run
+	return nil
 }

@@ -1,31 +1,33 @@
-// Package upgrade upgrades the nodes of a cluster to another version of Talos, without losing the quorum of etcd.
+// Package upgrade changes the running nodes of a cluster, without losing the quorum of etcd. One loop, in rollout.go, owns
+// every guard. A Change says what is done: an upgrade of Talos, a reboot, or a kind of another package.
 //
 // A plan contains the order of the nodes and every reason against an upgrade. Before and after each node, a gate waits
 // until the cluster is healthy. In between, the node goes through the states in state.go. What the node then reports
 // about itself decides whether its upgrade succeeded. The package reaches nodes, Kubernetes and the state through the
 // interfaces in clients.go.
-//
-// Package components upgrades Kubernetes with the same runner, by the methods in carry.go.
 package upgrade
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 )
 
-// Runner upgrades one cluster.
+// Runner changes one cluster.
 type Runner struct {
-	o Options
+	o    Options
+	kind Change // nil until Plan or Run is called
 
 	run   Run
-	hooks sync.Mutex // guards run.Begun
+	runMu sync.Mutex // guards run while tasks are running
 
 	pulled map[string]bool // "host image" for each image that PullAhead has pulled
 
 	mu          sync.Mutex
 	roles       map[string]string // the last known role of each node
-	touched     map[string]bool   // nodes that a run has begun with and not finished
+	latest      map[string]Record // of each node in the run
 	unavailable map[string]bool   // nodes that this process has begun with, until they take pods again
 }
 
@@ -35,7 +37,7 @@ func New(o Options) (*Runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Runner{o: o, pulled: map[string]bool{}, roles: map[string]string{}, touched: map[string]bool{}, unavailable: map[string]bool{}}, nil
+	return &Runner{o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{}}, nil
 }
 
 // Options returns the options with their defaults.
@@ -54,51 +56,93 @@ func (r *Runner) Unfinished(ctx context.Context) (string, error) {
 }
 
 // Plan looks at the cluster and returns what Run would do. It changes nothing.
-func (r *Runner) Plan(ctx context.Context) (Plan, error) {
-	unfinished, err := r.Unfinished(ctx)
-	if err == nil && unfinished != "" {
-		_, err = r.loadRecords(ctx, unfinished)
-	}
-	if err != nil {
+func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
+	if r.kind, err = r.change(); err != nil {
 		return Plan{}, err
 	}
-	plan, err := r.plan(ctx, "")
-	plan.Opens, plan.Continues = r.Opens(), unfinished
-	if err == nil {
-		plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
+	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
+	if !found || !run.Finished.IsZero() {
+		run = Run{}
 	}
-	return plan, err
+	if err == nil && run.ID != "" {
+		_, err = r.loadRecords(ctx, run)
+	}
+	if err == nil {
+		plan, err = r.plan(ctx, "")
+	}
+	if err != nil {
+		return plan, err
+	}
+	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
+	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
+	if run.ID != "" && len(plan.tasks) > 0 && r.o.Wanted != nil {
+		if err := r.o.Wanted(ctx, plan.tasks[0].Record); err != nil {
+			plan.Withdrawn = err.Error()
+		}
+	}
+	changesControlPlane := slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane })
+	if r.o.Snapshots != nil && changesControlPlane && run.Snapshot == "" {
+		plan.Snapshot = r.o.Snapshots.Folder()
+	}
+	return plan, nil
 }
 
 // loadRecords reads the nodes of a run from the store.
-func (r *Runner) loadRecords(ctx context.Context, run string) ([]Record, error) {
-	records, err := r.o.Store.Records(ctx, r.o.Cluster, run)
+func (r *Runner) loadRecords(ctx context.Context, run Run) ([]Record, error) {
+	records, err := r.o.Store.Records(ctx, r.o.Cluster, run.ID)
 	if err != nil {
 		return nil, err
 	}
+	r.o.Exclude = slices.Concat(r.o.Exclude, run.Excluded)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, record := range records {
-		r.roles[record.Node] = record.Role
-		r.touched[record.Node] = record.touched()
+		if run.Software == SoftwareKubernetes && record.Disruption == DisruptionReboot { // schema 4 had the component only in the step
+			record.Disruption, record.Component, record.More = DisruptionNone, cmp.Or(record.Step, record.FailedStep), true
+		}
+		r.roles[record.Node], r.latest[record.Node] = record.Role, record
 	}
 	return records, nil
 }
 
-// plan makes a plan of the cluster as it is now. It does not check the nodes that a run has begun with, except the one
-// that finishing names.
+// plan makes a plan of the cluster as it is now. The nodes that a run has begun with are in flight, except the one that
+// finishing names.
 func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 	s, err := r.Survey(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
-	p := planner{Options: r.o, Survey: s, inFlight: map[string]bool{}}
+	for i := range s.Machines {
+		m := &s.Machines[i]
+		m.Last = r.recordOf(m.Name)
+		m.InFlight = m.Last.Node != "" && m.Last.touched() && m.Name != finishing
+	}
+	plan, tasks, err := r.kind.Plan(ctx, s)
+	plan.survey, plan.tasks = s, tasks
+	return plan, err
+}
+
+// recordOf returns the record of a node in the run. It is zero if the run has not begun with the node.
+func (r *Runner) recordOf(node string) Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name, touched := range r.touched {
-		p.inFlight[name] = touched && name != finishing
+	return r.latest[node]
+}
+
+// records returns the records of the run, sorted by name.
+func (r *Runner) records() []Record {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	records := make([]Record, 0, len(r.latest))
+	for _, name := range slices.Sorted(maps.Keys(r.latest)) {
+		records = append(records, r.latest[name])
 	}
-	return p.plan(), nil
+	return records
+}
+
+// hasFailed says whether a node of the run has failed.
+func (r *Runner) hasFailed() bool {
+	return slices.ContainsFunc(r.records(), func(n Record) bool { return n.State == Failed && !slices.Contains(r.o.Exclude, n.Node) })
 }
 
 // controlPlanes returns the number of control planes.
@@ -118,7 +162,7 @@ func (r *Runner) controlPlanes() int {
 func (r *Runner) track(record Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.touched[record.Node] = record.touched()
+	r.latest[record.Node] = record
 	r.unavailable[record.Node] = record.touched() && record.State != Uncordoned && record.State != Failed
 }
 

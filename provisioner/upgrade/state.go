@@ -1,6 +1,9 @@
 package upgrade
 
 import (
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -54,22 +57,23 @@ const (
 	stepUncordoning step = "uncordoning"
 )
 
-// Software is what an upgrade changes.
+// Software is what an upgrade changes, and so names a kind of rollout.
 type Software string
 
 // The software that can be upgraded. The runs of the first releases stored no software, and upgraded Talos.
 const (
 	SoftwareTalos      Software = ""
 	SoftwareKubernetes Software = "kubernetes"
+	// SoftwareReboot and SoftwareRemoval are kinds of rollout that install nothing, and have no target.
+	SoftwareReboot  Software = "reboot"
+	SoftwareRemoval Software = "removal"
 )
 
 // String returns the name for people.
-func (s Software) String() string {
-	if s == SoftwareKubernetes {
-		return "Kubernetes"
-	}
-	return "Talos"
-}
+func (s Software) String() string { return cmp.Or(kinds[s].name, string(s)) }
+
+// At names the software in a version, such as "Talos v1.14.1".
+func (s Software) At(v Version) string { return strings.TrimSpace(s.String() + " " + v.String()) }
 
 // Record is what the store keeps about a node in a run. It contains no secret.
 type Record struct {
@@ -80,6 +84,12 @@ type Record struct {
 	Role    string `json:"role"`
 	// KubernetesName is the name of its Node object. It is empty if the node is upgraded without cordon and drain.
 	KubernetesName string `json:"kubernetesName,omitempty"`
+
+	Disruption Disruption `json:"disruption,omitempty"`
+	// Component is the part of the node that this task changes. It is empty for the whole node. More is true if the node
+	// has further tasks on the way to Target.
+	Component string `json:"component,omitempty"`
+	More      bool   `json:"more,omitempty"`
 
 	State   State     `json:"state"`
 	Step    string    `json:"step,omitempty"`
@@ -129,19 +139,34 @@ func (r Record) touched() bool {
 	}
 }
 
+// applied says whether the change itself was ordered, or may have been ordered. Until then, an uncordon undoes everything.
+func (r Record) applied() bool {
+	early := r.State == Gated || r.State == Cordoned || r.State == Drained && !r.NetBooted
+	return !early || !slices.Contains([]step{stepNone, stepCordoning, stepDraining}, step(r.Step))
+}
+
+// part names what a task installs.
+func (r Record) part() string { return r.Component + " " + r.Target.String() }
+
 // ended says whether the run has nothing more to do for the node.
 func (r Record) ended() bool { return r.State == Upgraded || r.State == Failed || r.State == Held }
 
 // Run is one upgrade of a cluster. If a process is killed, another one may continue the run.
 type Run struct {
-	ID       string    `json:"run"`
-	Cluster  string    `json:"cluster"`
-	Software Software  `json:"software,omitempty"`
-	Target   Version   `json:"target"`
+	ID       string   `json:"run"`
+	Cluster  string   `json:"cluster"`
+	Software Software `json:"software,omitempty"`
+	Target   Version  `json:"target"`
+	// Follows is true if the target came from the inventory. The run then ends when the inventory names another one.
+	Follows  bool      `json:"follows,omitempty"`
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
 	// Stopped says why the last process stopped before the end.
 	Stopped string `json:"stopped,omitempty"`
 	// Begun are the hooks whose step "after" must still run.
 	Begun []BegunHook `json:"begun,omitempty"`
+	// Excluded are the nodes that a reboot leaves out. It keeps them out when it is continued (I16).
+	Excluded []string `json:"excluded,omitempty"`
+	// Snapshot is the file with the snapshot of etcd that the run has taken.
+	Snapshot string `json:"snapshot,omitempty"`
 }

@@ -95,7 +95,7 @@ func TestAnUnhealthyClusterIsWaitedFor(t *testing.T) {
 		if !errors.Is(err, upgrade.ErrParked) || len(result.Findings) != 1 || result.Findings[0].Code != upgrade.CodeHealth {
 			t.Fatal(result, err)
 		}
-		if waited := time.Since(start); waited < 10*time.Minute || len(w.events) > 0 {
+		if waited := time.Since(start); waited < 10*time.Minute || len(w.events) != 1 || w.events[0].Hint != result.Findings[0].Hint {
 			t.Error(waited, w.events)
 		}
 		o := w.options("v1.13.9")

@@ -105,8 +105,8 @@ func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	var budgets map[string][]string
-	budgets, s.KubernetesErr = r.o.Kubernetes.Budgets(ctx)
+	var budgets, unevictable map[string][]string
+	budgets, unevictable, s.KubernetesErr = CheckDrains(ctx, r.o.Kubernetes)
 	matches := []func(Machine, KubernetesNode) bool{
 		func(m Machine, k KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
 		func(m Machine, k KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
@@ -119,7 +119,7 @@ func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
 				continue
 			}
 			k := s.Strangers[at]
-			m.Kubernetes, m.Budgets = &k, budgets[k.Name]
+			m.Kubernetes, m.Budgets, m.Unevictable = &k, budgets[k.Name], unevictable[k.Name]
 			s.Strangers = slices.Delete(s.Strangers, at, at+1)
 		}
 	}

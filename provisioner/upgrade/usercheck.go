@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -29,7 +30,8 @@ type Checked struct {
 	Patience time.Duration
 }
 
-func (c Checked) finding() Finding {
+// Finding describes the result for a plan.
+func (c Checked) Finding() Finding {
 	if c.Err == nil {
 		return Find(CodeCheckPassed, "", "the check %s passes", c.Check)
 	}
@@ -38,12 +40,12 @@ func (c Checked) finding() Finding {
 
 // checkFindings runs the checks for a plan. A failed check is only a note there, because a run waits for it.
 func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
-	if len(plan.batches) == 0 {
+	if len(plan.tasks) == 0 {
 		return nil
 	}
 	var found []Finding
-	for _, c := range r.o.Custom.Look(ctx, plan.batches[0]) {
-		f := c.finding()
+	for _, c := range r.o.Custom.Look(ctx, namesOf(recordsOf((&rollout{Runner: r}).choose(plan)))) {
+		f := c.Finding()
 		if c.Err != nil {
 			f.Blocks, f.Text = ScopeNote, fmt.Sprintf("%s; a run waits up to %s for it", f.Text, c.Patience)
 		}
@@ -52,57 +54,21 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 	return found
 }
 
-// awaitNextBatch waits until everything is ready for the next batch: the cluster is healthy, the installers are
-// pulled, and the user's checks pass. If it had to wait for a check, it looks at everything again.
-func (e *execution) awaitNextBatch(ctx context.Context) (Plan, []Finding, error) {
-	var since time.Time
-	for {
-		plan, found, err := e.gate(ctx)
-		if err != nil || len(found) > 0 || len(plan.batches) == 0 {
-			return plan, found, err
-		}
-		if err := e.requireWindow(); err != nil {
-			return plan, nil, err
-		}
-		if err := e.prePull(ctx, plan); err != nil {
-			return plan, nil, err
-		}
-		if since.IsZero() {
-			since = time.Now()
-		}
-		next := make([]Record, 0, len(plan.batches[0]))
-		for _, name := range plan.batches[0] {
-			p, _ := plan.node(name)
-			next = append(next, e.newRecord(plan, p))
-		}
-		found, waited, err := e.awaitChecks(ctx, since, next)
-		if err != nil || len(found) > 0 || !waited {
-			return plan, found, err
-		}
-	}
-}
-
 // awaitChecks waits until the user's checks pass for some nodes. It returns the failed checks when the patience of
 // one is over. The patience is counted from since, and only while no other node is unavailable.
 func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
-	names := make([]string, 0, len(nodes))
-	for _, n := range nodes {
-		names = append(names, n.Node)
-	}
 	for {
 		found = nil
 		impatient := false
-		for _, c := range r.o.Custom.Look(ctx, names) {
-			if c.Err != nil {
-				found, impatient = append(found, c.finding()), impatient || time.Since(since) >= c.Patience
-			}
+		for _, c := range r.failedChecks(ctx, nodes) {
+			found, impatient = append(found, c.Finding()), impatient || time.Since(since) >= c.Patience
 		}
 		switch {
 		case ctx.Err() != nil:
 			return nil, waited, ctx.Err()
 		case len(found) == 0:
 			return nil, waited, nil
-		case r.othersUnavailable(names):
+		case r.othersUnavailable(namesOf(nodes)):
 			since = time.Now() // the other node may be the reason
 		case impatient:
 			return found, waited, r.hold(ctx, nodes, found[0])
@@ -117,6 +83,19 @@ func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Recor
 			return nil, waited, err
 		}
 	}
+}
+
+// failedChecks runs the user's checks once.
+func (r *Runner) failedChecks(ctx context.Context, nodes []Record) []Checked {
+	return slices.DeleteFunc(r.o.Custom.Look(ctx, namesOf(nodes)), func(c Checked) bool { return c.Err == nil })
+}
+
+func namesOf(nodes []Record) []string {
+	names := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		names = append(names, n.Node)
+	}
+	return names
 }
 
 // checkAfter waits until the user's checks pass after the upgrade of the node.

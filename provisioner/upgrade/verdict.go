@@ -32,6 +32,7 @@ const (
 	VerdictNetBoot        Verdict = "network boot failed"
 	VerdictComponent      Verdict = "component not up"
 	VerdictManifests      Verdict = "manifests not applied"
+	VerdictRemoval        Verdict = "removal failed"
 	VerdictUnfit          Verdict = "cluster unfit"
 )
 
@@ -61,6 +62,7 @@ var remedies = map[Verdict]remedy{
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: look at the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
 	VerdictComponent:      {"look at `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue tries again", ""},
 	VerdictManifests:      {"every node runs the new version, but the objects that Talos keeps in Kubernetes are old; --continue applies them again", ""},
+	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
 	VerdictUnfit:          {"make the cluster healthy first; --continue looks again", ""},
 }
 

@@ -8,46 +8,41 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// verify waits until the node is as it should be for a while, and then removes our cordon. Only what the node
+// verifyReboot waits until the node is as it should be for a while, and then removes our cordon. Only what the node
 // reports counts, and not how a call ended.
-func verify(ctx context.Context, n *node) (transition, error) {
+func verifyReboot(ctx context.Context, n *node) (transition, error) {
 	verdict, seen, err := n.watch(ctx, n.r.o.Timeouts.Verify, nil)
 	switch {
 	case err != nil:
 		return transition{}, err
 	case verdict != VerdictUpgraded:
 		return n.rescueOrFail(ctx, verdict, seen)
-	case !n.record.Cordoned:
+	}
+	if err := n.r.kind.Verify(ctx, &Work{n: n}); err != nil {
+		return transition{}, err
+	}
+	if !n.record.Cordoned {
 		return transition{State: Uncordoned, Message: "it runs " + n.record.Target.String()}, nil
 	}
 	if err := n.enterStep(ctx, stepUncordoning, "uncordoning "+n.record.KubernetesName, nil); err != nil {
 		return transition{}, err
 	}
-	err = n.retryKubernetes(ctx, func(ctx context.Context) error { return n.r.o.Kubernetes.Uncordon(ctx, n.record.KubernetesName) })
-	if err != nil {
-		return transition{}, Failure(VerdictUncordon, "uncordon %s: %w", n.record.KubernetesName, err)
-	}
 	return transition{
 		State: Uncordoned, Message: "it runs " + n.record.Target.String() + " and takes pods again",
 		Change: func(r *Record) { r.Cordoned = false },
-	}, nil
+	}, n.uncordon(ctx)
 }
 
-// finish ends the hooks around the node, and waits until the cluster is healthy with it.
-func finish(ctx context.Context, n *node) (transition, error) {
-	if _, err := n.r.runAfterHooks(ctx, n.record.Node); err != nil {
-		return transition{}, err
+// uncordon removes our cordon, if the node may have one.
+func (n *node) uncordon(ctx context.Context) error {
+	if !n.record.Cordoned {
+		return nil
 	}
-	if err := n.r.awaitHealthy(ctx, n.record.Node); err != nil {
-		return transition{}, err
+	err := n.retryKubernetes(ctx, func(ctx context.Context) error { return n.r.o.Kubernetes.Uncordon(ctx, n.record.KubernetesName) })
+	if err != nil {
+		return Failure(VerdictUncordon, "uncordon %s: %w", n.record.KubernetesName, err)
 	}
-	if err := n.checkAfter(ctx); err != nil {
-		return transition{}, err
-	}
-	return transition{
-		State: Upgraded, Message: "upgraded from " + n.record.From.String() + " to " + n.record.Target.String(),
-		Change: func(r *Record) { r.Verdict = VerdictUpgraded },
-	}, nil
+	return nil
 }
 
 // rescueOrFail is called if the node is not as it should be when the time is over.

@@ -213,6 +213,8 @@ type RemovalRequest struct {
 	DrainTimeout   string `json:"drainTimeout,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// OutsideWindow allows the removal of a living node outside of the maintenance windows.
+	OutsideWindow bool `json:"outsideWindow,omitempty"`
 }
 
 // RemovalPlanAnswer is the plan of a removal.

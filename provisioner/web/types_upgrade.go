@@ -33,6 +33,12 @@ type UpgradeRequest struct {
 	SingleNode        bool   `json:"singleNode,omitempty"`
 	BMCRescue         bool   `json:"bmcRescue,omitempty"`
 	PowerCycle        bool   `json:"powerCycle,omitempty"`
+	// Reboot reboots the nodes instead of upgrading them.
+	Reboot bool `json:"reboot,omitempty"`
+	// Downgrade allows a version of Talos that is older than what runs.
+	Downgrade bool `json:"downgrade,omitempty"`
+	// Manifests is prune, apply or skip, for an upgrade of Kubernetes.
+	Manifests string `json:"manifests,omitempty"`
 	// OutsideWindow allows work outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
 	// Continue continues an unfinished upgrade.
@@ -66,7 +72,7 @@ const (
 type UpgradeInfo struct {
 	ID      string `json:"run"`
 	Cluster string `json:"cluster"`
-	// Software is kubernetes, or empty for Talos.
+	// Software is kubernetes or reboot, or empty for Talos.
 	Software string `json:"software,omitempty"`
 	Target   string `json:"target"`
 	// Stops are the versions through which an active upgrade goes. The last one is the target.

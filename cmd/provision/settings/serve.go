@@ -63,7 +63,7 @@ type Serve struct {
 	AutoInstall bool `yaml:"autoInstall"`
 	// InstallPoweredOn lets such a run also power cycle machines that are on, silent and unknown.
 	InstallPoweredOn bool `yaml:"installPoweredOn"`
-	// AutoUpgrade upgrades a cluster if a change of the inventory gives its nodes another version.
+	// AutoUpgrade upgrades a cluster if its nodes run other versions than the inventory names.
 	AutoUpgrade bool `yaml:"autoUpgrade"`
 	// Git is used instead of the inventory's folder if it has a URL.
 	Git Git `yaml:"git"`

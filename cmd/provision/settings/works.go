@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -109,6 +110,29 @@ func (c *File) HasAddress() error {
 		_, err = c.ServerAddress()
 	}
 	return err
+}
+
+// HasLink returns an error if every interface of this host in the provisioning network has lost its link.
+// A host that reaches this network through a router has no such interface, and is not judged.
+func (c *File) HasLink() error {
+	all, _ := net.Interfaces() // without the list, nothing is known to be down
+	address := net.IP(c.Network.Address.AsSlice())
+	var down error
+	for _, one := range all {
+		addresses, _ := one.Addrs()
+		serves := slices.Contains(c.interfaces(), one.Name) || len(c.interfaces()) == 0 && slices.ContainsFunc(addresses, func(a net.Addr) bool {
+			subnet, ok := a.(*net.IPNet)
+			return ok && subnet.Contains(address)
+		})
+		switch {
+		case !serves:
+		case one.Flags&net.FlagRunning != 0:
+			return nil
+		default:
+			down = fmt.Errorf("its interface %s has no link in the provisioning network", one.Name)
+		}
+	}
+	return down
 }
 
 // Checks returns the health checks of a process that answers machines. A missing address is only a warning,

@@ -51,6 +51,15 @@ groups:
       summary: '{{ $labels.instance }} refuses the newest inventory'
       description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused
+  - alert: ProvisionUpgradeBlocked
+    expr: max by (cluster) (provision_upgrade_blocked) == 1
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The upgrade of {{ $labels.cluster }} cannot go on'
+      description: '`provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionupgradeblocked
 - name: provision-nodes
   rules:
   - alert: ProvisionNodesFailed

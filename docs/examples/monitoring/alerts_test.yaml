@@ -132,6 +132,25 @@ tests:
         summary: '10.0.0.10:9090 refuses the newest inventory'
         description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused'
+- name: an upgrade that is blocked
+  interval: 1m
+  input_series:
+  - series: 'provision_upgrade_blocked{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 1x40'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: ProvisionUpgradeBlocked
+    exp_alerts: []
+  - eval_time: 35m
+    alertname: ProvisionUpgradeBlocked
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'The upgrade of prod cannot go on'
+        description: '`provision status --cluster prod` names the nodes, the cause and the remedy.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionupgradeblocked'
 - name: an inventory that was mended
   interval: 1m
   input_series:

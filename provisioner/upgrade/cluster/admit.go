@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -32,6 +33,36 @@ func Admit(plan upgrade.Plan, continues bool) error {
 		return Refused("every remaining node is held, and nothing was touched: see the plan")
 	}
 	return nil
+}
+
+// Explain returns the findings that keep a plan from its work, each with its node and its remedy.
+func Explain(plan upgrade.Plan) string {
+	found := plan.Blocked()
+	if len(found) == 0 {
+		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool { return f.Blocks != upgrade.ScopeNode })
+	}
+	var texts []string
+	for _, f := range found {
+		same := slices.DeleteFunc(slices.Clone(found), func(o upgrade.Finding) bool { return o.Code != f.Code })
+		if same[0] != f {
+			continue
+		}
+		var nodes []string
+		for _, o := range same {
+			if o.Node != "" && !slices.Contains(nodes, o.Node) {
+				nodes = append(nodes, o.Node)
+			}
+		}
+		texts = append(texts, fmt.Sprintf("%s%s (%s) -> %s", withSuffix(shorten(nodes), ": "), f.Text, f.Code, f.Hint))
+	}
+	return strings.Join(texts, "; ")
+}
+
+func withSuffix(text, suffix string) string {
+	if text == "" {
+		return ""
+	}
+	return text + suffix
 }
 
 // Codes lists the codes of findings, each once.

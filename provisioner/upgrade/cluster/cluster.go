@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,12 +67,15 @@ type Upgrade struct {
 	// software and target are what will run, and in which version.
 	software upgrade.Software
 	target   upgrade.Version
-	canary   []string
-	exclude  []string
-	runner   runner // nil until Plan was called
-	runID    string
-	fleet    *observation.Fleet
-	clients  clients.Set
+	// follows is true if the target came from the inventory. newest returns the newest inventory, and may be nil.
+	follows bool
+	newest  func() *inventory.Tree
+	canary  []string
+	exclude []string
+	runner  runner // nil until Plan was called
+	runID   string
+	fleet   *observation.Fleet
+	clients clients.Set
 
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
@@ -86,6 +90,8 @@ type Upgrade struct {
 
 // New reads the request. It returns a web.ErrInvalid if the request or the inventory is wrong.
 func New(ctx context.Context, o Options) (*Upgrade, error) {
+	policy := o.Tree.Policy(o.Request.Cluster)
+	o.Request.Exclude = cmp.Or(o.Request.Exclude, policy.Exclude)
 	u := newUpgrade(ctx, o)
 	selected, err := u.selectNodes()
 	if err != nil {
@@ -96,8 +102,11 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 			u.exclude = append(u.exclude, n.Name)
 		}
 	}
-	if u.canary, err = u.readCanary(o.Request.Canary); err != nil {
+	if u.canary, err = u.readCanary(cmp.Or(o.Request.Canary, policy.Canary)); err != nil {
 		return nil, err
+	}
+	if o.Request.Canary == "" { // the cluster's canary need not be among the selected nodes
+		u.canary = slices.DeleteFunc(u.canary, func(name string) bool { return slices.Contains(u.exclude, name) })
 	}
 	return u, u.checkAccess()
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -30,12 +31,16 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 	if err := u.checkKubernetesFlags(); err != nil {
 		return nil, err
 	}
-	o.Releases = nil // these are versions of Talos
+	if u.Request.Manifests != "" {
+		if err := new(maintenance.Manifests).UnmarshalText([]byte(u.Request.Manifests)); err != nil {
+			return nil, fmt.Errorf("--manifests: %w", err)
+		}
+	}
 	api := components.API(noKubernetes{errors.New("we cannot reach the Kubernetes API")})
 	if k, reached := o.Kubernetes.(kubernetesAPI); reached {
 		api = k.Cluster
 	}
-	return components.New(components.Options{Options: o, Nodes: talosNodes{u}, API: api})
+	return components.New(components.Options{Options: o, Nodes: talosNodes{u}, API: api, Manifests: components.Manifests(u.Request.Manifests)})
 }
 
 // checkKubernetesFlags refuses flags that only matter for an upgrade with reboots and drains.
@@ -46,7 +51,7 @@ func (u *Upgrade) checkKubernetesFlags() error {
 		flag string
 		set  bool
 	}{
-		{"--to", r.To != ""}, {"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""},
+		{"--to", r.To != ""}, {"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""}, {"--downgrade", r.Downgrade},
 		{"--no-drain", r.NoDrain}, {"--evict-bare-pods", r.EvictBarePods}, {"--keep-emptydir", r.KeepEmptyDir},
 		{"--bmc-rescue", r.BMCRescue}, {"--powercycle", r.PowerCycle}, {"--kubernetes-version", r.KubernetesVersion != ""},
 	} {
@@ -93,6 +98,7 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 func (u *Upgrade) chooseKubernetes() error {
 	u.software = upgrade.SoftwareKubernetes
 	if u.Request.ToKubernetes == web.FromInventory {
+		u.follows = true
 		nodes, err := u.selectNodes()
 		if err != nil {
 			return err

@@ -30,6 +30,10 @@ type Config struct {
 	// LeaseDuration and LeaseRenew configure the Lease that prevents two upgrades of one cluster.
 	LeaseDuration time.Duration `yaml:"leaseDuration"`
 	LeaseRenew    time.Duration `yaml:"leaseRenew"`
+	// Snapshots is the folder that gets a snapshot of etcd before the first control plane changes. Empty takes none.
+	Snapshots string `yaml:"snapshots"`
+	// KeepSnapshots is how many snapshots of each cluster are kept.
+	KeepSnapshots int `yaml:"keepSnapshots"`
 	// Checks must pass before and after each node. Hooks run around each node or the whole upgrade.
 	Checks maintenance.Checks `yaml:"checks"`
 	Hooks  maintenance.Hooks  `yaml:"hooks"`
@@ -38,7 +42,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Registry: upgrade.DefaultRegistry, MaxUnavailable: "1",
+		Registry: upgrade.DefaultRegistry, MaxUnavailable: "1", KeepSnapshots: 5,
 		GateTimeout: 10 * time.Minute, PullTimeout: 15 * time.Minute, DrainTimeout: 5 * time.Minute, InstallTimeout: 15 * time.Minute,
 		RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, CallTimeout: 15 * time.Second,
 		Poll: 5 * time.Second, Grace: 90 * time.Second, LeaseDuration: 15 * time.Minute, LeaseRenew: 10 * time.Second,
@@ -63,6 +67,9 @@ func (c *Config) Check() error {
 	}
 	if c.LeaseDuration < 3*c.LeaseRenew {
 		return fmt.Errorf("upgrade.leaseDuration is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
+	}
+	if c.Snapshots != "" && c.KeepSnapshots < 1 {
+		return fmt.Errorf("upgrade.keepSnapshots is %d: it must be at least 1", c.KeepSnapshots)
 	}
 	if _, err := lifecycle.ParseShare(c.MaxUnavailable); err != nil {
 		return fmt.Errorf("upgrade.maxUnavailable: %w", err)

@@ -39,17 +39,22 @@ func (k kubernetesAPI) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, err
 }
 
 func (k kubernetesAPI) Budgets(ctx context.Context) (map[string][]string, error) {
+	all, _, err := k.CheckDrains(ctx)
+	return all, err
+}
+
+func (k kubernetesAPI) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
 	blockers, err := k.DrainChecks(ctx, k.drain)
-	if err != nil {
-		return nil, err
-	}
-	found := make(map[string][]string, len(blockers))
+	all, unevictable = map[string][]string{}, map[string][]string{}
 	for node, pods := range blockers {
 		for _, pod := range pods {
-			found[node] = append(found[node], pod.String())
+			all[node] = append(all[node], pod.String())
+			if pod.Never && pod.Budget == "" {
+				unevictable[node] = append(unevictable[node], pod.String())
+			}
 		}
 	}
-	return found, nil
+	return all, unevictable, err
 }
 
 func (k kubernetesAPI) Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {

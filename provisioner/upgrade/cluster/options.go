@@ -13,17 +13,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// options turns the request and the configuration into the options of a run.
-func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
-	r, c := u.Request, u.Config
-	share, err := lifecycle.ParseShare(cmp.Or(r.MaxUnavailable, c.MaxUnavailable))
-	if err != nil {
-		return upgrade.Options{}, web.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
-	}
-	api := upgrade.API(r.API)
-	if !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, api) {
-		return upgrade.Options{}, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
-	}
+// guards returns the options that every kind of rollout has.
+func (u *Upgrade) guards() (upgrade.Options, error) {
 	timeouts, err := u.timeouts()
 	if err != nil {
 		return upgrade.Options{}, web.Invalid(err, "")
@@ -32,16 +23,52 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if err != nil {
 		return upgrade.Options{}, web.Invalid(err, "")
 	}
-	releases, kept := u.releases(ctx)
 	o := upgrade.Options{
-		Cluster: r.Cluster, Target: u.target, Stops: r.Stops, Releases: releases, ReleasesKept: kept, Registry: c.Registry,
-		API: api, KubernetesVersion: r.KubernetesVersion,
-		MaxUnavailable: share, Canary: u.canary, OrderLabel: r.Order, Exclude: u.exclude,
-		NoDrain: r.NoDrain, SingleNode: r.SingleNode, NoHealth: r.NoHealth, PowerCycle: r.PowerCycle, BMCRescue: r.BMCRescue,
-		Windows: u.windows(), OutsideWindow: r.OutsideWindow, Continue: r.Continue, Timeouts: timeouts,
+		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(), OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
 		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom,
 		Holder: u.Holder, RunID: lifecycle.NewRunID(time.Now()), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
+	if u.Config.Snapshots != "" {
+		o.Snapshots = snapshots{u}
+	}
+	if u.follows {
+		o.Wanted = u.wanted
+	}
+	return o, nil
+}
+
+// applyPolicy adds to the request what the cluster's section `upgrade` allows. A flag comes first.
+func (u *Upgrade) applyPolicy() {
+	r, p := &u.Request, u.Tree.Policy(u.Request.Cluster)
+	r.MaxUnavailable = cmp.Or(r.MaxUnavailable, p.MaxUnavailable)
+	if u.software == upgrade.SoftwareKubernetes {
+		r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
+		return
+	}
+	r.SingleNode, r.BMCRescue = r.SingleNode || p.SingleNode, r.BMCRescue || p.BMCRescue
+	r.PowerCycle, r.EvictBarePods = r.PowerCycle || p.PowerCycle, r.EvictBarePods || p.EvictBarePods
+}
+
+// options turns the request and the configuration into the options of a run.
+func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
+	u.applyPolicy()
+	r, c := u.Request, u.Config
+	o, err := u.guards()
+	if err != nil {
+		return o, err
+	}
+	if o.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(r.MaxUnavailable, c.MaxUnavailable)); err != nil {
+		return o, web.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
+	}
+	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
+		return o, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
+	}
+	if u.software == upgrade.SoftwareTalos {
+		o.Releases, o.ReleasesKept = u.releases(ctx)
+	}
+	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion
+	o.Canary, o.OrderLabel, o.Exclude, o.Continue = u.canary, r.Order, u.exclude, r.Continue
+	o.NoDrain, o.SingleNode, o.NoHealth, o.PowerCycle, o.BMCRescue = r.NoDrain, r.SingleNode, r.NoHealth, r.PowerCycle, r.BMCRescue
 	switch r.Method {
 	case "", MethodDisk:
 	case MethodPXE:

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,12 +20,11 @@ import (
 // and of the cluster shows which steps are left, so the removal may be killed and started again.
 type Removal struct {
 	web.RemovalRequest
-	by, id     string
-	u          *Upgrade
-	node       inventory.Node
-	kubernetes upgrade.Kubernetes
-	locks      []upgrade.Locker
-	apiHost    string
+	by, id  string
+	u       *Upgrade
+	node    inventory.Node
+	options upgrade.Options // without Kubernetes until reach has run
+	failure error           // of the step that has failed
 }
 
 // RemovalPlan contains the steps of a removal, and the reasons against it. Its JSON is stable.
@@ -51,7 +49,7 @@ func (p RemovalPlan) Refused() []upgrade.Finding {
 
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
 func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
-	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout}
+	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
 	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), u: newUpgrade(ctx, o)}
 	var known bool
 	if r.node, known = r.u.findMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
@@ -64,10 +62,10 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	case access == nil:
 		return nil, web.Invalid(fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", r.node.ID()), "")
 	}
-	if _, err := r.u.timeouts(); err != nil {
-		return nil, web.Invalid(err, "")
-	}
-	return r, nil
+	r.u.software = upgrade.SoftwareRemoval
+	r.u.applyPolicy()
+	r.options, err = r.u.guards()
+	return r, err
 }
 
 // RunID identifies the removal in events.
@@ -90,23 +88,21 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
+	if s.works() {
+		plan.Findings = append(plan.Findings, r.guardFindings(ctx)...)
+	}
 	return plan, nil
 }
 
 // reach connects to the Kubernetes API once, and asks the BMCs for their machines.
 func (r *Removal) reach(ctx context.Context) error {
-	if r.kubernetes != nil {
+	if r.options.Kubernetes != nil {
 		return nil
 	}
 	if err := r.u.identify(ctx); err != nil {
 		return err
 	}
-	var o upgrade.Options
-	if err := r.u.reachKubernetes(ctx, &o); err != nil {
-		return err
-	}
-	r.kubernetes, r.locks, r.apiHost = o.Kubernetes, o.Locks, o.APIHost
-	return nil
+	return r.u.reachKubernetes(ctx, &r.options)
 }
 
 // Run removes the node. It makes a new plan while it holds the locks of the cluster.
@@ -117,35 +113,15 @@ func (r *Removal) Run(ctx context.Context) error {
 	if err := r.reach(ctx); err != nil { // one of the locks is in the Kubernetes API
 		return err
 	}
-	for _, locker := range append([]upgrade.Locker{runStore{r.u}}, r.locks...) {
-		release, err := locker.Lock(ctx, r.node.Cluster, r.u.Holder)
-		if err != nil {
-			return fmt.Errorf("remove %s from its cluster: %w", r.node.Name, err)
-		}
-		defer func() { _ = release(context.WithoutCancel(ctx)) }() // without a release, the lock ends soon
-	}
-	plan, err := r.Plan(ctx)
+	options, err := r.rollout(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.u.noteInstalled(r.id); err != nil {
+	runner, err := upgrade.New(options)
+	if err != nil {
 		return err
 	}
-	if refused := plan.Refused(); len(refused) > 0 {
-		return Refused("refused, and nothing was touched: " + Codes(refused))
-	}
-	for _, step := range r.steps(plan.observed) {
-		if err := r.tell(step.state, step.what); err != nil {
-			return err
-		}
-		if err := step.do(ctx, plan.observed); err != nil {
-			if cause := context.Cause(r.u.ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-				err = cause
-			}
-			return fmt.Errorf("%s: %s: %w", r.node.Name, step.what, err)
-		}
-	}
-	return nil
+	return r.ended(runner.Run(ctx))
 }
 
 // Remains says which line of the inventory must change, because it would install the node again. It is empty if there is
@@ -169,13 +145,19 @@ type situation struct {
 	// unfinished names an upgrade of the cluster that must end first.
 	unfinished string
 
-	object        *upgrade.KubernetesNode
-	budgets       []string
-	kubernetesErr error
+	object               *upgrade.KubernetesNode
+	budgets, unevictable []string
+	kubernetesErr        error
 }
 
 // alive says whether the node can leave the cluster by itself.
 func (s situation) alive() bool { return s.System == observation.Configured }
+
+// works says whether the node may still do work for the cluster.
+func (s situation) works() bool { return s.alive() && !s.begun }
+
+// drains says whether the node can be cordoned and drained.
+func (s situation) drains() bool { return s.alive() && s.object != nil }
 
 // wiped says whether the machine has no installation after the removal. The disk of a dead machine keeps its machine
 // config and its copy of the cluster's data.
@@ -221,7 +203,7 @@ func (r *Removal) permit(ctx context.Context, planned situation, identify observ
 func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {
 	ctx, cancel := context.WithTimeout(ctx, 3*r.u.Config.CallTimeout)
 	defer cancel()
-	objects, err := r.kubernetes.Nodes(ctx)
+	objects, err := r.options.Kubernetes.Nodes(ctx)
 	if s.kubernetesErr = err; err != nil {
 		return
 	}
@@ -237,8 +219,8 @@ func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {
 		return
 	}
 	s.object = &objects[i]
-	budgets, err := r.kubernetes.Budgets(ctx)
-	s.budgets, s.kubernetesErr = budgets[s.object.Name], err
+	budgets, unevictable, err := upgrade.CheckDrains(ctx, r.options.Kubernetes)
+	s.budgets, s.unevictable, s.kubernetesErr = budgets[s.object.Name], unevictable[s.object.Name], err
 }
 
 // event returns an event about the node.

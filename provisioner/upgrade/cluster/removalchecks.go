@@ -1,7 +1,8 @@
 package cluster
 
 import (
-	"strings"
+	"context"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
@@ -12,6 +13,7 @@ import (
 const (
 	CodeAlive      upgrade.Code = "alive"              // the request says that the node is dead, but it is not
 	CodeUnfinished upgrade.Code = "upgrade-unfinished" // of the cluster
+	CodeWindow     upgrade.Code = "window-closed"
 	CodeBMC        upgrade.Code = "bmc-silent"
 )
 
@@ -36,16 +38,10 @@ var removalChecks = []struct {
 		return withPrefix("the Kubernetes API does not answer: ", errorText(s.kubernetesErr))
 	}},
 	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the endpoint of the cluster to another address (cluster.controlPlane.endpoint), or give a --kubeconfig with another address", func(r *Removal, s situation) string {
-		if r.apiHost == "" || r.apiHost != s.Address() || s.object == nil {
+		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
 			return ""
 		}
-		return "we reach the Kubernetes API at its address, " + r.apiHost
-	}},
-	{upgrade.CodeBudget, upgrade.ScopeRun, "let the budgets allow a disruption, with more replicas or another minAvailable; --evict-bare-pods evicts pods that nobody will create again", func(_ *Removal, s situation) string {
-		if !s.alive() || s.object == nil {
-			return ""
-		}
-		return withPrefix("its pods cannot be evicted now: ", strings.Join(s.budgets, ", "))
+		return "we reach the Kubernetes API at its address, " + r.options.APIHost
 	}},
 	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(_ *Removal, s situation) string {
 		return withPrefix("we will not know whether the machine is off: ", errorText(s.BMCErr))
@@ -67,6 +63,29 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 		if text := check.found(r, s); text != "" {
 			found = append(found, upgrade.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint})
 		}
+	}
+	if s.drains() {
+		for _, f := range upgrade.DrainFindings(r.node.Name, s.budgets, s.unevictable) {
+			if f.Blocks == upgrade.ScopeNode {
+				f.Blocks = upgrade.ScopeRun // there is no other node to go on with
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// guardFindings shows in the plan what the loop will ask: the windows, and the user's checks.
+func (r *Removal) guardFindings(ctx context.Context) []upgrade.Finding {
+	var found []upgrade.Finding
+	if open, opens := r.options.Windows.At(time.Now()); !open && !r.OutsideWindow {
+		found = append(found, upgrade.Finding{
+			Code: CodeWindow, Blocks: upgrade.ScopeRun, Text: "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339),
+			Hint: "--outside-window begins at once",
+		})
+	}
+	for _, c := range r.options.Custom.Look(ctx, []string{r.node.Name}) {
+		found = append(found, c.Finding())
 	}
 	return found
 }

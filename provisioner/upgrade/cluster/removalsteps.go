@@ -20,9 +20,9 @@ import (
 
 // removalStep is one step of a removal. It does no harm to repeat it (I8).
 type removalStep struct {
-	what  string
-	state upgrade.State // in the event of the step
-	do    func(ctx context.Context, s situation) error
+	what string
+	// do is nil for the drain, which belongs to the loop.
+	do func(ctx context.Context, s situation) error
 }
 
 // steps returns the steps that are left.
@@ -45,43 +45,21 @@ func (r *Removal) steps(s situation) []removalStep {
 		due bool
 		removalStep
 	}{
-		{s.alive() && s.object != nil, removalStep{"cordon and drain " + name, upgrade.Cordoned, r.drain}},
-		{true, removalStep{"hold its machine, so that no other run touches it", upgrade.Drained, r.hold}},
+		{s.drains(), removalStep{"cordon and drain " + name, nil}},
+		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
-		{!s.alive() && hasBMC, removalStep{"switch the machine off by its BMC", upgrade.Drained, r.switchOff}},
-		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, upgrade.Drained, r.leaveEtcd}},
-		{s.alive(), removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + " and switch it off", upgrade.Drained, r.reset}},
-		{s.object != nil, removalStep{"delete the Node object " + name, upgrade.Drained, r.deleteNode}},
-		{s.wiped(), removalStep{"note that nothing is installed on it", upgrade.Drained, r.forget}},
-		{!s.wiped(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", upgrade.Drained, r.forget}},
+		{!s.alive() && hasBMC, removalStep{"switch the machine off by its BMC", r.switchOff}},
+		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
+		{s.alive(), removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + " and switch it off", r.reset}},
+		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
+		{s.wiped(), removalStep{"note that nothing is installed on it", r.forget}},
+		{!s.wiped(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
 	} {
 		if step.due {
 			steps = append(steps, step.removalStep)
 		}
 	}
 	return steps
-}
-
-func (r *Removal) drain(ctx context.Context, s situation) error {
-	timeouts, err := r.u.timeouts()
-	if err != nil {
-		return err
-	}
-	if _, err := r.kubernetes.Cordon(ctx, s.object.Name, r.u.Holder, "it leaves the cluster"); err != nil {
-		return err
-	}
-	deadline := time.Now().Add(timeouts.Drain)
-	if err := r.kubernetes.Drain(ctx, s.object.Name, timeouts.Drain, func(line string) { r.u.logLine(r.node.Name, line) }); err != nil {
-		return fmt.Errorf("%w; nothing else was done to it: run this again, or keep the node with `kubectl uncordon %s`", err, s.object.Name)
-	}
-	// If the machine disappears with attached volumes, other nodes cannot use these for minutes.
-	return r.await(ctx, time.Until(deadline), func(ctx context.Context) (string, error) {
-		volumes, err := r.kubernetes.Attached(ctx, s.object.Name)
-		if errors.Is(err, upgrade.ErrVolumesHidden) {
-			return "", nil
-		}
-		return withPrefix("these volumes are still attached: ", strings.Join(volumes, ", ")), err
-	})
 }
 
 func (r *Removal) hold(_ context.Context, s situation) error {
@@ -165,7 +143,7 @@ type nodeDeleter interface {
 var _ nodeDeleter = kubernetesAPI{}
 
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
-	api, ok := r.kubernetes.(nodeDeleter)
+	api, ok := r.options.Kubernetes.(nodeDeleter)
 	if !ok {
 		return errors.New("we cannot reach the Kubernetes API")
 	}

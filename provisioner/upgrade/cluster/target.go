@@ -17,6 +17,9 @@ import (
 // chooseTarget sets the target to the version in the request, to that of the unfinished run, or to that in the inventory.
 func (u *Upgrade) chooseTarget(ctx context.Context) (err error) {
 	switch {
+	case u.Request.Reboot:
+		u.software = upgrade.SoftwareReboot
+		return nil
 	case u.Request.ToKubernetes != "":
 		return u.chooseKubernetes()
 	case u.Request.To != "":
@@ -32,9 +35,10 @@ func (u *Upgrade) chooseTarget(ctx context.Context) (err error) {
 		if !found || !run.Finished.IsZero() {
 			return web.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": begin one without --continue"), "")
 		}
-		u.software, u.target = run.Software, run.Target
+		u.software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
 		return nil
 	}
+	u.follows = true
 	nodes, err := u.selectNodes()
 	if err == nil {
 		u.target, err = agreedVersion(nodes, "talosVersion", "--to", func(n inventory.Node) string { return n.TalosVersion })

@@ -1,6 +1,6 @@
 // Package components upgrades Kubernetes on the nodes of a cluster, in the order and with the steps of
 // `talosctl upgrade-k8s`: the API server of each control plane, then the controller managers, the schedulers and the
-// proxy, then the kubelets, and at last the bootstrap manifests. Locks, gates, records and events are those of package
+// proxy, then the kubelets, and at last the bootstrap manifests. It is a kind of rollout, so every guard is that of package
 // upgrade. No node reboots, and none is drained.
 package components
 
@@ -39,8 +39,9 @@ type API interface {
 // Options configure a run. Target and Releases are versions of Kubernetes.
 type Options struct {
 	upgrade.Options
-	Nodes Nodes
-	API   API
+	Nodes     Nodes
+	API       API
+	Manifests Manifests
 }
 
 // Runner upgrades Kubernetes in one cluster.
@@ -58,41 +59,29 @@ func New(o Options) (*Runner, error) {
 	if len(o.Releases) == 0 {
 		o.Releases = knownReleases
 	}
+	r := &Runner{}
+	o.Change = change{r}
 	base, err := upgrade.New(o.Options)
 	if err != nil {
 		return nil, err
 	}
 	o.Options = base.Options()
-	return &Runner{Runner: base, o: o}, nil
+	r.Runner, r.o = base, o
+	return r, nil
 }
 
 // Plan looks at the cluster and returns what Run would do. It changes nothing.
 func (r *Runner) Plan(ctx context.Context) (upgrade.Plan, error) {
-	unfinished, err := r.Unfinished(ctx)
-	if err != nil {
-		return upgrade.Plan{}, err
+	p, err := r.Runner.Plan(ctx)
+	if err != nil || slices.ContainsFunc(p.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeKubernetesAPI }) {
+		return p, err
 	}
-	s, err := r.survey(ctx)
-	if err != nil {
-		return upgrade.Plan{}, err
-	}
-	p := r.plan(s)
-	p.Continues, p.Opens = unfinished, r.Opens()
-	p.Findings = append(p.Findings, r.removedKinds(ctx, s)...)
-	return p.Plan, nil
+	p.Findings = slices.Concat(p.Findings, r.removedKinds(ctx), r.manifestFindings(ctx, p))
+	return p, nil
 }
 
 // Run upgrades the cluster. It may be killed at any moment. With Continue, the next process resumes the run.
-func (r *Runner) Run(ctx context.Context) (upgrade.Result, error) {
-	return r.Carry(ctx, func(ctx context.Context, records []upgrade.Record) ([]upgrade.Record, []upgrade.Finding, error) {
-		e := execution{Runner: r, nodes: map[string]*node{}}
-		for _, record := range records {
-			e.nodes[record.Node] = &node{r: r, record: record}
-		}
-		found, err := e.upgradeAll(ctx)
-		return e.records(), found, err
-	})
-}
+func (r *Runner) Run(ctx context.Context) (upgrade.Result, error) { return r.Runner.Run(ctx) }
 
 // controlPlaneComponents are those in the machine configs of control planes, in the order of their upgrade. All except
 // the proxy are static pods.

@@ -1,23 +1,17 @@
 package components
 
 import (
+	"context"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// plan is what a run will do, with its first turn.
+// plan is what a run will do, with the tasks of the first component that any node needs.
 type plan struct {
 	upgrade.Plan
-	next turn
-}
-
-// turn upgrades one component on some nodes at the same time.
-type turn struct {
-	component talos.Component // empty if nothing is left to do
-	stop      upgrade.Version
-	nodes     []machine
+	tasks []upgrade.Task
 }
 
 // plan makes a plan from a survey, without any input or output.
@@ -32,6 +26,11 @@ func (r *Runner) plan(s survey) plan {
 	}
 	for _, m := range s.machines {
 		n := r.planNode(s, m, stop, stops)
+		if m.InFlight {
+			n.Action = upgrade.ActionResume
+			p.Nodes = append(p.Nodes, n)
+			continue
+		}
 		n.Findings = append(n.Findings, r.nodeFindings(m, stops)...)
 		if slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool { return f.Blocks == upgrade.ScopeNode }) {
 			n.Action = upgrade.ActionHold
@@ -42,7 +41,11 @@ func (r *Runner) plan(s survey) plan {
 		n := r.planNode(s, m, stop, stops)
 		n.Action = upgrade.ActionExclude
 		if m.Held != "" && !slices.Contains(r.o.Exclude, m.Name) {
-			n.Action, n.Findings = upgrade.ActionHold, append(n.Findings, upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held))
+			held := upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held)
+			if m.InFlight {
+				held.Blocks = upgrade.ScopeRun // it would come first, but must not be touched
+			}
+			n.Action, n.Findings = upgrade.ActionHold, append(n.Findings, held)
 		}
 		p.Nodes = append(p.Nodes, n)
 	}
@@ -80,8 +83,8 @@ func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
 		if n.Action != upgrade.ActionUpgrade {
 			continue
 		}
-		i := slices.IndexFunc(s.machines, func(m machine) bool { return m.Name == n.Node })
-		t := upgrade.Turn{Node: n.Node, Chassis: s.machines[i].Chassis, Label: s.machines[i].Labels[r.o.OrderLabel]}
+		m := s.machine(n.Node)
+		t := upgrade.Turn{Node: n.Node, Chassis: m.Chassis, Label: m.Labels[r.o.OrderLabel]}
 		if n.Role == upgrade.ControlPlane {
 			controlPlanes = append(controlPlanes, t)
 			continue
@@ -90,26 +93,67 @@ func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
 	}
 	batches := slices.Concat(upgrade.Order(controlPlanes, r.o.Canary, 1), upgrade.Order(workers, r.o.Canary, r.o.MaxUnavailable.Of(p.Workers())))
 	p.SetBatches(batches)
+	applies := ""
+	if r.o.Manifests != ManifestsSkip {
+		applies = manifestNode(p.Plan)
+	}
 	for _, c := range allComponents {
-		for _, batch := range batches {
-			t := turn{component: c, stop: stop}
-			for _, m := range s.machines {
-				if v, known := m.version(c); known && v.Compare(stop) < 0 && slices.Contains(batch, m.Name) {
-					t.nodes = append(t.nodes, m)
-				}
+		for _, name := range slices.Concat(batches...) {
+			m := s.machine(name)
+			if v, known := m.version(c); known && v.Compare(stop) < 0 {
+				// The kubelet is the last component of a node. The control plane that applies the manifests goes on.
+				p.tasks = append(p.tasks, r.task(m, c, stop, c != talos.Kubelet || name == applies))
 			}
-			if len(t.nodes) > 0 {
-				p.next = t
-				return
-			}
+		}
+		if len(p.tasks) > 0 {
+			p.tasks[0].Pulls = r.pulls(s, p.Stops)
+			return
+		}
+	}
+	if applies != "" {
+		if m := s.machine(applies); m.Last.Component != string(bootstrapManifests) || m.Last.State != upgrade.Upgraded {
+			p.tasks = []upgrade.Task{r.task(m, bootstrapManifests, r.o.Target, false)}
 		}
 	}
 }
 
+// task returns the turn of one component on one node.
+func (r *Runner) task(m machine, c talos.Component, stop upgrade.Version, more bool) upgrade.Task {
+	record := r.NewRecord(m.Machine)
+	record.From, _ = m.oldest()
+	if m.Last.State == upgrade.Gated && m.Last.Target == stop { // it is between two of its turns
+		record.From, record.State, record.Since = m.Last.From, m.Last.State, m.Last.Since
+	}
+	record.Target, record.Disruption, record.Component, record.More, record.Message = stop, upgrade.DisruptionNone, string(c), more, string(c)
+	return upgrade.Task{Record: record, Group: r.GroupOf(m.Machine, string(c)+" "+stop.String()), Chassis: m.Chassis}
+}
+
+// pulls returns the images of all stops. If one does not exist, the run ends before a node is touched.
+func (r *Runner) pulls(s survey, stops []upgrade.Version) []upgrade.Pull {
+	var pulls []upgrade.Pull
+	for _, m := range s.machines {
+		for _, c := range allComponents {
+			spec, has := m.specs[c]
+			if !has || c == talos.Proxy { // the proxy runs on every node, and the pods of its DaemonSet pull the image
+				continue
+			}
+			for _, stop := range stops {
+				pulls = append(pulls, upgrade.Pull{
+					Node: m.Name, Host: m.Host, Image: imageOf(spec.Image, stop),
+					By: func(ctx context.Context, host, image string, progress func(string)) error {
+						return r.o.Nodes.PullComponent(ctx, host, c, image, progress)
+					},
+				})
+			}
+		}
+	}
+	return pulls
+}
+
 // manifestNode names the control plane that updates the bootstrap manifests in the last turn.
-func (p plan) manifestNode() string {
+func manifestNode(p upgrade.Plan) string {
 	for _, n := range p.Nodes {
-		if n.Role == upgrade.ControlPlane && n.Action != upgrade.ActionExclude {
+		if n.Role == upgrade.ControlPlane && n.Action != upgrade.ActionExclude && n.Action != upgrade.ActionHold {
 			return n.Node
 		}
 	}

@@ -122,7 +122,7 @@ func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 			r := runner(t, tt.target, tt.api, nil)
 			p := r.plan(s)
 			var codes []string
-			for _, f := range append(p.Blocked(), r.removedKinds(t.Context(), s)...) {
+			for _, f := range append(p.Blocked(), r.removedKinds(t.Context())...) {
 				codes = append(codes, string(f.Code))
 				if f.Code == tt.code && !strings.Contains(f.Text, tt.says) {
 					t.Errorf("%q lacks %q", f.Text, tt.says)
@@ -142,21 +142,16 @@ func TestTheNextTurnIsThatOfTheFirstComponentThatLags(t *testing.T) {
 	r := runner(t, "v1.37.0", fakeAPI{}, func(o *upgrade.Options) { o.Stops = true })
 	var turns []string
 	for range 40 {
-		next := r.plan(s).next
-		if next.component == "" {
+		next := r.plan(s).tasks[0].Record
+		c := talos.Component(next.Component)
+		if c == bootstrapManifests {
 			break
 		}
-		for _, taken := range next.nodes {
-			turns = append(turns, string(next.component)+" "+next.stop.String()+" "+taken.Name)
-			for _, m := range s.machines {
-				if m.Name != taken.Name {
-					continue
-				}
-				m.specs[next.component] = talos.ComponentSpec{Image: imageOf(m.specs[next.component].Image, next.stop)}
-				if next.component == talos.Kubelet {
-					m.Kubernetes.Kubelet = next.stop.String()
-				}
-			}
+		turns = append(turns, next.Component+" "+next.Target.String()+" "+next.Node)
+		m := s.machines[slices.IndexFunc(s.machines, func(m machine) bool { return m.Name == next.Node })]
+		m.specs[c] = talos.ComponentSpec{Image: imageOf(m.specs[c].Image, next.Target)}
+		if c == talos.Kubelet {
+			m.Kubernetes.Kubelet = next.Target.String()
 		}
 	}
 	want := make([]string, 0, 2*(2*len(controlPlaneComponents)+3))

@@ -76,10 +76,7 @@ func removedArgs(c talos.Component, args []string, from, to upgrade.Version) []s
 }
 
 // removedKinds reports the kinds of objects that somebody uses and that the target no longer has.
-func (r *Runner) removedKinds(ctx context.Context, s survey) []upgrade.Finding {
-	if s.KubernetesErr != nil {
-		return nil
-	}
+func (r *Runner) removedKinds(ctx context.Context) []upgrade.Finding {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	kinds, err := r.o.API.Deprecated(ctx)

@@ -49,7 +49,7 @@ func (m machine) oldest() (upgrade.Version, bool) {
 type survey struct {
 	upgrade.Survey
 	machines []machine // those that are upgraded, sorted by name
-	excluded []machine // those that the user excluded, and workers that somebody holds
+	excluded []machine // those that the user excluded, or that somebody holds
 }
 
 // oldest returns the oldest version of some components on the nodes that are upgraded.
@@ -64,12 +64,9 @@ func (s survey) oldest(components ...talos.Component) (oldest upgrade.Version, k
 	return oldest, known
 }
 
-func (r *Runner) survey(ctx context.Context) (survey, error) {
-	seen, err := r.Survey(ctx)
-	if err != nil {
-		return survey{}, err
-	}
-	return r.withComponents(ctx, seen)
+// machine returns one of the machines that are upgraded.
+func (s survey) machine(name string) machine {
+	return s.machines[slices.IndexFunc(s.machines, func(m machine) bool { return m.Name == name })]
 }
 
 // withComponents asks each node of a survey for its components.
@@ -96,7 +93,7 @@ func (r *Runner) withComponents(ctx context.Context, seen upgrade.Survey) (surve
 	slices.SortFunc(all, func(a, b machine) int { return cmp.Compare(a.Name, b.Name) })
 	s := survey{Survey: seen}
 	for _, m := range all {
-		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" && m.Running.Role != upgrade.ControlPlane {
+		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" {
 			s.excluded = append(s.excluded, m)
 			continue
 		}

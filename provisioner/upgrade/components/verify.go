@@ -10,11 +10,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// verify waits until the component runs in its new version. It must do so for a few looks in a row, because a container
+// Verify waits until the component runs in its new version. It must do so for a few looks in a row, because a container
 // that crashes again and again is ready for short moments.
-func verify(ctx context.Context, n *node) (transition, error) {
-	looks := 0
-	err := n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
+func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
+	n, looks := node{c.r, w.Record()}, 0
+	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
 		if err := n.checkComponent(ctx); err != nil {
 			looks = 0
 			return err
@@ -24,17 +24,10 @@ func verify(ctx context.Context, n *node) (transition, error) {
 		}
 		return nil
 	})
-	if err != nil {
-		return transition{}, err
-	}
-	if n.component() == bootstrapManifests || n.component() == talos.Kubelet && !n.appliesManifests {
-		return n.upgraded(), nil
-	}
-	return transition{State: upgrade.Gated, Message: "runs " + n.target()}, nil
 }
 
 // checkComponent returns an error if the component of the current turn does not run as it should.
-func (n *node) checkComponent(ctx context.Context) error {
+func (n node) checkComponent(ctx context.Context) error {
 	switch n.component() {
 	case bootstrapManifests:
 		return n.checkManifests(ctx)
@@ -61,7 +54,7 @@ func (n *node) checkComponent(ctx context.Context) error {
 }
 
 // checkManifests looks at the pods that the bootstrap manifests create, such as those of the proxy.
-func (n *node) checkManifests(ctx context.Context) error {
+func (n node) checkManifests(ctx context.Context) error {
 	objects, err := n.r.o.Nodes.Manifests(ctx, n.record.Host)
 	if err != nil {
 		return err
@@ -70,7 +63,7 @@ func (n *node) checkManifests(ctx context.Context) error {
 }
 
 // checkKubelet asks Talos and the Node object. A node without a Node object is only asked over Talos.
-func (n *node) checkKubelet(ctx context.Context) error {
+func (n node) checkKubelet(ctx context.Context) error {
 	seen := n.r.o.Talos.Inspect(ctx, n.record.Host)
 	if !seen.Reached || !seen.Ready {
 		return fmt.Errorf("its stage is %q and ready: %t %q: %w", seen.Stage, seen.Ready, seen.Unmet, seen.Err)

@@ -28,13 +28,8 @@ func pastRows(now *snapshot, past []store.Past) []pastRow {
 // Key returns the id of the row's element.
 func (p pastRow) Key() string { return elementID("p", p.Cluster, p.ID) }
 
-// Kind returns installation or upgrade.
-func (p pastRow) Kind() string {
-	if p.Upgrade {
-		return "upgrade"
-	}
-	return "installation"
-}
+// Kind names the kind of work.
+func (p pastRow) Kind() string { return p.What() }
 
 // Outcome returns the state in words, with its colour and symbol.
 func (p pastRow) Outcome() outcome {

@@ -27,6 +27,8 @@ var harmless = strings.Fields(`
 	schematic.customization.secureboot.enrollKeys schematic.customization.secureboot.includeWellKnownCertificates
 	schematic.customization.systemExtensions.officialExtensions
 	upgrade.windows.cron upgrade.windows.duration upgrade.windows.timeZone
+	upgrade.bmcRescue upgrade.canary upgrade.evictBarePods upgrade.exclude upgrade.manifests upgrade.maxUnavailable
+	upgrade.powercycle upgrade.singleNode
 	upgrade.checks.name upgrade.checks.timeout
 	upgrade.checks.object.apiVersion upgrade.checks.object.expression upgrade.checks.object.kind
 	upgrade.checks.object.name upgrade.checks.object.namespace upgrade.checks.object.selector

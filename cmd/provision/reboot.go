@@ -1,0 +1,45 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// rebootFlags are the flags of `provision upgrade` that a reboot has too.
+var rebootFlags = []string{
+	"max-unavailable", "canary", "order", "no-drain", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle",
+	"kubeconfig", "outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
+}
+
+func rebootCommand(a *app) *cobra.Command {
+	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Reboot: true}}
+	c := &cobra.Command{
+		Use:   "reboot --cluster NAME",
+		Short: "Reboot the nodes of a running cluster one after the other, without losing quorum",
+		Long: `reboot drains and reboots each selected node once: the workers first, and the etcd
+leader last. It has the plan and the guards of an upgrade: holds, maintenance windows,
+checks, hooks, and the health of etcd and Kubernetes before and after each node.
+
+The first failure stops the run. --continue resumes it, and reboots no node twice.
+
+Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
+3 refused for safety; 130 interrupted (--continue carries the run on).`,
+		Example: `  provision reboot --cluster k8s-prod --dry-run
+  provision reboot --cluster k8s-prod --node node-04 --powercycle`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd.Context(), f) },
+	}
+	all := &cobra.Command{}
+	f.register(all)
+	for _, name := range rebootFlags {
+		c.Flags().AddFlag(all.Flags().Lookup(name))
+	}
+	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished reboot")
+	c.Flags().BoolVar(&f.abandon, "abandon", false, "end the unfinished reboot where it is; cordoned nodes stay cordoned")
+	c.Flags().BoolVar(&a.flags.yes, "yes", false, "do not ask before nodes are rebooted")
+	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
+	c.MarkFlagsMutuallyExclusive("continue", "abandon")
+	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
+	return c
+}

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// kinds returns what the history says was done to prod, the oldest first.
+func (s upgradeSite) kinds() (kinds []string) {
+	s.t.Helper()
+	var past []store.Past
+	r := provision(s.t, "history", "--config", s.ConfigFile(), "--cluster", "prod", "-o", "json")
+	if err := json.Unmarshal([]byte(r.out), &past); err != nil {
+		s.t.Fatalf("%v\n%s", err, r.err)
+	}
+	for _, p := range slices.Backward(past) {
+		kinds = append(kinds, strings.TrimSpace(p.What()+" "+p.Target)+": "+p.Outcome)
+	}
+	return kinds
+}
+
+// policy writes the section upgrade of the cluster.
+func (s upgradeSite) policy(text string) {
+	s.t.Helper()
+	edit(s.t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "upgrade: "+text+"\ntalosconfig:")
+}
+
+func TestARebootTakesEachNodeOnceAndKeepsABoundedNumberOfSnapshots(t *testing.T) {
+	t.Parallel()
+	s, folder := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne}), t.TempDir()
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  snapshots: "+folder+"\n  keepSnapshots: 1\n")
+	s.provision("reboot", "--no-drain", "--yes").says(t, exitRefused, "single-node")
+	s.policy("{singleNode: true}")
+	s.provision("reboot", "--no-drain", "--dry-run").says(t, exitDone, "prod: 2 to reboot", "Reboots: 2", folder)
+	s.provision("reboot", "--no-drain", "--yes").says(t, exitDone, "2 rebooted")
+	s.provision("reboot", "--no-drain", "--yes", "--node", "node-01").says(t, exitDone, "1 rebooted")
+	if diff := cmp.Diff(map[string]int{"node-01": 3, "node-02": 2}, s.boots()); diff != "" {
+		t.Errorf("boots (-want +got):\n%s", diff)
+	}
+	s.allRun(before)
+	kept, err := os.ReadDir(filepath.Join(folder, "prod"))
+	if err != nil || len(kept) != 1 {
+		t.Fatalf("snapshots %v, %v", kept, err)
+	}
+	if info, err := kept[0].Info(); err != nil || info.Mode().Perm() != 0o600 || info.Size() == 0 {
+		t.Errorf("the snapshot is %+v, %v", info, err)
+	}
+	if diff := cmp.Diff([]string{"reboot: done", "reboot: done"}, s.kinds()); diff != "" {
+		t.Errorf("history (-want +got):\n%s", diff)
+	}
+}
+
+// I17: a commit is reverted while the hook before the second node runs.
+func TestI17ARevertEndsAnUpgradeByCommitAndAPersonTakesTheNodesBack(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "upgrades machines twice")
+	s, dir := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true}), t.TempDir()
+	gate := filepath.Join(dir, "gate")
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {autoUpgrade: true}\nupgrade:\n  hooks:\n  - {name: wait, around: node, before: {program: [sh, -c, "+
+		`'until [ "$PROVISION_NODE" = node-02 ] || [ -e `+gate+` ]; do sleep 0.1; done'`+"]}}\n")
+	s.policy("{singleNode: true}")
+	s.dropDefaults("machineConfig") // they name the installer
+	edit(t, s.Fleet, "nodes/_defaults.yaml", before, "v1.13.9")
+	d := startDaemon(t, s.Fleet) // it finds the difference without a commit
+	d.until("the turn of the control plane", func() bool {
+		return slices.ContainsFunc(d.upgrade().Nodes, func(n web.UpgradeNode) bool { return n.Node == "node-01" })
+	})
+	reverted := d.generation()
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "v1.13.9", before)
+	d.until("the revert", func() bool { return d.generation() != reverted })
+	writeFile(t, gate, "")
+	d.until("the node that is ahead to be named", func() bool { return strings.Contains(d.upgrade().Waits, "node-02") })
+	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9"}, s.running()); diff != "" || len(s.cordoned()) > 0 {
+		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
+	}
+	s.provision("status").says(t, exitDone, "warning: the upgrade of prod waits", "node-02", "--downgrade")
+	s.command("--downgrade", "--yes").says(t, exitDone)
+	s.allRun(before)
+	d.until("the warning to end", func() bool { return d.upgrade().Waits == "" })
+}
+
+func (d *daemonProcess) generation() string {
+	d.t.Helper()
+	status, err := d.Inventory(d.t.Context())
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return status.Generation
+}
+
+// I17: a removal has the guards of an upgrade. Its drain is tried although a budget allows nothing before the cordon.
+func TestI17ARemovalPassesWindowsChecksAndHooksAndAnUpgradeCanFollow(t *testing.T) {
+	t.Parallel()
+	s, dir := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true}), t.TempDir()
+	log, sick := filepath.Join(dir, "log"), filepath.Join(dir, "sick")
+	s.policy(strings.NewReplacer("LOG", log, "SICK", sick).Replace(`
+  windows: [{cron: "0 0 29 2 *", duration: 1m}]
+  checks: [{name: storage, program: [test, '!', -e, SICK]}]
+  hooks: [{name: noout, around: node, before: {program: [sh, -c, 'echo set >>LOG']}, after: {program: [sh, -c, 'echo unset >>LOG']}}]`))
+	writeFile(t, sick, "")
+	s.remove("node-02", "--yes").says(t, exitRefused, "window-closed", "check-failed")
+	s.wantHarmed()
+	if err := os.Remove(sick); err != nil {
+		t.Fatal(err)
+	}
+	s.budgetUntilCordon("node-02")
+	s.remove("node-02", "--yes", "--outside-window").says(t, exitDone, "note (disruption-budget)", "check-passed")
+	if got := textOf(t, log); got != "set\nunset\n" {
+		t.Errorf("the hook wrote %q", got)
+	}
+	s.command("--to", after, "--single-node", "--outside-window", "--yes").says(t, exitDone, "1 upgraded")
+	if diff := cmp.Diff([]string{"removal node-02: done", "upgrade " + after + ": done"}, s.kinds()); diff != "" {
+		t.Errorf("history (-want +got):\n%s", diff)
+	}
+}
+
+// budgetUntilCordon gives a node a pod that may not go until the node is cordoned. Then its budget is deleted, as Longhorn
+// does (longhorn-manager, syncInstanceManagerPDB).
+func (s upgradeSite) budgetUntilCordon(node string) {
+	s.t.Helper()
+	api, labels := s.Kubernetes("prod"), map[string]string{"app": "storage"}
+	err := errors.Join(
+		api.AddPod(s.t.Context(), kubeapi.Pod{Name: "storage", Node: node, Owner: "ReplicaSet", OwnerName: "storage", Labels: labels}),
+		api.AddBudget(s.t.Context(), kubeapi.Budget{Name: "storage", Match: labels, MinAvailable: 1, Expected: 1, Healthy: 1, Desired: 1}),
+	)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	var operator sync.WaitGroup
+	s.t.Cleanup(operator.Wait)
+	see := func(obj any) {
+		if n, ok := obj.(*corev1.Node); ok && n.Spec.Unschedulable {
+			_ = api.Client.PolicyV1().PodDisruptionBudgets("default").Delete(s.t.Context(), "storage", metav1.DeleteOptions{}) // otherwise the drain fails
+		}
+	}
+	api.Watch(s.t.Context(), &operator, "nodes", &corev1.Node{}, cache.ResourceEventHandlerFuncs{AddFunc: see, UpdateFunc: func(_, obj any) { see(obj) }})
+}

@@ -1,0 +1,206 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// compareInterval is the longest time between two comparisons of a cluster with its inventory. Each one
+// logs in to the cluster's BMCs, so it is not short.
+const compareInterval = 15 * time.Minute
+
+// comparison is the last comparison of a cluster with its inventory.
+type comparison struct {
+	seen    string    // the generation, and how often the cluster had changed
+	next    time.Time // when it is repeated although nothing has changed
+	told    string    // what was last announced about it
+	working bool      // a goroutine compares or upgrades the cluster
+}
+
+// reconcile gives each cluster that needs it one goroutine. It compares the cluster with the newest
+// inventory if that is due, and then works on its requested upgrade, unless that waits.
+func (d *Daemon) reconcile(l *leading) {
+	settings, g := d.current()
+	own := d.ownClusters(g.Tree)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, name := range slices.Concat(own, slices.Collect(maps.Keys(d.requested))) {
+		if l.compared[name] == nil {
+			l.compared[name] = &comparison{}
+		}
+		c, r, seen := l.compared[name], d.requested[name], fmt.Sprint(g.ID, " ", d.changes[name])
+		if c.working || r != nil && r.working || d.activeUpgrade(name) != nil {
+			continue
+		}
+		compares := settings.AutoUpgrade && slices.Contains(own, name) && !d.isChanging(name) && (c.seen != seen || time.Now().After(c.next))
+		if !compares && !d.isDue(r) {
+			continue
+		}
+		if c.working = true; compares {
+			c.seen, c.next = seen, time.Now().Add(compareInterval)
+		}
+		l.jobs.Go(func() { d.reconcileCluster(l, name, c, compares) })
+	}
+}
+
+// isChanging reports whether nodes are installed or removed. The caller holds d.mu.
+func (d *Daemon) isChanging(name string) bool {
+	return d.runs[name] != nil || d.removals[name] != nil && d.removals[name].active()
+}
+
+// isDue reports whether a requested upgrade should be tried now. The caller holds d.mu.
+func (d *Daemon) isDue(r *requestedUpgrade) bool {
+	return r != nil && !r.working && (!r.Automatic || d.settings.AutoUpgrade) && !time.Now().Before(r.backoff.until)
+}
+
+func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compares bool) {
+	defer l.wake()
+	if compares {
+		err := surviving(func() error { return d.compare(l.ctx, name) })
+		if err != nil && l.ctx.Err() == nil && err.Error() != c.told {
+			d.announce(name, "", lifecycle.Held, "the cluster is not taken to its inventory", err)
+		}
+		if c.told = ""; err != nil {
+			c.told = err.Error()
+		}
+	}
+	d.mu.Lock()
+	r := d.requested[name]
+	due := d.isDue(r)
+	d.mu.Unlock()
+	if due {
+		if err := surviving(func() error { return d.continueUpgrade(l, r) }); err != nil && l.ctx.Err() == nil {
+			d.retryLater(r, err)
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c.working = false
+}
+
+// errDeclined means that a person does not want the upgrade that the inventory asks for.
+var errDeclined = errors.New("a person has stopped or abandoned its upgrade: begin one with `provision upgrade`, or change the versions in the inventory")
+
+// compare requests the next upgrade that a cluster needs, and withdraws one that it does not need any
+// more. It leaves alone the upgrade of a person, and one that has begun.
+func (d *Daemon) compare(ctx context.Context, name string) error {
+	_, g := d.current()
+	d.mu.Lock()
+	old := d.requested[name]
+	d.mu.Unlock()
+	if old != nil {
+		if request, _ := d.nextRequest(old); !old.Automatic || request.Continue {
+			return nil
+		}
+	}
+	marks, err := d.opts.Store.Marks()
+	if err != nil {
+		return err
+	}
+	next, found, err := d.nextDifference(ctx, cluster.Requests(g.Tree, name))
+	if found && marks[declinedMark(name)] == versionsOf(g.Tree, name) {
+		found, err = false, errDeclined
+	}
+	d.mu.Lock()
+	replaced := d.requested[name] != old
+	d.mu.Unlock()
+	switch {
+	case replaced || ctx.Err() != nil: // a person has asked for something meanwhile
+		return nil
+	case found && (old == nil || old.Request != next):
+		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true}, nil)
+	case found:
+		return nil
+	case old != nil && err == nil:
+		d.announce(name, "", lifecycle.Pending, "the upgrade that waited is not needed any more", nil)
+		return d.dropRequested(name)
+	}
+	return err
+}
+
+// nextDifference returns the first request whose plan has work to do. If all that differ are blocked, it
+// returns the first of them, which then says why.
+func (d *Daemon) nextDifference(ctx context.Context, requests []web.UpgradeRequest) (next web.UpgradeRequest, found bool, failure error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, r := range requests {
+		_, plan, err := d.planUpgrade(ctx, r)
+		switch {
+		case err != nil:
+			failure = errors.Join(failure, err)
+		case len(plan.Differing()) == 0:
+		case len(plan.Blocked()) == 0 && plan.Has(upgrade.ActionUpgrade):
+			return r, true, nil
+		case !found:
+			next, found = r, true
+		}
+	}
+	return next, found, failure
+}
+
+// declinedMark names the mark with the versions that a person did not want a cluster to be taken to.
+func declinedMark(cluster string) string { return "upgrade declined: " + cluster }
+
+// decline keeps the daemon from beginning an upgrade again, until the inventory names other versions.
+func (d *Daemon) decline(name string) error {
+	_, g := d.current()
+	if g.Tree == nil {
+		return nil
+	}
+	return d.opts.Store.SetMarks(map[string]string{declinedMark(name): versionsOf(g.Tree, name)})
+}
+
+// versionsOf returns a digest of the versions and schematics that occur in a cluster's inventory.
+func versionsOf(tree *inventory.Tree, name string) string {
+	var all []string
+	for _, n := range tree.Nodes {
+		if n.Cluster == name {
+			all = append(all, n.TalosVersion+" "+n.SchematicID+" "+n.KubernetesVersion)
+		}
+	}
+	slices.Sort(all)
+	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(all), "\n")))
+	return hex.EncodeToString(sum[:8])
+}
+
+// ownClusters names the clusters that this controller upgrades. If a cluster has nodes in several
+// sites, the site of its first node decides.
+func (d *Daemon) ownClusters(tree *inventory.Tree) []string {
+	first := map[string]*inventory.Node{}
+	for i := range tree.Nodes {
+		if n := &tree.Nodes[i]; first[n.Cluster] == nil || n.Name < first[n.Cluster].Name {
+			first[n.Cluster] = n
+		}
+	}
+	maps.DeleteFunc(first, func(_ string, n *inventory.Node) bool {
+		return d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site
+	})
+	return slices.Sorted(maps.Keys(first))
+}
+
+// blockedUpgrades returns why each cluster's requested upgrade cannot go on. A closed window does not count.
+func (d *Daemon) blockedUpgrades() map[string]string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	blocked := map[string]string{}
+	for name, r := range d.requested {
+		if r.waits != "" && r.waits != waitsForWindow && d.activeUpgrade(name) == nil {
+			blocked[name] = r.waits
+		}
+	}
+	return blocked
+}

@@ -1,0 +1,115 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+)
+
+// Change is a kind of rollout. It says what is done to the nodes, and the loop in rollout.go decides when. A kind cannot
+// forget a guard, because it calls none (I17).
+type Change interface {
+	// Plan compares a survey with what should be. It returns the plan for people, and the tasks that are left, in their
+	// order. It changes nothing, and may be called by several goroutines.
+	Plan(ctx context.Context, s Survey) (Plan, []Task, error)
+	// Apply changes a node. It must do no harm to repeat it.
+	Apply(ctx context.Context, w *Work) error
+	// Verify waits until the node reports the change.
+	Verify(ctx context.Context, w *Work) error
+}
+
+// Task is one turn of one node.
+type Task struct {
+	// Record is the first record of the turn. Its Message says what the turn does.
+	Record Record
+	// Group is the same for tasks that may run at the same time. A task without a group runs alone.
+	Group string
+	// Chassis is as in Member. Two tasks of one chassis never run at the same time.
+	Chassis string
+	// Pulls are ordered before the first task of the plan begins.
+	Pulls []Pull
+	// Dead is true if the machine does no work. Windows, checks and hooks protect work, so they do not delay the task.
+	Dead bool
+}
+
+// Disruption is what a task means for the work of its node.
+type Disruption string
+
+// The disruptions. The records of the first releases have none, and are those of a reboot.
+const (
+	DisruptionReboot  Disruption = ""        // the node is drained, rebooted and uncordoned
+	DisruptionNone    Disruption = "none"    // the node keeps its pods
+	DisruptionRemoval Disruption = "removal" // the node is drained, and does not come back
+)
+
+// Work is a task in progress.
+type Work struct {
+	n *node
+	// next replaces the transition that usually follows Apply.
+	next *transition
+}
+
+// Record returns the record of the node.
+func (w *Work) Record() Record { return w.n.record }
+
+// Step stores and publishes what is done next.
+func (w *Work) Step(ctx context.Context, message string) error {
+	return w.n.enterStep(ctx, lifecycle.Step(w.n.record.Step), message, nil)
+}
+
+// kind has the words for a kind of rollout.
+type kind struct {
+	name string
+	// reason is written to the Node object with the cordon.
+	reason func(Record) string
+	// done describes a finished task.
+	done func(Record) string
+}
+
+var kinds = map[Software]kind{
+	SoftwareTalos: {
+		name:   "Talos",
+		reason: func(r Record) string { return "upgrading to " + r.Target.String() },
+		done:   func(r Record) string { return fmt.Sprintf("upgraded from %s to %s", r.From, r.Target) },
+	},
+	SoftwareKubernetes: {
+		name:   "Kubernetes",
+		reason: func(r Record) string { return "upgrading to Kubernetes " + r.Target.String() },
+		done:   func(r Record) string { return fmt.Sprintf("upgraded from Kubernetes %s to %s", r.From, r.Target) },
+	},
+	SoftwareReboot: {
+		name:   "reboot",
+		reason: func(Record) string { return "rebooting" },
+		done:   func(Record) string { return "rebooted" },
+	},
+	SoftwareRemoval: {
+		name:   "removal",
+		reason: func(Record) string { return "it leaves the cluster" },
+		done:   func(Record) string { return "has left the cluster" },
+	},
+}
+
+// change returns the kind of the run. A newer program may have stored a run of a kind that this one does not know.
+func (r *Runner) change() (Change, error) {
+	_, known := kinds[r.o.Software]
+	switch {
+	case known && r.o.Change != nil:
+		return r.o.Change, nil
+	case r.o.Software == SoftwareTalos:
+		return talosUpgrade{r}, nil
+	case r.o.Software == SoftwareReboot:
+		return rollingReboot{r}, nil
+	}
+	return nil, fmt.Errorf("this program cannot carry out a rollout of the kind %q: continue it with the program that began it, or end it with --abandon", string(r.o.Software))
+}
+
+// GroupOf returns the group of a node's task. Only workers with the same label may share a stage, such as a stop.
+// Canaries and control planes run alone.
+func (r *Runner) GroupOf(m Machine, stage string) string {
+	if m.Running.Role != Worker || slices.Contains(r.o.Canary, m.Name) {
+		return ""
+	}
+	return stage + " " + m.Labels[r.o.OrderLabel]
+}

@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// removalChange is a removal as a kind of rollout. It has one task, for which the loop cordons and drains.
+type removalChange struct {
+	r *Removal
+	// planned is what the last plan has observed. done is true after the last step.
+	planned situation
+	done    bool
+}
+
+// Plan refuses at once, because the person who waits for a removal can do more about a finding than a gate.
+func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Plan, []upgrade.Task, error) {
+	r, empty := c.r, upgrade.Plan{Cluster: c.r.node.Cluster, Software: upgrade.SoftwareRemoval}
+	if c.done {
+		return empty, nil, nil
+	}
+	plan, err := r.Plan(ctx)
+	if err == nil {
+		err = r.u.noteInstalled(r.id)
+	}
+	if err != nil {
+		return empty, nil, err
+	}
+	if refused := plan.Refused(); len(refused) > 0 {
+		return empty, nil, Refused("refused, and nothing was touched: " + Codes(refused))
+	}
+	s := plan.observed
+	c.planned = s
+	record := upgrade.Record{
+		Cluster: r.node.Cluster, Node: r.node.Name, Run: r.id, Host: s.Host, Role: s.Running.Role, State: upgrade.Pending,
+		Disruption: upgrade.DisruptionRemoval, Message: plan.Steps[0],
+	}
+	if s.drains() {
+		record.KubernetesName = s.object.Name
+	}
+	if s.Etcd.Member == observation.Yes {
+		record.Role = upgrade.ControlPlane
+	}
+	return empty, []upgrade.Task{{Record: record, Dead: !s.works()}}, nil
+}
+
+// Apply takes the steps after the drain. Each one asks the preflight for its own permit.
+func (c *removalChange) Apply(ctx context.Context, w *upgrade.Work) error {
+	for _, step := range c.r.steps(c.planned) {
+		if step.do == nil {
+			continue
+		}
+		if err := w.Step(ctx, step.what); err != nil {
+			return err
+		}
+		if err := step.do(ctx, c.planned); err != nil {
+			c.r.failure = fmt.Errorf("%s: %s: %w", c.r.node.Name, step.what, err)
+			return upgrade.Failure(upgrade.VerdictRemoval, "%s: %w", step.what, err)
+		}
+	}
+	c.done = true
+	return nil
+}
+
+// Verify has nothing to add, because each step waits for its effect.
+func (*removalChange) Verify(context.Context, *upgrade.Work) error { return nil }
+
+// rollout returns the options with which the loop carries out the removal.
+func (r *Removal) rollout(ctx context.Context) (upgrade.Options, error) {
+	o := r.options
+	o.Software, o.Change, o.NoHealth, o.RunID = upgrade.SoftwareRemoval, &removalChange{r: r}, true, r.id
+	o.Store, o.Members = removalStore{runStore{r.u}, r}, r.member
+	o.Publish = func(e store.Event) { r.u.Publish(r.own(e)) }
+	run, found, err := o.Store.Run(ctx, o.Cluster)
+	o.Continue = found && run.Finished.IsZero()
+	return o, err
+}
+
+// member returns the one node that the loop looks at. The hold that the removal itself sets does not stop it.
+func (r *Removal) member(ctx context.Context) ([]upgrade.Member, error) {
+	members, err := r.u.listMembers(ctx)
+	if err != nil || r.Dead {
+		return nil, err
+	}
+	machine, err := machines.At(r.u.State, r.node)
+	removed := machine.Hold != nil && machine.Hold.Removed
+	return slices.DeleteFunc(members, func(m upgrade.Member) bool { return m.Name != r.node.Name || removed }), err
+}
+
+// own gives an event of the loop the ID and the remedy of this removal.
+func (r *Removal) own(e store.Event) store.Event {
+	if e.Run = r.id; e.Hint != "" {
+		e.Hint = "when that is fixed, run `provision remove " + r.node.Name + " --cluster " + r.node.Cluster + "` again"
+	}
+	return e
+}
+
+// ended returns the error of a removal from that of its rollout.
+func (r *Removal) ended(result upgrade.Result, err error) error {
+	if cause := context.Cause(r.u.ctx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
+		return fmt.Errorf("%s: %w", r.node.Name, cause)
+	}
+	switch {
+	case !errors.Is(err, upgrade.ErrFailed):
+		return err
+	case r.failure != nil:
+		return r.failure
+	}
+	n := result.Nodes[0]
+	return fmt.Errorf("%s: %s; nothing else was done to it: run this again, or keep the node with `kubectl uncordon %s`", n.Node, n.Error, cmp.Or(n.KubernetesName, n.Node))
+}
+
+// removalStore keeps a removal apart from the upgrade of its cluster. Node and cluster show which steps are left, so
+// only the run is stored, and only while it owes the step "after" of a hook.
+type removalStore struct {
+	runStore
+	r *Removal
+}
+
+func removalMark(cluster string) string { return "removal in " + cluster }
+
+func (s removalStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
+	marks, err := s.u.State.Marks()
+	if text := marks[removalMark(cluster)]; err == nil && text != "" {
+		return run, true, json.Unmarshal([]byte(text), &run)
+	}
+	return run, false, err
+}
+
+func (s removalStore) SaveRun(_ context.Context, run upgrade.Run) (err error) {
+	var text []byte
+	if run.Snapshot = ""; len(run.Begun) > 0 {
+		if text, err = json.Marshal(run); err != nil {
+			return err
+		}
+	}
+	return s.u.State.SetMarks(map[string]string{removalMark(run.Cluster): string(text)})
+}
+
+func (removalStore) Records(context.Context, string, string) ([]upgrade.Record, error) {
+	return nil, nil
+}
+
+func (s removalStore) Tell(_ context.Context, event store.Event) error {
+	return s.u.State.Tell(s.r.own(event))
+}
+
+func (s removalStore) Record(ctx context.Context, _ upgrade.Record, event store.Event) error {
+	return s.Tell(ctx, event)
+}

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Requests returns the upgrades that together take a cluster to its inventory: one for each version of Talos, and one for
+// Kubernetes. Their plans show whether anything differs.
+func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
+	byVersion, all, kubernetes := map[string][]string{}, 0, false
+	for _, n := range tree.Nodes {
+		if n.Cluster == cluster {
+			byVersion[n.TalosVersion], all = append(byVersion[n.TalosVersion], n.Name), all+1
+			kubernetes = kubernetes || n.KubernetesVersion != ""
+		}
+	}
+	delete(byVersion, "")
+	requests := make([]web.UpgradeRequest, 0, len(byVersion)+1)
+	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
+		r := web.UpgradeRequest{Cluster: cluster, Stops: true}
+		if names := byVersion[version]; len(names) < all {
+			r.Nodes = strings.Join(names, ",")
+		}
+		requests = append(requests, r)
+	}
+	if kubernetes {
+		// Nobody reads the plan of these upgrades, so they delete nothing unless the cluster's section says so.
+		manifests := cmp.Or(string(tree.Policy(cluster).Manifests), string(components.ManifestsApply))
+		requests = append(requests, web.UpgradeRequest{Cluster: cluster, Stops: true, ToKubernetes: web.FromInventory, Manifests: manifests})
+	}
+	return requests
+}
+
+// Follow makes the upgrade ask newest for what is wanted, instead of the folder that it was made from. If always is true,
+// it also does so for a stored run that does not say where its target came from.
+func (u *Upgrade) Follow(newest func() *inventory.Tree, always bool) {
+	u.newest, u.follows = newest, always
+}
+
+// wanted returns an error if the newest inventory no longer names the target for a node (I17).
+func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
+	nodes := u.listed() // listMembers has just read them again
+	if u.newest != nil {
+		nodes = u.newest().Nodes
+	}
+	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Cluster == r.Cluster && n.Name == r.Node })
+	if i < 0 {
+		return fmt.Errorf("the inventory no longer has the node %s", r.Node)
+	}
+	text, schematic := nodes[i].TalosVersion, nodes[i].SchematicID
+	if u.software == upgrade.SoftwareKubernetes {
+		text, schematic = nodes[i].KubernetesVersion, ""
+	}
+	if version, err := upgrade.ParseVersion(text); err != nil || version != u.target {
+		return fmt.Errorf("the inventory names %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
+	}
+	if schematic != "" && schematic != r.Schematic {
+		return fmt.Errorf("the inventory names another schematic for %s", r.Node)
+	}
+	return nil
+}

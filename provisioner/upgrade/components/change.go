@@ -1,0 +1,95 @@
+package components
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// change is the upgrade of Kubernetes as a kind of rollout. A task upgrades one component of one node to the next stop.
+// The next task always follows from what the nodes run, so nothing else has to be stored.
+type change struct{ r *Runner }
+
+// Plan asks the nodes for their components.
+func (c change) Plan(ctx context.Context, seen upgrade.Survey) (upgrade.Plan, []upgrade.Task, error) {
+	s, err := c.r.withComponents(ctx, seen)
+	if err != nil {
+		return upgrade.Plan{}, nil, err
+	}
+	p := c.r.plan(s)
+	return p.Plan, p.tasks, nil
+}
+
+// Apply names the new image in the machine config of the node, or applies the manifests.
+func (c change) Apply(ctx context.Context, w *upgrade.Work) error {
+	n := node{c.r, w.Record()}
+	if n.component() == bootstrapManifests {
+		return n.applyManifests(ctx, w)
+	}
+	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
+		specs, err := n.r.o.Nodes.Components(ctx, n.record.Host)
+		if err != nil {
+			return err
+		}
+		old := specs[n.component()].Image
+		image := imageOf(old, n.record.Target)
+		if image == old {
+			return nil
+		}
+		err = n.r.o.Nodes.SetComponent(ctx, n.record.Host, n.component(), image)
+		if errors.Is(err, talos.ErrConfigRefused) || errors.Is(err, talos.ErrNotConfirmed) {
+			return permanent{err}
+		}
+		return err
+	})
+}
+
+// node is the node of a task.
+type node struct {
+	r      *Runner
+	record upgrade.Record
+}
+
+func (n node) component() talos.Component { return talos.Component(n.record.Component) }
+
+// target names the component and its new version for people.
+func (n node) target() string {
+	if n.component() == bootstrapManifests {
+		return "the bootstrap manifests"
+	}
+	return fmt.Sprintf("%s %s", n.component(), n.record.Target)
+}
+
+// permanent is an error that a second try cannot change.
+type permanent struct{ error }
+
+func (p permanent) Unwrap() error { return p.error }
+
+// retry calls do until it succeeds, at most for the time that a node has to become ready. The API server may have just
+// restarted.
+func (n node) retry(ctx context.Context, verdict upgrade.Verdict, do func(context.Context) error) error {
+	deadline := time.Now().Add(n.r.o.Timeouts.Verify)
+	for {
+		err := func() error {
+			ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+			defer cancel()
+			return do(ctx)
+		}()
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case time.Now().After(deadline) || errors.As(err, new(permanent)):
+			return upgrade.Failure(verdict, "%s: %w", n.target(), err)
+		}
+		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package components
+
+import (
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// Manifests says what an upgrade does with the objects that Talos keeps in Kubernetes.
+type Manifests string
+
+// The ways to treat the manifests. Empty means ManifestsPrune, as for talosctl.
+const (
+	ManifestsPrune Manifests = "prune" // update them, and delete those that Talos does not make any more
+	ManifestsApply Manifests = "apply" // update them, and delete nothing
+	ManifestsSkip  Manifests = "skip"  // leave them as they are
+)
+
+// ManifestSyncer is an API that can rehearse the manifests, and apply them without deleting any.
+type ManifestSyncer interface {
+	SyncManifests(ctx context.Context, objects []map[string]any, o kubernetes.SyncOptions, tell func(string)) error
+}
+
+// syncManifests applies the manifests of a control plane, and returns a line for each object that changes or goes.
+func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (lines []string, err error) {
+	objects, err := r.o.Nodes.Manifests(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	tell := func(line string) { lines = append(lines, line) }
+	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply}
+	if syncer, ok := r.o.API.(ManifestSyncer); ok {
+		err = syncer.SyncManifests(ctx, objects, o, tell)
+	} else if o == (kubernetes.SyncOptions{}) {
+		err = r.o.API.ApplyManifests(ctx, objects, tell)
+	}
+	return lines, err
+}
+
+// applyManifests publishes an event for each object that it changes or deletes.
+func (n node) applyManifests(ctx context.Context, w *upgrade.Work) error {
+	var done []string
+	err := n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
+		lines, err := n.r.syncManifests(ctx, n.record.Host, false)
+		done = append(done, slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(done, line) })...)
+		return err
+	})
+	for _, line := range done {
+		if err := w.Step(ctx, line); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// manifestFindings names the objects that differ from the manifests of today. The new version changes kube-proxy as well.
+func (r *Runner) manifestFindings(ctx context.Context, p upgrade.Plan) []upgrade.Finding {
+	name := manifestNode(p)
+	if name == "" || r.o.Manifests == ManifestsSkip {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
+	defer cancel()
+	lines, err := r.syncManifests(ctx, p.Nodes[slices.IndexFunc(p.Nodes, func(n upgrade.PlanNode) bool { return n.Node == name })].Host, true)
+	if err != nil {
+		lines = append(lines, "it is not known which other objects will change: "+err.Error())
+	}
+	found := make([]upgrade.Finding, 0, len(lines))
+	for _, line := range lines {
+		found = append(found, upgrade.Find(upgrade.CodeManifest, "", "%s", line))
+	}
+	return found
+}

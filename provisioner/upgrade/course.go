@@ -1,0 +1,107 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+)
+
+// courses are the state machines of a task. Each state has a handler, except those in which a node ends.
+var courses = map[Disruption]map[State]handler{
+	DisruptionReboot: {
+		Gated:      guarded(cordon),
+		Cordoned:   guarded(drain),
+		Drained:    guarded(apply(Upgrading, "it is ready for its reboot")),
+		Upgrading:  guarded(orderReboot),
+		Rebooting:  awaitReboot,
+		Verifying:  verifyReboot,
+		Uncordoned: finish,
+	},
+	DisruptionNone: {
+		Gated:     awaitEtcd,
+		Upgrading: guarded(apply(Verifying, "waits until it reports the change")),
+		Verifying: verifyInPlace,
+	},
+	DisruptionRemoval: {
+		Gated:    guarded(cordon),
+		Cordoned: guarded(drain),
+		Drained:  guarded(leave),
+	},
+}
+
+// apply returns a handler that lets the kind change the node, and then goes to a state.
+func apply(then State, message string) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		w := &Work{n: n, next: &transition{State: then, Step: lifecycle.Step(n.record.Component), Message: message}}
+		err := n.r.kind.Apply(ctx, w)
+		return *w.next, err
+	}
+}
+
+// awaitEtcd lets a task without a reboot begin. A control plane is only changed while every member of etcd is healthy.
+func awaitEtcd(ctx context.Context, n *node) (transition, error) {
+	if n.record.Role == ControlPlane {
+		found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
+			_, found, err := n.r.surveyEtcdNow(ctx)
+			return withoutTwoMembers(found), false, err
+		})
+		if err == nil && len(found) > 0 {
+			err = Failure(VerdictUnfit, "etcd is not healthy: %s", textOf(found))
+		}
+		if err != nil {
+			return transition{}, err
+		}
+	}
+	return guarded(func(context.Context, *node) (transition, error) {
+		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: "installs " + n.record.part()}, nil
+	})(ctx, n)
+}
+
+// withoutTwoMembers is for changes that take no node down. They are safe with two members of etcd.
+func withoutTwoMembers(found []Finding) []Finding {
+	return slices.DeleteFunc(found, func(f Finding) bool { return f.Code == CodeEtcdTwo })
+}
+
+// verifyInPlace ends a task without a reboot.
+func verifyInPlace(ctx context.Context, n *node) (transition, error) {
+	if err := n.r.kind.Verify(ctx, &Work{n: n}); err != nil {
+		return transition{}, err
+	}
+	return finish(ctx, n)
+}
+
+// leave ends the task of a node that does not come back. No check follows, because the cluster has lost a node on purpose.
+func leave(ctx context.Context, n *node) (transition, error) {
+	w := &Work{n: n}
+	for _, do := range []func(context.Context, *Work) error{n.r.kind.Apply, n.r.kind.Verify} {
+		if err := do(ctx, w); err != nil {
+			return transition{}, err
+		}
+	}
+	_, err := n.r.runAfterHooks(ctx, n.record.Node)
+	n.over = err == nil
+	return transition{State: Pending, Message: kinds[n.r.o.Software].done(n.record), Change: func(r *Record) { r.Cordoned = false }}, err
+}
+
+// finish ends the hooks around the node, and waits until the cluster is healthy with it.
+func finish(ctx context.Context, n *node) (transition, error) {
+	if _, err := n.r.runAfterHooks(ctx, n.record.Node); err != nil {
+		return transition{}, err
+	}
+	if err := n.r.awaitHealthy(ctx, n.record.Node); err != nil {
+		return transition{}, err
+	}
+	if err := n.checkAfter(ctx); err != nil {
+		return transition{}, err
+	}
+	if n.over = true; n.record.More {
+		return transition{State: Gated, Message: "runs " + n.record.part()}, nil
+	}
+	return n.upgraded(), nil
+}
+
+// upgraded returns the transition that ends the work on a node, at least until the next stop.
+func (n *node) upgraded() transition {
+	return transition{State: Upgraded, Message: kinds[n.r.o.Software].done(n.record), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
+}

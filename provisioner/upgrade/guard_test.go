@@ -1,0 +1,254 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
+)
+
+// kind is a kind of rollout in the model. done says whether a node has its change, exactly once.
+type kind struct {
+	name   string
+	runner func(w *world, o upgrade.Options) (*upgrade.Runner, error)
+	done   func(b *box) bool
+}
+
+// rolloutKinds get every test in this file. A new kind adds a row.
+var rolloutKinds = []kind{
+	{"Talos", func(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }},
+	{"Kubernetes", kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }},
+	{"reboot", rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }},
+	{"removal", removalRunner, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }},
+}
+
+func kubernetesRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
+	o.Target = version(w.t, newKubernetes)
+	r, err := components.New(components.Options{Options: o, Nodes: parts{w}, API: parts{w}})
+	if err != nil {
+		return nil, err
+	}
+	return r.Runner, nil
+}
+
+func rebootRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
+	o.Software, o.Target, w.onlyReboots = upgrade.SoftwareReboot, upgrade.Version{}, true
+	return upgrade.New(o)
+}
+
+func removalRunner(w *world, o upgrade.Options) (r *upgrade.Runner, err error) {
+	o.Software, o.Target, o.Change = upgrade.SoftwareRemoval, upgrade.Version{}, leaving{w, func() *upgrade.Runner { return r }}
+	r, err = upgrade.New(o)
+	return r, err
+}
+
+// trial is one rollout in which something happens at one step.
+type trial struct {
+	*world
+	o      upgrade.Options
+	wanted error
+	// turn counts the tasks that have begun. current is the record of the last one.
+	turn    int
+	current upgrade.Record
+	// late are the changes after the trouble began, and whether each belongs to the task of that time.
+	late []lateChange
+}
+
+type lateChange struct {
+	call     string
+	sameTask bool
+}
+
+// trouble is something that a guard must notice. It begins at a step, and ends before the run is continued.
+type trouble struct {
+	name       string
+	begin, end func(*trial)
+	// allows says whether the task that had begun may still make a call, by its record at that time. No other task may.
+	allows func(at upgrade.Record, call string) bool
+}
+
+func untouched(r upgrade.Record) bool { return r.State == upgrade.Gated && r.Step == "" }
+
+func always(upgrade.Record, string) bool { return true }
+
+func holdAll(text string) func(*trial) {
+	return func(t *trial) {
+		for _, b := range t.boxes {
+			b.Held = text
+		}
+	}
+}
+
+func window(cron string) func(*trial) {
+	return func(t *trial) {
+		w := &t.o.Windows[0] // the runner shares the array
+		if err := errors.Join(w.Cron.UnmarshalText([]byte(cron)), w.Duration.UnmarshalText([]byte("1h"))); err != nil {
+			t.t.Fatal(err)
+		}
+	}
+}
+
+func breakHooks(times int) func(*trial) {
+	return func(t *trial) {
+		for name := range t.boxes {
+			t.habits.broken["before noout "+name] = times
+		}
+	}
+}
+
+func loseMember(t *trial) {
+	lost := t.boxes["cp-3"]
+	if t.current.Node == "cp-3" {
+		lost = t.boxes["cp-2"]
+	}
+	lost.away = true
+}
+
+func findMembers(t *trial) { t.boxes["cp-2"].away, t.boxes["cp-3"].away = false, false }
+
+var troubles = []trouble{
+	{"a hold", holdAll("mei holds it"), holdAll(""), func(upgrade.Record, string) bool { return false }},
+	{"a closed window", window("0 0 1 7 *"), window("* * * * *"), func(at upgrade.Record, _ string) bool { return !untouched(at) }},
+	{"a failing check", func(t *trial) { t.habits.sick = func([]string) bool { return true } }, func(t *trial) { t.habits.sick = nil }, always},
+	{"a failing hook", breakHooks(1000), breakHooks(0), always},
+	{"a lost etcd member", loseMember, findMembers, func(at upgrade.Record, _ string) bool {
+		return at.Disruption != upgrade.DisruptionNone || at.Role != upgrade.ControlPlane || !untouched(at) // takenDown judges the reboots
+	}},
+	{"a revert", func(t *trial) { t.wanted = errors.New("reverted") }, func(t *trial) { t.wanted = nil }, func(at upgrade.Record, _ string) bool {
+		return at.State == upgrade.Upgrading || at.State == upgrade.Rebooting
+	}},
+	{"a kill", func(t *trial) { t.killAt = t.calls + 1 }, func(*trial) {}, always},
+}
+
+// changes are the calls that change a node.
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "Remove"}
+
+// I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
+func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
+	t.Parallel()
+	for _, k := range rolloutKinds {
+		for i, tr := range troubles {
+			t.Run(k.name+"/"+tr.name, func(t *testing.T) {
+				t.Parallel()
+				first, stride := i%5, 5
+				if os.Getenv("CHAOS_SEEDS") == "all" || k.name == "removal" {
+					first, stride = 0, 1
+				}
+				for step, reached := first, true; reached && !t.Failed(); step += stride {
+					synctest.Test(t, func(t *testing.T) { reached = try(t, k, tr, step) })
+				}
+			})
+		}
+	}
+}
+
+// try lets a trouble begin at a step, and reports whether the rollout has that many steps.
+func try(t *testing.T, k kind, tr trouble, step int) (reached bool) {
+	t.Helper()
+	r := &trial{world: newWorld(t, 3, 1, "v1.13.4")}
+	r.o = r.options("v1.13.9")
+	r.o.Windows, r.o.Wanted = make(maintenance.Windows, 1), func(context.Context, upgrade.Record) error { return r.wanted }
+	window("* * * * *")(r)
+	r.withHabits(&r.o)
+	var at upgrade.Record
+	r.watch(tr, func() bool {
+		if step--; step != -1 {
+			return false
+		}
+		reached, at = true, r.current
+		tr.begin(r)
+		return true
+	})
+	err := r.roll(k)
+	where := fmt.Sprintf("after %s %s %s %q", at.Node, at.Component, at.State, at.Step)
+	for _, c := range r.late {
+		if !c.sameTask || !tr.allows(at, c.call) {
+			t.Errorf("%s: %s was called; the run ended with %v", where, c.call, err)
+		}
+	}
+	if left := r.habits.left(); len(left) > 0 && !errors.Is(err, errKilled) {
+		t.Errorf("%s: the hooks %q are not undone", where, left)
+	}
+	if errors.Is(err, upgrade.ErrWithdrawn) && (r.run.ID != "" && r.run.Finished.IsZero() || r.cordons() > 0) {
+		t.Errorf("%s: a withdrawn run is left unfinished, or has left a cordon: %+v", where, r.run)
+	}
+	tr.end(r)
+	r.onCall, r.onRecord = nil, nil
+	r.finish(k, where, err)
+	return reached
+}
+
+// watch calls atStep at each step, until it reports that the trouble has begun. From then on it notes the changes.
+func (r *trial) watch(tr trouble, atStep func() bool) {
+	troubled := -1
+	step := func() {
+		if atStep() {
+			troubled = r.turn
+		}
+	}
+	r.onRecord = func(record upgrade.Record) {
+		if r.current = record; strings.HasPrefix(record.Message, "its turn") {
+			r.turn++
+		}
+		// These steps are stored between the last look of a guard and the call, which no guard can close.
+		if record.Step != "cordoning" && record.Step != "installing" && (record.Step != "ordering" || tr.name != "a lost etcd member") {
+			step()
+		}
+	}
+	r.onCall = func(name, _ string) {
+		if troubled >= 0 && slices.Contains(changes, name) && r.current.State != upgrade.Failed { // a failure is written to the cordon
+			r.late = append(r.late, lateChange{name, r.turn == troubled})
+		}
+		if name == "before" {
+			step()
+		}
+	}
+}
+
+func (r *trial) roll(k kind) error {
+	_, err := r.carryOut(func() (*upgrade.Runner, error) { return k.runner(r.world, r.o) })
+	return err
+}
+
+// finish continues a run that has stopped, or begins another one, and checks the end.
+func (r *trial) finish(k kind, where string, stopped error) {
+	r.t.Helper()
+	r.o.Continue = r.run.ID != "" && r.run.Finished.IsZero()
+	if !r.o.Continue && stopped != nil && k.name == "reboot" { // another run is for the nodes that are left
+		for name, b := range r.boxes {
+			if k.done(b) {
+				r.o.Exclude = append(r.o.Exclude, name)
+			}
+		}
+	}
+	if r.o.RunID = "run-2"; stopped != nil {
+		if err := r.roll(k); err != nil {
+			r.t.Errorf("%s: the run stopped with %v, and the next one with %v", where, stopped, err)
+		}
+	}
+	for name, b := range r.boxes {
+		if !k.done(b) {
+			r.t.Errorf("%s: %s runs %s after %d boots, with the new %v", where, name, b.version, b.boot, b.replaced)
+		}
+	}
+	if r.cordons() > 0 || len(r.habits.left()) > 0 || len(r.unsound) > 0 {
+		r.t.Errorf("%s: %d cordons and the hooks %q are left; %q", where, r.cordons(), r.habits.left(), r.unsound)
+	}
+}
+
+func (w *world) cordons() (count int) {
+	for _, b := range w.boxes {
+		if b.k.Unschedulable {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,53 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+)
+
+// talosUpgrade installs another version or schematic of Talos.
+type talosUpgrade struct{ r *Runner }
+
+// Plan returns a task for each node on the way to the first stop. The nodes pull the installers of all stops in advance.
+// If a tag or a schematic does not exist, the run then ends before a node is touched.
+func (k talosUpgrade) Plan(_ context.Context, s Survey) (Plan, []Task, error) {
+	plan := MakePlan(k.r.o, s)
+	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
+		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()
+	})
+	if len(tasks) == 0 {
+		return plan, nil, nil
+	}
+	for _, p := range plan.with(ActionUpgrade) {
+		for _, image := range p.images(k.r.o.Registry) {
+			tasks[0].Pulls = append(tasks[0].Pulls, Pull{p.Node, p.Host, image, k.r.o.Talos.Pull})
+		}
+	}
+	return plan, tasks, nil
+}
+
+// Apply chooses the next state itself, because a node with the legacy API reboots without a further order.
+func (talosUpgrade) Apply(ctx context.Context, w *Work) (err error) {
+	*w.next, err = install(ctx, w.n)
+	return err
+}
+
+// Verify has nothing to add: after each reboot, the loop compares version and schematic with the record.
+func (talosUpgrade) Verify(context.Context, *Work) error { return nil }
+
+// rebootTasks returns a task for each node that has a place in the order of a plan. complete adds to each record.
+func (r *Runner) rebootTasks(plan Plan, complete func(PlanNode, *Record)) []Task {
+	names := slices.Concat(plan.batches...)
+	tasks := make([]Task, 0, len(names))
+	for _, name := range names {
+		p, _ := plan.node(name)
+		record := r.NewRecord(p.machine)
+		record.From, record.Target, record.Schematic = p.Version, p.next(), p.TargetSchematic
+		if r.o.NoDrain || len(plan.Nodes) == 1 { // with only one node, there is no other node for its pods
+			record.KubernetesName = ""
+		}
+		complete(p, &record)
+		tasks = append(tasks, Task{Record: record, Group: r.GroupOf(p.machine, r.o.stage(p.next()).String()), Chassis: p.machine.Chassis})
+	}
+	return tasks
+}

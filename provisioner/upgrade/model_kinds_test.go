@@ -1,0 +1,111 @@
+package upgrade_test
+
+import (
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+const oldKubernetes, newKubernetes = "v1.34.1", "v1.35.2"
+
+// parts is the model's Talos and Kubernetes for package components. A component runs at once in the version that its
+// machine config names.
+type parts struct{ *world }
+
+func (b *box) components() map[talos.Component]talos.ComponentSpec {
+	all := []talos.Component{talos.Kubelet}
+	if b.role == upgrade.ControlPlane {
+		all = append(all, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy)
+	}
+	specs := map[talos.Component]talos.ComponentSpec{}
+	for _, c := range all {
+		specs[c] = talos.ComponentSpec{Image: "registry.example/" + string(c) + ":" + oldKubernetes}
+		if slices.Contains(b.replaced, c) {
+			specs[c] = talos.ComponentSpec{Image: "registry.example/" + string(c) + ":" + newKubernetes}
+		}
+	}
+	return specs
+}
+
+func (p parts) Components(ctx context.Context, host string) (specs map[talos.Component]talos.ComponentSpec, err error) {
+	err = p.node(ctx, "Components", host, func(b *box) error {
+		specs = b.components()
+		return nil
+	})
+	return specs, err
+}
+
+func (p parts) SetComponent(ctx context.Context, host string, c talos.Component, image string) error {
+	return p.node(ctx, "SetComponent", host, func(b *box) error {
+		if !p.habits.guards(b.Name) {
+			p.blame("%s is changed without the hooks around it", b.Name)
+		}
+		if b.replaced = append(b.replaced, c); c == talos.Kubelet {
+			b.k.Kubelet = talos.ImageVersion(image)
+		}
+		return nil
+	})
+}
+
+func (p parts) PullComponent(ctx context.Context, host string, _ talos.Component, _ string, _ func(string)) error {
+	return p.node(ctx, "Pull", host, func(*box) error { return nil })
+}
+
+func (parts) Manifests(context.Context, string) ([]map[string]any, error) { return nil, nil }
+
+func (p parts) StaticPods(ctx context.Context, node string) (pods map[string]kubernetes.StaticPod, err error) {
+	err = p.do(ctx, "StaticPods", node, func() error {
+		pods = map[string]kubernetes.StaticPod{}
+		for c, spec := range (kube(p)).box(node).components() {
+			pods[string(c)] = kubernetes.StaticPod{Image: spec.Image, Ready: true}
+		}
+		return nil
+	})
+	return pods, err
+}
+
+func (parts) Deprecated(context.Context) ([]kubernetes.DeprecatedKind, error) { return nil, nil }
+
+func (p parts) ApplyManifests(ctx context.Context, _ []map[string]any, tell func(string)) error {
+	return p.do(ctx, "ApplyManifests", "", func() error {
+		tell("DaemonSet kube-proxy is brought up to date")
+		p.manifests++
+		return nil
+	})
+}
+
+func (parts) RolledOut(context.Context, []map[string]any) error { return nil }
+
+// leaving removes the worker w-1. It stands for the removal of package cluster, whose steps need a state and a BMC.
+type leaving struct {
+	*world
+	runner func() *upgrade.Runner
+}
+
+func (l leaving) Plan(_ context.Context, s upgrade.Survey) (upgrade.Plan, []upgrade.Task, error) {
+	i := slices.IndexFunc(s.Machines, func(m upgrade.Machine) bool { return m.Name == "w-1" })
+	if i < 0 {
+		return upgrade.Plan{}, nil, nil
+	}
+	if m := s.Machines[i]; m.Held != "" {
+		return upgrade.Plan{}, nil, upgrade.Parked("prod", []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held)})
+	}
+	record := l.runner().NewRecord(s.Machines[i])
+	record.Disruption = upgrade.DisruptionRemoval
+	return upgrade.Plan{}, []upgrade.Task{{Record: record}}, nil
+}
+
+func (l leaving) Apply(ctx context.Context, w *upgrade.Work) error {
+	return l.do(ctx, "Remove", w.Record().Host, func() error {
+		if b := l.boxes["w-1"]; b != nil {
+			l.takenDown(b)
+		}
+		delete(l.boxes, "w-1")
+		return nil
+	})
+}
+
+func (leaving) Verify(context.Context, *upgrade.Work) error { return nil }

@@ -1,0 +1,44 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// Snapshots keeps copies of the cluster's data.
+type Snapshots interface {
+	// Folder says where they are kept.
+	Folder() string
+	// Take copies etcd into a new file, and returns its name.
+	Take(ctx context.Context, run string) (file string, err error)
+}
+
+// snapshotEtcd takes one snapshot for the run, before its first control plane changes. Without it, only a dead machine
+// is changed.
+func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
+	run := r.currentRun()
+	if r.o.Snapshots == nil || next.Record.Role != ControlPlane || run.Snapshot != "" {
+		return nil
+	}
+	event := store.Event{Run: run.ID, Cluster: run.Cluster, State: string(Pending), Message: "takes a snapshot of etcd"}
+	if err := r.publish(ctx, event); err != nil {
+		return err
+	}
+	file, err := r.o.Snapshots.Take(ctx, run.ID)
+	switch {
+	case ctx.Err() != nil:
+		return r.interrupted(ctx.Err())
+	case err != nil && next.Dead:
+		event.Message, event.Error = "goes on without a snapshot of etcd", err.Error()
+		return r.publish(ctx, event)
+	case err != nil:
+		return Parked(r.o.Cluster, []Finding{Find(CodeSnapshot, "", "the snapshot of etcd failed: %v", err)})
+	}
+	if err := r.saveRun(ctx, func(run *Run) { run.Snapshot = file }); err != nil {
+		return err
+	}
+	event.Message = fmt.Sprintf("the snapshot of etcd is in %s", file)
+	return r.publish(ctx, event)
+}
