@@ -67,6 +67,20 @@ func TestARebootTakesEachNodeOnceAndKeepsABoundedNumberOfSnapshots(t *testing.T)
 	}
 }
 
+func TestTheCommentOfAMergeRequestHasEveryUpgradeThatTheMergeStarts(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true})
+	s.command("--dry-run", "-o", "markdown").says(t, exitDone, "**0 to upgrade**")
+	s.dropDefaults("machineConfig") // they name the installer
+	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install:", "talosVersion: v1.13.9\ninstall:")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "kubernetesVersion: v1.36.3\ntalosconfig:")
+	r := s.command("--dry-run", "-o", "markdown")
+	r.says(t, exitDone, "to Talos v1.13.9\n\n**1 to upgrade**", "to Kubernetes v1.36.3\n\n**2 to upgrade**")
+	if plans := strings.Count(r.out, "### Upgrade"); plans != 2 {
+		t.Errorf("the comment has %d plans:\n%s", plans, r.out)
+	}
+}
+
 // I17: a commit is reverted while the hook before the second node runs.
 func TestI17ARevertEndsAnUpgradeByCommitAndAPersonTakesTheNodesBack(t *testing.T) {
 	t.Parallel()

@@ -138,6 +138,9 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 		if f.abandon {
 			return s.abandonUpgrade(ctx, d)
 		}
+		if r := f.UpgradeRequest; s.flags.markdown && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
+			return s.commentUpgrades(ctx, d, r)
+		}
 		return s.runUpgrade(ctx, d, f.UpgradeRequest)
 	})
 }

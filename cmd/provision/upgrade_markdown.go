@@ -1,12 +1,59 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
 )
+
+// commentUpgrades writes the plans that a daemon would make of this inventory: one for each version of Talos
+// and one for Kubernetes, where nodes differ. If none does, it writes the first plan, which says so.
+func (s *session) commentUpgrades(ctx context.Context, d client, flags web.UpgradeRequest) error {
+	s.tellLooking(d, "the nodes of "+flags.Cluster)
+	requests := []web.UpgradeRequest{flags}
+	if s.tree != nil && d.own() { // a daemon has another inventory
+		requests = cluster.Requests(s.tree, flags.Cluster)
+	}
+	var first, differing []upgrade.Plan
+	for _, wanted := range requests {
+		r := flags
+		r.Nodes, r.Stops, r.ToKubernetes, r.Manifests = wanted.Nodes, wanted.Stops, wanted.ToKubernetes, cmp.Or(flags.Manifests, wanted.Manifests)
+		if r.ToKubernetes != "" && r.NoDrain {
+			continue
+		}
+		answer, err := d.PlanUpgrade(ctx, r)
+		if err != nil {
+			return planError(ctx, err)
+		}
+		plan, err := decode[upgrade.Plan](answer.Plan)
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first = append(first, plan)
+		}
+		if len(plan.Differing()) > 0 {
+			differing = append(differing, plan)
+		}
+	}
+	if differing == nil {
+		differing = first
+	}
+	var status error
+	for _, plan := range differing {
+		if err := upgradeMarkdown(s.out, plan); err != nil {
+			return err
+		}
+		status = cmp.Or(status, dryRunStatus(plan))
+	}
+	return status
+}
 
 // upgradeMarkdown writes the plan of an upgrade as a part of a comment for a merge request: the nodes to
 // upgrade in their order, and every reason not to upgrade.
