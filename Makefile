@@ -48,7 +48,7 @@ e2e: deps ## Run all tests with the race detector, also those that need root, QE
 
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); five minutes a seed. Then judge WORLDS ("1-100") that the program did not make
 	CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
-	CHAOS_SEEDS=all go test -count=1 -run TestNeverLosesQuorum ./provisioner/upgrade
+	CHAOS_SEEDS=all go test -count=1 -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
 	PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/internal/preflight
 	MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner
 	WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
