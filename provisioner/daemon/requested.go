@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,7 +150,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	switch {
 	case err != nil:
 		return err
-	case r.Automatic && cluster.Admit(plan, request.Continue) != nil:
+	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
 		return errors.New(cluster.Explain(plan))
 	case !plan.Opens.IsZero() && !urgent:
 		d.wait(r, lifecycle.Pending, waitsForWindow, plan.Opens)
@@ -165,6 +166,12 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	result, err := d.executeUpgrade(ctx, l, j, u, plan)
 	d.settleRequested(l, r, result, err)
 	return nil
+}
+
+// stillBlocked reports whether an upgrade that was blocked would only wait and stop again. Each such attempt
+// would fill the history, and hide the block from the metric meanwhile.
+func stillBlocked(plan upgrade.Plan) bool {
+	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeCheckFailed })
 }
 
 // saveRun stores the ID of an upgrade that has begun. Another process recognises the upgrade by it.

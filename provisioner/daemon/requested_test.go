@@ -30,6 +30,7 @@ type upgrading struct {
 	// talos has the version of each node, and kubernetes that of the cluster. held names a node.
 	talos            map[string]string
 	kubernetes, held string
+	findings         []upgrade.Finding // of the cluster
 	plans            int
 }
 
@@ -69,7 +70,7 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
 	u.h.plans++
-	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens}
+	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens, Findings: u.h.findings}
 	if u.r.Continue {
 		plan.Continues = u.RunID()
 	}
@@ -240,6 +241,25 @@ func TestNodesThatWereLeftBehindCatchUp(t *testing.T) {
 	until(t, "both upgrades", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
 	if past, err := d.History(t.Context(), "demo"); err != nil || len(past) != 1 { // both have the same ID here
 		t.Errorf("the history has %+v, %v", past, err)
+	}
+}
+
+func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrParked })
+	h.findings = []upgrade.Finding{{Code: upgrade.CodeCheckFailed, Blocks: upgrade.ScopeNote, Text: "ceph is sick"}}
+	start(t, d, versions("g1", "v1.14.1"))
+	until(t, "the second look", func() bool {
+		d.retryUpgrades()
+		return strings.Contains(d.blockedUpgrades()["demo"], "ceph is sick")
+	})
+	h.set(func() { h.findings, h.run = nil, done })
+	until(t, "the upgrade", func() bool {
+		d.retryUpgrades()
+		return ended(d)()
+	})
+	if got := h.executed(); got != "demo[] continue=false; demo[] continue=true" {
+		t.Errorf("carried out %s", got)
 	}
 }
 

@@ -39,7 +39,9 @@ func Admit(plan upgrade.Plan, continues bool) error {
 func Explain(plan upgrade.Plan) string {
 	found := plan.Blocked()
 	if len(found) == 0 {
-		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool { return f.Blocks != upgrade.ScopeNode })
+		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool {
+			return f.Blocks != upgrade.ScopeNode && f.Code != upgrade.CodeCheckFailed
+		})
 	}
 	var texts []string
 	for _, f := range found {
