@@ -120,7 +120,7 @@ func (m *model) askAnything(cluster string) {
 		return
 	}
 	c, n, kind := m.w.clusters[cluster], r.Selected[m.rng.IntN(len(r.Selected))], m.rng.IntN(10)
-	o := m.newOrder(aRun, cluster)
+	o := m.newRun(cluster)
 	o.dataLoss, o.volumes = m.oneIn(4), [][]string{nil, nil, {"scratch"}, {"archive", "scratch"}}[m.rng.IntN(4)]
 	switch {
 	case kind < 2 && c.talosconfig, m.tidy && m.oneIn(3):

@@ -82,8 +82,8 @@ func orderOf(ctx context.Context) *order {
 	return o
 }
 
-func (m *model) newOrder(kind orderKind, cluster string) *order {
-	return &order{kind: kind, cluster: cluster, inventory: m.nodes, began: time.Now(), tried: map[*machine]bool{}}
+func (m *model) newRun(cluster string) *order {
+	return &order{kind: aRun, cluster: cluster, inventory: m.nodes, began: time.Now(), tried: map[*machine]bool{}}
 }
 
 // carryOut does the work of an order beside that of other clusters.
@@ -238,7 +238,7 @@ func (m *model) continueRuns() {
 				request.Selected, request.Reinstall[n.ID()] = append(request.Selected, n), begun[id]
 			}
 		}
-		o := m.newOrder(aRun, r.Cluster)
+		o := m.newRun(r.Cluster)
 		m.w.mu.Lock()
 		if last := m.w.truthOf(&order{run: r.Cluster + " " + r.ID}).last; last != nil {
 			o.automatic, o.volumes = last.automatic, last.volumes

@@ -302,7 +302,7 @@ func (m *model) start(cluster string) {
 		m.askAnything(cluster)
 		return
 	}
-	o, r := m.newOrder(aRun, cluster), m.request(cluster)
+	o, r := m.newRun(cluster), m.request(cluster)
 	m.nameForReinstall(o, r)
 	m.askToRun(o, r)
 }
@@ -337,7 +337,7 @@ func (m *model) calm() {
 	// the good ones.
 	for _, all := range []bool{true, true, false, false} {
 		for _, cluster := range []string{"a", "b"} {
-			o, r := m.newOrder(aRun, cluster), m.request(cluster)
+			o, r := m.newRun(cluster), m.request(cluster)
 			r.Selected = slices.DeleteFunc(r.Selected, func(n inventory.Node) bool { return !all && !slices.Contains(m.good, m.w.meant(n)) })
 			r.AllAtOnce = all && !m.inherited
 			o.allAtOnce = r.AllAtOnce

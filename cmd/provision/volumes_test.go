@@ -72,10 +72,10 @@ func TestI16AReinstallationLeavesNoOldSystemVolumeAndKeepsTheUsersOnOtherDisks(t
 		}
 	})
 	before := partitions(s.machine("node-02"))
-	reinstall := []string{"--node", "node-02", "--reinstall", "node-02"}
-	wantPlan(t, planned(t, s.Fleet, "prod", reinstall...), provisioner.ActionHold, provisioner.CauseVolumes)
+	named := []string{"--node", "node-02", "--reinstall", "node-02"}
+	wantPlan(t, planned(t, s.Fleet, "prod", named...), provisioner.ActionHold, provisioner.CauseVolumes)
 
-	reinstall = append(reinstall, "--wipe-volumes", "scratch")
+	reinstall := slices.Concat(named, []string{"--wipe-volumes", "scratch"})
 	lost := planned(t, s.Fleet, "prod", reinstall...)["node-02"].Destroys
 	if len(lost) != 2 || !strings.Contains(lost[0], "scratch") || lost[1] != "EPHEMERAL on /dev/vdb" {
 		t.Errorf("the plan destroys %q", lost)

@@ -119,8 +119,8 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	replaced := d.requested[name] != old
 	d.mu.Unlock()
 	switch {
-	case replaced || ctx.Err() != nil: // a person has asked for something meanwhile
-		return nil
+	case replaced || ctx.Err() != nil: // a person has asked for something meanwhile, or the daemon stops
+		return ctx.Err()
 	case found && (old == nil || old.Request != next):
 		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true}, nil)
 	case found:

@@ -10,7 +10,7 @@ import (
 // Recover must be deferred. After a panic, it sets the error. The error names the place, but no arguments of calls,
 // because these may be secrets (I9).
 func Recover(err *error) {
-	if value := recover(); value != nil { //nolint:revive // the callers defer this function
+	if value := recover(); value != nil {
 		*err = fmt.Errorf("the program has a fault in %s: %v; please report it", place(), value)
 	}
 }

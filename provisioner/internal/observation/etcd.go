@@ -83,16 +83,16 @@ func (o *Observer) peers(ctx context.Context, m *Machine) ([]*Machine, error) {
 	return slices.DeleteFunc(peers, func(p *Machine) bool { return p.Role == Worker || !p.Member() }), err
 }
 
-// fill divides the members of etcd between the machine and its peers. A member's own word goes before
-// its name and address.
-func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etcd) {
+// membership returns a function that says which member of etcd a machine is. A member's own word goes
+// before its name and address.
+func membership(m *Machine, ownID uint64, etcd upgrade.Etcd) func(*Machine) func(talos.Member) bool {
 	told := map[uint64]string{} // the peer that says it is this member
 	for name, status := range etcd.Status {
 		if status.Err == nil {
 			told[status.MemberID] = name
 		}
 	}
-	of := func(p *Machine) func(talos.Member) bool {
+	return func(p *Machine) func(talos.Member) bool {
 		return func(member talos.Member) bool {
 			if name, claimed := told[member.ID]; claimed {
 				return name == p.Node.Name
@@ -103,6 +103,11 @@ func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etc
 			return member.Of(cmp.Or(p.Running.Hostname, p.Node.Name), p.Host)
 		}
 	}
+}
+
+// fill divides the members of etcd between the machine and its peers.
+func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etcd) {
+	of := membership(m, ownID, etcd)
 	var members []string
 	for _, p := range peers {
 		switch {

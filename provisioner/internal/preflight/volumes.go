@@ -99,15 +99,16 @@ func userVolumes(r request) (text, hint string) {
 }
 
 func oldSystemVolumes(r request) (text, hint string) {
-	var places []string
-	for _, v := range Leftovers(r.Machine) {
+	left := Leftovers(r.Machine)
+	places := make([]string, 0, len(left))
+	for _, v := range left {
 		places = append(places, v.Name+" on "+v.Disk)
 	}
 	hint = "wipe them with `talosctl reset --system-labels-to-wipe` or `talosctl wipe disk`; a run can do it only if it takes the node through maintenance with a Talos that wipes partitions there"
 	if r.action != Reinstall {
 		hint = "name it with --reinstall, or " + hint
 	}
-	return when(places != nil && !r.consent.OtherDisks, "a new installation would take over these old system volumes: %s", strings.Join(places, ", ")), hint
+	return when(len(places) > 0 && !r.consent.OtherDisks, "a new installation would take over these old system volumes: %s", strings.Join(places, ", ")), hint
 }
 
 // ParseVolumes returns the names in a list with commas.

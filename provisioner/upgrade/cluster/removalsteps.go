@@ -36,8 +36,9 @@ func (r *Removal) steps(s situation) []removalStep {
 	if s.Etcd.By != nil {
 		by = s.Etcd.By.Node.Name
 	}
-	var disks []string
-	for _, loss := range preflight.Losses(s.Machine, preflight.Remove) {
+	losses := preflight.Losses(s.Machine, preflight.Remove)
+	disks := make([]string, 0, len(losses))
+	for _, loss := range losses {
 		disks = append(disks, loss.Disk)
 	}
 	var steps []removalStep
