@@ -28,7 +28,7 @@ func TestMistypedWordsAreAnsweredByWhatWasMeant(t *testing.T) {
 		"plan -cluster k8s-prod":             "did you mean --cluster?",
 		"upgrade --max-unavailabl 2":         "did you mean --max-unavailable?",
 		"bmc info --adddress 10.0.0.1":       "did you mean --address?",
-		"status --canary node-01":            "it is a flag of `provision upgrade`",
+		"status --canary node-01":            "it is a flag of `provision reboot`, `provision upgrade`",
 		"status --follow":                    "it is a flag of `provision events`",
 		"status --xyzzy":                     "see `provision status --help`",
 		"status -x":                          "see `provision status --help`",
