@@ -222,6 +222,7 @@ func (m *model) crash(of *machine) {
 		m.w.mu.Lock()
 		defer m.w.mu.Unlock()
 		if of.cycle == cycle && !of.override.Armed() {
+			of.returned = time.Now()
 			m.w.powerUp(of)
 		}
 	}()

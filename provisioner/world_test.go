@@ -95,6 +95,8 @@ const (
 
 // machine is one server with its BMC.
 type machine struct {
+	returned time.Time // when its power came back after an outage
+
 	name string // its first node, as cluster/name, whatever its present name is; empty for an unknown machine
 	bmc  string // the address of its BMC, which the inventory has for its node
 	// file is that of the node by which people mean it. ownBMC is the address in that file.

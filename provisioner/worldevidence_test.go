@@ -75,7 +75,7 @@ func (w *world) installedShows(m *machine, o *order, n inventory.Node) string {
 		return "it answers at its ip"
 	case w.proves(m, o, n):
 		return "its cluster lists it, and it answers"
-	case m.on && w.listedAs(m, o, n):
+	case m.on && time.Since(m.returned) > notice && w.listedAs(m, o, n):
 		return "its cluster lists it with the name or the ip of its node"
 	}
 	return ""
