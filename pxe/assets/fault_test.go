@@ -3,6 +3,7 @@ package assets
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -89,7 +91,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 			dir := t.TempDir()
 			c := newCache(t, dir, up.URL, func(o *Options) {
 				o.Attempts = 2
-				o.StallTimeout = 200 * time.Millisecond
+				o.StallTimeout = 2 * time.Second
 			})
 			_, err := c.Ensure(t.Context(), kernel)
 			if err == nil {
@@ -177,18 +179,35 @@ func TestAFailureThatPassesIsTriedAgain(t *testing.T) {
 
 func TestASlowFactoryIsWaitedForAsLongAsBytesCome(t *testing.T) {
 	t.Parallel()
-	up := newFactory(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Length", "30")
-		for range 30 {
-			_, _ = w.Write([]byte{0xff})
-			_ = http.NewResponseController(w).Flush()
-			time.Sleep(20 * time.Millisecond) // 600 ms in total, which is the slowness under test
+	synctest.Test(t, func(t *testing.T) {
+		c := newCache(t, t.TempDir(), "http://factory.test", func(o *Options) {
+			o.StallTimeout, o.Client = time.Minute, &http.Client{Transport: trickle{bytes: 30, every: 50 * time.Second}}
+		})
+		if got := read(t, c, kernel); len(got) != 30 {
+			t.Errorf("got %d bytes", len(got))
 		}
 	})
-	c := newCache(t, t.TempDir(), up.URL, func(o *Options) { o.StallTimeout = 500 * time.Millisecond })
-	if got := read(t, c, kernel); len(got) != 30 {
-		t.Errorf("got %d bytes", len(got))
-	}
+}
+
+// trickle is a factory that sends single bytes.
+type trickle struct {
+	bytes int64
+	every time.Duration
+}
+
+func (f trickle) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, w := io.Pipe()
+	go func() {
+		for range f.bytes {
+			select {
+			case <-time.After(f.every):
+				_, _ = w.Write([]byte{0xff})
+			case <-r.Context().Done():
+			}
+		}
+		_ = w.CloseWithError(r.Context().Err())
+	}()
+	return &http.Response{StatusCode: http.StatusOK, ContentLength: f.bytes, Body: body, Request: r}, nil
 }
 
 func TestACachedFileOutlivesItsFactory(t *testing.T) {

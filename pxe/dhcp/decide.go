@@ -220,5 +220,6 @@ func (e *engine) inform(x exchange) Decision {
 func (x exchange) lease(kind string, ip netip.Addr, until time.Time) *Lease {
 	return &Lease{
 		MAC: x.MAC().String(), IP: ip, Expires: until, Class: x.ClientClass(), Type: kind, BootFile: x.boot.file,
+		Arch: x.Arch(), XID: x.xid(), Relay: x.relay(), Time: x.now,
 	}
 }

@@ -16,12 +16,19 @@ type Lease struct {
 	// IP is the address. Expires is the end of the offer or lease.
 	IP      netip.Addr
 	Expires time.Time
-	// Class is what the client reported.
+	// Class and Arch are what the client reported.
 	Class Class
+	Arch  Arch
 	// Type is OFFER, ACK or PROXY.
 	Type string
 	// BootFile is the file name or URL for the client, or "".
 	BootFile string
+	// XID is the client's transaction id.
+	XID uint32
+	// Relay is the address of the relay agent, or invalid.
+	Relay netip.Addr
+	// Time is when the server decided.
+	Time time.Time
 }
 
 // Values of Lease.Type.

@@ -248,9 +248,13 @@ func TestUdhcpcOnAWire(t *testing.T) {
 			want(t, l.lease("-V", "PXEClient:Arch:00000:UNDI:002001", "-x", "0x5d:0000", "-x", "0x4d:69505845"), map[string]string{
 				"ip": "10.98.0.100", "boot_file": "http://10.98.0.1:8080/autoexec.ipxe", "siaddr": "10.98.0.1",
 			})
-			classes := make([]Class, 6)
-			for i := range classes {
-				classes[i] = (<-leases).Class
+			// Each class has an offer and an acknowledgement, and more if a busy host made the client ask again.
+			var classes []Class
+			for count := map[Class]int{}; count[ClassIPXE] < 2; {
+				class := (<-leases).Class
+				if count[class]++; count[class] <= 2 {
+					classes = append(classes, class)
+				}
 			}
 			if got := fmt.Sprint(classes); got != "[plain plain pxe pxe ipxe ipxe]" {
 				t.Errorf("classes %s", got)

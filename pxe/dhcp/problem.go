@@ -9,27 +9,17 @@ import (
 // ProblemKind is the kind of a problem.
 type ProblemKind string
 
-// The problems.
+// The problems. Their comments are the text of docs/reference/events.md.
 const (
-	// PoolExhausted: no address was left for a client.
-	PoolExhausted ProblemKind = "pool exhausted"
-	// ReservationBlocked: another machine uses a reserved address.
-	ReservationBlocked ProblemKind = "reservation blocked"
-	// AddressInUse: a client found its address in use and declined it.
-	AddressInUse ProblemKind = "address in use"
-	// RivalServer: another DHCP server answers on the network, or a client accepted its offer. IP
-	// is that server.
-	RivalServer ProblemKind = "rival DHCP server"
-	// BootLoop: a machine loads iPXE again and again and never asks for a script.
-	BootLoop ProblemKind = "boot loop"
-	// UnknownSubnet: a relay forwards from a network that is not configured.
-	UnknownSubnet ProblemKind = "unknown subnet"
-	// UnsupportedArch: the firmware is of an architecture that cannot run Talos.
-	UnsupportedArch ProblemKind = "unsupported architecture"
-	// LeaseFileFailed: leases cannot be written, so none is confirmed.
-	LeaseFileFailed ProblemKind = "lease file failed"
-	// ServerAddressGone: this host does not have the address that clients are told.
-	ServerAddressGone ProblemKind = "server address gone"
+	PoolExhausted      ProblemKind = "pool exhausted"           // every address of the range is leased, perhaps to machines that are not yours. Widen `range` or shorten `lease`
+	ReservationBlocked ProblemKind = "reservation blocked"      // another host uses a reserved address. Find it by its MAC in the switch, and give it another address
+	AddressInUse       ProblemKind = "address in use"           // a machine declined its address, because another host uses it. That host must leave the range
+	RivalServer        ProblemKind = "rival DHCP server"        // another server answers, or a machine took its offer. Stop that server, or choose another `dhcp.mode`
+	BootLoop           ProblemKind = "boot loop"                // a machine loads iPXE again and again without asking for a script. Either HTTP is blocked (TCP port 8080), or a foreign iPXE cannot follow the script
+	UnknownSubnet      ProblemKind = "unknown subnet"           // a relay forwards from a network that is not in `dhcp.subnets`. Add the network, or remove this host from the relay
+	UnsupportedArch    ProblemKind = "unsupported architecture" // firmware that cannot run Talos has asked, such as 32-bit or RISC-V. Check whether the machine is set to 32-bit UEFI by mistake
+	LeaseFileFailed    ProblemKind = "lease file failed"        // leases cannot be written, so none is confirmed. Check the space and the rights of the state's folder
+	ServerAddressGone  ProblemKind = "server address gone"      // machines are told an address that this host does not have. Give it back to the interface, or correct `network.address`. With several controllers, another host has the virtual IP
 )
 
 // Problem is something that a person should look at.
@@ -37,7 +27,7 @@ type Problem struct {
 	Kind ProblemKind
 	// MAC is the client's, or empty.
 	MAC string
-	// IP is the address of the client, server or network, depending on Kind.
+	// IP is the address of the client or network, depending on Kind. For RivalServer, it is that server's.
 	IP netip.Addr
 	// Message is a sentence that says what to do.
 	Message string

@@ -36,7 +36,8 @@ func TestRelayedExchangeOverSockets(t *testing.T) {
 	}
 	l := <-leases
 	want := Lease{
-		MAC: testMAC, IP: netip.MustParseAddr("127.10.1.0"), Class: ClassPXE, Type: TypeOffer, BootFile: "snponly.efi", Expires: l.Expires,
+		MAC: testMAC, IP: netip.MustParseAddr("127.10.1.0"), Class: ClassPXE, Type: TypeOffer, BootFile: "snponly.efi",
+		Arch: ArchEFIx64, XID: testXID, Relay: netip.MustParseAddr(relayAddress), Time: l.Time, Expires: l.Time.Add(time.Minute),
 	}
 	if l != want {
 		t.Errorf("lease %+v, want %+v", l, want)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // told records what the clients were told: who may use an address until when, and until when
@@ -23,6 +25,7 @@ type told map[netip.Addr]struct {
 // address is offered or confirmed to a client while another was told to use it.
 func TestNoAddressIsGivenTwice(t *testing.T) {
 	t.Parallel()
+	needs.NoRace(t)
 	for seed := range uint64(40) {
 		checkNeverTwice(t, seed)
 	}

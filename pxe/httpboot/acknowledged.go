@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/platform"
 )
 
 // ackPoll is how often the kernel is asked for acknowledgements.
 const ackPoll = 5 * time.Millisecond
-
-// tcpClose is the state of a connection that was reset (TCP_CLOSE in net/tcp_states.h).
-const tcpClose = 7
 
 // maxUnsent limits how much of a file the kernel buffers for one machine. By default it buffers
 // megabytes. A thousand machines that stop in the middle of a download would use up the host's
@@ -37,7 +36,7 @@ func withRaw(ctx context.Context, c net.Conn) context.Context {
 		return ctx
 	}
 	_ = raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) // a transfer also works without it
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) // a transfer also works without it
 	})
 	return context.WithValue(ctx, rawKey{}, &rawConn{raw})
 }
@@ -54,18 +53,18 @@ func (c *rawConn) acknowledged(ctx context.Context, patience time.Duration) bool
 	defer poll.Stop()
 	for {
 		var (
-			info *unix.TCPInfo
-			err  error
+			pending, reset bool
+			err            error
 		)
-		if closed := c.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.SOL_TCP, unix.TCP_INFO) }); closed != nil {
+		if closed := c.Control(func(fd uintptr) { pending, reset, err = platform.Delivery(int(fd)) }); closed != nil {
 			return false
 		}
 		switch {
 		case err != nil:
 			return true
-		case info.State == tcpClose:
+		case reset:
 			return false
-		case info.Unacked == 0 && info.Notsent_bytes == 0:
+		case !pending:
 			return true
 		}
 		select {

@@ -106,7 +106,11 @@ func (h *Handler) serveFile(w *response, r *http.Request, ref assets.Ref) {
 		return
 	}
 	start := time.Now()
-	f, info, err := h.opts.Assets.OpenCached(r.Context(), ref)
+	open := h.opts.Assets.OpenCached
+	if h.opts.Allow != nil && h.opts.Allow(ref) {
+		open = h.opts.Assets.Open
+	}
+	f, info, err := open(r.Context(), ref)
 	if err != nil {
 		h.imageFailed(w, r, ref, start, err)
 		return

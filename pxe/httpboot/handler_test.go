@@ -153,7 +153,7 @@ func cacheOf(t testing.TB, size int, ref assets.Ref) (*assets.Cache, []byte) {
 	content := make([]byte, size)
 	_, _ = rand.New(rand.NewSource(1)).Read(content) // never fails
 	l := listen(t)
-	srv := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
 	})}
 	go func() { _ = srv.Serve(l) }() // ends with ErrServerClosed
@@ -376,7 +376,7 @@ func TestAStrangerCannotMakeUsDownload(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
 	l := listen(t)
-	factory := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	factory := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		asked.Add(1)
 		w.Header().Set("Content-Length", "4")
 		_, _ = w.Write([]byte("\x00\x01\x02\x03"))

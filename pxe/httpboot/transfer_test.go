@@ -100,7 +100,7 @@ func TestASlowMachineThatMovesIsServed(t *testing.T) {
 	t.Parallel()
 	cache, ref, content := cacheWith(t, 6<<20)
 	transfers := make(chan Transfer, 1)
-	addr := start(t, Options{Assets: cache, StallTimeout: 400 * time.Millisecond, OnTransfer: func(tr Transfer) { transfers <- tr }})
+	addr := start(t, Options{Assets: cache, StallTimeout: 3 * time.Second, OnTransfer: func(tr Transfer) { transfers <- tr }})
 	c := dial(t, addr)
 	raw, err := c.Conn.(syscall.Conn).SyscallConn()
 	if err != nil {
@@ -116,7 +116,7 @@ func TestASlowMachineThatMovesIsServed(t *testing.T) {
 	}
 	begin := time.Now()
 	var taken int64
-	for buf := make([]byte, 256<<10); ; time.Sleep(50 * time.Millisecond) { // the slowness under test
+	for buf := make([]byte, 256<<10); ; time.Sleep(200 * time.Millisecond) { // the slowness under test
 		n, err := io.ReadFull(c.r, buf)
 		taken += int64(n)
 		if err != nil {

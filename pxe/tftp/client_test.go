@@ -173,7 +173,8 @@ func serve(t testing.TB, change ...func(*Options)) *boot {
 		}
 	}
 	o := Options{
-		Listen: "127.0.0.1:0", SinglePort: true, IPXEDir: b.folder, OnTransfer: func(t Transfer) { b.transfers <- t },
+		Timeout: time.Minute, // a busy host must not cause a packet to be sent again
+		Listen:  "127.0.0.1:0", SinglePort: true, IPXEDir: b.folder, OnTransfer: func(t Transfer) { b.transfers <- t },
 		Autoexec: func(local netip.Addr) string { return "#!ipxe\nchain http://" + local.String() + "/\n" },
 	}
 	for _, c := range change {

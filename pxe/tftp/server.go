@@ -159,7 +159,7 @@ func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error
 		return errBusy
 	}
 	defer s.places.leave(t.Client.Addr())
-	content, err := s.content(requested, t.Local)
+	name, content, err := s.content(requested, t.Local)
 	if err != nil {
 		t.Outcome, t.Error = Missing, err.Error()
 		if !errors.Is(err, errMissing) {
@@ -167,7 +167,7 @@ func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error
 		}
 		return errMissing
 	}
-	t.Size = int64(len(content))
+	t.Name, t.Size = name, int64(len(content))
 	to.(pin.OutgoingTransfer).SetSize(t.Size)
 	t.Sent, err = to.ReadFrom(bytes.NewReader(content))
 	t.Outcome = outcome(t.Sent, err)
@@ -178,15 +178,16 @@ func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error
 }
 
 // content returns the requested file. local is the address of this host that the client has used.
-func (s *Server) content(requested string, local netip.Addr) ([]byte, error) {
+func (s *Server) content(requested string, local netip.Addr) (name string, content []byte, err error) {
 	name, ok := resolve(requested)
 	switch {
 	case !ok || name == bootfile.Autoexec && s.options.Autoexec == nil:
-		return nil, errMissing
+		return "", nil, errMissing
 	case name == bootfile.Autoexec:
-		return []byte(s.options.Autoexec(local)), nil
+		return name, []byte(s.options.Autoexec(local)), nil
 	}
-	return s.store.read(name)
+	content, err = s.store.read(name)
+	return name, content, err
 }
 
 func unmap(a *net.UDPAddr) netip.AddrPort {

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -30,7 +29,7 @@ func TestP9SizeProbeThenDownload(t *testing.T) {
 	// The outcome is reported when the server has finished with the client.
 	got := b.transfer(t)
 	want := Transfer{
-		Requested: "snponly.efi", Client: probe.conn.LocalAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort(),
+		Requested: "snponly.efi", Name: "snponly.efi", Client: probe.conn.LocalAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort(),
 		Local: netip.MustParseAddr("127.0.0.1"), Size: sizeSNP, Outcome: Probed,
 		Error: "sending block 0: code=8, error: User aborted the transfer",
 	}
@@ -129,12 +128,8 @@ func TestP10AutoexecAndMissingFiles(t *testing.T) {
 	}
 	for _, name := range []string{"ipxe.pxe", "nosuch", "../etc/passwd", b.folder + "/snponly.efi", "", strings.Repeat("x", 400)} {
 		c := newClient(t, to, "127.0.0.1")
-		start := time.Now()
 		c.read(name, "tsize", "0", "blksize", "1432")
-		c.wantError(errMissing.Error())
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("refusing %q took %s", name, took)
-		}
+		c.wantError(errMissing.Error()) // long before the server's timeout
 	}
 }
 

@@ -31,6 +31,8 @@ const (
 type Transfer struct {
 	// Requested is the name that the client sent, up to its first unprintable character.
 	Requested string
+	// Name is the boot file that Requested stands for, or "" if none was found.
+	Name string
 	// Client is the client's address and port; Local is the address of this host.
 	Client netip.AddrPort
 	Local  netip.Addr

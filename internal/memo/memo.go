@@ -1,0 +1,77 @@
+// Package memo remembers the results of expensive work for a while.
+package memo
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"sync"
+	"time"
+)
+
+// Key identifies the inputs of some work, and does not reveal them.
+type Key [sha256.Size]byte
+
+// KeyOf returns the key of some inputs.
+func KeyOf[T string | []byte](inputs ...T) Key {
+	sum := sha256.New()
+	for _, input := range inputs {
+		_, _ = sum.Write(binary.BigEndian.AppendUint64(nil, uint64(len(input)))) // a hash never returns an error
+		_, _ = sum.Write([]byte(input))
+	}
+	return Key(sum.Sum(nil))
+}
+
+// Table has the results of one kind of work. It is safe for concurrent use.
+type Table[V any] struct {
+	// Keep is how long a result is used, and KeepFailure how long an error is. Both begin when the work ends.
+	Keep, KeepFailure time.Duration
+	// Size is the most results that are kept.
+	Size int
+
+	mu      sync.Mutex
+	entries map[Key]*entry[V]
+}
+
+type entry[V any] struct {
+	result func() (V, error)
+	until  time.Time // zero while the work goes on
+}
+
+func (e *entry[V]) expired() bool { return !e.until.IsZero() && time.Now().After(e.until) }
+
+// Get returns the result for a key. Callers with the same key share one call of work.
+func (t *Table[V]) Get(key Key, work func() (V, error)) (V, error) {
+	t.mu.Lock()
+	e := t.entries[key]
+	if e == nil || e.expired() {
+		e = &entry[V]{}
+		e.result = sync.OnceValues(func() (value V, err error) {
+			defer func() { t.finish(e, err) }()
+			return work()
+		})
+		t.makeRoom()
+		t.entries[key] = e
+	}
+	t.mu.Unlock()
+	return e.result()
+}
+
+func (t *Table[V]) finish(e *entry[V], err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e.until = time.Now().Add(t.Keep); err != nil {
+		e.until = time.Now().Add(t.KeepFailure)
+	}
+}
+
+// makeRoom drops the expired results of a full table, and then any others until a quarter of it is free.
+func (t *Table[V]) makeRoom() {
+	if t.entries == nil {
+		t.entries = map[Key]*entry[V]{}
+	}
+	if len(t.entries) >= t.Size {
+		maps.DeleteFunc(t.entries, func(_ Key, e *entry[V]) bool { return e.expired() })
+		maps.DeleteFunc(t.entries, func(Key, *entry[V]) bool { return len(t.entries) > t.Size*3/4 })
+	}
+}

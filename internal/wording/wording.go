@@ -1,0 +1,22 @@
+// Package wording writes what the commands and the dashboard both tell a person: lists of nodes, and
+// command lines.
+package wording
+
+import (
+	"regexp"
+	"strings"
+)
+
+// plainWord matches a word that a shell takes as it is.
+var plainWord = regexp.MustCompile(`^[\w./:=@%+,-]+$`)
+
+// Command returns a command line. Each word is in quotes if a shell needs them.
+func Command(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		if quoted[i] = word; !plainWord.MatchString(word) {
+			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
