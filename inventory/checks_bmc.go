@@ -69,7 +69,7 @@ func checkBMCAddress(v string) *problem {
 		p := wrong(RuleClearPassword, "give bmc.username, and "+waysToPassword, "contains a user or a password, which do not belong there")
 		p.secret = true
 		return p
-	case address.Scheme != "https":
+	case address.Scheme != "https" && address.Scheme != "ipmi":
 		return wrong(RuleInvalid, form, "does not use HTTPS, so the password would be sent unencrypted")
 	case address.Path != "" && address.Path != "/" || address.RawQuery != "" || address.Fragment != "":
 		return wrong(RuleInvalid, form, "has a path after the host")

@@ -52,7 +52,7 @@ var fields = []field{
 	{path: "bmc", kind: section, example: "{address: 10.99.0.11, username: provisioner, passwordEnv: BMC_PASSWORD}", doc: "How the machine's BMC is reached."},
 	{
 		path: "bmc.address", format: bmcFormat, example: "10.99.0.11", set: func(n *Node, v value) { n.BMC.Address = v.text },
-		doc: "Host, host:port or https URL of the BMC. With it a node needs no serial: its identity is learnt from the BMC.",
+		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish. With it a node needs no serial: its identity is learnt from the BMC.",
 	},
 	{
 		path: "bmc.boot", format: bootFormat, example: "uefi-http", set: func(n *Node, v value) { n.BMC.Boot = v.text },
@@ -79,6 +79,10 @@ var fields = []field{
 		doc: "Accept the TLS of old BMCs: TLS 1.0 and 1.1, and ciphers without forward secrecy.",
 	},
 	{
+		path: "bmc.neverOff", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.NeverOff = v.flag },
+		doc: "Never switch the machine off, but restart it. It is for a BMC that loses its network while the machine is off.",
+	},
+	{
 		path: "bmc.passwordCommand", kind: words, whole: checkPasswordCommand, example: "[pass, show, bmc/rack-1]", set: func(n *Node, v value) { n.BMC.PasswordCommand = v.list },
 		doc: "Program that prints the BMC's password on its first line: a list, or one string split at spaces. It runs without a shell, for at most 10 s.",
 	},
@@ -88,11 +92,15 @@ var fields = []field{
 	},
 	{
 		path: "bmc.passwordFile", example: "/run/secrets/bmc", set: func(n *Node, v value) { n.BMC.PasswordFile = v.text },
-		doc: "File that holds the BMC's password.",
+		doc: "File that holds the BMC's password. A file of sops is decrypted, and may have the password in its key password.",
 	},
 	{
 		path: "bmc.system", example: "System.Embedded.1", set: func(n *Node, v value) { n.BMC.System = v.text },
 		doc: "Redfish name of the system, where one BMC serves several.",
+	},
+	{
+		path: "bmc.timeout", format: timeoutFormat, example: "30s", set: func(n *Node, v value) { n.BMC.Timeout = v.text },
+		doc: "How long a slow BMC may take for the TLS handshake and its first answer, if 10s are too short.",
 	},
 	{
 		path: "bmc.username", example: "provisioner", set: func(n *Node, v value) { n.BMC.Username = v.text },
@@ -120,8 +128,12 @@ var fields = []field{
 		doc: "Cluster of the node, when it is not the first folder of its path.",
 	},
 	{
+		path: "clusterEndpoint", format: endpointFormat, example: "https://10.20.0.10:6443", set: func(n *Node, v value) { n.ClusterEndpoint = v.text },
+		doc: "URL of the cluster's Kubernetes API, for a generated machine config.",
+	},
+	{
 		path: "configPatches", kind: list, format: pathFormat, example: "[../configs/k8s-prod/common.yaml]", set: func(n *Node, v value) { n.ConfigPatches = v.list },
-		doc: "Files of strategic patches for machineConfig, applied in this order. Their paths are read like that of machineConfig.",
+		doc: "Patches of the machine config, applied in this order. A folder means its files in the order of their names. Their paths are read like that of machineConfig.",
 	},
 	{
 		path: "dns0", format: ipFormat, example: "1.1.1.1", set: func(n *Node, v value) { n.DNS0 = v.text },
@@ -130,6 +142,10 @@ var fields = []field{
 	{
 		path: "dns1", format: ipFormat, example: "8.8.8.8", set: func(n *Node, v value) { n.DNS1 = v.text },
 		doc: "Second DNS server of the node.",
+	},
+	{
+		path: "extraConfigPatches", kind: list, format: pathFormat, example: "[../configs/k8s-prod/gpu.yaml]",
+		doc: "Patches that are added to those from the folders above. They follow configPatches, and are written like them.",
 	},
 	{
 		path: "gateway", format: ipFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.Gateway = v.text },
@@ -141,7 +157,7 @@ var fields = []field{
 	},
 	{
 		path: "installDisk", format: diskFormat, example: "/dev/nvme0n1", set: func(n *Node, v value) { n.InstallDisk = v.text },
-		doc: "Disk on which Talos is installed. The node patch of `provision cluster init` puts it into the machine config.",
+		doc: "Disk on which Talos is installed. It goes into a generated machine config.",
 	},
 	{
 		path: "interface", format: cardFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },
@@ -157,7 +173,7 @@ var fields = []field{
 	},
 	{
 		path: "kubernetesVersion", format: kubernetesFormat, example: "v1.36.3", set: func(n *Node, v value) { n.KubernetesVersion = v.text },
-		doc: "Version of Kubernetes that `provision upgrade --kubernetes inventory` takes the cluster to. An installation does not use it, because the machine config names the version that is installed.",
+		doc: "Version of Kubernetes that a node is installed with, and that `provision upgrade --kubernetes inventory` takes the cluster to.",
 	},
 	{
 		path: labelsPath, kind: free, example: "{role: worker, rack: r07}",
@@ -173,7 +189,7 @@ var fields = []field{
 	},
 	{
 		path: "machineConfig", format: pathFormat, example: "../configs/k8s-prod/{{ .name }}.yaml", set: func(n *Node, v value) { n.MachineConfig = v.text },
-		doc: "File with the node's machine config. Its path is relative to the inventory file with this field, and may be a template with the node's values. The content is a template too if the name ends in .tmpl.",
+		doc: "File with the node's machine config. Its path is relative to the inventory file with this field, and may be a template with the node's values. The content is a template too if the name ends in .tmpl. A file of sops is decrypted, and exec:PROGRAM ARGUMENTS means the output of a command.",
 	},
 	{
 		path: "macs", kind: list, format: macFormat, example: "[0c:c4:7a:00:00:01, 0c:c4:7a:00:00:02]", set: func(n *Node, v value) { n.MACs = append(n.MACs, v.list...) },
@@ -188,6 +204,10 @@ var fields = []field{
 		doc: "Netmask of ip, dotted or as a number of bits.",
 	},
 	{
+		path: "networkFrom", format: networkFromFormat, example: "patches", set: func(n *Node, v value) { n.NetworkFrom = v.text },
+		doc: "What gives a generated machine config its hostname and network: the inventory (default), or only your patches.",
+	},
+	{
 		path: "ntp", format: hostFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.NTP = v.text },
 		doc: "Time server of the node. Give an address: Talos cannot read a name in ip=, and a run leaves it out.",
 	},
@@ -198,6 +218,10 @@ var fields = []field{
 	{
 		path: "schematicID", format: schematicFormat, example: schematic.Vanilla, set: func(n *Node, v value) { n.SchematicID = v.text },
 		doc: "Schematic of the Talos image, as the Image Factory shows it.",
+	},
+	{
+		path: "secretsBundle", format: pathFormat, example: "../configs/k8s-prod/secrets.sops.yaml", set: func(n *Node, v value) { n.SecretsBundle = v.text },
+		doc: "The cluster's secrets, as talosctl gen secrets writes them. Without machineConfig, the node's config is generated from them. Its path is read like that of machineConfig.",
 	},
 	{
 		path: "secureBoot", kind: flag, example: "true", set: func(n *Node, v value) { n.SecureBoot = v.flag },
@@ -213,7 +237,7 @@ var fields = []field{
 	},
 	{
 		path: "talosconfig", format: pathFormat, example: "../configs/k8s-prod/talosconfig", set: func(n *Node, v value) { n.Talosconfig = v.text },
-		doc: "File with the credentials for the cluster's Talos API, as talosctl uses it. Its path is read like that of machineConfig.",
+		doc: "File with the credentials for the cluster's Talos API, as talosctl uses it. Without it, short-lived ones are made from secretsBundle. Its path is read like that of machineConfig.",
 	},
 	{
 		path: policyPath, kind: policy, example: `{windows: [{cron: "0 22 * * 1-5", duration: 6h, timeZone: Europe/Berlin}]}`, set: func(n *Node, v value) { n.Upgrade = v.policy },
@@ -222,6 +246,10 @@ var fields = []field{
 	{
 		path: "uuid", format: uuidFormat, example: "4c4c4544-0042-4310-8031-b2c04f333334", set: func(n *Node, v value) { n.UUID = v.text },
 		doc: "SMBIOS UUID of the machine, in either byte order.",
+	},
+	{
+		path: "versionContract", format: contractFormat, example: "v1.14", set: func(n *Node, v value) { n.VersionContract = v.text },
+		doc: "Version of Talos whose defaults a generated machine config has. Leave it as it is when you upgrade.",
 	},
 	{
 		path: "vip", format: ipFormat, example: "10.20.0.10", set: func(n *Node, v value) { n.VIP = v.text },

@@ -42,7 +42,7 @@ var (
 	envFormat        = format{checkPasswordEnv, schema{Type: anyScalar, Pattern: `^[A-Za-z_][A-Za-z0-9_]*$`}}
 	versionFormat    = format{checkTalosVersion, pattern(versionsPattern())}
 	kubernetesFormat = format{checkKubernetesVersion, pattern(kubernetesPattern.String())}
-	bmcFormat        = format{checkBMCAddress, pattern(`^([Hh][Tt][Tt][Pp][Ss]://)?[^\s/@?#]+/?$`)}
+	bmcFormat        = format{checkBMCAddress, pattern(`^(([Hh][Tt][Tt][Pp][Ss]|[Ii][Pp][Mm][Ii])://)?[^\s/@?#]+/?$`)}
 
 	fingerprintFormat = format{checkFingerprint, schema{Type: anyScalar, Pattern: `^\s*([Ss][Hh][Aa]256(//|[/:=]))?(([0-9A-Fa-f]:?){64}|[A-Za-z0-9+/]{43}=*)\s*$`}}
 

@@ -44,6 +44,7 @@ func (l *layer) over(below *values) *values {
 			merged.slots[leaf.slot] = leaf
 		}
 	}
+	merged.extendPatches(l, below)
 	return merged
 }
 
@@ -101,6 +102,9 @@ func (v *values) node(file string) Node {
 		if leaf != nil && fields[slot].set != nil {
 			fields[slot].set(&n, leaf.value)
 		}
+	}
+	for _, r := range n.Patches()[len(n.ConfigPatches):] {
+		n.ExtraConfigPatches = append(n.ExtraConfigPatches, r.Written)
 	}
 	if v.labels != nil && len(v.labels.texts) > 0 {
 		n.Labels = v.labels.texts

@@ -24,7 +24,7 @@ type Node struct {
 	// SchematicID identifies the Talos image. It is computed if Schematic is given.
 	SchematicID  string `json:"schematicID,omitempty"`
 	TalosVersion string `json:"talosVersion,omitempty"`
-	// KubernetesVersion is for upgrades only. The machine config names the version that is installed.
+	// KubernetesVersion is the version that nodes are installed with and upgraded to.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	KernelArgs        string `json:"kernelArgs,omitempty"`
 	Arch              string `json:"arch"` // amd64 (default) or arm64
@@ -72,6 +72,14 @@ type Node struct {
 	MachineConfig string   `json:"machineConfig,omitempty"`
 	ConfigPatches []string `json:"configPatches,omitempty"`
 	Talosconfig   string   `json:"talosconfig,omitempty"`
+	// ExtraConfigPatches follow ConfigPatches. They come from several files, which Patches tells.
+	ExtraConfigPatches []string `json:"extraConfigPatches,omitempty"`
+
+	// Without MachineConfig, the config is generated from these values.
+	SecretsBundle   string `json:"secretsBundle,omitempty"`
+	ClusterEndpoint string `json:"clusterEndpoint,omitempty"`
+	VersionContract string `json:"versionContract,omitempty"`
+	NetworkFrom     string `json:"networkFrom,omitempty"` // inventory (default) or patches
 
 	BMC BMC `json:"bmc,omitzero"`
 
@@ -118,4 +126,6 @@ type BMC struct {
 	System          string   `json:"system,omitempty"`
 	BootMode        string   `json:"bootMode,omitempty"` // uefi (default) or legacy
 	Boot            string   `json:"boot,omitempty"`     // pxe (default), uefi-http or virtual-media
+	Timeout         string   `json:"timeout,omitempty"`  // in the form of time.ParseDuration
+	NeverOff        bool     `json:"neverOff,omitempty"` // the machine is restarted, and never switched off
 }

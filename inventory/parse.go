@@ -15,6 +15,8 @@ type leaf struct {
 	value  value
 	null   bool // removes a value from a folder above
 	origin Origin
+	// extends is the list from above that this one adds to.
+	extends *leaf
 }
 
 // layer contains the values of one file.

@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/secret"
 )
 
 // ErrNoPassword means that a BMC has an address, but no way to its password.
@@ -46,6 +50,9 @@ func (b BMC) password(ctx context.Context, from Secrets) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%w: write the password to the file that bmc.passwordFile names", err)
 		}
+		if content, err = decryptPassword(ctx, b.PasswordFile, content); err != nil {
+			return "", err
+		}
 		password := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
 		if password == "" {
 			return "", fmt.Errorf("file %s is empty: write the password to it", b.PasswordFile)
@@ -59,6 +66,19 @@ func (b BMC) password(ctx context.Context, from Secrets) (string, error) {
 		return firstLine(b.PasswordCommand[0], string(output))
 	}
 	return "", ErrNoPassword
+}
+
+// decryptPassword returns the password in a file of sops: the value of its key password, or else all of it.
+func decryptPassword(ctx context.Context, file string, content []byte) ([]byte, error) {
+	if !secret.Encrypted(content) {
+		return content, nil
+	}
+	plain, err := secret.Decrypt(ctx, file, content)
+	var keys struct{ Password string }
+	if yaml.Unmarshal(plain, &keys) == nil && keys.Password != "" {
+		return []byte(keys.Password), nil
+	}
+	return plain, err
 }
 
 // firstLine returns the password in a program's output.

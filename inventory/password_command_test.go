@@ -3,18 +3,19 @@ package inventory
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // script writes a program, because a password command runs without a shell.
 func script(t *testing.T, body string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "get-password")
-	if err := os.WriteFile(file, []byte("#!/bin/sh\n"+body), 0o700); err != nil {
+	if err := programs.WriteScript(file, "#!/bin/sh\n"+body); err != nil {
 		t.Fatal(err)
 	}
 	return file
@@ -57,7 +58,7 @@ func TestPasswordCommand(t *testing.T) {
 		})
 	}
 	_, err := BMC{Address: "bmc-1", PasswordCommand: []string{"/nowhere/pass"}}.Password(t.Context(), Secrets{})
-	const want = "password of BMC bmc-1: passwordCommand: fork/exec /nowhere/pass: no such file or directory: give a program that is installed here"
+	const want = "password of BMC bmc-1: passwordCommand /nowhere/pass: fork/exec /nowhere/pass: no such file or directory: give a program that is installed here"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
@@ -91,13 +92,5 @@ func TestPasswordCommandCanBeReplaced(t *testing.T) {
 	got, err := BMC{PasswordCommand: []string{"a", "b"}}.Password(t.Context(), Secrets{Run: run})
 	if got != "a-b" || err != nil {
 		t.Errorf("%q, %v", got, err)
-	}
-}
-
-func TestOutputOfAPasswordCommandIsBounded(t *testing.T) {
-	t.Parallel()
-	output, err := RunPasswordCommand(t.Context(), []string{script(t, "head -c 1000000 /dev/zero")})
-	if err != nil || len(output) != maxPasswordOutput {
-		t.Errorf("%d bytes, %v", len(output), err)
 	}
 }

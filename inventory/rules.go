@@ -63,6 +63,7 @@ const (
 	RuleUnbootableNode Rule = "not-bootable"
 	RuleTwoPasswords   Rule = "two-passwords"
 	RuleNoPassword     Rule = "no-password"
+	RuleNoBMCAddress   Rule = "no-bmc-address"
 	RuleTwoSchematics  Rule = "two-schematics"
 	RulePolicyDiffers  Rule = "upgrade-differs"
 	RuleSignedArgument Rule = "secure-boot-argument"
@@ -91,6 +92,14 @@ const (
 	RuleConfigSubnets  Rule = "config-subnets"
 	RuleConfigPKI      Rule = "config-pki"
 	RuleConfigClient   Rule = "config-client-certificate"
+
+	RuleConfigInputs    Rule = "config-inputs"
+	RuleConfigUnchecked Rule = "config-unchecked"
+	RuleConfigUnfilled  Rule = "config-unfilled"
+	RuleConfigCreate    Rule = "config-created-file"
+	RuleConfigFirewall  Rule = "config-firewall"
+	RuleConfigTPM       Rule = "config-tpm"
+	RuleConfigExempt    Rule = "config-pod-security"
 )
 
 // The rules about what an inventory names on the controller's host.
@@ -169,6 +178,7 @@ var ruleInfos = []RuleInfo{
 	{RuleUnbootableNode, Error, "A node to install lacks talosVersion, or both schematicID and schematic."},
 	{RuleTwoPasswords, Error, "A BMC has more than one source for its password."},
 	{RuleNoPassword, Warning, "A BMC has no source for its password."},
+	{RuleNoBMCAddress, Warning, "A node to install has an account for a BMC, but no bmc.address."},
 	{RuleTwoSchematics, Error, "schematicID is not the id of the schematic that is given beside it."},
 	{RulePolicyDiffers, Error, "The nodes of a cluster have different settings for its upgrades."},
 	{RuleSignedArgument, Error, "A node with secureBoot has kernel arguments that its signed image ignores."},
@@ -179,18 +189,25 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigFile, Error, "A file that machineConfig, configPatches or talosconfig names cannot be read."},
 	{RuleConfigTemplate, Error, "A template of a machine config, or of its path, cannot be filled in."},
 	{RuleConfigPatch, Error, "A patch cannot be applied to the machine config."},
-	{RuleConfigSecret, Error, "A machine config, a patch or a talosconfig is encrypted, as a whole or in part."},
+	{RuleConfigSecret, Error, "A machine config, a patch or a talosconfig is encrypted and cannot be decrypted, or its command fails."},
+	{RuleConfigUnchecked, Warning, "A secret is not available on this host, so validation has left it out. A run needs it."},
+	{RuleConfigInputs, Error, "A value that a machine config is generated from is missing or does not fit."},
+	{RuleConfigUnfilled, Error, "A machine config or a secrets bundle has a reference of envsubst, 1Password, vals or a template that nothing has filled in."},
 	{RuleConfigSyntax, Error, "A machine config or talosconfig is not what its name says."},
 	{RuleConfigTalos, Error, "The node's version of Talos refuses the machine config, or warns of it."},
 	{RuleConfigType, Error, "A machine config has no machine.type: Talos would take it and stay in maintenance mode."},
 	{RuleConfigHostname, Error, "A machine config has another hostname than the node."},
 	{RuleConfigImage, Error, "A machine config installs another Talos than talosVersion, schematicID and secureBoot say."},
-	{RuleConfigKube, Error, "A machine config has a Kubernetes version that the node's Talos does not run."},
+	{RuleConfigKube, Error, "A machine config has a Kubernetes version that the node's Talos does not run, or another one than kubernetesVersion."},
 	{RuleConfigArgs, Error, "A machine config has kernel arguments that Talos refuses or ignores."},
 	{RuleConfigDisk, Error, "A machine config does not say on which disk to install, or names another one than installDisk."},
-	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, so the installed node gets its address by DHCP, or a control plane cannot use its vip."},
+	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, or a control plane cannot use its vip."},
 	{RuleConfigLink, Error, "A machine config uses a bond without defining it, or gives a link a name that Linux refuses."},
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would not answer."},
+	{RuleConfigCreate, Warning, "A machine config creates a file outside of /var, so the installed node never finishes its boot."},
+	{RuleConfigFirewall, Warning, "The firewall of a machine config admits nobody to the Talos API."},
+	{RuleConfigTPM, Warning, "A TPM key demands Secure Boot on a node without secureBoot, so its volume gets no key."},
+	{RuleConfigExempt, Warning, "A name is twice among the exemptions of PodSecurity, so the API server does not start."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not one for clients."},
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not the manifest of a Job."},

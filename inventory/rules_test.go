@@ -102,6 +102,7 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleUnbootableNode: {broken: one(strings.Replace(installable, "schematicID: "+schematic, "", 1) + "install: true\n"), sound: one(installable + "install: true\n")},
 	inventory.RuleTwoPasswords:   {broken: one("bmc: {passwordEnv: P, passwordFile: /p}\n"), sound: one("bmc: {passwordEnv: P, passwordFile: null}\n")},
 	inventory.RuleNoPassword:     {broken: one("bmc: {address: b}\n"), sound: one("bmc: {address: b, passwordCommand: pass b}\n")},
+	inventory.RuleNoBMCAddress:   {broken: one(installable + "install: true\nbmc: {username: u}\n"), sound: one(installable + "install: true\nbmc: null\n")},
 	inventory.RuleTwoSchematics:  {broken: one("schematicID: " + strings.Repeat("0", 64) + "\nschematic: {}\n"), sound: one("schematicID: " + schematic + "\nschematic: {}\n")},
 	inventory.RulePolicyDiffers: {
 		broken: map[string]string{"c/n1.yaml": "upgrade: {windows: [{cron: 0 3 * * *, duration: 1h}]}\n", "c/n2.yaml": ""},

@@ -1,6 +1,7 @@
 package inventory_test
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -40,14 +41,24 @@ func TestDocumentationHoldsTheSchemaOfToday(t *testing.T) {
 	generated(t, "../docs/inventory.schema.json", string(schema))
 }
 
-// The documentation must contain the tables of fields and findings from the code.
+const referencePage = `# Fields and rules of the inventory
+
+<!-- Made from the code: UPDATE=1 go test ./inventory -run Documentation -->
+
+[The inventory](../inventory.md) explains the files and how their values are merged.
+
+## Fields
+
+%s
+## Rules
+
+Each finding of the validation belongs to one of these rules. Their names do not change.
+
+%s`
+
+// The reference must contain the tables of fields and findings from the code.
 func TestDocumentationNamesEveryFieldAndRule(t *testing.T) {
 	t.Parallel()
-	const file = "../docs/inventory.md"
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var fields, rules strings.Builder
 	fields.WriteString("| field | what it is | example |\n| --- | --- | --- |\n")
 	for _, f := range inventory.Fields() {
@@ -60,16 +71,7 @@ func TestDocumentationNamesEveryFieldAndRule(t *testing.T) {
 	for _, r := range inventory.Rules() {
 		rules.WriteString("| `" + string(r.Rule) + "` | " + r.Severity.String() + " | " + r.Text + " |\n")
 	}
-	want := string(text)
-	for name, table := range map[string]string{"fields": fields.String(), "rules": rules.String()} {
-		before, rest, opened := strings.Cut(want, "<!-- "+name+" -->\n")
-		_, after, closed := strings.Cut(rest, "<!-- /"+name+" -->")
-		if !opened || !closed {
-			t.Fatalf("%s has no place for the table of %s", file, name)
-		}
-		want = before + "<!-- " + name + " -->\n" + table + "<!-- /" + name + " -->" + after
-	}
-	generated(t, file, want)
+	generated(t, "../docs/reference/inventory.md", fmt.Sprintf(referencePage, &fields, &rules))
 }
 
 // The file that the documentation shows completely must be valid.

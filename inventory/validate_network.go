@@ -105,7 +105,7 @@ func cardMACs(cards ...string) []string {
 // routeGiven leaves a node with a machine config to the check of that config, which may have routes
 // of its own.
 func routeGiven(n Node, w Network) Findings {
-	if !n.Install || n.IP == "" || n.Netmask == "" || w.Gateway.IsValid() || n.MachineConfig != "" {
+	if !n.Install || n.IP == "" || n.Netmask == "" || w.Gateway.IsValid() || n.MachineConfig != "" || n.GeneratesConfig() {
 		return nil
 	}
 	return n.report(RuleNoRoute, "ip", "set gateway, here or in a _defaults.yaml", "%s has an ip but no gateway: it cannot pull its installer from another network", n.Name)

@@ -41,7 +41,7 @@ var rules = []func(Node) Findings{
 // completeness rules report missing values. They are skipped if a part of the node's files could
 // not be read, because the value may be there.
 var completeness = []func(Node) Findings{
-	inCluster, identifiable, bootable, argsGiven, addressComplete, networkFits, bmcComplete,
+	inCluster, identifiable, bootable, argsGiven, addressComplete, networkFits, bmcComplete, bmcAddressed, fitsIPMI, configComplete,
 }
 
 // report makes a finding at the place of a field. If the value comes from another file and is right

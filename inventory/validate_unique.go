@@ -259,7 +259,7 @@ func (b BMC) Key() string {
 	}
 	port := u.Port()
 	if port == "" {
-		port = "443"
+		port = map[string]string{"https": "443", "ipmi": "623"}[u.Scheme]
 	}
 	host := canonicalIP(u.Hostname())
 	if host == "" {

@@ -28,6 +28,7 @@ type claim struct {
 	token string // kind and normalised value
 	text  string // the value for people
 	rank  rank
+	guid  bool // it is a GUID, which differs only from another GUID
 }
 
 // isWeakerSerial reports whether c is a serial that cannot decide to whom the shared serial
@@ -57,6 +58,9 @@ func claims(facts Facts) []claim {
 	if uuid := NormalizeUUID(facts.UUID); uuid != "" {
 		raw, _ := parseUUID(facts.UUID)
 		all = append(all, claim{token: "uuid:" + uuid, text: hyphens(raw), rank: rankUUID})
+	} else if guid := NormalizeUUID(facts.GUID); guid != "" {
+		raw, _ := parseUUID(facts.GUID)
+		all = append(all, claim{token: "uuid:" + guid, text: hyphens(raw), rank: rankUUID, guid: true})
 	}
 	for _, mac := range facts.MACs {
 		if mac = NormalizeMAC(mac); mac != "" {

@@ -14,6 +14,9 @@ type Facts struct {
 	ChassisSerial string `json:"chassisSerial,omitempty"`
 	// UUID is the SMBIOS type 1 UUID in either byte order.
 	UUID string `json:"uuid,omitempty"`
+	// GUID is what a BMC shows by IPMI. It is often the UUID, but not always. So it identifies a machine
+	// like a UUID, but contradicts only another GUID.
+	GUID string `json:"guid,omitempty"`
 	// MACs are the addresses of the host's network cards, and not of the BMC, in any notation.
 	MACs []string `json:"macs,omitempty"`
 }

@@ -56,6 +56,9 @@ func know(name string, facts []Facts) candidate {
 			if c.rank == rankChassis {
 				chassis[c.token] = true
 			}
+			if c.rank == rankUUID {
+				k.uuids = append(k.uuids, c)
+			}
 			if bare {
 				k.bare = append(k.bare, c.token)
 			}
@@ -65,16 +68,15 @@ func know(name string, facts []Facts) candidate {
 		}
 	}
 	k.claims = strongest(k.claims)
+	slices.SortFunc(k.uuids, func(a, b claim) int { return cmp.Or(cmp.Compare(a.token, b.token), cmp.Compare(a.text, b.text)) })
 	slices.SortFunc(k.boards, func(a, b board) int { return cmp.Compare(a.principal, b.principal) })
 	for _, c := range k.claims {
 		switch c.rank {
-		case rankUUID:
-			k.uuids = append(k.uuids, c)
 		case rankBoard, rankSerial:
 			if !chassis[c.token] {
 				k.serials = append(k.serials, c)
 			}
-		case rankChassis, rankMAC:
+		case rankChassis, rankMAC, rankUUID:
 		}
 	}
 	return k

@@ -78,7 +78,7 @@ func (s sight) isAnother(c candidate) bool {
 	if knowsBoard, same := c.knowsBoard(s.board); s.hasBoard && knowsBoard {
 		return !same
 	}
-	if s.uuid().token != "" && len(c.uuids) > 0 {
+	if s.comparableUUID(c) != "" {
 		_, differs := s.differentUUID(c)
 		return differs
 	}
@@ -198,14 +198,23 @@ func (s sight) strongest(c candidate, use func(claim) bool) claim {
 
 // differentUUID returns the candidate's UUID if it has one and none of its UUIDs is the machine's.
 func (s sight) differentUUID(c candidate) (string, bool) {
+	seen, known := s.uuid(), s.comparableUUID(c)
+	if known == "" || slices.ContainsFunc(c.uuids, func(u claim) bool { return u.token == seen.token }) {
+		return "", false
+	}
+	return known, true
+}
+
+// comparableUUID returns a UUID of the candidate that says something about the machine's, or "". A GUID
+// and a UUID say something only if they agree.
+func (s sight) comparableUUID(c candidate) string {
 	seen := s.uuid()
-	if seen.token == "" || len(c.uuids) == 0 {
-		return "", false
+	for _, u := range c.uuids {
+		if seen.token != "" && (u.guid == seen.guid || u.token == seen.token) {
+			return u.text
+		}
 	}
-	if slices.ContainsFunc(c.uuids, func(u claim) bool { return u.token == seen.token }) {
-		return "", false
-	}
-	return c.uuids[0].text, true
+	return ""
 }
 
 func (s sight) uuid() claim {

@@ -22,6 +22,7 @@ var placeholders = map[string]bool{
 	"012345678":              true,
 	"01234567890":            true,
 	"01234567890123456789":   true,
+	"01234567890123456789AB": true,
 	"0123456789AB":           true,
 	"1234567":                true,
 	"12345678":               true,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -212,6 +213,7 @@ var properties = map[string]func(*testing.T, fleets){
 
 func TestMatchProperties(t *testing.T) {
 	t.Parallel()
+	needs.NoRace(t)
 	for name, holds := range properties {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

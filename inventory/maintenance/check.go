@@ -11,38 +11,48 @@ import (
 
 // Check is a condition that must hold before a node is begun, and again after it.
 type Check struct {
-	// Name is how events and findings call it.
+	// Name is what events and findings call the check, which must pass before and after each node.
 	Name string `yaml:"name" json:"name"`
-	// Timeout is how long an upgrade waits for the check to pass.
+	// Timeout is how long an upgrade waits for the check to pass. Without it, `upgrade.gateTimeout` counts.
 	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
-
-	// One of these says what is looked at.
+	// Object is one of three things that a check can look at. The others are Prometheus and Program.
 	Object     Object     `yaml:"object" json:"object,omitzero"`
 	Prometheus Prometheus `yaml:"prometheus" json:"prometheus,omitzero"`
-	Program    Program    `yaml:"program" json:"program,omitempty"`
+	// Program is a list of a program on this host and its arguments. The check passes if the exit status is 0.
+	Program Program `yaml:"program" json:"program,omitempty"`
 }
 
 // Object is one Kubernetes object or several. The expression must hold for each of them.
 type Object struct {
+	// APIVersion is the API version of the Kubernetes objects that the check reads, such as `ceph.rook.io/v1`.
 	APIVersion string `yaml:"apiVersion" json:"apiVersion"`
-	Kind       string `yaml:"kind" json:"kind"`
-	Namespace  string `yaml:"namespace" json:"namespace,omitempty"`
-	// Name is that of a single object. Without it, Selector selects objects by their labels.
-	Name       string     `yaml:"name" json:"name,omitempty"`
-	Selector   Selector   `yaml:"selector" json:"selector,omitempty"`
+	// Kind is their kind, such as `CephCluster`.
+	Kind string `yaml:"kind" json:"kind"`
+	// Namespace is their namespace. Without it, all namespaces are read.
+	Namespace string `yaml:"namespace" json:"namespace,omitempty"`
+	// Name is the name of a single object.
+	Name string `yaml:"name" json:"name,omitempty"`
+	// Selector is the labels of several objects, such as `app=ceph`. Without a name and a selector, the check reads
+	// all objects of the kind.
+	Selector Selector `yaml:"selector" json:"selector,omitempty"`
+	// Expression is the condition that every object must meet, in CEL (https://cel.dev).
 	Expression Expression `yaml:"expression" json:"expression"`
 }
 
 // Prometheus is an alert that must not fire, or a query that must have no result.
 type Prometheus struct {
-	URL   Address `yaml:"url" json:"url"`
-	Alert string  `yaml:"alert" json:"alert,omitempty"`
-	Query string  `yaml:"query" json:"query,omitempty"`
-	// CAFile holds the authorities that are trusted instead of the system's.
+	// URL is the address of the Prometheus that the check asks.
+	URL Address `yaml:"url" json:"url"`
+	// Alert is the name of an alert that must not fire.
+	Alert string `yaml:"alert" json:"alert,omitempty"`
+	// Query is a query that must have no result, instead of `alert`.
+	Query string `yaml:"query" json:"query,omitempty"`
+	// CAFile is the file with the authorities that are trusted instead of the system's.
 	CAFile string `yaml:"caFile" json:"caFile,omitempty"`
-	// TokenFile or TokenEnv has a bearer token.
+	// TokenFile is the file with a bearer token for Prometheus.
 	TokenFile string `yaml:"tokenFile" json:"tokenFile,omitempty"`
-	TokenEnv  string `yaml:"tokenEnv" json:"tokenEnv,omitempty"`
+	// TokenEnv is the environment variable with that token, instead of `tokenFile`.
+	TokenEnv string `yaml:"tokenEnv" json:"tokenEnv,omitempty"`
 }
 
 // Program is a program of this host and its arguments, which is run without a shell.

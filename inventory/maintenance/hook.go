@@ -9,10 +9,12 @@ import (
 // Hook is done before each node, or before the whole upgrade, and undone afterwards. Either step
 // can be run more than once: a process that was killed does not know how far it had come.
 type Hook struct {
-	// Name is how events and findings call it.
-	Name   string `yaml:"name" json:"name"`
+	// Name is what events and findings call the hook.
+	Name string `yaml:"name" json:"name"`
+	// Around is `node` for a hook that runs before and after each node, or `upgrade` for one that runs before and
+	// after the whole upgrade.
 	Around Around `yaml:"around" json:"around"`
-	// Timeout is how long either step may take.
+	// Timeout is how long each of the two steps may take. Without it, the limit is 5 minutes.
 	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
 	Before  Step    `yaml:"before" json:"before,omitzero"`
 	After   Step    `yaml:"after" json:"after,omitzero"`
@@ -20,8 +22,9 @@ type Hook struct {
 
 // Step is a program or a Job. An empty one does nothing.
 type Step struct {
+	// Program is a list of a program on this host and its arguments.
 	Program Program `yaml:"program" json:"program,omitempty"`
-	// JobFile is the manifest of a Job, in YAML or JSON.
+	// JobFile is the file with the manifest of a Kubernetes Job, in YAML or JSON, instead of `program`.
 	JobFile string `yaml:"jobFile" json:"jobFile,omitempty"`
 }
 

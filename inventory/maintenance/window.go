@@ -7,9 +7,13 @@ import (
 
 // Window is a recurring time in which upgrades may begin with a node.
 type Window struct {
-	Cron     Cron     `yaml:"cron" json:"cron"`
+	// Cron is when a maintenance window opens: minute, hour, day of the month, month and day of the week. Without
+	// windows, a cluster may be upgraded at all times.
+	Cron Cron `yaml:"cron" json:"cron"`
+	// Duration is how long the window is open, from `1m` to `168h`.
 	Duration Duration `yaml:"duration" json:"duration"`
-	TimeZone Zone     `yaml:"timeZone" json:"timeZone,omitzero"`
+	// TimeZone is the time zone of `cron`, such as `Europe/Berlin`. Without it, UTC counts.
+	TimeZone Zone `yaml:"timeZone" json:"timeZone,omitzero"`
 }
 
 // Windows are several windows. Without any, upgrades may begin at all times.

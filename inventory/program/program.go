@@ -16,6 +16,7 @@ func Command(ctx context.Context, argv []string) *exec.Cmd {
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	endWithParent(command.SysProcAttr)
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
-	command.WaitDelay = time.Second
+	// A process that it leaves behind may keep its output open. Wait then returns exec.ErrWaitDelay.
+	command.WaitDelay = 3 * time.Second
 	return command
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 )
@@ -17,6 +18,7 @@ import (
 // would not match.
 func TestTheScriptIsNeverMoreLiberalThanTheController(t *testing.T) {
 	t.Parallel()
+	needs.NoRace(t)
 	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible fleets need no secure numbers
 	booted := 0
 	for round := range 60 {

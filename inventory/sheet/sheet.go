@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
@@ -24,14 +23,17 @@ type Table struct {
 	// Ignored are headings that belong to no field of an inventory. Secret are headings of
 	// passwords.
 	Ignored, Secret []string
+	// Columns are those that were read. Rivals were left out, because another column gives their field.
+	Columns, Rivals []Column
+	Skipped         []Skipped
 }
 
-// Row is one machine.
-type Row struct {
-	Line int // of the file, from 1
-	// Values are the cells by the path of their field, such as bmc.address. The hostname is in
-	// "name".
-	Values map[string]string
+// Options say what a table cannot say itself. Case, spaces and punctuation in headings do not matter.
+type Options struct {
+	// Columns gives the field for a heading, in place of the usual one. "" leaves the column out.
+	Columns map[string]string
+	// Where chooses the rows that have one of the given values below each of the headings.
+	Where map[string][]string
 }
 
 const (
@@ -42,45 +44,43 @@ const (
 	headingWithin = 20
 )
 
+// Read reads a table without options.
+func Read(raw []byte) (Table, error) { return Options{}.Read(raw) }
+
 // Read reads a table. The error names the line, or says what is wrong with the whole table.
-func Read(raw []byte) (Table, error) {
+func (o Options) Read(raw []byte) (Table, error) {
 	text, err := decode(raw)
 	if err != nil {
 		return Table{}, err
 	}
-	rows, heading, columns := bestReading(text)
-	if heading < 0 {
+	rows, columns := bestReading(text, o.Columns)
+	if rows == nil {
 		return Table{}, errors.New("no row has headings that are known: name the columns like name, ip, mac, serial, bmc")
 	}
 	if broken := rows[len(rows)-1].broken; broken != nil {
 		return Table{}, fmt.Errorf("%w: correct the quotes there, or save the table again", broken)
 	}
-	t := Table{}
-	for i, name := range rows[heading].cells {
-		switch {
-		case strings.TrimSpace(name) == "" || columns[i] != "":
-		case secret.MatchString(name):
-			t.Secret = append(t.Secret, name)
-		default:
-			t.Ignored = append(t.Ignored, name)
+	if err := o.check(columns); err != nil {
+		return Table{}, err
+	}
+	assign(columns, rows[1:])
+	var t Table
+	t.describe(columns)
+	for _, r := range rows[1:] {
+		if err := t.add(r, columns, o); err != nil {
+			return Table{}, err
 		}
 	}
-	for _, r := range rows[heading+1:] {
-		row, err := r.machine(columns)
-		if err != nil {
-			return Table{}, fmt.Errorf("line %d: %w", r.line, err)
-		}
-		if len(row.Values) > 0 {
-			t.Rows = append(t.Rows, row)
-		}
+	switch {
+	case len(t.Rows) > 0:
+		return t, nil
+	case len(t.Skipped) > 0:
+		return Table{}, fmt.Errorf("no row is a machine: line %d is left out because %s; fill it in, and save it again", t.Skipped[0].Line, t.Skipped[0].Reason)
+	case len(o.Where) > 0 && len(rows) > 1:
+		return Table{}, errors.New("no row has the values that were asked for: write them as the table does")
 	}
-	if len(t.Rows) == 0 {
-		return Table{}, errors.New("no machine is below its headings: fill it in, and save it again")
-	}
-	return t, nil
+	return Table{}, errors.New("no machine is below its headings: fill it in, and save it again")
 }
-
-var secret = regexp.MustCompile(`(?i)pass(word|wd|phrase)?\b|passw|\bpw\b|secret`)
 
 // decode converts the text of a file from UTF-8, UTF-16 or the encoding of Windows.
 func decode(raw []byte) (string, error) {
@@ -104,10 +104,8 @@ func decode(raw []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("its text cannot be read: %w; save it as CSV in UTF-8", err)
 	}
-	if !bytes.ContainsRune(text, '\n') { // spreadsheets on a Mac can end lines so
-		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	}
-	return string(text), nil
+	// Spreadsheets on a Mac can end rows with a carriage return, and lines within a cell with a line feed.
+	return strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(string(text)), nil
 }
 
 type record struct {
@@ -116,28 +114,19 @@ type record struct {
 	broken error // why the rows after this one cannot be read
 }
 
-// bestReading splits the text with the separator that gives the most known headings.
-func bestReading(text string) (rows []record, heading int, columns []string) {
-	heading = -1
+// bestReading splits the text with the separator that gives the most known headings. The rows begin
+// with that of the headings.
+func bestReading(text string, named map[string]string) (rows []record, columns []column) {
 	known := 0
 	for _, separator := range []rune{',', ';', '\t', '|'} {
 		split := records(text, separator)
 		for i, r := range split[:min(len(split), headingWithin)] {
-			fields := make([]string, len(r.cells))
-			n := 0
-			for j, cell := range r.cells {
-				if fields[j] = fieldOf(cell); fields[j] != "" && !slices.Contains(fields[:j], fields[j]) {
-					n++
-				} else {
-					fields[j] = ""
-				}
-			}
-			if n > known {
-				rows, heading, columns, known = split, i, fields, n
+			if these := columnsOf(r, named); countFields(these) > known {
+				rows, columns, known = split[i:], these, countFields(these)
 			}
 		}
 	}
-	return rows, heading, columns
+	return rows, columns
 }
 
 // records returns the rows that are not empty. If a row cannot be read, it is the last one. A quote
@@ -146,7 +135,7 @@ func bestReading(text string) (rows []record, heading int, columns []string) {
 func records(text string, separator rune) []record {
 	reader := csv.NewReader(strings.NewReader(text))
 	reader.Comma, reader.FieldsPerRecord, reader.LazyQuotes = separator, -1, true
-	closed := regexp.MustCompile(`^"(?:[^"]|"")*"(?:` + regexp.QuoteMeta(string(separator)) + `|\r?\n|\r?$)`)
+	closed := regexp.MustCompile(`^"(?:[^"]|"")*"(?:` + regexp.QuoteMeta(string(separator)) + `|\n|$)`)
 	starts := []int{0} // of the lines
 	for line := range strings.Lines(text) {
 		starts = append(starts, starts[len(starts)-1]+len(line))
@@ -169,61 +158,5 @@ func records(text string, separator rune) []record {
 		if line, _ := reader.FieldPos(0); slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) != "" }) {
 			all = append(all, record{line: line, cells: cells})
 		}
-	}
-}
-
-// nothing are words that mean an empty cell.
-var nothing = map[string]bool{"": true, "-": true, "–": true, "n/a": true, "na": true, "none": true, "null": true, "nil": true, "tbd": true, "?": true}
-
-// rounded matches a long number of which a spreadsheet has kept only the first digits.
-var rounded = regexp.MustCompile(`^\d([.,]\d+)?[eE]\+\d+$`)
-
-func (r record) machine(columns []string) (Row, error) {
-	row := Row{Line: r.line, Values: map[string]string{}}
-	for i, cell := range r.cells {
-		if i >= len(columns) || columns[i] == "" {
-			continue
-		}
-		value := strings.TrimFunc(cell, func(c rune) bool { return unicode.IsSpace(c) || !unicode.IsPrint(c) })
-		if nothing[strings.ToLower(value)] {
-			continue
-		}
-		if strings.Contains(value, "\n") { // two stray quotes can enclose other rows
-			return row, fmt.Errorf("%s has several lines: correct the quotes there, or write it on one line", columns[i])
-		}
-		if rounded.MatchString(value) {
-			return row, fmt.Errorf("%s is %q: the spreadsheet has rounded it; make the column one of text, enter the value again, and save", columns[i], value)
-		}
-		row.Values[columns[i]] = value
-	}
-	row.tidy()
-	return row, nil
-}
-
-var separatedMAC = regexp.MustCompile(`^[0-9A-Fa-f]{2}([^0-9A-Fa-f]?[0-9A-Fa-f]{2}){5}$`)
-
-// tidy converts values to the form of an inventory.
-func (r Row) tidy() {
-	if name, found := r.Values["name"]; found {
-		r.Values["name"] = strings.ToLower(name)
-	}
-	if address, bits, found := strings.Cut(r.Values["ip"], "/"); found {
-		r.Values["ip"] = address
-		if r.Values["netmask"] == "" {
-			r.Values["netmask"] = bits
-		}
-	}
-	if mac := r.Values["mac"]; separatedMAC.MatchString(mac) {
-		digits := strings.Map(func(c rune) rune {
-			if unicode.Is(unicode.ASCII_Hex_Digit, c) {
-				return unicode.ToLower(c)
-			}
-			return -1
-		}, mac)
-		pairs := make([]string, 0, 6)
-		for pair := range slices.Chunk([]byte(digits), 2) {
-			pairs = append(pairs, string(pair))
-		}
-		r.Values["mac"] = strings.Join(pairs, ":")
 	}
 }

@@ -21,17 +21,18 @@ func TestATableIsReadHoweverItWasSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"commas":                 comma,
-		"semicolons":             strings.ReplaceAll(comma, ",", ";"),
-		"tabs in UTF-16":         utf16,
-		"a byte order mark":      "\ufeff" + comma,
-		"Windows' encoding":      strings.ReplaceAll(comma, "ö", "\xf6"),
-		"Windows' line ends":     strings.ReplaceAll(comma, "\n", "\r\n"),
-		"an old Mac's line ends": strings.ReplaceAll(comma, "\n", "\r"),
-		"a title above":          "Rack list 2026,,,,,,\n,,,,,,\n" + comma,
-		"a line that names ;":    "sep=;\n" + strings.ReplaceAll(comma, ",", ";"),
-		"quotes and blank lines": "\n\"" + strings.ReplaceAll(strings.ReplaceAll(strings.TrimSuffix(comma, "\n"), ",", "\",\""), "\n", "\"\n\n\"") + "\"\n",
-		"unbreakable spaces":     strings.ReplaceAll(comma, "S1", "\u00a0S1\u00a0"),
+		"commas":                  comma,
+		"semicolons":              strings.ReplaceAll(comma, ",", ";"),
+		"tabs in UTF-16":          utf16,
+		"a byte order mark":       "\ufeff" + comma,
+		"Windows' encoding":       strings.ReplaceAll(comma, "ö", "\xf6"),
+		"Windows' line ends":      strings.ReplaceAll(comma, "\n", "\r\n"),
+		"an old Mac's line ends":  strings.ReplaceAll(comma, "\n", "\r"),
+		"and a cell of two lines": strings.ReplaceAll(strings.ReplaceAll(comma, "\n", "\r"), "Jörg", "\"a\nb\""),
+		"a title above":           "Rack list 2026,,,,,,\n,,,,,,\n" + comma,
+		"a line that names ;":     "sep=;\n" + strings.ReplaceAll(comma, ",", ";"),
+		"quotes and blank lines":  "\n\"" + strings.ReplaceAll(strings.ReplaceAll(strings.TrimSuffix(comma, "\n"), ",", "\",\""), "\n", "\"\n\n\"") + "\"\n",
+		"unbreakable spaces":      strings.ReplaceAll(comma, "S1", "\u00a0S1\u00a0"),
 	} {
 		table, err := Read([]byte(text))
 		if err != nil {
@@ -51,13 +52,15 @@ func TestATableIsReadHoweverItWasSaved(t *testing.T) {
 func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"name,serial\na,1.23457E+11\n":        "line 2: serial is \"1.23457E+11\": the spreadsheet has rounded it",
-		"name;serial\n\nb;1\na;1,23457E+11\n": "line 4: serial",
-		"PK\x03\x04…":                         "it is a workbook",
-		"colour,size\nred,2\n":                "no row has headings that are known",
-		"name,serial\n":                       "no machine is below its headings",
-		"":                                    "no row has headings that are known",
-		strings.Repeat("x", MaxBytes+1):       "split it",
+		"name,serial\na,1.23457E+11\n":                                "line 2: serial is \"1.23457E+11\": the spreadsheet has rounded it",
+		"name;serial\n\nb;1\na;1,23457E+11\n":                         "line 4: serial",
+		"ip,mask\n10.0.0.1/16,255.255.0.0\n10.0.0.2/24,255.255.0.0\n": "line 3: ip ends with /24",
+		"name,serial\na,#REF!\n":                                      "line 2: serial",
+		"PK\x03\x04…":                                                 "it is a workbook",
+		"colour,size\nred,2\n":                                        "no row has headings that are known",
+		"name,serial\n":                                               "no machine is below its headings",
+		"":                                                            "no row has headings that are known",
+		strings.Repeat("x", MaxBytes+1):                               "split it",
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30q: error %v, want %q", text, err, want)
@@ -119,7 +122,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		for _, r := range table.Rows {
-			if len(r.Values) == 0 || r.Line < 1 {
+			if len(r.Values)+len(r.MACs) == 0 || r.Line < 1 {
 				t.Errorf("an empty machine in line %d", r.Line)
 			}
 		}

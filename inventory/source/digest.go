@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/talos-provision/provision/internal/platform"
 )
 
 // Limits for a tree, in addition to its bytes.
@@ -51,7 +53,7 @@ type stamp struct {
 func stampOf(info fs.FileInfo) stamp {
 	s := stamp{size: info.Size(), modified: info.ModTime().UnixNano()}
 	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.changed = time.Unix(sys.Ctim.Unix()).UnixNano()
+		s.changed = platform.Changed(sys).UnixNano()
 		s.device, s.inode = uint64(sys.Dev), sys.Ino //nolint:unconvert // 32 bits on some systems
 	}
 	return s

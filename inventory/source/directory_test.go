@@ -40,7 +40,7 @@ func TestAChangeOfAFolderIsANewGeneration(t *testing.T) {
 	start(t, s)
 	w.nothing(t) // Load has returned it already
 
-	write(t, dir, map[string]string{"a/n1.yaml": "serial: S2\n"})
+	must(t, os.WriteFile(filepath.Join(dir, "a/n1.yaml"), []byte("serial: S2\n"), 0o600)) // in place
 	if g := w.until(t, "the change", has("n1=S2")); g.ID == first.ID {
 		t.Error("the ID is still the same")
 	}
@@ -81,7 +81,9 @@ func TestAnInvalidChangeIsRefusedAsAWholeAndCorrected(t *testing.T) {
 	first := load(t, s)
 	start(t, s)
 	// One file changed correctly and the other is wrong. Neither change is used.
-	write(t, dir, map[string]string{"a/n1.yaml": "serial: S9\n", "a/n2.yaml": "ip: nonsense\n"})
+	write(t, dir, map[string]string{"a/n2.yaml": "ip: nonsense\n"})
+	w.refusal(t, source.Invalid, "a/n2.yaml:1")
+	write(t, dir, map[string]string{"a/n1.yaml": "serial: S9\n"})
 	r := w.refusal(t, source.Invalid, "a/n2.yaml:1")
 	if !r.Findings.HasErrors() || r.ID == "" || r.ID == first.ID {
 		t.Errorf("refusal %+v", r)

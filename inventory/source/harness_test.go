@@ -2,6 +2,7 @@ package source_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"os"
@@ -159,7 +160,9 @@ func write(t *testing.T, dir string, files map[string]string) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		// A file that is written in place is empty for a moment, which on a busy host outlasts the quiet time.
+		hidden := filepath.Join(filepath.Dir(path), ".new")
+		if err := errors.Join(os.WriteFile(hidden, []byte(content), 0o600), os.Rename(hidden, path)); err != nil {
 			t.Fatal(err)
 		}
 	}
