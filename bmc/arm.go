@@ -34,20 +34,22 @@ func (c *Client) Arm(ctx context.Context, r BootRequest) (BootOverride, error) {
 	if err != nil {
 		return BootOverride{}, c.explain(what, err)
 	}
-	var now BootOverride
-	switch {
-	case r.Kind == BootMedia:
-		now, err = c.armMedia(ctx, want, r.MediaURI)
-	case want.uri != "":
-		now, err = c.armURI(ctx, want, r.DHCPKnowsURI)
-	default:
-		now, err = c.changeBoot(ctx, want.change)
-	}
+	now, err := c.driver.arm(ctx, want, r)
 	if err != nil {
 		return now, c.explain(what, err)
 	}
 	c.log.InfoContext(ctx, "boot armed", "kind", r.Kind, "override", now.String())
 	return now, nil
+}
+
+func (c redfish) arm(ctx context.Context, want aim, r BootRequest) (BootOverride, error) {
+	switch {
+	case r.Kind == BootMedia:
+		return c.armMedia(ctx, want, r.MediaURI)
+	case want.uri != "":
+		return c.armURI(ctx, want, r.DHCPKnowsURI)
+	}
+	return c.changeBoot(ctx, want.change)
 }
 
 func (c *Client) armMedia(ctx context.Context, want aim, uri string) (BootOverride, error) {
@@ -156,20 +158,24 @@ func (c *Client) Disarm(ctx context.Context) error {
 	return err
 }
 
-// ClearBootOverride makes the next boot an ordinary one. It writes nothing if there is no active
-// override, and does not touch virtual media.
+// ClearBootOverride makes the next boot an ordinary one. With Redfish, it writes nothing if there is no
+// active override. It does not touch virtual media.
 func (c *Client) ClearBootOverride(ctx context.Context) error {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
+	return c.explain("clear the boot override", c.driver.disarm(ctx))
+}
+
+func (c redfish) disarm(ctx context.Context) error {
 	m, sys, err := c.system(ctx)
 	if err != nil {
-		return c.explain("clear the boot override", err)
+		return err
 	}
 	err = c.clear(ctx, m, sys)
 	if err == nil && m.vendor.mediaBoot != nil {
-		_, err = m.vendor.mediaBoot(ctx, c, sys, false)
+		_, err = m.vendor.mediaBoot(ctx, c.Client, sys, false)
 	}
-	return c.explain("clear the boot override", err)
+	return err
 }
 
 // clear disables an active override.

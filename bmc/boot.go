@@ -88,12 +88,16 @@ func (b BootOverride) String() string {
 func (c *Client) BootOverride(ctx context.Context) (BootOverride, error) {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
+	now, err := c.driver.override(ctx)
+	return now, c.explain("read the boot override", err)
+}
+
+func (c redfish) override(ctx context.Context) (BootOverride, error) {
 	m, sys, err := c.system(ctx)
 	if err != nil {
-		return BootOverride{}, c.explain("read the boot override", err)
+		return BootOverride{}, err
 	}
-	now, err := c.overrideOf(ctx, m, sys)
-	return now, c.explain("read the boot override", err)
+	return c.overrideOf(ctx, m, sys)
 }
 
 // overrideOf reads the override from the system, or from the settings resource for the next boot.

@@ -1,4 +1,5 @@
-// Package bmc controls the baseboard management controllers of servers over Redfish (DMTF DSP0266).
+// Package bmc controls the baseboard management controllers of servers over Redfish (DMTF DSP0266),
+// or over IPMI 2.0 if the address begins with ipmi://.
 // It logs in, reads the identity of a machine, sets a one-time boot from the network or from
 // virtual media, reads it back, and switches the power. Differences between vendors are data in the
 // vendor files. Mistakes that BMCs make are expected everywhere. Comments name the public reports
@@ -24,12 +25,13 @@ import (
 type Client struct {
 	*account // shared with other clients of a Pool
 
+	driver   driver
 	cfg      Config
 	mode     string // Redfish name of the boot mode; "" if none is asked for
 	boot     BootKind
 	endpoint string
 	log      *slog.Logger
-	api      *gofish.APIClient
+	api      *gofish.APIClient // nil with IPMI
 	closed   atomic.Bool
 
 	mu     sync.Mutex
@@ -42,8 +44,9 @@ type machine struct {
 	path   string
 	vendor vendor
 	// These are protected by Client.mu.
-	bootAt string  // the resource that kept the last boot override
-	resets *resets // from an ActionInfo; empty if there is none
+	bootAt     string      // the resource that kept the last boot override
+	resets     *resets     // from an ActionInfo; empty if there is none
+	identified *identified // nil before Identify
 }
 
 // Dial is Pool.Dial with a new Pool, for a process with only one client of a BMC.
@@ -73,6 +76,11 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	log = log.With("bmc", endpoint.Host)
+	c := &Client{account: shared, cfg: cfg, mode: mode, boot: boot, endpoint: endpoint.String(), log: log}
+	if endpoint.Scheme == schemeIPMI {
+		c.driver = newLAN(c, hostPort(endpoint), p)
+		return c, nil
+	}
 	if endpoint.Scheme == "http" {
 		log.WarnContext(ctx, "the BMC's password is sent unencrypted; write its address as https://")
 	}
@@ -86,7 +94,8 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 		shared.end()
 		return nil, fmt.Errorf("configure BMC %s: %w", endpoint, err)
 	}
-	return &Client{account: shared, cfg: cfg, mode: mode, boot: boot, endpoint: endpoint.String(), log: log, api: api}, nil
+	c.driver, c.api = redfish{c}, api
+	return c, nil
 }
 
 // Close logs out, unless another client of the Pool uses the session. It waits for a running
@@ -110,7 +119,7 @@ func (c *Client) Close(ctx context.Context) error {
 	defer c.transport.CloseIdleConnections()
 	ctx, cancel := within(ctx, c.cfg.Timeouts.Logout)
 	defer cancel()
-	return c.explain("log out", c.logout(ctx))
+	return c.explain("log out", c.driver.logout(ctx))
 }
 
 // operation limits the time of one method.

@@ -15,8 +15,8 @@ import (
 
 // Config describes how to reach a BMC, and which machine is expected behind it.
 type Config struct {
-	// Address is https://host[:port], or a host name or IP address. It must not contain a user name
-	// or password.
+	// Address is https://host[:port], a host name or IP address, or ipmi://host[:port]. It must not
+	// contain a user name or password.
 	Address string
 	// Username and Password belong to a BMC account that may configure boot and power.
 	Username string
@@ -67,7 +67,7 @@ type Config struct {
 // requests, it interrupted a PATCH that takes iDRACs 10 s and was applied anyway (bmclib#465).
 type Timeouts struct {
 	// Dial limits the TCP connection, the TLS handshake, and the first request, which is easy to
-	// answer (10 s).
+	// answer (10 s). With IPMI, it limits the wait for each answer.
 	Dial time.Duration
 	// Request limits one request with its answer (60 s).
 	Request time.Duration
@@ -82,6 +82,16 @@ type Timeouts struct {
 	// Logout limits the log-out, which also happens after the caller's context has ended. It also
 	// limits how long a write may continue after that (10 s).
 	Logout time.Duration
+}
+
+// Allowing returns the limits for a BMC that may take this long for a TLS handshake or an easy answer.
+// No limit gets shorter.
+func (t Timeouts) Allowing(slow time.Duration) Timeouts {
+	const requests = 8 // about as many as identify a machine
+	t = t.withDefaults()
+	t.Dial, t.Request, t.Logout = max(t.Dial, slow), max(t.Request, slow), max(t.Logout, slow)
+	t.Operation = max(t.Operation, requests*slow)
+	return t
 }
 
 func (t Timeouts) withDefaults() Timeouts {
@@ -124,8 +134,8 @@ func parseAddress(address string) (*url.URL, error) {
 	switch {
 	case u.User != nil:
 		return nil, fmt.Errorf("the BMC address of host %q holds a user name; move it to bmc.username and the password to bmc.passwordEnv or bmc.passwordFile", u.Hostname())
-	case u.Scheme != "https" && u.Scheme != "http":
-		return nil, fmt.Errorf("the BMC address of host %q has the scheme %q; write https://host[:port]", u.Hostname(), u.Scheme)
+	case u.Scheme != "https" && u.Scheme != "http" && u.Scheme != schemeIPMI:
+		return nil, fmt.Errorf("the BMC address of host %q has the scheme %q; write https://host[:port] or ipmi://host[:port]", u.Hostname(), u.Scheme)
 	case u.Hostname() == "":
 		return nil, errors.New("the BMC address has no host; write bmc.address as https://host[:port]")
 	}

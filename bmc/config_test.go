@@ -20,7 +20,7 @@ func TestConfigMistakesAreExplained(t *testing.T) {
 		says   string
 	}{
 		"no address":           {func(c *Config) { c.Address = " " }, "set bmc.address"},
-		"a strange scheme":     {func(c *Config) { c.Address = "ipmi://127.0.0.1" }, "write https://host"},
+		"a strange scheme":     {func(c *Config) { c.Address = "ssh://127.0.0.1" }, "write https://host"},
 		"no host":              {func(c *Config) { c.Address = "https:///redfish" }, "has no host"},
 		"not a URL":            {func(c *Config) { c.Address = "https://[::1" }, "write bmc.address"},
 		"no user":              {func(c *Config) { c.Username = "" }, "set bmc.username"},

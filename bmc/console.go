@@ -92,11 +92,11 @@ func (c *Client) URL() string { return c.endpoint }
 func (c *Client) Consoles(ctx context.Context) ([]Console, error) {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
-	all, err := c.consoles(ctx)
+	all, err := c.driver.consoles(ctx)
 	return all, c.explain("look for the console", err)
 }
 
-func (c *Client) consoles(ctx context.Context) ([]Console, error) {
+func (c redfish) consoles(ctx context.Context) ([]Console, error) {
 	m, sys, err := c.system(ctx)
 	if err != nil {
 		return nil, err

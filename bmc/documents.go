@@ -49,12 +49,14 @@ func isDocument(body []byte) bool {
 }
 
 type rootDocument struct {
-	Vendor         text `json:"Vendor"`
-	Product        text `json:"Product"`
-	Systems        link `json:"Systems"`
-	Chassis        link `json:"Chassis"`
-	Managers       link `json:"Managers"`
-	SessionService link `json:"SessionService"`
+	Vendor         text            `json:"Vendor"`
+	Product        text            `json:"Product"`
+	Systems        link            `json:"Systems"`
+	Chassis        link            `json:"Chassis"`
+	Managers       link            `json:"Managers"`
+	SessionService link            `json:"SessionService"`
+	UpdateService  link            `json:"UpdateService"`
+	Features       json.RawMessage `json:"ProtocolFeaturesSupported"`
 	Links          object[struct {
 		Sessions link `json:"Sessions"`
 	}] `json:"Links"`
@@ -99,6 +101,9 @@ type systemDocument struct {
 	Interfaces   link                  `json:"EthernetInterfaces"`
 	Media        link                  `json:"VirtualMedia"`
 	Bios         link                  `json:"Bios"`
+	SecureBoot   link                  `json:"SecureBoot"`
+	Storage      link                  `json:"Storage"`
+	Logs         link                  `json:"LogServices"`
 	Links        object[struct {
 		Chassis  list[link] `json:"Chassis"`
 		Managers list[link] `json:"ManagedBy"`
@@ -158,6 +163,8 @@ type bootDocument struct {
 func (b bootDocument) showsMode() bool {
 	return len(b.Modes) > 0 || (b.Mode != nil && *b.Mode != "")
 }
+
+func (b bootDocument) showsOnce() bool { return strings.EqualFold(value(b.Enabled), enabledOnce) }
 
 func (b bootDocument) override() BootOverride {
 	return BootOverride{Target: value(b.Target), Enabled: value(b.Enabled), Mode: value(b.Mode), HTTPBootURI: value(b.URI)}

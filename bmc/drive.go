@@ -173,6 +173,9 @@ func (c *Client) readDrive(ctx context.Context, path string) (*driveDocument, er
 // drives reads the virtual CD drives, best first. Newer BMCs show them at the system, and others at
 // its managers.
 func (c *Client) drives(ctx context.Context) ([]*driveDocument, error) {
+	if c.api == nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoMedia, errNoRedfish)
+	}
 	m, sys, err := c.system(ctx)
 	if err != nil {
 		return nil, err

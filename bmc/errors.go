@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/bmc/internal/ipmi"
 )
 
 // Kinds of errors, for errors.Is. The text of a returned error names the BMC, the operation, and
@@ -25,7 +27,7 @@ var (
 	ErrPasswordChange = errors.New("the password of the BMC's account must be changed first")
 	// ErrForbidden: the account lacks the right for this request (403).
 	ErrForbidden = errors.New("the BMC's account lacks the right to do this")
-	// ErrUnreachable: there was no HTTP answer from the BMC.
+	// ErrUnreachable: there was no answer from the BMC.
 	ErrUnreachable = errors.New("the BMC cannot be reached")
 	// ErrOverrideNotKept: the BMC accepted a boot override, but does not show it (I4).
 	ErrOverrideNotKept = errors.New("the BMC accepted the boot override but did not keep it")
@@ -71,24 +73,35 @@ var hints = []struct {
 	{ErrMustBeOff, "its power was left alone; switch it off with `provision bmc power off` and try again"},
 	{ErrOverrideNotKept, "the machine was not reset; set bmc.bootMode to the mode its BIOS uses, or check its boot settings and BMC firmware version"},
 	{ErrOverrideRefused, "the machine was not reset; check that the account may configure boot and that PXE is enabled in the BIOS"},
+	{errNoRedfish, "use bmc.boot: pxe, or write bmc.address as https://host if the BMC has Redfish"},
 	{ErrNoMedia, "virtual media may need a licence on this BMC (HPE iLO Advanced, Supermicro DCMS, Dell Enterprise); use bmc.boot: pxe otherwise"},
 	{ErrMediaRefused, "the machine was not reset; check that the BMC reaches the image's host and port, and that no other medium is mounted on the BMC's own page"},
 	{ErrNoSystem, "check that bmc.address is a server's own BMC and that bmc.system, if set, is one of its systems"},
 	{ErrAmbiguousSystem, "set bmc.system to one of them"},
 	{errTooMany, "check that bmc.address is a server's own BMC, and not the manager of many"},
-	{ErrLicence, "install the licence on the BMC or use an account of a BMC that has it; the password is fine"},
+	{ErrLicence, "install the licence on the BMC, which some need for all of Redfish, or write bmc.address as ipmi://HOST, because IPMI needs no licence for power and PXE; the password is fine"},
 	{errNoShutdown, "the power was not cut; shut the machine down from its operating system, or leave out --graceful"},
 	{errLegacyBIOS, "boot it by PXE, or set bmc.bootMode to uefi, which changes the BIOS: a system that was installed in legacy mode will not start then"},
 	{ErrPowerTimeout, "look at the machine's console and at the BMC's event log"},
 	{ErrPowerRefused, "check that the account may control power and that the BMC's own page can do it"},
+	{ipmi.ErrFull, "close other programs that use IPMI; a BMC ends an idle session after a minute"},
+	{ipmi.ErrTooLong, "give the BMC's account a shorter one, or write bmc.address as https://host if the BMC has Redfish"},
+	{ipmi.ErrVersion, "update the BMC's firmware, or leave bmc out and switch the machine on by hand"},
+	{ipmi.ErrSuite, "enable one of them on the BMC's own page; the password was not tried"},
+	{ipmi.ErrNobody, "check bmc.address, that UDP reaches its port, and that IPMI over LAN is enabled"},
+	{ipmi.ErrNoAnswer, "check the network to the BMC, or reset the BMC; the machine keeps running"},
 	{ErrSessionLimit, "close sessions on the BMC, or wait some 30 minutes until they time out"},
 	{errFingerprint, "if the BMC was replaced or its certificate renewed, read the new fingerprint on the BMC's own page and correct bmc.fingerprint; otherwise somebody intercepts the connection to the BMC"},
 	{errCertificate, "set bmc.caFile to the authority that signed the BMC's certificate, or bmc.fingerprint to the key's fingerprint after comparing it with the BMC's own page, or bmc.insecure: true"},
+	{errBadCertificate, "give the BMC a new certificate; if the serial number of this one is negative, GODEBUG=x509negativeserial=1 in the environment of this program accepts it"},
 	{errOldTLS, "update the BMC's firmware, or set bmc.legacyTLS: true"},
 	{errBodyTooLarge, "check that bmc.address is a server's own BMC, and the version of its firmware"},
-	{errSilent, "its web server seems to hang: reset the BMC, for example with `ipmitool mc reset cold`; the machine keeps running"},
-	{ErrUnreachable, "check bmc.address, the network to it and that Redfish is enabled"},
+	{errSilent, "its web server seems to hang: reset the BMC, for example with `ipmitool mc reset cold`; the machine keeps running; if the BMC is only slow, raise bmc.timeout"},
+	{ErrUnreachable, "check bmc.address, the network to it and that Redfish is enabled" + tryIt + "; write ipmi://host for a BMC without Redfish"},
 }
+
+// tryIt is the part of a hint that shows how to ask a BMC by hand. explain fills in its address.
+const tryIt = ", so that `curl -k ADDRESS/redfish/v1/` answers"
 
 // errGaveUp ends an operation that has used its own time, and not that of its caller.
 var errGaveUp = errors.New("gave up")
@@ -134,6 +147,11 @@ func (c *Client) explain(operation string, err error) error {
 			break
 		}
 	}
+	byHand := ""
+	if strings.HasPrefix(c.endpoint, "http") {
+		byHand = strings.Replace(tryIt, "ADDRESS", c.endpoint, 1)
+	}
+	told.Hint = strings.Replace(told.Hint, tryIt, byHand, 1)
 	return told
 }
 

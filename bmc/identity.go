@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ type Identity struct {
 	ModeChange ModeChange
 	// Sources says where each value was read, as a Redfish path with the property after "#". Its
 	// keys are vendor, model, serial, boardSerial, chassisSerial, uuid, powerState, boot, and "mac
-	// <address>" for each address.
+	// <address>" for each address. With IPMI, it names the command or the area of the FRU.
 	Sources map[string]string
 }
 
@@ -43,15 +44,23 @@ const (
 func (c *Client) Identify(ctx context.Context) (Identity, error) {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
+	id, err := c.driver.identify(ctx)
+	return id, c.explain("identify the machine", err)
+}
+
+func (c redfish) identify(ctx context.Context) (Identity, error) {
 	m, sys, err := c.system(ctx)
 	if err != nil {
-		return Identity{}, c.explain("identify the machine", err)
+		return Identity{}, err
 	}
 	id, err := c.describe(ctx, sys)
 	if err == nil {
 		err = c.addBoot(ctx, m, sys, &id)
+		c.mu.Lock()
+		m.identified = &identified{sys: sys, sources: maps.Clone(id.Sources)}
+		c.mu.Unlock()
 	}
-	return id, c.explain("identify the machine", err)
+	return id, err
 }
 
 // addBoot adds the boot override. It ignores a settings resource that cannot be read.
@@ -187,6 +196,12 @@ func (c *Client) readChassis(ctx context.Context, path string) (*chassisDocument
 		return nil, fmt.Errorf("read a chassis: %w", &badDocument{path: path, err: err})
 	}
 	return d, nil
+}
+
+// denied reports whether the BMC withholds a resource, for whatever reason. It may well exist.
+func denied(err error) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && r.status == http.StatusForbidden || errors.Is(err, ErrPasswordChange)
 }
 
 // absent reports whether a resource does not exist, or not for this account.

@@ -7,7 +7,7 @@ import (
 )
 
 // identityDocument is the JSON form of Identity for scripts. It is flat and always has every key,
-// with "" and [] for unknown values. Only modeChange is left out if there is none.
+// with "" and [] for unknown values. Only guid and modeChange are left out if there is none.
 type identityDocument struct {
 	Vendor        string            `json:"vendor"`
 	Model         string            `json:"model"`
@@ -16,6 +16,7 @@ type identityDocument struct {
 	BoardSerial   string            `json:"boardSerial"`
 	ChassisSerial string            `json:"chassisSerial"`
 	UUID          string            `json:"uuid"`
+	GUID          string            `json:"guid,omitempty"`
 	MACs          []string          `json:"macs"`
 	PowerState    PowerState        `json:"powerState"`
 	Boot          BootOverride      `json:"boot"`
@@ -29,7 +30,7 @@ func (id Identity) MarshalJSON() ([]byte, error) {
 	d := identityDocument{
 		Vendor: id.Vendor, Model: id.Model, System: id.System,
 		Serial: id.Facts.Serial, BoardSerial: id.Facts.BoardSerial, ChassisSerial: id.Facts.ChassisSerial,
-		UUID: id.Facts.UUID, MACs: id.Facts.MACs, PowerState: id.PowerState, Boot: id.Boot, ModeChange: id.ModeChange, Sources: id.Sources,
+		UUID: id.Facts.UUID, GUID: id.Facts.GUID, MACs: id.Facts.MACs, PowerState: id.PowerState, Boot: id.Boot, ModeChange: id.ModeChange, Sources: id.Sources,
 	}
 	if d.MACs == nil {
 		d.MACs = []string{}
@@ -49,7 +50,7 @@ func (id *Identity) UnmarshalJSON(b []byte) error {
 	*id = Identity{
 		Vendor: d.Vendor, Model: d.Model, System: d.System, PowerState: d.PowerState, Boot: d.Boot, ModeChange: d.ModeChange, Sources: d.Sources,
 		Facts: identity.Facts{
-			Serial: d.Serial, BoardSerial: d.BoardSerial, ChassisSerial: d.ChassisSerial, UUID: d.UUID, MACs: d.MACs,
+			Serial: d.Serial, BoardSerial: d.BoardSerial, ChassisSerial: d.ChassisSerial, UUID: d.UUID, GUID: d.GUID, MACs: d.MACs,
 		},
 	}
 	return nil

@@ -160,5 +160,11 @@ func armBodies(v vendor, boot bootDocument, a aim, full bool) []bootBody {
 			out = append(out, bootBody{Target: target, Enabled: spelled(boot.Enableds, enabledOnce), Mode: mode, URI: a.uri})
 		}
 	}
+	if boot.showsOnce() { // some BMCs refuse a value that they have already (Ironic's story 2007355)
+		for _, body := range slices.Clone(out) {
+			body.Enabled = ""
+			out = append(out, body)
+		}
+	}
 	return out
 }

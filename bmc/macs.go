@@ -2,6 +2,7 @@ package bmc
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,9 +51,9 @@ type portDocument struct {
 // these are empty until an operating system has run, or show only the link between host and BMC.
 // Then it reads the network adapters. Addresses only confirm a machine, so errors are ignored.
 func (c *Client) readMACs(ctx context.Context, v vendor, sys *systemDocument, chassis []*chassisDocument, id *Identity) {
-	for _, p := range c.list(ctx, string(sys.Interfaces), maxInterfaces) {
+	for p, raw := range c.documents(ctx, string(sys.Interfaces), maxInterfaces, "MACAddress") {
 		var nic interfaceDocument
-		if c.glance(ctx, p, &nic) && !nic.leadsToBMC(p) {
+		if json.Unmarshal(raw, &nic) == nil && !nic.leadsToBMC(p) {
 			id.addMAC(string(nic.Permanent), p+"#/PermanentMACAddress")
 			id.addMAC(string(nic.MAC), p+"#/MACAddress")
 		}
@@ -143,7 +144,7 @@ func (c *Client) glance(ctx context.Context, path string, into any) bool {
 	}
 	_, err := c.fetch(ctx, request{method: http.MethodGet, path: path}, 2, into)
 	if err != nil {
-		c.log.DebugContext(ctx, "skip a network interface", "path", path, "reason", err)
+		c.log.DebugContext(ctx, "skip a resource", "path", path, "reason", err)
 	}
 	return err == nil
 }

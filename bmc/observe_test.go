@@ -108,8 +108,8 @@ func TestARequestWithoutAnAnswerIsToldByItsKind(t *testing.T) {
 	}{
 		{"slow", t.Context(), Config{Address: stuck.URL, Insecure: true, Timeouts: brief}, OutcomeTimeout},
 		{"not trusted", t.Context(), Config{Address: stuck.URL, Timeouts: quick()}, OutcomeTLS},
-		{"no TLS there", t.Context(), Config{Address: strings.Replace(plain.URL, "http:", "https:", 1), Insecure: true, Timeouts: brief}, OutcomeTLS},
-		{"nobody there", t.Context(), Config{Address: gone.URL, Timeouts: brief}, OutcomeUnreachable},
+		{"no TLS there", t.Context(), Config{Address: strings.Replace(plain.URL, "http:", "https:", 1), Insecure: true, Timeouts: quick()}, OutcomeTLS},
+		{"nobody there", t.Context(), Config{Address: gone.URL, Timeouts: quick()}, OutcomeUnreachable},
 		{"given up by us", ended, Config{Address: stuck.URL, Insecure: true, Timeouts: quick()}, OutcomeCancelled},
 	} {
 		t.Run(test.name, func(t *testing.T) {

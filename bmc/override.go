@@ -41,6 +41,7 @@ type attempt struct {
 	tag       int
 	star      bool // the BMC demands a precondition, but has refused all forms of the ETag
 	needsMode bool // a body was refused because it had no mode
+	once      bool // the resource shows Once, so a body without Enabled is left to try
 	writes    int
 	postWaits int
 	off       bool // the machine was off when the change began
@@ -147,6 +148,7 @@ func (a *attempt) step(ctx context.Context) (done bool, err error) {
 	if value(boot.Mode) == "" { // a settings resource shows the pending values, and the system the current ones
 		boot.Mode = a.firmware
 	}
+	a.once = boot.showsOnce()
 	bodies := a.want.bodies(boot, a.full || a.needsMode)
 	body, tag, ok := a.next(res, bodies)
 	if !ok {
@@ -165,6 +167,9 @@ func (a *attempt) step(ctx context.Context) (done bool, err error) {
 			kept, _ = a.shows(ctx, path) // if it cannot be read, it is read again
 			return kept
 		})
+	}
+	if a.onlyWarned(ctx, path, err) {
+		return true, nil
 	}
 	if err != nil {
 		return false, a.react(ctx, err, body, len(tag) > 0)

@@ -55,7 +55,7 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 	case body.Mode != "":
 		a.modeRefused = r
 		a.body++
-	case r.says("PropertyNotWritable"), r.status == http.StatusMethodNotAllowed, r.status == http.StatusNotFound:
+	case r.says("PropertyNotWritable") && !a.once, r.status == http.StatusMethodNotAllowed, r.status == http.StatusNotFound:
 		a.nextResource()
 	default:
 		a.body++
@@ -76,12 +76,24 @@ func (a *attempt) awaitEndOfPOST(ctx context.Context, r *refusal) error {
 // busy reports whether the BMC may accept the same request later. This is not the case for an error
 // inside of a successful answer.
 func (r *refusal) busy() bool {
-	if (answer{status: r.status}).ok() {
+	if r.withSuccess() {
 		return false
 	}
 	return r.status == http.StatusServiceUnavailable || r.status == http.StatusConflict ||
 		r.status == http.StatusTooManyRequests || r.says(notReady...) || r.says("InvalidOperationForSystemState", "ResourceInUse")
 }
+
+// onlyWarned reports whether a write was kept, although its successful answer had messages like an error's.
+func (a *attempt) onlyWarned(ctx context.Context, path string, err error) bool {
+	if r, ok := errors.AsType[*refusal](err); !ok || !r.withSuccess() {
+		return false
+	}
+	kept, _ := a.shows(ctx, path) // if it cannot be read, it counts as refused
+	return kept
+}
+
+// withSuccess reports whether the messages came with the status of a success. They may be only warnings.
+func (r *refusal) withSuccess() bool { return answer{status: r.status}.ok() }
 
 // failedInside reports whether the BMC knows the request, and had an error of its own.
 func (r *refusal) failedInside() bool {

@@ -11,13 +11,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/talos-provision/provision/bmc/internal/ipmi"
 )
 
 // Pool shares the scarce resources of a BMC between all clients in a process, however many machines
 // are behind the BMC. An address gets one request at a time, one session for each account, and one
 // attempt with a password (I10). The zero Pool is ready to use. A nil Pool shares nothing.
 type Pool struct {
-	// DialContext opens the connections, as in http.Transport. nil means TCP.
+	// DialContext opens the connections, as in http.Transport. nil means TCP, and UDP for IPMI.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu        sync.Mutex
@@ -73,8 +75,9 @@ type account struct {
 	// connected is true after the first answer. Before it, a refused connection means a wrong
 	// address. After it, the BMC is restarting.
 	connected atomic.Bool
-	warned    sync.Map     // the paths for which an odd answer was logged
-	root      rootDocument // not written after the log-in
+	warned    sync.Map             // the paths for which an odd answer was logged
+	root      rootDocument         // not written after the log-in
+	tape      atomic.Pointer[tape] // the latest recording of the console
 
 	// These are protected by endpoint.mu.
 	users int
@@ -88,6 +91,8 @@ type account struct {
 	full     bool   // because others use all sessions
 	proven   bool   // the session has worked, so a 401 means that it has ended
 	denied   error  // the account was refused, and nothing more may be sent
+
+	lanSession *ipmi.Session // the session of IPMI; protected by the gate
 }
 
 // login is a log-in that one client makes for all.
@@ -127,7 +132,8 @@ func (p *Pool) Dial(ctx context.Context, cfg Config) (*Client, error) {
 }
 
 // Reach reads the service root of a BMC, which needs no account (DSP0266), over the same kind of
-// connection as Dial. It returns the BMC's clock, or zero if the BMC does not report it.
+// connection as Dial. It returns the BMC's clock, or zero if the BMC does not report it. With
+// IPMI, it sends the first command of a login, which names no account.
 func (p *Pool) Reach(ctx context.Context, cfg Config) (clock time.Time, err error) {
 	cfg.Username, cfg.Password = "", ""
 	c, err := p.client(ctx, cfg)
@@ -137,6 +143,11 @@ func (p *Pool) Reach(ctx context.Context, cfg Config) (clock time.Time, err erro
 	defer func() { _ = c.Close(ctx) }() // there is no session
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
+	clock, err = c.driver.greet(ctx)
+	return clock, c.explain("reach", err)
+}
+
+func (c redfish) greet(ctx context.Context) (clock time.Time, err error) {
 	a, err := c.exchange(ctx, rootRequest(c.cfg))
 	switch {
 	case err != nil:
@@ -149,7 +160,7 @@ func (p *Pool) Reach(ctx context.Context, cfg Config) (clock time.Time, err erro
 		}
 	}
 	clock, _ = http.ParseTime(a.header.Get("Date"))
-	return clock, c.explain("reach", err)
+	return clock, err
 }
 
 // account returns the account for a client, and counts the client as one of its users.
@@ -217,7 +228,7 @@ func (c *Client) join(ctx context.Context) error {
 	for {
 		l, mine := c.begin()
 		if mine {
-			l.err = c.connect(ctx)
+			l.err = c.driver.connect(ctx)
 			l.left = ctx.Err() != nil && !errors.Is(context.Cause(ctx), errGaveUp)
 			close(l.ended)
 			return l.err

@@ -18,14 +18,14 @@ import (
 const blades = 12
 
 // enclosure returns a BMC for twelve machines. "1" is the system of the BMC's own board.
-func enclosure(t *testing.T) (*redfishtest.Service, []Config) {
+func enclosure(t *testing.T, serve func(*testing.T, redfishtest.Config) *redfishtest.Service) (*redfishtest.Service, []Config) {
 	t.Helper()
 	h := hardware(redfishtest.Generic())
 	h.SessionLimit = 2 // a second one would be seen, not refused
 	for i := 2; i <= blades; i++ {
 		h.Extra = append(h.Extra, redfishtest.Blade(fmt.Sprintf("Blade%d", i), redfishtest.Hardware{Serial: fmt.Sprintf("SERIAL%d", i)})...)
 	}
-	s := service(t, h)
+	s := serve(t, h)
 	machines := make([]Config, blades)
 	for i := range machines {
 		machines[i] = configFor(t, s)
@@ -51,7 +51,7 @@ func all(machines []Config, do func(i int, cfg Config)) {
 // their addresses are written. service checks this.
 func TestI10MachinesBehindOneBMCShareItsSession(t *testing.T) {
 	t.Parallel()
-	s, machines := enclosure(t)
+	s, machines := enclosure(t, service)
 	bare := strings.TrimPrefix(s.URL(), "https://")
 	var pool Pool
 	ready := make(chan struct{})
@@ -113,7 +113,7 @@ func TestI10ARefusedPasswordIsTriedOnceForAllMachines(t *testing.T) {
 	for name, basic := range map[string]bool{"session": false, "Basic authentication": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, machines := enclosure(t)
+			s, machines := enclosure(t, service)
 			if basic {
 				s.Inject(redfishtest.Fault{Method: "POST", Path: sessionsPath, Action: redfishtest.Respond(404, "")})
 			}
@@ -170,10 +170,11 @@ func TestARefusalIsForgottenAfterAWhile(t *testing.T) {
 	}
 }
 
-// A log-in that several callers wait for continues when the caller that started it gives up.
+// A caller that waits for another's log-in makes its own when the other gives up. The BMC may still
+// work on the abandoned request then.
 func TestALogInOutlivesWhoeverBeganIt(t *testing.T) {
 	t.Parallel()
-	s, machines := enclosure(t)
+	s, machines := enclosure(t, start)
 	began, leave := make(chan struct{}), make(chan struct{})
 	s.Inject(redfishtest.Fault{Method: "GET", Times: 1, Action: redfishtest.Call(func(*redfishtest.Service) { close(began); <-leave })})
 	var pool Pool
@@ -309,7 +310,7 @@ func TestABMCThatHangsLaterIsFoundOutOnce(t *testing.T) {
 // machines.
 func TestABMCIsReachedForSeveralMachinesAtOnce(t *testing.T) {
 	t.Parallel()
-	s, machines := enclosure(t)
+	s, machines := enclosure(t, service)
 	var pool Pool
 	all(machines, func(_ int, cfg Config) {
 		if clock, err := pool.Reach(t.Context(), cfg); err != nil || clock.IsZero() {

@@ -87,8 +87,9 @@ func (c *Client) shutDown(ctx context.Context, patience time.Duration) error {
 	gently := way(Off)
 	gently.by, gently.budget, gently.presses = []schemas.ResetType{schemas.GracefulShutdownResetType, powerButton}, patience, 1
 	sys, err = c.reach(ctx, gently, sys)
+	r, refused := errors.AsType[*refusal](err)
 	switch {
-	case errors.Is(err, ErrPowerRefused), errors.Is(err, errNoneAccepted):
+	case errors.Is(err, ErrPowerRefused), errors.Is(err, errNoneAccepted), refused && r.withSuccess():
 		return fmt.Errorf("%w: %w", errNoShutdown, err)
 	case ctx.Err() != nil || !errors.Is(err, ErrPowerTimeout):
 		return err
@@ -129,7 +130,7 @@ func (c *Client) cycle(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.restart(ctx); err != nil {
+	if err := c.restart(ctx, schemas.ForceRestartResetType, schemas.PowerCycleResetType); err != nil {
 		return err
 	}
 	_, err = c.reach(ctx, way(On), nil)
@@ -177,7 +178,7 @@ func (c *Client) reach(parent context.Context, route towards, sys *systemDocumen
 	route.budget, route.presses = cmp.Or(route.budget, c.cfg.Timeouts.Power), cmp.Or(route.presses, maxPresses)
 	ctx, cancel := within(parent, route.budget)
 	defer cancel()
-	j := journey{towards: route, state: Unknown, presser: presser{c: c, kinds: route.by, want: route.want}}
+	j := journey{towards: route, state: Unknown, presser: c.driver.button(route.by, route.want)}
 	for look := 1; ; look++ {
 		var err error
 		if sys == nil || look > 1 {
@@ -204,7 +205,7 @@ func (c *Client) reach(parent context.Context, route towards, sys *systemDocumen
 // journey is the progress on the way to a power state.
 type journey struct {
 	towards
-	presser presser
+	presser button
 	state   PowerState
 	asked   time.Time // when the BMC last accepted a request; zero if it has not
 	moved   bool      // a transition has been seen since

@@ -29,15 +29,19 @@ func (p BootProgress) SelfTest() bool {
 
 // BootProgress reads how far the machine has booted.
 func (c *Client) BootProgress(ctx context.Context) (BootProgress, error) {
-	const longest = 64 // bytes, more than any state has
 	m, sys, err := c.look(ctx)
 	if err != nil {
 		return BootProgress{}, c.explain("read the boot progress", err)
 	}
+	return progressOf(m, sys), nil
+}
+
+func progressOf(m *machine, sys *systemDocument) BootProgress {
+	const longest = 64 // bytes, more than any state has
 	sources := m.vendor.progress
 	if sources == nil {
 		sources = []source{{in: inSystem, keys: []string{"BootProgress", "LastState"}}}
 	}
 	state, _ := find(sources, sys, nil)
-	return BootProgress{Power: powerState(sys.PowerState), State: oneLine(state, longest)}, nil
+	return BootProgress{Power: powerState(sys.PowerState), State: oneLine(state, longest)}
 }

@@ -93,7 +93,7 @@ func (p *presser) press(ctx context.Context, sys *systemDocument) (yes bool, err
 		return false, err
 	}
 	if len(p.kinds) == 0 {
-		return false, fmt.Errorf("%w: it offers %s: %w", ErrPowerRefused, joined(p.resets.types), p.refused)
+		return false, fmt.Errorf("%w (it offers %s): %w", ErrPowerRefused, joined(p.resets.types), p.refused)
 	}
 	toggles := p.kinds[0] == powerButton
 	if toggles && powerState(sys.PowerState) != On {
@@ -120,10 +120,10 @@ func (p *presser) press(ctx context.Context, sys *systemDocument) (yes bool, err
 	}
 	p.refused, p.failed = err, 0
 	p.kinds = p.kinds[1:]
-	if len(p.kinds) > 0 {
-		return false, err
+	if len(p.kinds) == 0 && final(err) {
+		return false, fmt.Errorf("%w (it offers %s): %w", ErrPowerRefused, joined(p.resets.types), err)
 	}
-	return false, fmt.Errorf("%w (it offers %s): %w", ErrPowerRefused, joined(p.resets.types), err)
+	return p.want != "" && r.withSuccess(), err // the next readings of the state decide
 }
 
 // send sends the first of the reset types, and waits for its task.
@@ -181,12 +181,22 @@ func (p *presser) followReset(ctx context.Context, a answer) error {
 	return nil
 }
 
+// Restart resets the machine without its operating system, and never takes its power away. A machine
+// that is off is switched on. After ErrUnreachable, the machine may have been reset.
+func (c *Client) Restart(ctx context.Context) error {
+	err := c.restart(ctx, schemas.ForceRestartResetType)
+	if err == nil {
+		_, err = c.reach(ctx, way(On), nil)
+	}
+	return c.explain("restart", err)
+}
+
 // restart sends a restart that cuts the power or resets the machine, for BMCs that cannot switch it
 // off.
-func (c *Client) restart(ctx context.Context) error {
+func (c *Client) restart(ctx context.Context, kinds ...schemas.ResetType) error {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
-	p := presser{c: c, kinds: []schemas.ResetType{schemas.ForceRestartResetType, schemas.PowerCycleResetType}}
+	p := c.driver.button(kinds, "")
 	for {
 		_, sys, err := c.system(ctx)
 		if err != nil {

@@ -182,6 +182,9 @@ func (c *Client) write(ctx context.Context, r request) (answer, error) {
 // exchange sends one request while no other one is running on this BMC (I10). If the session has
 // ended (401), it logs in again and repeats the request, which was not executed.
 func (c *Client) exchange(ctx context.Context, r request) (answer, error) {
+	if c.api == nil {
+		return answer{}, errNoRedfish
+	}
 	since := time.Now()
 	if err := c.acquire(ctx); err != nil {
 		return answer{}, err

@@ -12,7 +12,7 @@ const serviceRoot = "/redfish/v1/" // without the slash, some BMCs answer 404 or
 // dialTries limits how often the service root is read.
 const dialTries = 5
 
-func (c *Client) connect(ctx context.Context) error {
+func (c redfish) connect(ctx context.Context) error {
 	if err := c.readRoot(ctx); err != nil {
 		return err
 	}
@@ -75,9 +75,10 @@ func (c *Client) firstLogin(ctx context.Context) error {
 	}
 }
 
-// Messages that mean a full session table or a wrong password.
+// Messages that mean a full session table or a wrong password. Only words can tell them apart, because
+// Basic authentication after an unknown refusal could be the second try of a wrong password (I10).
 var (
-	sessionsFull  = []string{"RAC0218", "SessionLimitExceeded", "MaximumSessionsReached"}
+	sessionsFull  = []string{"RAC0218", "SessionLimitExceeded", "MaximumSessionsReached", "CreateLimitReachedForResource"}
 	loginRefusals = []string{"UnauthorizedLoginAttempt", "InvalidUserNameOrPassword", "AuthenticationFailed", "AccountLocked", "NoValidSession"}
 )
 
@@ -203,7 +204,7 @@ func (c *Client) relogin(ctx context.Context) error {
 }
 
 // logout deletes the session. The caller must hold the gate.
-func (c *Client) logout(ctx context.Context) error {
+func (c redfish) logout(ctx context.Context) error {
 	if c.session == "" {
 		return nil
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // system returns the machine and a new reading of its system. The first call chooses the system.
-func (c *Client) system(ctx context.Context) (*machine, *systemDocument, error) {
+func (c redfish) system(ctx context.Context) (*machine, *systemDocument, error) {
 	c.mu.Lock()
 	m := c.chosen
 	c.mu.Unlock()
@@ -96,16 +96,21 @@ func (c *Client) members(ctx context.Context, path string) ([]string, error) {
 func (c *Client) Systems(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
+	names, err := c.driver.systems(ctx)
+	return names, c.explain("list the systems", err)
+}
+
+func (c redfish) systems(ctx context.Context) ([]string, error) {
 	members, err := c.members(ctx, cmp.Or(string(c.root.Systems), defaultSystems))
 	if err != nil {
-		return nil, c.explain("list the systems", err)
+		return nil, err
 	}
 	if len(members) == 1 {
 		return []string{lastElement(members[0])}, nil
 	}
 	systems, _, err := c.readAll(ctx, members, 1)
 	if err != nil {
-		return nil, c.explain("list the systems", err)
+		return nil, err
 	}
 	var names []string
 	for _, s := range bootable(systems) {
@@ -119,7 +124,7 @@ func (c *Client) Systems(ctx context.Context) ([]string, error) {
 func (c *Client) choose(ctx context.Context) (*systemDocument, error) {
 	// Sometimes CIMC omits the link from the root (check_redfish#148).
 	members, err := c.members(ctx, cmp.Or(string(c.root.Systems), defaultSystems))
-	if err != nil && (!absent(err) || errors.Is(err, ErrForbidden) || errors.Is(err, ErrPasswordChange)) {
+	if err != nil && (!absent(err) || denied(err)) {
 		return nil, fmt.Errorf("list the systems: %w", err)
 	}
 	if len(members) == 0 {

@@ -114,14 +114,15 @@ func parseFingerprint(s string) (string, error) {
 
 // Kinds of ErrUnreachable that are caused by TLS.
 var (
-	errCertificate = errors.New("the BMC's certificate is not trusted")
-	errFingerprint = errors.New("the BMC's key is not the expected one")
-	errOldTLS      = errors.New("the BMC and this client have no TLS version or cipher in common")
+	errCertificate    = errors.New("the BMC's certificate is not trusted")
+	errFingerprint    = errors.New("the BMC's key is not the expected one")
+	errBadCertificate = errors.New("the BMC's certificate is malformed")
+	errOldTLS         = errors.New("the BMC and this client have no TLS version or cipher in common")
 )
 
 // untrustworthy reports whether no other try can succeed.
 func untrustworthy(err error) bool {
-	return errors.Is(err, errCertificate) || errors.Is(err, errFingerprint) || errors.Is(err, errOldTLS)
+	return errors.Is(err, errCertificate) || errors.Is(err, errFingerprint) || errors.Is(err, errOldTLS) || errors.Is(err, errBadCertificate)
 }
 
 // tlsKind returns the reason of a failed handshake, or nil for another error.
@@ -139,6 +140,8 @@ func tlsKind(err error) error {
 		return &untrusted{fingerprint: Fingerprint(verify.UnverifiedCertificates[0])}
 	case errors.As(err, &authority), errors.As(err, &host), errors.As(err, &invalid), errors.As(err, &verify):
 		return errCertificate
+	case strings.Contains(err.Error(), "tls: failed to parse certificate"): // this error has no type
+		return errBadCertificate
 	}
 	// In crypto/tls, the alerts of a handshake have no type.
 	for _, alert := range []string{"tls: server selected unsupported protocol version", "tls: protocol version not supported", "tls: handshake failure"} {

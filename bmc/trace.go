@@ -3,12 +3,15 @@ package bmc
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/bmc/internal/ipmi"
 )
 
 // maxTraceBody limits how much of a body the trace keeps, in bytes.
@@ -66,6 +69,27 @@ func (t *tracer) write(req *http.Request, start time.Time, rec recording, err er
 	if err != nil {
 		line.Error = t.text(err.Error())
 	}
+	t.add(line)
+}
+
+// writeCommand adds a command of IPMI. The login is never traced.
+func (t *tracer) writeCommand(url string, c ipmi.Command, start time.Time, answer []byte, err error) {
+	if t.out == nil {
+		return
+	}
+	line := traceLine{
+		Time: start.UTC(), Method: c.Name, URL: url, Took: milliseconds(time.Since(start)),
+		Request: traceHalf{Body: fmt.Sprintf("% x", append([]byte{c.Function, c.Code}, c.Data...))},
+	}
+	if err != nil {
+		line.Error = t.text(err.Error())
+	} else {
+		line.Response = &traceHalf{Body: fmt.Sprintf("% x", answer)}
+	}
+	t.add(line)
+}
+
+func (t *tracer) add(line traceLine) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

@@ -189,7 +189,7 @@ func FuzzTypes(f *testing.F) {
 
 // scrambledRun does as many steps as the documents allow.
 func scrambledRun(ctx context.Context, c *Client, expected identity.Facts) {
-	if c.connect(ctx) != nil {
+	if c.driver.connect(ctx) != nil {
 		return
 	}
 	id, err := c.Identify(ctx)

@@ -16,6 +16,8 @@ type vendor struct {
 	makers []string
 	// oem are keys in Oem objects that identify the firmware.
 	oem []string
+	// resembles recognises a system if nothing else names a known vendor. It may be nil.
+	resembles func(*systemDocument) bool
 	// serial, board and chassis are the places of the three serials, best first. For serial and
 	// chassis, the standard properties come after them.
 	serial, board, chassis []source
@@ -49,6 +51,12 @@ type vendor struct {
 	// drives are how the names of the virtual drives begin that accept images from the network. It
 	// is empty if all of them do.
 	drives []string
+	// bios names the BIOS settings that a boot from the network depends on.
+	bios biosNames
+	// unlisted are targets that the BMC accepts although it does not list them.
+	unlisted []string
+	// eventLog is the Id of the log service with the machine's events, if it is not SEL or EventLog.
+	eventLog string
 	// console is how the command shell, by SSH, leads to the machine's serial line.
 	console shellConsole
 }
@@ -86,7 +94,7 @@ const (
 )
 
 func vendors() []vendor {
-	return []vendor{supermicro(), dell(), hpe(), lenovo(), xfusion(), huawei(), cisco(), nvidia(), ami(), openbmc()}
+	return []vendor{supermicro(), dell(), hpe(), lenovo(), xfusion(), huawei(), cisco(), nvidia(), ami(), intel(), openbmc()}
 }
 
 // detect finds the vendor. The vendor of the machine comes before that of the firmware, because
@@ -103,6 +111,7 @@ func detect(root *rootDocument, system *systemDocument, chassis []*chassisDocume
 			return slices.ContainsFunc(v.oem, func(k string) bool { return slices.Contains(oem, k) })
 		},
 		func(v vendor) bool { return v.makes(string(root.Vendor)) },
+		func(v vendor) bool { return v.resembles != nil && v.resembles(system) },
 	} {
 		if i := slices.IndexFunc(all, found); i >= 0 {
 			return all[i]

@@ -8,6 +8,18 @@ func ami() vendor {
 		name:   "AMI",
 		makers: []string{"ami", "american megatrends", "gigabyte", "giga computing", "asrock"},
 		oem:    []string{"Ami"},
+		board:  []source{{in: inChassis, keys: []string{"Oem", "GBTChassisOemProperty", "Board Serial Number"}}}, // Gigabyte
 		mode:   modeAlways,
+		bios: biosNames{
+			secureBoot: "SecureBootSupport",
+			switches: []biosSwitch{
+				{name: "NetworkStack"},
+				{name: "Ipv4Pxe", kind: BootPXE},
+				{name: "Ipv4Http", kind: BootHTTP},
+				// Gigabyte has codes, whose meaning is known from one board.
+				{name: "NWSK000", unsure: true},
+				{name: "NWSK001", kind: BootPXE, unsure: true},
+			},
+		},
 	}
 }

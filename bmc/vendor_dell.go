@@ -11,6 +11,8 @@ func dell() vendor {
 		name:   "Dell",
 		makers: []string{"dell"},
 		oem:    []string{"Dell"},
+		// An iDRAC 8 without a brand shows no maker and no Oem.
+		resembles: func(s *systemDocument) bool { return s.id() == "System.Embedded.1" },
 		serial: []source{
 			{in: inSystem, keys: []string{"SKU"}},
 			{in: inSystem, keys: append(system[:3:3], "NodeID")},
@@ -25,6 +27,13 @@ func dell() vendor {
 		modeIsBIOS: true, // Ironic changes the BIOS by this property; metal-operator#81
 		bootURI:    uriSetting{attribute: "HttpDev1Uri", with: map[string]string{"HttpDev1EnDis": "Enabled"}, onReset: true},
 		mediaBoot:  dellMediaBoot,
-		console:    shellConsole{enter: "console com2", leave: `Ctrl-\`, unlisted: true},
+		bios: biosNames{
+			mode: "BootMode", secureBoot: "SecureBoot",
+			switches: []biosSwitch{
+				{name: "PxeDev#EnDis", kind: BootPXE, port: "PxeDev#Interface"},
+				{name: "HttpDev#EnDis", kind: BootHTTP, port: "HttpDev#Interface"},
+			},
+		},
+		console: shellConsole{enter: "console com2", leave: `Ctrl-\`, unlisted: true},
 	}
 }

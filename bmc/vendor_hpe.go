@@ -1,7 +1,7 @@
 package bmc
 
-// hpe: the board serial is that of the printed circuit assembly. It is in Hpe on iLO 5 and later,
-// and in Hp on iLO 4. The boot mode is shown, but usually cannot be written (metal-operator#606).
+// hpe: the board serial is that of the printed circuit assembly. It is in Hpe on iLO 5 and later.
+// The only dump of an iLO 4 has none in Hp. The boot mode is shown, but usually cannot be written (metal-operator#606).
 // The BIOS setting UrlBootFile replaces HttpBootUri (NVIDIA libredfish#76). BootProgress always says
 // OSRunning (check_redfish#170).
 func hpe() vendor {
@@ -15,14 +15,23 @@ func hpe() vendor {
 		},
 		adapters: []source{
 			{in: inSystem, keys: []string{"Oem", "Hpe", "Links", "NetworkAdapters", "@odata.id"}},
+			{in: inSystem, keys: []string{"Oem", "Hp", "Links", "NetworkAdapters", "@odata.id"}},
 			{in: inSystem, keys: []string{"Oem", "Hp", "links", "NetworkAdapters", "href"}},
 		},
 		progress: []source{
 			{in: inSystem, keys: []string{"Oem", "Hpe", "PostState"}},
 			{in: inSystem, keys: []string{"Oem", "Hp", "PostState"}},
 		},
-		mode:    modeWhenDifferent,
-		bootURI: uriSetting{attribute: "UrlBootFile"},
-		console: shellConsole{enter: "vsp", leave: "Esc ("},
+		bios: biosNames{
+			mode: "BootMode", secureBoot: "SecureBootStatus",
+			switches: []biosSwitch{
+				{name: "*NicBoot*", unsure: true}, // a card of another maker may have no such setting
+				{name: "HttpSupport", kind: BootHTTP},
+			},
+		},
+		eventLog: "IML",
+		mode:     modeWhenDifferent,
+		bootURI:  uriSetting{attribute: "UrlBootFile"},
+		console:  shellConsole{enter: "vsp", leave: "Esc ("},
 	}
 }

@@ -11,6 +11,14 @@ func lenovo() vendor {
 		oem:     []string{"Lenovo"},
 		board:   []source{{in: inChassis, keys: []string{"Oem", "Lenovo", "SystemBoardSerialNumber"}}},
 		chassis: []source{{in: inChassis, keys: []string{"Oem", "Lenovo", "SysEncloseSerialNum"}}},
+		bios: biosNames{
+			mode: "BootModes_SystemBootMode", secureBoot: "SecureBootConfiguration_SecureBootSetting",
+			switches: []biosSwitch{
+				{name: "NetworkStackSettings_NetworkStack"},
+				{name: "NetworkStackSettings_IPv4PXESupport", kind: BootPXE},
+				{name: "NetworkStackSettings_IPv4HTTPSupport", kind: BootHTTP},
+			},
+		},
 		drives:  []string{"EXT"},
 		console: shellConsole{enter: "console 1", leave: "Esc ("},
 	}

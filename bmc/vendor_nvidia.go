@@ -10,7 +10,9 @@ func nvidia() vendor {
 		name:         "NVIDIA",
 		makers:       []string{"nvidia"},
 		oem:          []string{"Nvidia"},
-		boardBox:     []string{"BMC_0"},
+		boardBox:     []string{"BMC_0", "CPUBaseboard"}, // the second is that of a DGX H100
+		bios:         ami().bios,
+		unlisted:     []string{targetHTTP},
 		enclosureBox: []string{"Chassis_0"},
 	}
 }

@@ -14,6 +14,15 @@ func supermicro() vendor {
 		boardBox: []string{"BMC_0"},
 		mode:     modeWhenShown,
 		kept:     []string{"UefiBootNext"},
+		bios: biosNames{ // the names end in a number that differs between boards
+			secureBoot: "SecureBootEnable_*",
+			switches: []biosSwitch{
+				{name: "NetworkStack_*"},
+				{name: "IPv4PXESupport_*", kind: BootPXE},
+				{name: "IPv4HTTPSupport_*", kind: BootHTTP},
+			},
+		},
+		eventLog: "Log1",
 		console:  shellConsole{enter: "cd system1/sol1; start", leave: "Enter, Esc, T"},
 	}
 }

@@ -57,7 +57,7 @@ func TestBoardSerialsOfOtherMakers(t *testing.T) {
 		{
 			"AMI, nothing but placeholders", one(`{"Id":"Self","Manufacturer":"GIGABYTE","SerialNumber":"To be filled by O.E.M.",`+chassis+`}`, map[string]string{
 				"/redfish/v1/Chassis/1": `{"Id":"Self","SerialNumber":"01234567890123456789AB"}`,
-			}), "AMI", identity.Facts{ChassisSerial: "01234567890123456789AB"}, "", []string{"GET /Chassis/1"},
+			}), "AMI", identity.Facts{}, "", []string{"GET /Chassis/1"},
 		},
 		{
 			"OpenBMC by its Oem", one(`{"Id":"system","SerialNumber":"S1","Oem":{"OpenBmc":{}},`+chassis+`}`, map[string]string{

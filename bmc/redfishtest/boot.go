@@ -28,7 +28,7 @@ const (
 
 // restOverride is what the BMC shows without an override. The caller holds the lock.
 func (s *Service) restOverride() Override {
-	o := Override{Target: targetNone, Enabled: enabledDisabled, Mode: s.biosMode}
+	o := Override{Target: targetNone, Enabled: cmp.Or(s.profile.Boot.RestEnabled, enabledDisabled), Mode: s.biosMode}
 	if rest := s.profile.Boot.RestTarget; rest != "" {
 		o.Target = rest
 	}
@@ -114,6 +114,9 @@ func (s *Service) patchBoot(x *exchange, resource string, keys []string) Answer 
 	}
 	if a = s.checkBoot(given); a.given() {
 		return a
+	}
+	if refusal := s.profile.Boot.SameEnabledRefusal; refusal.given() && given[keyEnabled] == s.override.Enabled {
+		return refusal
 	}
 	ignored, dropped := x.effect.ignoreWrite, x.effect.dropOverride
 	if _, ok := given[keyMode]; ok && s.profile.Boot.JobOnMode && x.effect.task == nil {

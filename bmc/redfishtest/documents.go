@@ -50,6 +50,9 @@ func (s *Service) getRoot(*exchange) Answer {
 			d[name] = value
 		}
 	}
+	if s.profile.Expands {
+		d["ProtocolFeaturesSupported"] = Document{"ExpandQuery": Document{"NoLinks": true}}
+	}
 	if !s.profile.Session.None {
 		d["SessionService"] = link("/redfish/v1/SessionService")
 		d["Links"] = Document{"Sessions": link(sessionsPath)}

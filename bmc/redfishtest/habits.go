@@ -27,6 +27,7 @@ func Habits() []Habit {
 		}},
 		{"mode-job", func(p Profile) Profile { p.Boot.JobOnMode = true; return p }},
 		{"no-boot-uri", func(p Profile) Profile { p.Boot.NoHTTPBootURI = true; return p }},
+		{"expands", func(p Profile) Profile { p.Expands = true; return p }},
 		{"continuous", func(p Profile) Profile { p.Boot.AlwaysContinuous = true; return p }},
 	}
 }

@@ -23,6 +23,11 @@ type Profile struct {
 	Capitals bool
 	// NoInterfaces means that there are no EthernetInterfaces of the host.
 	NoInterfaces bool
+	// SharedPort means that the BMC uses a port of a network card without standby power. It cannot
+	// be reached while the machine is off (metal3-docs#478).
+	SharedPort bool
+	// Expands offers the query $expand=. for collections (DSP0266, "The $expand query parameter").
+	Expands bool
 	// Boot, Reset, Session and ETag describe how the BMC handles requests.
 	Boot    BootRules
 	Reset   ResetRules
@@ -110,6 +115,11 @@ type BootRules struct {
 	RequireAll bool
 	// RestTarget is shown without an active override. Empty means "None".
 	RestTarget string
+	// RestEnabled is shown without an active override. Empty means "Disabled".
+	RestEnabled string
+	// SameEnabledRefusal answers a PATCH that names BootSourceOverrideEnabled without changing it
+	// (Ironic's story 2007355).
+	SameEnabledRefusal Answer
 	// ClearRefusal answers a PATCH that disables the override with the Target None
 	// (metal-operator#998).
 	ClearRefusal Answer

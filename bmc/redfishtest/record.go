@@ -119,6 +119,8 @@ func (s *Service) reply(w http.ResponseWriter, x *exchange, a Answer) {
 	s.log.Debug("Redfish request", "method", x.request.Method, "path", x.request.URL.Path, "status", status)
 	x.effect.delay += s.config.Latency
 	tooLate := x.effect.delay > 0 && !s.delay(x)
+	// The client may send its next request as soon as it has the answer, before this handler returns.
+	x.leave()
 	if !tooLate && x.effect.connection == closeWithin {
 		cut(w, a)
 		return

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 )
 
 // exchange is one request with its state.
@@ -13,6 +14,7 @@ type exchange struct {
 	id      string // what matched "*" in the route
 	body    []byte
 	effect  effect // of the matching faults
+	leave   func() // ends the count of this request as running
 }
 
 // route is a line of the table below. $system, $chassis, $manager, $settings and $maker are
@@ -76,8 +78,8 @@ const maxBody = 1 << 20
 
 // ServeHTTP handles one Redfish request.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	defer s.enter()()
-	x := &exchange{request: r, path: strings.TrimSuffix(r.URL.Path, "/")}
+	x := &exchange{request: r, path: strings.TrimSuffix(r.URL.Path, "/"), leave: sync.OnceFunc(s.enter())}
+	defer x.leave()
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		s.reply(w, x, fail(http.StatusRequestEntityTooLarge, s.message("PayloadTooLarge"), "The request body cannot be read."))
@@ -85,6 +87,9 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	x.body = body
 	x.effect = s.effects(r.Method, x.path)
+	if s.profile.SharedPort && !s.machine.Powered() {
+		x.effect.connection = closeBefore
+	}
 	for _, call := range x.effect.calls {
 		call(s)
 	}
@@ -93,7 +98,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a = Answer{Status: x.effect.toSlash, Header: map[string]string{"Location": x.path + "/"}}
 	}
 	if !a.given() && x.effect.connection != closeBefore {
-		a = s.capitals(s.dispatch(x))
+		a = s.capitals(s.expanded(x, s.dispatch(x)))
 		if x.effect.sayInstead.given() {
 			a.Status, a.Body = x.effect.sayInstead.Status, x.effect.sayInstead.Body
 		}
