@@ -14,10 +14,12 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/systemd-boot/  systemd's EFI stub for UKIs
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sbsigntool/    sbsign, which signs UKIs
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/talosctl/      talosctl, built from e2e/talosctl/go.mod
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/openipmi/      ipmi_sim, a BMC that speaks IPMI
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/etcd/          etcd
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    promtool, which checks metrics and alert rules
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver, from conda-forge or built from e2e/kubernetes/go.mod
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    Prometheus, and promtool, which checks metrics and alert rules
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver and kube-controller-manager, from conda-forge or built from e2e/kubernetes/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sops/          sops, from conda-forge or built from deploy/image/sops/go.mod
 set -eu
 
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision
@@ -31,13 +33,18 @@ STUB=usr/lib/systemd/boot/efi/linuxx64.efi.stub
 TALOSCTL=$CACHE/talosctl/talosctl
 TALOSCTL_MODULE=$(cd "$(dirname "$0")" && pwd)/talosctl
 ETCD=$CACHE/etcd
+OPENIPMI=$CACHE/openipmi
 PROMETHEUS=$CACHE/prometheus
 AXE=$CACHE/axe
 AXE_VERSION=4.14.1
 AXE_SUM=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
-KUBE=$CACHE/kube-apiserver/kube-apiserver
+KUBE=$CACHE/kube-apiserver
+KUBE_PROGRAMS='kube-apiserver kube-controller-manager'
 KUBE_CONDA_VERSION=1.34.3
 KUBE_MODULE=$(cd "$(dirname "$0")" && pwd)/kubernetes
+SOPS=$CACHE/sops/sops
+SOPS_MODULE=$(cd "$(dirname "$0")/.." && pwd)/deploy/image/sops
+SOPS_VERSION=$(sed -n 's|^.*github.com/getsops/sops/v3 v\([0-9.]*\).*$|\1|p' "$SOPS_MODULE/go.mod")
 
 # iPXE comes from Debian 13, because older builds support neither autoexec.ipxe nor arm64.
 IPXE_SUITE=trixie
@@ -74,6 +81,8 @@ openssl openssl
 dnsmasq-base dnsmasq
 kea-admin perfdhcp
 tftp-hpa tftp
+libopenipmi0 /usr/lib/*/libIPMIlanserv.so.0
+libpopt0 /usr/lib/*/libpopt.so.0
 qemu-system-arm qemu-system-aarch64
 qemu-efi-aarch64 /usr/share/AAVMF/AAVMF_CODE*.fd
 bash-completion /usr/share/bash-completion/bash_completion
@@ -81,6 +90,7 @@ zsh zsh
 fish fish
 man-db man
 jq jq
+age age-keygen
 yamllint yamllint
 systemd systemd-analyze
 shellcheck shellcheck'
@@ -118,15 +128,22 @@ talosctl_good() {
 	[ -x "$TALOSCTL" ] && "$TALOSCTL" version --client 2>/dev/null | grep -qF "$version"
 }
 
-# kube_good succeeds if kube-apiserver exists and has the version of one of its two sources.
+# kube_good succeeds if the programs of Kubernetes exist and have the version of one of their two sources.
 kube_good() {
 	kube_version=$(awk '/k8s.io\/kubernetes v/ { sub(/^require /, ""); print $2 }' "$KUBE_MODULE/go.mod")
-	[ -x "$KUBE" ] && "$KUBE" --version 2>/dev/null | grep -qxF -e "Kubernetes $kube_version" -e "Kubernetes v$KUBE_CONDA_VERSION"
+	for program in $KUBE_PROGRAMS; do
+		"$KUBE/$program" --version 2>/dev/null | grep -qxF -e "Kubernetes $kube_version" -e "Kubernetes v$KUBE_CONDA_VERSION" || return 1
+	done
 }
 
 # axe_good succeeds if axe-core exists and is the file that the tests were written for.
 axe_good() {
 	[ -r "$AXE/axe.min.js" ] && printf '%s  %s\n' "$AXE_SUM" "$AXE/axe.min.js" | sha256sum --check --status 2>/dev/null
+}
+
+# sops_good succeeds if sops exists and has its version. Without the flag, sops asks the network for a newer one.
+sops_good() {
+	"$SOPS" --version --disable-version-check 2>/dev/null | grep -qxF "sops $SOPS_VERSION"
 }
 
 # kernel_good DIR
@@ -136,13 +153,14 @@ kernel_good() {
 }
 
 unpacked_good() {
-	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good
+	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good
 }
 
 report() {
 	say "iPXE binaries: $IPXE"
 	say "talosctl: $TALOSCTL"
-	say "kube-apiserver: $KUBE"
+	say "Kubernetes: $KUBE"
+	say "sops: $SOPS"
 	for f in "$KERNEL"/boot/vmlinuz-* "$KERNEL_ARM64"/boot/vmlinuz-*; do say "guest kernel: $f"; done
 	say "everything is here"
 }
@@ -296,28 +314,48 @@ build_talosctl() {
 	mv "$TALOSCTL.new" "$TALOSCTL"
 }
 
-# fetch_kube takes a ready-made kube-apiserver from conda-forge, if this machine has micromamba.
-fetch_kube() {
+# fetch_conda PACKAGE=VERSION DIR PROGRAM... takes ready-made programs from conda-forge, if this machine has micromamba.
+fetch_conda() {
 	present micromamba || return 1
-	say "downloading kube-apiserver $KUBE_CONDA_VERSION"
+	package=$1 into=$2
+	shift 2
+	say "downloading $package"
 	work=$(mktemp -d "$CACHE/fetch.XXXXXX")
-	micromamba create -q -y -p "$work/env" -c conda-forge --no-deps "kubernetes-server=$KUBE_CONDA_VERSION" >&2 &&
-		install -D "$work/env/bin/kube-apiserver" "$KUBE"
+	micromamba create -q -y -p "$work/env" --override-channels -c conda-forge --no-deps "$package" >&2 &&
+		for program; do install -D "$work/env/bin/$program" "$into/$program"; done
 	rm -rf "$work"
-	kube_good
 }
 
-# build_kube builds kube-apiserver from source, in a separate module. The first build takes longer
-# than all other steps together. The program gets its version only from a linker flag.
+fetch_kube() {
+	# shellcheck disable=SC2086 # a list of programs
+	fetch_conda "kubernetes-server=$KUBE_CONDA_VERSION" "$KUBE" $KUBE_PROGRAMS && kube_good
+}
+
+fetch_sops() {
+	fetch_conda "go-sops=$SOPS_VERSION" "${SOPS%/*}" sops && sops_good
+}
+
+# build_sops builds sops from source, because Debian 12 has no package of it.
+build_sops() {
+	command -v go >/dev/null 2>&1 || fail "there is no Go to build sops with: install the version that go.mod names"
+	say "building sops $SOPS_VERSION, which takes some minutes; micromamba would download it instead"
+	CGO_ENABLED=0 go build -C "$SOPS_MODULE" -trimpath -buildvcs=false -ldflags '-s -w' -o "$SOPS" github.com/getsops/sops/v3/cmd/sops ||
+		fail "sops cannot be built: check the network (a Go module proxy) and the space in the Go caches"
+}
+
+# build_kube builds the programs of Kubernetes from source, in a separate module. The first build takes
+# longer than all other steps together. A program gets its version only from a linker flag.
 build_kube() {
-	command -v go >/dev/null 2>&1 || fail "there is no Go to build kube-apiserver with: install the version that go.mod names"
-	say "building kube-apiserver $kube_version, which takes ten minutes or more; micromamba would download one instead"
-	mkdir -p "${KUBE%/*}"
-	(cd "$KUBE_MODULE" && CGO_ENABLED=0 go build -trimpath \
-		-ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$kube_version" \
-		-o "$KUBE.new" k8s.io/kubernetes/cmd/kube-apiserver) ||
-		fail "kube-apiserver cannot be built: check the network (a Go module proxy) and the space in the Go caches"
-	mv "$KUBE.new" "$KUBE"
+	command -v go >/dev/null 2>&1 || fail "there is no Go to build Kubernetes with: install the version that go.mod names"
+	say "building Kubernetes $kube_version, which takes ten minutes or more; micromamba would download it instead"
+	mkdir -p "$KUBE"
+	for program in $KUBE_PROGRAMS; do
+		(cd "$KUBE_MODULE" && CGO_ENABLED=0 go build -trimpath \
+			-ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$kube_version" \
+			-o "$KUBE/$program.new" "k8s.io/kubernetes/cmd/$program") ||
+			fail "$program cannot be built: check the network (a Go module proxy) and the space in the Go caches"
+		mv "$KUBE/$program.new" "$KUBE/$program"
+	done
 }
 
 main() {
@@ -343,12 +381,14 @@ main() {
 	present "$DHCRELAY/usr/sbin/dhcrelay" || fetch_unpacked isc-dhcp-relay "$DHCRELAY"
 	present "$BOOTEFI/$STUB" || fetch_unpacked systemd-boot-efi "$BOOTEFI"
 	present "$SBSIGN/usr/bin/sbsign" || fetch_unpacked sbsigntool "$SBSIGN"
-	# Installing etcd-server would start a service too.
+	# Installing etcd-server or openipmi would start a service too.
 	present "$ETCD/usr/bin/etcd" || fetch_unpacked etcd-server "$ETCD"
+	present "$OPENIPMI/usr/bin/ipmi_sim" || fetch_unpacked openipmi "$OPENIPMI"
 	present "$PROMETHEUS/usr/bin/promtool" || fetch_unpacked prometheus "$PROMETHEUS"
 	axe_good || fetch_axe
 	talosctl_good || build_talosctl
 	kube_good || fetch_kube || build_kube
+	sops_good || fetch_sops || build_sops
 	report
 }
 

@@ -61,7 +61,7 @@ func (f *Fleet) startBMCs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := f.startBMC(m, certificate); err != nil {
+		if err := f.startBMC(ctx, m, certificate); err != nil {
 			return err
 		}
 		if err := ctx.Err(); err != nil {
@@ -72,7 +72,10 @@ func (f *Fleet) startBMCs(ctx context.Context) error {
 }
 
 // startBMC starts the BMC of a machine, unless it is down.
-func (f *Fleet) startBMC(m *Machine, certificate *tls.Certificate) error {
+func (f *Fleet) startBMC(ctx context.Context, m *Machine, certificate *tls.Certificate) error {
+	if m.IPMI {
+		m.profile = redfishtest.Generic()
+	}
 	lag := f.config.Delays.PowerLag.Draw(f.config.random(drawPowerLag, m.index, 0))
 	m.bmc = redfishtest.New(redfishtest.Config{
 		Profile: m.profile, Machine: m, OnOverride: m.ledger.override, Username: bmcUsername, Password: m.Password,
@@ -81,8 +84,11 @@ func (f *Fleet) startBMC(m *Machine, certificate *tls.Certificate) error {
 		PowerLag: lag, SessionTimeout: f.config.SessionTimeout, Certificate: certificate, RequestLimit: f.config.requestLimit(), Log: f.config.Log,
 	})
 	m.misbehaveBMC()
-	if m.Has(BMCDown) {
+	if m.Has(BMCDown) || m.NoBMC {
 		return nil
+	}
+	if m.IPMI {
+		return m.startIPMI(ctx)
 	}
 	var err error
 	if f.site != nil {
@@ -99,6 +105,9 @@ func (f *Fleet) startBMC(m *Machine, certificate *tls.Certificate) error {
 // bmcURL returns the address of the machine's BMC in the inventory. If the BMC is down, nobody
 // listens there.
 func (m *Machine) bmcURL() string {
+	if m.IPMI {
+		return fmt.Sprintf("ipmi://%s:%d", m.bmcIP, ipmiPort)
+	}
 	if url := m.bmc.URL(); url != "" {
 		return url
 	}

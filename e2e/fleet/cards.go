@@ -93,7 +93,7 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 		cards = append(cards, talosnet.Card{Name: card.Name, MAC: mac, Carrier: !card.NoCable})
 		site.Ports = append(site.Ports, port)
 		for _, vlan := range append([]uint16{card.Native}, card.Tagged...) {
-			site.Gateways[vlan] = f.gateway(vlan)
+			site.Gateways[vlan] = f.Gateway(vlan)
 		}
 	}
 	settings, err := talosnet.Configure(version, cards, cmdline, cfg)
@@ -101,13 +101,21 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 		return talosnode.Network{}, err
 	}
 	connection := site.Connect(settings)
-	address := connection.Address(f.address(controllerOffset))
-	m.moveTo(address)
-	return talosnode.Network{Address: address, Links: settings.Statuses(), Addresses: connection.Addresses, PullError: connection.Pull()}, nil
+	controller := f.address(controllerOffset)
+	network := talosnode.Network{
+		Address: connection.Address(controller), Client: controller, PullError: connection.Pull(),
+		Links: settings.Statuses(), Addresses: connection.Addresses, Shared: connection.Shared,
+	}
+	// Talos gives etcd and the kubelet the lowest address, unless its config chooses another.
+	if static := connection.Static(controller); len(static) > 1 && cfg != nil && f.config.Rack == nil && m.Disk.State().Configured() {
+		network.Address, network.Others = static[0], static[1:]
+	}
+	m.moveTo(network.Address)
+	return network, nil
 }
 
-// gateway returns the router's address in a VLAN, with the length of the prefix.
-func (f *Fleet) gateway(vlan uint16) netip.Prefix {
+// Gateway returns the router's address in a VLAN, with the length of the prefix.
+func (f *Fleet) Gateway(vlan uint16) netip.Prefix {
 	if vlan == 0 {
 		return netip.PrefixFrom(f.address(relayOffset), f.config.Network.Bits())
 	}

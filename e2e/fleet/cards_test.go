@@ -44,7 +44,7 @@ func TestANodeMovesFromItsLeaseToItsConfigAndInstallsOnlyWithARoute(t *testing.T
 			t.Parallel()
 			log := &watcher{text: tt.logged}
 			f := startFleet(t, Config{
-				Clusters: []Cluster{{Name: "a", ControlPlanes: 1}}, MachineConfigs: true, Network: loopback.Reserve(t, 100, 199),
+				Clusters: []Cluster{{Name: "a", ControlPlanes: 1}}, MachineConfigs: true, Network: loopback.Reserve(t, 100, 249),
 				Adjust: func(m *Machine) { m.SetCards(Card{Name: "eno1", NoCable: true}, Card{Name: "eno2"}) },
 				Log:    slog.New(slog.NewTextHandler(log, nil)),
 			})
@@ -77,7 +77,7 @@ func TestANodeMovesFromItsLeaseToItsConfigAndInstallsOnlyWithARoute(t *testing.T
 func TestAnInstalledNodeHasEth0OnlyIfItsImageSaysSo(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, Config{
-		Clusters: []Cluster{{Name: "a", ControlPlanes: 2}}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 100, 199),
+		Clusters: []Cluster{{Name: "a", ControlPlanes: 2}}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 100, 249),
 		Adjust: func(m *Machine) {
 			m.SetCards(Card{Name: "eno1"})
 			m.lease.address = m.fleet.address(leaseOffset + m.index)

@@ -29,15 +29,20 @@ type Config struct {
 	// MachineConfigs writes a machine config for every machine of Clusters, a talosconfig for each
 	// cluster, and the inventory's fields for both.
 	MachineConfigs bool
+	// Supply, if set, returns the machine configs for Installed and Kubernetes by machine name, in
+	// place of MachineConfigs. It is called when the machines exist and are off. A config must have
+	// the names of its machine and its cluster, and with Kubernetes the cluster's Fleet.Endpoint. A
+	// Spare needs none. The fleet writes them to no file.
+	Supply func(*Fleet) (map[string][]byte, error)
 	// DeliverByURL sets provision.yaml so that machines fetch their machine configs with
 	// talos.config=.
 	DeliverByURL bool
 	// Installed means that the machines of Clusters are already installed with TalosVersion and
-	// switched on. It needs MachineConfigs.
+	// switched on. It needs MachineConfigs or Supply.
 	Installed bool
 	// Kubernetes gives each cluster a real Kubernetes API, where its nodes register. It needs
-	// MachineConfigs, and kube-apiserver and etcd from e2e/deps.sh. Without these programs, Start
-	// returns kubeapi.ErrNotBuilt.
+	// MachineConfigs or Supply, and kube-apiserver and etcd from e2e/deps.sh. Without these
+	// programs, Start returns kubeapi.ErrNotBuilt.
 	Kubernetes bool
 	// Profile is the vendor of every BMC, by default Supermicro.
 	Profile redfishtest.Profile
@@ -107,7 +112,7 @@ func (c Config) complete() (Config, error) {
 			c.Nodes += one.ControlPlanes + one.Workers
 		}
 	}
-	if (c.Kubernetes || c.Installed) && !c.MachineConfigs {
+	if (c.Kubernetes || c.Installed) && !c.MachineConfigs && c.Supply == nil {
 		return c, errors.New("start a fleet with Kubernetes or installed machines: it needs machine configs")
 	}
 	if c.Rack != nil && (c.MachineConfigs || c.SharedBMCs || len(c.Faults) > 0) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 func TestDelaysAreReadAndWritten(t *testing.T) {
@@ -146,6 +148,7 @@ func describe(t *testing.T, c Config) Oracle {
 
 func TestOneSeedIsOneFleet(t *testing.T) {
 	t.Parallel()
+	needs.NoRace(t)
 	const nodes = 2000
 	first := describe(t, everything(7, nodes))
 	if diff := cmp.Diff(first, describe(t, everything(7, nodes)), addresses); diff != "" {

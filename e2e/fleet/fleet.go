@@ -115,6 +115,9 @@ func Start(ctx context.Context, config Config) (_ *Fleet, err error) {
 	if err := f.write(); err != nil {
 		return nil, err
 	}
+	if err := f.takeSupplied(); err != nil {
+		return nil, err
+	}
 	if f.teller, err = startTeller(life, f); err != nil {
 		return nil, err
 	}

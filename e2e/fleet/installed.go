@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
@@ -30,7 +31,7 @@ func (f *Fleet) startInstalled(ctx context.Context) error {
 		}
 		err = m.Disk.Update(func(s *talosnode.DiskState) {
 			*s = talosnode.DiskState{
-				Device: "/dev/vda", Version: f.config.TalosVersion, Schematic: VanillaSchematic,
+				Device: m.systemDisk(parsed.Machine().Install().Disk()), Version: f.config.TalosVersion, Schematic: orDefault(m.Schematic, VanillaSchematic),
 				Cmdline: "talos.platform=metal", MachineConfig: config, Others: s.Others,
 				Volume: fmt.Sprintf("57a7e000-0000-4000-8000-%012x", i+1),
 			}
@@ -49,8 +50,20 @@ func (f *Fleet) startInstalled(ctx context.Context) error {
 	return nil
 }
 
-// machineConfigOf reads a file that writeMachineConfigs wrote.
+// systemDisk returns the disk that a config names if the machine has it, and otherwise /dev/vda.
+func (m *Machine) systemDisk(named string) string {
+	if slices.ContainsFunc(m.devices(), func(d talosnode.Device) bool { return d.Path == named }) {
+		return named
+	}
+	return "/dev/vda"
+}
+
+// machineConfigOf returns the config from Config.Supply, or reads a file that writeMachineConfigs
+// wrote.
 func (f *Fleet) machineConfigOf(m *Machine) ([]byte, error) {
+	if m.supplied != nil {
+		return m.supplied, nil
+	}
 	config, err := os.ReadFile(filepath.Join(f.config.Dir, "configs", m.Cluster, m.Name+".yaml"))
 	if err != nil {
 		return nil, fmt.Errorf("read the machine config of %s: %w", m.Name, err)

@@ -23,6 +23,7 @@ type ledger struct {
 	installedAt               time.Time       // zero until it had a machine config
 	after                     Deeds           // since then
 	harms                     []Harm
+	requests                  []talosnode.ApplyRequest
 }
 
 func (l *ledger) switched(on bool) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/ipmisim"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
@@ -26,6 +27,8 @@ type Machine struct {
 	// SecureBoot makes the firmware refuse unsigned programs and boot from the network by HTTP
 	// only. The inventory says so too, and contains the machine's MAC and UUID.
 	SecureBoot bool
+	// NoBMC means that only a person can switch the machine. The inventory has its MAC in place of a BMC.
+	NoBMC bool
 	// Asset is the chassis' asset tag, which only the firmware reports.
 	Asset string
 	// NetworkFirst makes the machine boot from the network even without an override.
@@ -37,6 +40,10 @@ type Machine struct {
 	HTTPRate int64
 	// Password is the password of the BMC. The inventory has the fleet's.
 	Password string
+	// IPMI gives the machine an ipmi_sim in place of Redfish, and the inventory an ipmi:// address. Console
+	// is the TCP address of its serial port, if a test plays one.
+	IPMI    bool
+	Console string
 	// TalosIdentity, if set, is what the Talos API reports instead of the machine's own hardware.
 	TalosIdentity *redfishtest.Hardware
 	// Cluster is the cluster whose folder in the inventory contains the machine. Role is its label
@@ -49,6 +56,9 @@ type Machine struct {
 	// Devices are the block devices that Talos finds, by default one virtual disk /dev/vda of 20
 	// GiB.
 	Devices []talosnode.Device
+	// Schematic is the ID of the image that Config.Installed puts on its disk, by default
+	// VanillaSchematic.
+	Schematic string
 	// SchematicArgs are the kernel arguments that are built into the installed image.
 	SchematicArgs string
 	// Faults are the faults of Talos, such as an installation that hangs or installs another
@@ -61,6 +71,7 @@ type Machine struct {
 	index   int // from 0
 	profile redfishtest.Profile
 	bmc     *redfishtest.Service
+	ipmi    *ipmisim.BMC // nil without IPMI
 	bmcIP   netip.Addr
 	log     *slog.Logger
 	ledger  ledger
@@ -70,6 +81,8 @@ type Machine struct {
 	onBridge netip.Addr
 	// foreigner is another machine at this machine's address.
 	foreigner *talosnode.Node
+	// supplied is its machine config from Config.Supply.
+	supplied []byte
 	// volumes is the patch that AddVolume has made for its machine config.
 	volumes   string
 	firewall  talosnode.Firewall
@@ -117,6 +130,9 @@ func (m *Machine) Boots() []Booted {
 }
 
 func (m *Machine) close() error {
+	if m.ipmi != nil {
+		m.ipmi.Close()
+	}
 	if m.bmc != nil {
 		m.bmc.Close()
 	}

@@ -25,7 +25,7 @@ func must(t *testing.T, errs ...error) {
 func running(t *testing.T, cluster Cluster, adjust func(*Machine)) (*Fleet, talos.Admin) {
 	t.Helper()
 	f := startFleet(t, Config{
-		Clusters: []Cluster{cluster}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 20, 39), Adjust: adjust,
+		Clusters: []Cluster{cluster}, MachineConfigs: true, Installed: true, Network: loopback.Reserve(t, 100, 249), Adjust: adjust,
 		TalosVersion: "v1.14.1", Releases: []string{"v1.14.1"},
 	})
 	access, err := talos.LoadAccess(filepath.Join(f.config.Dir, "configs", cluster.Name, "talosconfig"), "")

@@ -78,6 +78,9 @@ func (f *Fleet) clusterDefaults(cluster string) string {
 
 func (m *Machine) nodeYAML() string {
 	text := fmt.Sprintf("serial: %s # shared by the boards of one chassis\nip: %s\ninstall: %t\nbmc:\n  address: %s\n", m.Hardware.Serial, m.IP, m.Install, m.bmcURL())
+	if m.NoBMC {
+		text = fmt.Sprintf("serial: %s\nmac: %s\nip: %s\ninstall: %t\nbmc: null\n", m.Hardware.Serial, m.Hardware.MACs[0], m.IP, m.Install)
+	}
 	if m.BootKind != "" {
 		text += "  boot: " + m.BootKind + "\n"
 	}

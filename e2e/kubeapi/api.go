@@ -152,6 +152,12 @@ func (a *API) await(ctx context.Context) error {
 
 type programs struct{ etcd, server string }
 
+// Installed reports whether this host has the programs that Start needs.
+func Installed() bool {
+	_, err := findPrograms("")
+	return err == nil
+}
+
 // findPrograms returns the programs that e2e/deps.sh has built.
 func findPrograms(dir string) (programs, error) {
 	if dir == "" {

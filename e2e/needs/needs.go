@@ -17,6 +17,24 @@ func E2E(t testing.TB, reason string) {
 	}
 }
 
+// Full leaves the test to `make e2e FULL=1`, which every release runs. It is for a rare variant of
+// what another test proves. The reason completes the sentence "The test ...".
+func Full(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv("FULL") != "1" {
+		t.Skipf("left to `make e2e FULL=1`: the test %s", reason)
+	}
+}
+
+// NoRace leaves the test to `make test`. It is for a test that computes much and shares nothing
+// between goroutines: the race detector would slow it down and could find nothing.
+func NoRace(t testing.TB) {
+	t.Helper()
+	if Race {
+		t.Skip("left to `make test`: the test shares nothing between goroutines")
+	}
+}
+
 // Lacking skips the test because this host lacks something. With E2E=required, which `make e2e`
 // sets, the test fails, because a silent skip would look like a pass.
 func Lacking(t testing.TB, format string, args ...any) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 )
@@ -30,7 +31,9 @@ var (
 		return build("plain", "CGO_ENABLED=0", "-trimpath", "./cmd/provision", "./cmd/fleetsim")
 	})
 	race = sync.OnceValues(func() (string, error) {
-		return build("race", "CGO_ENABLED=1", "-race", "-trimpath", "./cmd/provision", "./e2e/bench/bootserver")
+		// With the flags that the Makefile gives the tests, the programs share their compiled packages.
+		flags := strings.Fields(os.Getenv("RACEFLAGS"))
+		return build("race", "CGO_ENABLED=1", append(flags, "-race", "-trimpath", "./cmd/provision", "./e2e/bench/bootserver")...)
 	})
 )
 

@@ -15,6 +15,7 @@ import (
 // access decides about calls before they reach their handlers.
 type access struct {
 	mode    mode
+	route   func(context.Context) error
 	refused map[string]error // answers by full method name, for every caller
 	only    map[string]bool  // if it is not nil, all other methods are unimplemented
 }
@@ -89,8 +90,8 @@ const (
 const onlyOnControlPlanes = "EtcdMemberList EtcdStatus EtcdAlarmList"
 
 // accessRules returns the rules for a version and mode.
-func accessRules(act behaviour, mode mode) access {
-	a := access{mode: mode, refused: map[string]error{}}
+func accessRules(act behaviour, mode mode, route func(context.Context) error) access {
+	a := access{mode: mode, route: route, refused: map[string]error{}}
 	const machineService = "/machine.MachineService/"
 	switch {
 	case mode == configured:
@@ -115,6 +116,9 @@ func (a access) refuse(service, names string, answer error) {
 
 // check returns the error for a call that must not reach its handler, otherwise nil.
 func (a access) check(ctx context.Context, method string) error {
+	if err := a.route(ctx); err != nil {
+		return err
+	}
 	if err := a.refused[method]; err != nil {
 		return err
 	}

@@ -22,39 +22,24 @@ func (metal) String() string          { return "metal" }
 func (m metal) RequiresInstall() bool { return !m.installed }
 func (metal) InContainer() bool       { return false }
 
+// ApplyRequest is a call of ApplyConfiguration and its result.
+type ApplyRequest struct {
+	// Data is the machine config. It contains secrets.
+	Data   []byte
+	Mode   machine.ApplyConfigurationRequest_Mode
+	DryRun bool
+	// Err is why the node refused the config, or nil.
+	Err error
+}
+
 // ApplyConfiguration checks a machine config as the node's version does, and accepts it. In
-// maintenance mode the node then installs itself. A configured node changes its config.
+// maintenance mode the node then installs itself. A configured node changes its config. It follows
+// ApplyConfiguration in Talos' internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go,
+// at v1.13.9 and v1.14.1.
 func (s *machineService) ApplyConfiguration(ctx context.Context, req *machine.ApplyConfigurationRequest) (*machine.ApplyConfigurationResponse, error) {
-	sys := s.system
-	if !sys.applying.TryLock() {
-		return nil, status.Error(codes.FailedPrecondition, "another apply configuration is already in progress")
-	}
-	defer sys.applying.Unlock()
-	if sys.applied {
-		return nil, status.Error(codes.FailedPrecondition,
-			"configuration was already applied and node is rebooting, cannot apply more configuration changes until next reboot")
-	}
-	if sys.mode == configured && !rolesOf(ctx, sys.mode).admin {
-		return nil, errNotAuthorized
-	}
-	if err := sys.checkMode(req.GetMode()); err != nil {
-		return nil, err
-	}
-	cfg, warnings, err := sys.validate(ctx, req.GetData())
-	if err != nil {
-		return nil, err
-	}
-	if sys.node.cfg.OnApply != nil {
-		sys.node.cfg.OnApply(req.GetData(), req.GetDryRun())
-	}
-	answer := &machine.ApplyConfiguration{Mode: req.GetMode(), Warnings: warnings}
-	if sys.act.apid || sys.mode == configured {
-		answer.Mode, answer.ModeDetails = sys.effectiveMode(req.GetMode())
-	}
-	if req.GetDryRun() {
-		answer.ModeDetails, err = sys.dryRun(answer.ModeDetails, cfg)
-	} else {
-		err = sys.take(cfg, req.GetData(), answer.GetMode())
+	answer, err := s.system.apply(ctx, req)
+	if tell := s.system.node.cfg.OnRequest; tell != nil {
+		tell(ApplyRequest{Data: req.GetData(), Mode: req.GetMode(), DryRun: req.GetDryRun(), Err: err})
 	}
 	if err != nil {
 		return nil, err
@@ -62,35 +47,48 @@ func (s *machineService) ApplyConfiguration(ctx context.Context, req *machine.Ap
 	return &machine.ApplyConfigurationResponse{Messages: []*machine.ApplyConfiguration{answer}}, nil
 }
 
-// checkMode refuses the modes that this version does not support in its current state.
-func (s *system) checkMode(mode machine.ApplyConfigurationRequest_Mode) error {
-	name := strings.ReplaceAll(strings.ToLower(mode.String()), "_", "-")
-	switch mode {
-	case machine.ApplyConfigurationRequest_NO_REBOOT, machine.ApplyConfigurationRequest_STAGED:
-		if s.mode == maintenance && !s.act.apid {
-			return status.Errorf(codes.Unimplemented, "apply configuration --mode='%s' is not supported in maintenance mode", name)
-		}
-	case machine.ApplyConfigurationRequest_REBOOT:
-		if s.mode == configured && s.act.noRebootMode {
-			return status.Error(codes.InvalidArgument, "the REBOOT mode is not supported")
-		}
-	case machine.ApplyConfigurationRequest_AUTO, machine.ApplyConfigurationRequest_TRY:
+func (s *system) apply(ctx context.Context, req *machine.ApplyConfigurationRequest) (*machine.ApplyConfiguration, error) {
+	if !s.applying.TryLock() {
+		return nil, status.Error(codes.FailedPrecondition, "another apply configuration is already in progress")
 	}
-	return nil
-}
-
-// effectiveMode resolves AUTO and, in maintenance mode, REBOOT.
-func (s *system) effectiveMode(mode machine.ApplyConfigurationRequest_Mode) (machine.ApplyConfigurationRequest_Mode, string) {
-	switch {
-	case mode == machine.ApplyConfigurationRequest_STAGED:
-		return mode, "Staged configuration to be applied after the next reboot"
-	case mode == machine.ApplyConfigurationRequest_REBOOT && s.mode == configured:
-		return mode, "Applied configuration with a reboot"
-	case mode == machine.ApplyConfigurationRequest_TRY:
-		return mode, "Applied configuration without a reboot"
-	default:
-		return machine.ApplyConfigurationRequest_NO_REBOOT, "Applied configuration without a reboot"
+	defer s.applying.Unlock()
+	if s.applied {
+		return nil, status.Error(codes.FailedPrecondition,
+			"configuration was already applied and node is rebooting, cannot apply more configuration changes until next reboot")
 	}
+	if s.mode == configured && !rolesOf(ctx, s.mode).admin {
+		return nil, errNotAuthorized
+	}
+	if req.GetMode() != machine.ApplyConfigurationRequest_TRY && !s.act.noRebootMode {
+		s.endTry() // 1.14 does this only for a config that it takes
+	}
+	if err := s.checkMode(req.GetMode()); err != nil {
+		return nil, err
+	}
+	cfg, warnings, err := s.validate(ctx, req.GetData())
+	if err != nil {
+		return nil, err
+	}
+	answer, reason := &machine.ApplyConfiguration{Mode: req.GetMode()}, ""
+	if s.act.apid || s.mode == configured {
+		if answer.Mode, reason, err = s.effectiveMode(req.GetMode(), cfg); err != nil {
+			return nil, err
+		}
+		answer.ModeDetails = modeDetails[answer.GetMode()]
+	}
+	if s.node.cfg.OnApply != nil {
+		s.node.cfg.OnApply(req.GetData(), req.GetDryRun())
+	}
+	if req.GetDryRun() {
+		answer.ModeDetails, err = s.dryRun(answer.GetModeDetails(), cfg)
+		return answer, err
+	}
+	answer.Warnings = warnings
+	answer.ModeDetails += reason
+	if answer.GetMode() == machine.ApplyConfigurationRequest_TRY {
+		answer.ModeDetails += fmt.Sprintf("\nThe config is applied in 'try' mode and will be automatically reverted back in %s", tryTimeout(req))
+	}
+	return answer, s.take(cfg, req, answer.GetMode())
 }
 
 // validate parses and checks a config. Its errors are those of the node's version.
@@ -105,7 +103,7 @@ func (s *system) validate(ctx context.Context, data []byte) (config.Provider, []
 	if err != nil {
 		return nil, nil, parse(err)
 	}
-	if err := unsupportedKind(data, minor); err != nil {
+	if err := unsupported(data, minor); err != nil {
 		return nil, nil, parse(err)
 	}
 	cfg, err := configloader.NewFromBytes(data)
@@ -173,11 +171,7 @@ func (s *system) dryRun(details string, cfg config.Provider) (string, error) {
 	if s.mode == maintenance && !s.act.apid {
 		return "Dry run summary:\nNode is running in maintenance mode and does not have a config yet.", nil
 	}
-	var current config.Provider
-	if s.config != nil {
-		current = s.config
-	}
-	diff, err := diffOf(current, cfg)
+	diff, err := diffOf(s.active(), cfg)
 	if err != nil {
 		return "", fmt.Errorf("failed to generate diff: %w", err)
 	}
@@ -197,7 +191,8 @@ func diffOf(current, next config.Provider) (string, error) {
 }
 
 // take applies an accepted config.
-func (s *system) take(cfg config.Provider, data []byte, mode machine.ApplyConfigurationRequest_Mode) error {
+func (s *system) take(cfg config.Provider, req *machine.ApplyConfigurationRequest, mode machine.ApplyConfigurationRequest_Mode) error {
+	active := s.active()
 	switch {
 	case s.mode == maintenance && cfg.RawV1Alpha1() == nil:
 		// This is only a part of a config. The node waits for the rest.
@@ -208,25 +203,29 @@ func (s *system) take(cfg config.Provider, data []byte, mode machine.ApplyConfig
 		if s.node.cfg.Disk == nil {
 			kind = endsForgetting
 		}
-		s.finish(ending{kind: kind, data: data, config: cfg})
+		s.finish(ending{kind: kind, data: req.GetData(), config: cfg})
 		return nil
-	case s.config == nil:
+	case active == nil:
 		return nil // the config of a bare node is nobody's
-	case s.config.DiscoveryIdentityConfig().ClusterID() != cfg.DiscoveryIdentityConfig().ClusterID() || s.config.Machine().Type() != cfg.Machine().Type():
+	case active.DiscoveryIdentityConfig().ClusterID() != cfg.DiscoveryIdentityConfig().ClusterID() || active.Machine().Type() != cfg.Machine().Type():
 		return errors.New("the emulated node cannot change its cluster or type; reset it")
+	case s.node.cfg.NodeObjects && s.chooseHostname(active) != s.chooseHostname(cfg):
+		return errors.New("the emulated node cannot change its host name in a cluster with a Kubernetes API; reset it")
 	}
-	if mode != machine.ApplyConfigurationRequest_TRY {
-		if err := s.node.cfg.Disk.Update(func(d *DiskState) { d.MachineConfig = data }); err != nil {
-			return err
-		}
+	s.endTry()
+	if mode == machine.ApplyConfigurationRequest_TRY {
+		s.try(cfg, tryTimeout(req))
+		return nil
 	}
-	switch mode {
-	case machine.ApplyConfigurationRequest_REBOOT:
+	if err := s.node.cfg.Disk.Update(func(d *DiskState) { d.MachineConfig = req.GetData() }); err != nil {
+		return err
+	}
+	s.publishStored(cfg)
+	if mode == machine.ApplyConfigurationRequest_REBOOT {
 		s.applied = true
 		s.sequence("reboot", "", ending{kind: endsInReset})
-	case machine.ApplyConfigurationRequest_STAGED:
-	case machine.ApplyConfigurationRequest_AUTO, machine.ApplyConfigurationRequest_NO_REBOOT, machine.ApplyConfigurationRequest_TRY:
-		s.reconfigure(cfg)
+	} else if mode != machine.ApplyConfigurationRequest_STAGED {
+		s.reconfigure(s.life, cfg)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ func TestConfigIsRefusedInTheWordsOfTheVersion(t *testing.T) {
 	newer := bytes.ReplaceAll(good, []byte(":v1.33.1"), []byte(":v1.36.3"))
 	newest := append(bytes.Clone(good), []byte("---\napiVersion: v1alpha1\nkind: SysctlConfig\n")...)
 	resolver := append(bytes.Clone(good), []byte("---\napiVersion: v1alpha1\nkind: ResolverConfig\nnameservers:\n  - address: 1.1.1.1\n")...)
+	nts := append(bytes.Clone(good), "---\napiVersion: v1alpha1\nkind: TimeSyncConfig\nntp: {servers: [time.example.net], useNTS: true}\n"...)
 	tests := []struct {
 		name, version string
 		data          []byte
@@ -45,6 +46,9 @@ func TestConfigIsRefusedInTheWordsOfTheVersion(t *testing.T) {
 		{"kind of 1.14", "v1.14.1", newest, codes.OK, ""},
 		{"kind of 1.12", "v1.11.6", resolver, codes.Unknown, `"ResolverConfig" "v1alpha1": not registered`},
 		{"kind of 1.12", "v1.12.11", resolver, codes.OK, ""},
+		{"key of 1.14", "v1.12.6", nts, codes.Unknown, "useNTS"},
+		{"key of 1.14", "v1.14.1", nts, codes.OK, ""},
+		{"key of 1.14 in a list", "v1.13.9", append(bytes.Clone(resolver), "    protocol: DoT\n"...), codes.InvalidArgument, "unknown keys"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.version+"/"+tt.name, func(t *testing.T) {
@@ -83,7 +87,7 @@ func TestModesOfApplyByVersion(t *testing.T) {
 		{"v1.13.9", false, reboot, codes.OK, noReboot},
 		{"v1.13.9", true, auto, codes.OK, noReboot},
 		{"v1.13.9", true, reboot, codes.OK, reboot},
-		{"v1.14.1", true, reboot, codes.InvalidArgument, 0},
+		{"v1.14.1", true, reboot, codes.Unimplemented, 0},
 	}
 	for _, tt := range tests {
 		t.Run(tt.version+"/"+tt.mode.String(), func(t *testing.T) {

@@ -89,6 +89,10 @@ type peer struct {
 	key, hostname, address, version string
 	controlPlane                    bool
 	up                              bool
+	// cutOff means that the node runs without a network, so that it is not up for the others.
+	// resumes means that its member of etcd serves again when the network returns.
+	cutOff, resumes bool
+	network         Network
 	// undiscovered means that cluster discovery does not list the node. One that is off stays there
 	// for half an hour, which is longer than any test.
 	undiscovered bool
@@ -104,6 +108,16 @@ type peer struct {
 	// object is the Node object in a real Kubernetes API. It is nil without one.
 	object *NodeObject
 	runs   Components
+}
+
+// serve starts or stops the peer's member of etcd.
+func (p *peer) serve(runs bool) { p.serves, p.resumes = runs && !p.cutOff, runs }
+
+// cutOffOrBack takes the peer from the network, or brings it back.
+func (p *peer) cutOffOrBack(cutOff bool) {
+	runs := p.serves || p.cutOff && p.resumes && p.etcd != 0
+	p.cutOff, p.up = cutOff, !cutOff
+	p.serve(runs)
 }
 
 // cluster is the state that the nodes of one cluster share.

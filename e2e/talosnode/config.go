@@ -38,8 +38,8 @@ type Config struct {
 	UUID, Serial, Manufacturer, Product string
 	// Links are the network interfaces. A loopback interface is always added.
 	Links []Link
-	// Connect, if set, sets up the network at each boot, and again when the node takes its config in
-	// maintenance mode. Until then cfg is nil. The result adds to Links, and replaces the host of
+	// Connect, if set, sets up the network at each boot, and again whenever the active config
+	// changes. In maintenance mode cfg is nil. The result adds to Links, and replaces the host of
 	// Address.
 	Connect func(ctx context.Context, version, cmdline string, cfg config.Config) (Network, error)
 	// Devices are the block devices. If it is empty, a node with Disk has one virtual disk /dev/vda
@@ -51,6 +51,8 @@ type Config struct {
 	// OnApply, if set, receives every accepted machine config, whether it came by the API or from a
 	// URL. The bytes may contain secrets.
 	OnApply func(data []byte, dryRun bool)
+	// OnRequest, if set, receives every call of ApplyConfiguration, also one that is refused.
+	OnRequest func(ApplyRequest)
 	// OnWipe, if set, is told of every wipe, with the partitions that it has destroyed.
 	OnWipe func(how Wipe, lost []Partition)
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each

@@ -3,6 +3,9 @@ package talosnode
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"gopkg.in/yaml.v3"
 )
@@ -27,27 +30,55 @@ var kindsSince = map[string]int{
 	"KubeStaticPodConfig": 14, "KubeTalosAPIAccessConfig": 14, "KubeCredentialProviderConfig": 14,
 }
 
-// kindsOf returns the kinds of a config's documents. It returns none for invalid YAML, which other
-// checks report.
-func kindsOf(data []byte) []string {
-	var kinds []string
+// keysSince maps kinds to the keys that they got later, each with the minor version that introduced
+// it. The v1alpha1 document has no kind. The table compares the YAML tags below
+// pkg/machinery/config/types in Talos v1.9.6, v1.10.9, v1.11.6, v1.12.11, v1.13.9 and 1.14. It is
+// not complete.
+var keysSince = map[string]map[string]int{
+	"":               {"machine.install.grubUseUKICmdline": 12, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled": 13},
+	"BondConfig":     {"primary": 14},
+	"DHCPv4Config":   {"ignoreRoutes": 14},
+	"EthernetConfig": {"wakeOnLan": 12},
+	"ResolverConfig": {"hostDNS": 14, "nameservers.protocol": 14, "nameservers.tlsServerName": 14},
+	"TimeSyncConfig": {"ntp.useNTS": 14},
+	"UserVolumeConfig": {
+		"filesystem.projectQuotaSupport": 11, "encryption.keys.lockToState": 11, "volumeType": 12, "mount": 13,
+		"encryption.allowDiscards": 14, "filesystem.xfs": 14, "scrub": 14, "trim": 14,
+	},
+	"VolumeConfig": {"encryption": 11, "mount": 13, "encryption.allowDiscards": 14, "filesystem": 14, "scrub": 14, "trim": 14},
+}
+
+// unsupported returns the error of a node of this minor version for a kind or a key that it does
+// not know. It returns none for invalid YAML, which other checks report.
+func unsupported(data []byte, minor int) error {
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	for {
-		var document struct{ Kind string }
-		if err := decoder.Decode(&document); err != nil {
-			return kinds
+		var document yaml.Node
+		var head struct{ Kind string }
+		if decoder.Decode(&document) != nil || document.Decode(&head) != nil {
+			return nil //nolint:nilerr // the config has ended, or the loader reports it
 		}
-		kinds = append(kinds, document.Kind)
+		if kindsSince[head.Kind] > minor {
+			return fmt.Errorf("error decoding document /%s/ (line %d): %q %q: not registered", head.Kind, 1, head.Kind, "v1alpha1")
+		}
+		for _, key := range slices.Sorted(maps.Keys(keysSince[head.Kind])) {
+			if keysSince[head.Kind][key] > minor && hasKey(&document, key) {
+				return fmt.Errorf("unknown keys found during decoding:\n%s", key)
+			}
+		}
 	}
 }
 
-// unsupportedKind returns the error of a node of this minor version for a kind that it does not
-// know.
-func unsupportedKind(data []byte, minor int) error {
-	for _, kind := range kindsOf(data) {
-		if kindsSince[kind] > minor {
-			return fmt.Errorf("error decoding document /%s/ (line %d): %q %q: not registered", kind, 1, kind, "v1alpha1")
+// hasKey reports whether a path of keys, joined by dots, exists. It looks into every item of a list.
+func hasKey(node *yaml.Node, path string) bool {
+	if node.Kind != yaml.MappingNode {
+		return slices.ContainsFunc(node.Content, func(item *yaml.Node) bool { return hasKey(item, path) })
+	}
+	first, rest, deeper := strings.Cut(path, ".")
+	for pair := range slices.Chunk(node.Content, 2) {
+		if pair[0].Value == first {
+			return !deeper || hasKey(pair[1], rest)
 		}
 	}
-	return nil
+	return false
 }

@@ -17,9 +17,9 @@ import (
 // needControlPlane returns the error of Talos for calls that only control planes answer.
 func (s *system) needControlPlane(api string) error {
 	switch {
-	case s.config == nil:
+	case s.active() == nil:
 		return status.Errorf(codes.Unimplemented, "machine type is not set, cannot use %s API", api)
-	case !s.config.Machine().Type().IsControlPlane():
+	case !s.active().Machine().Type().IsControlPlane():
 		return status.Errorf(codes.Unimplemented, "%s is only available on control plane nodes", api)
 	}
 	return nil
@@ -56,7 +56,7 @@ func (s *machineService) Bootstrap(context.Context, *machine.BootstrapRequest) (
 	sys.mu.Lock()
 	waits := sys.progress.etcdWaits
 	sys.mu.Unlock()
-	if !waits && sys.config != nil && sys.config.Machine().Type().IsControlPlane() {
+	if !waits && sys.active() != nil && sys.active().Machine().Type().IsControlPlane() {
 		return nil, status.Error(codes.FailedPrecondition, "bootstrap is not available yet")
 	}
 	if err := sys.needControlPlane("bootstrap"); err != nil {

@@ -2,7 +2,9 @@ package talosnode
 
 import (
 	"context"
+	"errors"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -21,7 +23,7 @@ func (f *Firewall) Block() {
 	defer f.mu.Unlock()
 	f.blocks = true
 	if f.port != nil {
-		f.port.shut()
+		f.port.shut(nil)
 		f.port.wires.hangUp()
 	}
 }
@@ -31,89 +33,152 @@ func (f *Firewall) Open(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.blocks = false
-	if f.port == nil || f.port.socket != nil {
+	if f.port == nil {
 		return nil
 	}
-	return f.port.bind(ctx, f.port.addr.String())
+	return f.port.bind(ctx)
 }
 
-// listen opens a port behind the firewall.
-func (f *Firewall) listen(ctx context.Context, address string) (*wires, error) {
+// listen opens a port behind the firewall. The address gives it its number, and hosts are the
+// addresses where it accepts connections.
+func (f *Firewall) listen(ctx context.Context, address string, hosts []string) (*port, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p := &port{of: f, changed: sync.NewCond(&f.mu)}
-	if err := p.bind(ctx, address); err != nil {
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	p := &port{
+		of: f, addr: socket.Addr(), hosts: hosts,
+		sockets: map[string]net.Listener{}, arrivals: make(chan arrival), closed: make(chan struct{}),
+	}
+	host, _, _ := net.SplitHostPort(address) // Listen has parsed it
+	p.add(host, socket)
+	if err := p.bind(ctx); err != nil {
+		p.close()
 		return nil, err
 	}
 	p.wires, f.port = newWires(p), p
-	if f.blocks {
-		p.shut()
-	}
-	return p.wires, nil
+	return p, nil
 }
 
-// port is a listener that has no socket while its firewall blocks. The firewall's lock guards it.
+// port is a listener with a socket for each of its hosts. It has none while its firewall blocks.
+// The firewall's lock guards it.
 type port struct {
-	of      *Firewall
-	changed *sync.Cond
-	wires   *wires
-	addr    net.Addr
-	socket  net.Listener
-	closed  bool
+	of       *Firewall
+	wires    *wires
+	addr     net.Addr // the first that it had
+	hosts    []string
+	sockets  map[string]net.Listener // by host
+	arrivals chan arrival
+	closed   chan struct{}
+	ended    bool
 }
 
-func (p *port) bind(ctx context.Context, address string) error {
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
-	if err != nil {
-		return err
+// arrival is the result of Accept on one socket.
+type arrival struct {
+	host string
+	conn net.Conn
+	err  error
+}
+
+// offer changes the addresses where the port accepts connections. Open connections stay.
+func (p *port) offer(ctx context.Context, hosts []string) error {
+	p.of.mu.Lock()
+	defer p.of.mu.Unlock()
+	p.hosts = hosts
+	return p.bind(ctx)
+}
+
+// bind opens the sockets that the port needs, and closes the others.
+func (p *port) bind(ctx context.Context) error {
+	hosts := p.hosts
+	if p.of.blocks || p.ended {
+		hosts = nil
 	}
-	if p.socket = socket; p.addr == nil {
-		p.addr = socket.Addr()
+	p.shut(hosts)
+	_, number, _ := net.SplitHostPort(p.addr.String()) // it is the address of a socket
+	for _, host := range hosts {
+		if p.sockets[host] != nil {
+			continue
+		}
+		socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, number))
+		if err != nil {
+			return err
+		}
+		p.add(host, socket)
 	}
-	p.changed.Broadcast()
 	return nil
 }
 
-func (p *port) shut() {
-	if p.socket != nil {
-		_ = p.socket.Close()
-		p.socket = nil
+// add passes the connections of a socket on to Accept until the socket is closed.
+func (p *port) add(host string, socket net.Listener) {
+	p.sockets[host] = socket
+	go func() {
+		for {
+			conn, err := socket.Accept()
+			if errors.Is(err, net.ErrClosed) {
+				return
+			}
+			select {
+			case p.arrivals <- arrival{host, conn, err}:
+			case <-p.closed:
+				if err == nil {
+					_ = conn.Close()
+				}
+				return
+			}
+		}
+	}()
+}
+
+// shut closes the sockets of all hosts but these.
+func (p *port) shut(except []string) {
+	for host, socket := range p.sockets {
+		if !slices.Contains(except, host) {
+			_ = socket.Close()
+			delete(p.sockets, host)
+		}
 	}
 }
 
 // Accept implements net.Listener.
 func (p *port) Accept() (net.Conn, error) {
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	for !p.closed {
-		socket := p.socket
-		if socket == nil {
-			p.changed.Wait()
-			continue
-		}
-		p.of.mu.Unlock()
-		conn, err := socket.Accept()
-		p.of.mu.Lock()
-		if p.socket == socket {
-			return conn, err
-		}
-		if err == nil {
-			_ = conn.Close()
+	for {
+		select {
+		case <-p.closed:
+			return nil, net.ErrClosed
+		case one := <-p.arrivals:
+			p.of.mu.Lock()
+			open := p.sockets[one.host] != nil
+			p.of.mu.Unlock()
+			if open {
+				return one.conn, one.err
+			}
+			if one.err == nil {
+				_ = one.conn.Close()
+			}
 		}
 	}
-	return nil, net.ErrClosed
 }
 
 // Close implements net.Listener.
 func (p *port) Close() error {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
-	p.shut()
-	if p.closed = true; p.of.port == p {
+	p.close()
+	return nil
+}
+
+func (p *port) close() {
+	p.shut(nil)
+	if p.of.port == p {
 		p.of.port = nil
 	}
-	p.changed.Broadcast()
-	return nil
+	if !p.ended {
+		p.ended = true
+		close(p.closed)
+	}
 }
 
 // Addr implements net.Listener.

@@ -15,7 +15,7 @@ func FuzzDocuments(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(_ *testing.T, data []byte) {
-		_ = unsupportedKind(data, 13)
+		_ = unsupported(data, 13)
 		_, _ = configloader.NewFromBytes(data)
 	})
 }

@@ -2,7 +2,9 @@ package talosnode
 
 import (
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -64,10 +66,24 @@ func (w *wires) hangUp() {
 	}
 }
 
+// deafen makes the connections hang whose address the node has lost, and returns them.
+func (w *wires) deafen(hosts []string) (lost []*wire) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for one := range w.open {
+		if host, _, _ := net.SplitHostPort(one.LocalAddr().String()); !slices.Contains(hosts, host) {
+			one.deaf.Store(true)
+			lost = append(lost, one)
+		}
+	}
+	return lost
+}
+
 // wire is one connection.
 type wire struct {
 	net.Conn
-	of *wires
+	of   *wires
+	deaf atomic.Bool
 
 	mu    sync.Mutex
 	muted bool
@@ -78,6 +94,15 @@ func (c *wire) mute() {
 	defer c.mu.Unlock()
 	c.muted = true
 	_ = c.SetReadDeadline(time.Unix(1, 0)) // unblocks the server
+}
+
+// Read implements net.Conn. It discards the data of a deaf connection.
+func (c *wire) Read(data []byte) (int, error) {
+	for {
+		if n, err := c.Conn.Read(data); err != nil || !c.deaf.Load() {
+			return n, err
+		}
+	}
 }
 
 // Write implements net.Conn. It discards the data of a muted connection.

@@ -83,16 +83,16 @@ func (s *system) runInstaller(ctx context.Context, image string, extra []string,
 func (s *system) extraArgs() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.node.cfg.GRUB || s.config == nil {
+	if !s.node.cfg.GRUB || s.active() == nil {
 		return nil
 	}
-	return s.config.Machine().Install().ExtraKernelArgs()
+	return s.active().Machine().Install().ExtraKernelArgs()
 }
 
 // registryHas returns the error of a registry that does not have the image, for example because the
 // tag is not a published version.
 func (s *system) registryHas(image string) error {
-	if err := s.node.network.PullError; err != nil {
+	if err := s.node.currentNetwork().PullError; err != nil {
 		return fmt.Errorf("failed to pull image %q: %w", image, err)
 	}
 	_, tag, tagged := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
@@ -108,11 +108,11 @@ func (s *system) registryHas(image string) error {
 // refusesConfig reports whether this version rejects the config on the disk and boots without it.
 // From 1.13.4 on it does not accept extraKernelArgs together with grubUseUKICmdline.
 func (s *system) refusesConfig() bool {
-	if s.config == nil {
+	if s.active() == nil {
 		return false
 	}
 	minor, err := minorOf(s.version)
 	patch, _ := strconv.Atoi(strings.TrimLeft(s.version[strings.LastIndex(s.version, ".")+1:], "v"))
-	install := s.config.Machine().Install()
+	install := s.active().Machine().Install()
 	return err == nil && (minor > 13 || minor == 13 && patch >= 4) && len(install.ExtraKernelArgs()) > 0 && install.GrubUseUKICmdline()
 }

@@ -46,11 +46,11 @@ func (s *system) tellInstall(phase runtime.UnattendedInstallPhase, err error) {
 	s.mu.Lock()
 	s.log = append(s.log, line)
 	s.mu.Unlock()
-	if s.config == nil || s.config.UnattendedInstallConfig() == nil {
+	if s.active() == nil || s.active().UnattendedInstallConfig() == nil {
 		return
 	}
 	modify(s, runtime.NewUnattendedInstallStatus(), func(r *runtime.UnattendedInstallStatus) {
-		*r.TypedSpec() = runtime.UnattendedInstallStatusSpec{Image: s.config.UnattendedInstallConfig().InstallerImage(), Phase: phase}
+		*r.TypedSpec() = runtime.UnattendedInstallStatusSpec{Image: s.active().UnattendedInstallConfig().InstallerImage(), Phase: phase}
 		if err != nil {
 			r.TypedSpec().Error = err.Error()
 		}

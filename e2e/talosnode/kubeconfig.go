@@ -23,7 +23,7 @@ func (s *machineService) Kubeconfig(_ *emptypb.Empty, stream grpc.ServerStreamin
 		return err
 	}
 	s.system.mu.Lock()
-	cfg := s.system.config
+	cfg := s.system.active()
 	s.system.mu.Unlock()
 	text, err := adminKubeconfig(cfg)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/siderolabs/crypto/x509"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -24,9 +25,9 @@ func (s *system) key() string {
 
 // chooseHostname returns the name in the config, otherwise the one in the kernel argument ip=,
 // otherwise one that Talos derives from the node's identity.
-func (s *system) chooseHostname() string {
-	if s.config != nil {
-		if named := s.config.NetworkHostnameConfig(); named != nil && named.Hostname() != "" {
+func (s *system) chooseHostname(cfg config.Provider) string {
+	if cfg != nil {
+		if named := cfg.NetworkHostnameConfig(); named != nil && named.Hostname() != "" {
 			return named.Hostname()
 		}
 	}
@@ -61,6 +62,7 @@ func (s *system) join() {
 		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
 		p.up, p.authority, p.ready, p.serves = true, authority, false, false
+		p.cutOff, p.network = false, s.node.network
 		// A disk with data of etcd belongs to a member, even if this process has not seen it
 		// before.
 		p.etcd, p.undiscovered = disk.EtcdMember, !s.discovers()
@@ -78,7 +80,7 @@ func (s *system) join() {
 // hasNetwork reports whether the config installs a network plug-in. Without one, no node becomes
 // Ready (Talos' documentation, "Deploying Cilium CNI").
 func (s *system) hasNetwork() bool {
-	raw := s.config.RawV1Alpha1()
+	raw := s.active().RawV1Alpha1()
 	if raw == nil || raw.ClusterConfig == nil || raw.ClusterConfig.ClusterNetwork == nil {
 		return true
 	}
@@ -95,7 +97,7 @@ func (s *system) memberID() uint64 {
 // bootSequence runs after the port has opened, until the machine is running and ready. On a control
 // plane, etcd waits for a bootstrap or joins. The kubelet registers when there is a control plane.
 func (s *system) bootSequence() {
-	if s.config == nil || s.installs || s.node.cfg.Faults.NoTime {
+	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime {
 		return
 	}
 	if s.self.controlPlane && !s.startEtcd() {
@@ -145,7 +147,7 @@ func (s *system) startEtcd() bool {
 		s.becomeMember(false)
 	}
 	serves := s.etcdCrash == ""
-	s.cluster.change(func() { s.self.serves = serves })
+	s.cluster.change(func() { s.self.serve(serves) })
 	s.advance(func(p *progress) { p.etcd = true })
 	return serves
 }
@@ -159,7 +161,8 @@ func (s *system) becomeMember(bootstraps bool) (done bool) {
 			return
 		}
 		done = true
-		s.self.etcd, s.self.serves = id, true
+		s.self.etcd = id
+		s.self.serve(true)
 		if bootstraps {
 			s.cluster.bootstraps++
 			if s.cluster.leader == 0 {

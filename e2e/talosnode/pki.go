@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
@@ -16,6 +17,8 @@ import (
 // pki is the node's certificate and, when it is configured, the authorities that it accepts.
 type pki struct {
 	server *tls.Config
+	// renew replaces the certificate with one for these addresses.
+	renew func(hosts []string) error
 }
 
 // bareConfig replaces a machine config that nobody knows.
@@ -54,9 +57,9 @@ func (s *system) obtainCertificate(waiting func()) (err error) {
 	}()
 	switch {
 	case s.node.bare != nil:
-		s.keys, err = mutual(s.node.bare.authority, []*stdx509.Certificate{s.node.bare.authority.Crt}, s.hostname, s.node.cfg.Address)
+		s.keys, err = mutual(s.node.bare.authority, []*stdx509.Certificate{s.node.bare.authority.Crt}, s.hostname, s.node.hosts())
 	case s.mode == maintenance:
-		s.keys, err = anonymous(s.node.cfg.Address)
+		s.keys, err = anonymous(s.node.hosts())
 	default:
 		var ca *x509.CertificateAuthority
 		if ca, err = s.signer(waiting); err != nil {
@@ -66,7 +69,7 @@ func (s *system) obtainCertificate(waiting func()) (err error) {
 		if accepted, err = s.acceptedAuthorities(); err != nil {
 			return err
 		}
-		s.keys, err = mutual(ca, accepted, s.hostname, s.node.cfg.Address)
+		s.keys, err = mutual(ca, accepted, s.hostname, s.node.hosts())
 	}
 	return err
 }
@@ -74,22 +77,22 @@ func (s *system) obtainCertificate(waiting func()) (err error) {
 // anonymous returns the settings for maintenance mode. The node does not ask for a client
 // certificate. Its own certificate is signed by a temporary authority, with a name that is the same
 // in 1.9 to 1.14.
-func anonymous(address string) (pki, error) {
+func anonymous(hosts []string) (pki, error) {
 	ca, err := x509.NewSelfSignedCertificateAuthority(x509.Organization("talos"))
 	if err != nil {
 		return pki{}, err
 	}
-	config, err := serverConfig(ca, constants.MaintenanceServiceCommonName, address)
-	return pki{server: config}, err
+	return serverKeys(ca, constants.MaintenanceServiceCommonName, hosts)
 }
 
 // mutual returns the settings of a configured node. It accepts only clients with a client
 // certificate of an authority in its config.
-func mutual(ca *x509.CertificateAuthority, accepted []*stdx509.Certificate, name, address string) (pki, error) {
-	config, err := serverConfig(ca, name, address)
+func mutual(ca *x509.CertificateAuthority, accepted []*stdx509.Certificate, name string, hosts []string) (pki, error) {
+	keys, err := serverKeys(ca, name, hosts)
 	if err != nil {
 		return pki{}, err
 	}
+	config := keys.server
 	config.ClientAuth = tls.RequireAndVerifyClientCert
 	config.ClientCAs = poolOf(accepted...)
 	config.VerifyConnection = func(seen tls.ConnectionState) error {
@@ -98,25 +101,30 @@ func mutual(ca *x509.CertificateAuthority, accepted []*stdx509.Certificate, name
 		}
 		return nil
 	}
-	return pki{server: config}, nil
+	return keys, nil
 }
 
-// serverConfig returns the TLS settings of Talos: only TLS 1.3, with ALPN h2.
-func serverConfig(ca *x509.CertificateAuthority, name, address string) (*tls.Config, error) {
-	keyPair, err := x509.NewKeyPair(ca,
-		x509.CommonName(name),
-		x509.DNSNames([]string{name}),
-		x509.IPAddresses(addressesOf(address)),
-		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageServerAuth}),
-	)
-	if err != nil {
-		return nil, err
+// serverKeys returns the TLS settings of Talos: only TLS 1.3, with ALPN h2.
+func serverKeys(ca *x509.CertificateAuthority, name string, hosts []string) (pki, error) {
+	var current atomic.Pointer[tls.Certificate]
+	keys := pki{server: &tls.Config{
+		MinVersion:     tls.VersionTLS13,
+		NextProtos:     []string{"h2"},
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return current.Load(), nil },
+	}}
+	keys.renew = func(hosts []string) error {
+		keyPair, err := x509.NewKeyPair(ca,
+			x509.CommonName(name),
+			x509.DNSNames([]string{name}),
+			x509.IPAddresses(addressesOf(hosts)),
+			x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageServerAuth}),
+		)
+		if err == nil {
+			current.Store(keyPair.Certificate)
+		}
+		return err
 	}
-	return &tls.Config{
-		MinVersion:   tls.VersionTLS13,
-		NextProtos:   []string{"h2"},
-		Certificates: []tls.Certificate{*keyPair.Certificate},
-	}, nil
+	return keys, keys.renew(hosts)
 }
 
 // signer returns the authority that signs the node's server certificate.
@@ -161,22 +169,22 @@ func poolOf(certificates ...*stdx509.Certificate) *stdx509.CertPool {
 	return pool
 }
 
-// addressesOf returns the addresses in the certificate: the IP of the listen address, or for a
+// addressesOf returns the addresses in the certificate: those where the node listens, or for a
 // wildcard those of every interface.
-func addressesOf(address string) []net.IP {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil
+func addressesOf(hosts []string) []net.IP {
+	var all []net.IP
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
+			all = append(all, ip)
+		}
 	}
-	ip := net.ParseIP(host)
-	if ip != nil && !ip.IsUnspecified() {
-		return []net.IP{ip}
+	if len(all) == len(hosts) {
+		return all
 	}
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil
 	}
-	var all []net.IP
 	for _, address := range interfaces {
 		if network, ok := address.(*net.IPNet); ok {
 			all = append(all, network.IP)

@@ -5,8 +5,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/config"
-	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -119,19 +117,4 @@ func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*m
 // leaveCluster removes the node from etcd and Kubernetes.
 func (s *system) leaveCluster() {
 	s.cluster.change(func() { s.self.etcd, s.self.serves, s.self.registered, s.self.ready = 0, false, false, false })
-}
-
-// reconfigure applies a new config without a reset.
-func (s *system) reconfigure(cfg config.Provider) {
-	s.mu.Lock()
-	stale := configres.NewMachineConfig(s.config)
-	s.config = cfg
-	s.hostname = s.chooseHostname()
-	name := s.hostname
-	s.note(s.resources.Destroy(s.life, stale.Metadata()))
-	s.mu.Unlock()
-	s.cluster.change(func() { s.self.hostname = name })
-	s.mountVolumes(cfg)
-	s.refresh()
-	s.work.Go(func() { s.startComponents(s.node.cfg.ReadyTime) })
 }

@@ -54,18 +54,18 @@ func (s *system) fill() error {
 		return err
 	}
 	all = append(all, links...)
-	for _, link := range s.node.network.Links {
-		all = append(all, link)
-	}
-	for _, address := range s.node.network.Addresses {
-		// A lease may repeat a static address.
-		modify(s, address, func(*network.AddressStatus) {})
-	}
 	all = append(all, s.systemResources()...)
 	for _, r := range all {
 		if err := s.resources.Create(s.life, r); err != nil {
 			return fmt.Errorf("creating %s: %w", r.Metadata(), err)
 		}
+	}
+	s.publishNetwork(Network{}, s.node.network)
+	if s.config != nil {
+		s.publishConfig(config.ActiveID, s.config)
+	}
+	if s.installs {
+		s.publishStored(s.config)
 	}
 	s.mountVolumes(s.config)
 	s.refreshMeta()

@@ -17,13 +17,13 @@ import (
 // listen opens the port.
 func (s *system) listen() error {
 	address := s.node.cfg.Address
-	wires, err := s.node.cfg.Firewall.listen(s.life, address)
+	port, err := s.node.cfg.Firewall.listen(s.life, address, s.node.openHosts(s.config))
 	if err != nil {
 		s.stop()
 		return fmt.Errorf("listening for the Talos API on %s (is another node running there?): %w", address, err)
 	}
-	s.wires = wires
-	s.server = newServer(s.keys.server, accessRules(s.act, s.mode))
+	s.port, s.wires = port, port.wires
+	s.server = newServer(s.keys.server, accessRules(s.act, s.mode, s.route))
 	s.register()
 	return nil
 }

@@ -3,6 +3,7 @@ package talosnode
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -133,26 +134,25 @@ func (s *system) refreshCluster() {
 	kind := s.config.Machine().Type()
 	modify(s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(kind) })
 	modify(s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = s.nodename() })
-	// A config that was applied later is a different object, so it cannot be updated in place.
-	current := config.NewMachineConfig(s.config)
-	if _, err := s.resources.Get(s.life, current.Metadata()); state.IsNotFoundError(err) {
-		s.note(s.resources.Create(s.life, current))
-	}
 	if kind.IsControlPlane() {
 		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) { r.TypedSpec().Image = s.etcdImage() })
 	}
 	s.refreshComponents()
 	var peers []peer
+	var leader uint64
+	var leads bool
 	s.cluster.read(func() {
+		leader, leads = s.cluster.leader, s.self.leads(s.cluster.leader)
 		for _, p := range s.cluster.sorted() {
 			peers = append(peers, *p)
 		}
 	})
+	s.refreshShared(leads)
 	present, discovers := map[resource.ID]bool{}, s.discovers()
 	for _, p := range peers {
 		if name := strings.ToLower(p.hostname); discovers && !p.undiscovered {
 			present[name] = true
-			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p) })
+			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p, leader) })
 		}
 		if p.key == s.self.key && p.registered && !p.unlisted() {
 			modify(s, k8s.NewNodeStatus(k8s.NamespaceName, s.nodename()), func(r *k8s.NodeStatus) {
@@ -184,13 +184,19 @@ func (s *system) forgetMembers(present map[resource.ID]bool) {
 	}
 }
 
-func memberOf(p peer) clusterres.MemberSpec {
+func memberOf(p peer, leader uint64) clusterres.MemberSpec {
 	spec := clusterres.MemberSpec{
 		NodeID: p.key, Hostname: p.hostname, MachineType: machine.TypeWorker,
 		OperatingSystem: "Talos (" + p.version + ")",
 	}
 	if address, err := netip.ParseAddr(p.address); err == nil {
-		spec.Addresses = []netip.Addr{address}
+		spec.Addresses = append([]netip.Addr{address}, p.network.Others...)
+	}
+	if p.leads(leader) { // a member has every routed address (Talos: controllers/cluster/local_affiliate.go)
+		for _, shared := range p.network.Shared {
+			spec.Addresses = append(spec.Addresses, shared.TypedSpec().Address.Addr())
+		}
+		slices.SortFunc(spec.Addresses, netip.Addr.Compare)
 	}
 	if p.controlPlane {
 		spec.MachineType = machine.TypeControlPlane

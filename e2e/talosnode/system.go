@@ -35,16 +35,20 @@ type system struct {
 	work      sync.WaitGroup
 	resources state.State // without access rules
 	server    *grpc.Server
+	port      *port
 	wires     *wires
 	keys      pki
 	ended     chan ending
 
 	applying sync.Mutex
-	applied  bool // guarded by applying
+	applied  bool               // guarded by applying
+	stopTry  context.CancelFunc // guarded by applying; nil before the first try
+	changing sync.Mutex         // held while the active config changes
 
-	config  config.Provider // nil in maintenance mode and for a bare node
-	cluster *cluster        // nil without a config
-	self    *peer
+	configMu sync.Mutex      // a change of config holds this lock and mu, so a reader needs one of them
+	config   config.Provider // nil in maintenance mode and for a bare node
+	cluster  *cluster        // nil without a config
+	self     *peer
 	// etcdCrash, if set, is why etcd exits at every start.
 	etcdCrash string
 
@@ -83,7 +87,7 @@ func (s *system) start(ctx context.Context) error {
 	s.bootID, s.since = newUUID(), time.Now()
 	s.images = map[string]bool{}
 	s.events = newEvents()
-	s.hostname = s.chooseHostname()
+	s.hostname = s.chooseHostname(s.config)
 	if s.config != nil {
 		s.join()
 	}

@@ -35,7 +35,10 @@ type behaviour struct {
 	cmdlineResource bool
 	// unattended means that the config may have an UnattendedInstallConfig.
 	unattended bool
-	// noRebootMode means that a configured node refuses to apply a config with the mode REBOOT.
+	// persistentResource means that the stored config is the resource MachineConfig "persistent".
+	persistentResource bool
+	// noRebootMode means that a configured node never reboots for a config. It refuses the mode
+	// REBOOT, and takes every change in the others.
 	noRebootMode bool
 	// wipesInMaintenance means that anybody may call BlockDeviceWipe in maintenance mode.
 	wipesInMaintenance bool
@@ -43,10 +46,10 @@ type behaviour struct {
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
-	{from: 14, apid: true, versionResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true},
-	{from: 13, apid: true, versionResource: true, cmdlineResource: true, wipesInMaintenance: true},
-	{from: 11, versionResource: true, cmdlineResource: true, wipesInMaintenance: true},
-	{from: 10, versionResource: true},
+	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true},
+	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
+	{from: 11, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
+	{from: 10, versionResource: true, persistentResource: true},
 	{from: 0},
 }
 

@@ -44,7 +44,10 @@ var (
 type Connection struct {
 	// Addresses are those that the Talos API reports, the leases last.
 	Addresses []*network.AddressStatus
+	// Shared are the virtual IPs, which the node has only while the control planes have chosen it.
+	Shared []*network.AddressStatus
 
+	static []netip.Addr
 	site   Site
 	vlans  map[*Link]uint16 // of the links whose frames the switch forwards
 	routes []linkRoute      // the best first
@@ -92,7 +95,11 @@ func (c *Connection) addStatic(link *Link) {
 	routes := slices.Clone(link.Routes)
 	for _, address := range link.Addresses {
 		c.Addresses = slices.Insert(c.Addresses, 0, addressStatus(link, address))
+		c.static = append(c.static, address.Addr())
 		routes = append(routes, Route{Destination: address})
+	}
+	if link.VIP.IsValid() {
+		c.Shared = append(c.Shared, addressStatus(link, netip.PrefixFrom(link.VIP, link.VIP.BitLen())))
 	}
 	for _, route := range routes {
 		onLink := func(r Route) bool { return !r.Gateway.IsValid() && r.Destination.Contains(route.Gateway) }
@@ -148,14 +155,27 @@ func (c *Connection) reaches(host netip.Addr) bool {
 // comes before a lease. Linux accepts packets for each of its addresses on every link.
 func (c *Connection) Address(host netip.Addr) netip.Addr {
 	for _, status := range c.Addresses {
-		address := status.TypedSpec().Address.Addr()
-		for _, vlan := range c.vlans {
-			if c.site.inVLAN(address, vlan) && c.reaches(host) {
-				return address
-			}
+		if address := status.TypedSpec().Address.Addr(); c.answers(address, host) {
+			return address
 		}
 	}
 	return netip.Addr{}
+}
+
+// Static returns every static address at which the node answers a host, the lowest first.
+func (c *Connection) Static(host netip.Addr) []netip.Addr {
+	all := slices.DeleteFunc(slices.Clone(c.static), func(address netip.Addr) bool { return !c.answers(address, host) })
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+func (c *Connection) answers(address, host netip.Addr) bool {
+	for _, vlan := range c.vlans {
+		if c.site.inVLAN(address, vlan) && c.reaches(host) {
+			return true
+		}
+	}
+	return false
 }
 
 // Pull returns the reason why the node cannot pull from a registry on the Internet, or nil.

@@ -1,0 +1,42 @@
+package kubeapi
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
+)
+
+// StartControllers runs the real kube-controller-manager until the test ends, with the controllers of
+// budgets, Jobs, finished Jobs and garbage. It does not wait for them. The garbage collector deletes
+// a pod whose owner is missing, unless the API does not know the owner's kind.
+func (a *API) StartControllers(t testing.TB) {
+	t.Helper()
+	program := needs.Program(t, "kube-controller-manager", filepath.Dir(a.server.command.Path))
+	dir := t.TempDir()
+	kubeconfig, err := a.Kubeconfig()
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "kubeconfig"), kubeconfig, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	manager, err := start(dir, program, "--kubeconfig", "kubeconfig", "--leader-elect=false", "--secure-port", "0",
+		"--controllers", "disruption-controller,job-controller,ttl-after-finished-controller,garbage-collector-controller",
+		// The garbage collector lists every kind of object before it begins.
+		"--kube-api-qps", "500", "--kube-api-burst", "500",
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := manager.stop(); err != nil {
+			t.Error(err)
+		}
+		if t.Failed() {
+			log, _ := os.ReadFile(manager.log)
+			t.Logf("the log of kube-controller-manager ends with:\n%s", log[max(0, len(log)-4096):])
+		}
+	})
+}

@@ -1,0 +1,6 @@
+//go:build !race
+
+package needs
+
+// Race tells whether the tests run with the race detector.
+const Race = false
