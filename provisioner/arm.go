@@ -26,13 +26,16 @@ func arm(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayPower(ctx); err != nil {
 		return transition{}, err
 	}
+	if n.manual {
+		return n.askPerson(), nil
+	}
 	override, err := n.armBoot(ctx)
-	if errors.Is(err, bmc.ErrMustBeOff) {
+	if errors.Is(err, bmc.ErrMustBeOff) && !n.BMC.NeverOff {
 		n.wasOn = true
 		return transition{State: Armed, Message: "is in its firmware, where its BMC takes no one-time boot; it is set when the machine is off"}, nil
 	}
 	if err != nil {
-		return transition{}, err
+		return transition{}, explainMustBeOff(err)
 	}
 	return transition{State: Armed, Message: fmt.Sprintf("one-time boot set and read back: %s %s %s", override.Target, override.Enabled, override.Mode)}, nil
 }
@@ -45,6 +48,9 @@ func powerCycle(ctx context.Context, n *node) (transition, error) {
 	if at == stepNone {
 		return beginCycle(ctx, n)
 	}
+	if at == stepAsking {
+		return awaitPerson(ctx, n)
+	}
 	if err := ctx.Err(); err != nil && at == stepPoweringOff {
 		return transition{}, err // the BMC was not asked to power off yet
 	}
@@ -53,15 +59,17 @@ func powerCycle(ctx context.Context, n *node) (transition, error) {
 	if err := n.openBMC(ctx); err != nil {
 		return transition{}, err
 	}
-	if next := n.recheck(); next.State != "" {
+	if next := n.recheck(ctx); next.State != "" {
 		return next, nil
 	}
-	switch at {
-	case stepLeavingEtcd:
+	switch {
+	case at == stepLeavingEtcd:
 		return leaveEtcd(ctx, n)
-	case stepPoweringOff:
+	case at == stepPoweringOff && n.BMC.NeverOff:
+		return prepareRestart(ctx, n)
+	case at == stepPoweringOff:
 		return powerOff(ctx, n)
-	case stepOff:
+	case at == stepOff:
 		return rearm(ctx, n)
 	default:
 		return powerOn(ctx, n)
@@ -71,15 +79,18 @@ func powerCycle(ctx context.Context, n *node) (transition, error) {
 // recheck compares the power-cycle step that the previous process stored with the present power
 // state. That process may have died before it carried out the step. Somebody may also have changed
 // the power since. The zero transition means that step and power agree.
-func (n *node) recheck() transition {
+func (n *node) recheck(ctx context.Context) transition {
 	stored := n.resumeStep
 	n.resumeStep = stepNone
 	switch {
 	case stored == stepOff && n.wasOn:
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was switched on since it was powered off; powering off"}
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was switched on since it was powered off; " + n.cycleWords()}
 	case stored == stepPoweringOn && !n.wasOn:
 		n.amend(func(r *store.Node) { r.Attempts-- })
 		return transition{State: Armed, Step: stepOff, Message: "is still off, although it was to be powered on"}
+	case stored == stepPoweringOn && n.BMC.NeverOff && n.missedRestart(ctx):
+		n.amend(func(r *store.Node) { r.Attempts-- })
+		return transition{State: Armed, Step: stepPoweringOff, Message: "still runs, although it was to be restarted"}
 	}
 	return transition{}
 }
@@ -92,7 +103,7 @@ func beginCycle(ctx context.Context, n *node) (transition, error) {
 	if n.mustLeaveEtcd() {
 		return transition{State: Armed, Step: stepLeavingEtcd, Message: "leaves etcd"}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: "powering off"}, nil
+	return transition{State: Armed, Step: stepPoweringOff, Message: n.cycleWords()}, nil
 }
 
 // powerOff is a step of powerCycle.
@@ -104,6 +115,7 @@ func powerOff(ctx context.Context, n *node) (transition, error) {
 		return transition{}, n.powerBackOn(ctx, err) // the machine may be off in spite of the error
 	}
 	n.begun = true
+	n.notePower(bmc.Off)
 	return transition{State: Armed, Step: stepOff, Message: "is off"}, nil
 }
 
@@ -130,7 +142,11 @@ func (n *node) powerBackOn(ctx context.Context, err error) error {
 		return errors.Join(err, late)
 	}
 	n.amend(func(r *store.Node) { r.LastPowerOn = time.Now() })
-	return errors.Join(err, n.session.PowerOn(ctx))
+	if stillOff := n.session.PowerOn(ctx); stillOff != nil {
+		return errors.Join(err, stillOff)
+	}
+	n.notePower(bmc.On)
+	return err
 }
 
 // rearm is a step of powerCycle. It sets the boot override again while the power is off. If this
@@ -151,6 +167,12 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 	if err := n.c.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
 		return transition{}, n.powerBackOn(ctx, err)
 	}
+	n.beginAttempt()
+	return transition{State: Armed, Step: stepPoweringOn, Message: "powering on"}, nil
+}
+
+// beginAttempt counts a boot before it begins (I7), and forgets the last one.
+func (n *node) beginAttempt() {
 	n.forgetRequests()
 	n.lastObstacle = ""
 	n.renewToken()
@@ -161,7 +183,6 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 		}
 		r.LastPowerOn = time.Now()
 	})
-	return transition{State: Armed, Step: stepPoweringOn, Message: "powering on"}, nil
 }
 
 // refusedWhileOff ends a power cycle in which the machine could not be armed. It replaces the usual
@@ -183,13 +204,19 @@ func powerOn(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	if err := n.session.PowerOn(ctx); err != nil {
+	n.startRecording(ctx)
+	start, did := n.session.PowerOn, "powered on"
+	if n.restartDue {
+		start, did = n.restart, "restarted"
+	}
+	if err := start(ctx); err != nil {
 		return transition{}, err
 	}
 	n.cycled, n.permit = true, preflight.Permit{}
+	n.notePower(bmc.On)
 	// The machine now boots for minutes, and the session is not needed meanwhile.
 	n.closeBMC(ctx)
 	n.freeCycleSlot()
 	attempt := n.snapshot().Attempts
-	return transition{State: PowerCycled, Message: fmt.Sprintf("powered on, attempt %d of %d", attempt, n.c.budgets().Attempts)}, nil
+	return transition{State: PowerCycled, Message: fmt.Sprintf("%s, attempt %d of %d", did, attempt, n.c.budgets().Attempts)}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -47,6 +48,9 @@ var stages = map[bootStage]struct {
 type requests struct {
 	stage  bootStage
 	source netip.Addr // where the latest request came from
+
+	// caller is what the firmware of a machine without a BMC has shown when it asked for its script, or nil.
+	caller *identity.Facts
 
 	refused   string // why a machine that may be this node got no install script
 	noAddress string // why DHCP gave it no address, although it asked

@@ -69,7 +69,7 @@ func TestNodesThatThePlanRefusedDoNotCountAsFailures(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, nodeOf("a", 1), nodeOf("a", 2))
-		l.nodes[1].BMC.Address = ""
+		l.nodes[1].KernelArgs += " " + wipeArg
 		request := l.request("a")
 		request.MaxFailures, _ = lifecycle.ParseShare("1")
 		summary, err := l.run(l.open(), request)

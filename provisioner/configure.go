@@ -137,7 +137,7 @@ func refusedConfig(ctx context.Context, what string, err error) error {
 // leaveNetworkBoot ensures that the next boot is from the disk. If the BMC kept the one-time
 // override, the node would boot from the network again after its installation.
 func (n *node) leaveNetworkBoot(ctx context.Context) error {
-	if n.BMC.Address == "" || n.State() == Maintenance && n.observed().overrideGone {
+	if n.State() == Maintenance && n.observed().overrideGone {
 		return nil
 	}
 	override, err := n.readOverride(ctx)

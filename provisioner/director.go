@@ -61,7 +61,7 @@ func (c *Controller) interrupted(id string, r httpboot.Request) bool {
 	}
 	cluster, name, _ := strings.Cut(id, "/")
 	record, found, err := c.opts.Store.Node(cluster, name)
-	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn
+	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || AsksPerson(record)
 	if err != nil || !found || !booting {
 		return false
 	}
@@ -78,7 +78,12 @@ func local(node, reason string) httpboot.Answer {
 func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	id, record := n.ID(), n.snapshot()
 	switch {
+	case n.armed() && n.manual && stages[n.observed().stage].rank >= stages[stageInitramfs].rank:
+		return local(id, "it has had its install script") // without a BMC, the network may come first at every boot
 	case n.armed():
+	case AsksPerson(record):
+		n.noteCaller(r)
+		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is checked once more before it gets its install script"}
 	case settled(State(record.State)):
 		if !r.Head {
 			n.noteReturn(State(record.State), r.Source)
@@ -135,7 +140,7 @@ func (n *node) armed() bool {
 // be theirs.
 func (c *Controller) noteConflict(verdict identity.Verdict) {
 	for _, name := range verdict.Names {
-		if n := c.lookup(name); n != nil && n.armed() {
+		if n := c.lookup(name); n != nil && (n.armed() || AsksPerson(n.snapshot())) {
 			n.refuse(verdict.Reason)
 		}
 	}

@@ -21,8 +21,11 @@ func identify(ctx context.Context, n *node) (transition, error) {
 		n.freeCycleSlot()
 		return transition{State: Pending, Message: "turns out to be a control plane"}, nil
 	}
+	if n.manual {
+		return transition{State: Identified, Message: "has no BMC; its machine must show the " + string(n.snapshot().IdentifiedBy) + " of the inventory"}, nil
+	}
 	id := n.session.Identity
-	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, identifiedBy(n.Node, id.Facts, n.machine))}, nil
+	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, n.c.identifiedBy(n.Node, id.Facts, n.machine))}, nil
 }
 
 // amend changes the record in memory. The next transition stores the change.
@@ -47,6 +50,7 @@ func (n *node) openBMC(ctx context.Context) (err error) {
 	}
 	id := n.session.Identity
 	n.wasOn = id.PowerState == bmc.On
+	n.notePower(id.PowerState)
 	n.amend(func(r *store.Node) { r.Facts, r.Vendor, r.Model = id.Facts, id.Vendor, id.Model })
 	return nil
 }
@@ -55,7 +59,7 @@ func (n *node) openBMC(ctx context.Context) (err error) {
 // machine, so read must not change anything (I1).
 func (n *node) readBMC(ctx context.Context, read func(BMC) error) error {
 	n.closeBMC(ctx)
-	client, err := n.c.opts.Dial(ctx, n.Node)
+	client, err := n.c.bmcs().Connect(ctx, n.Node)
 	if err != nil {
 		return err
 	}

@@ -139,15 +139,27 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 func notInstalled(r talos.Running) string {
 	switch {
 	case !r.Install.Done() && r.Install.Error != "":
-		return fmt.Sprintf("the installation is %s: %s", r.Install.Phase, r.Install.Error)
+		return phaseText(r.Install.Phase) + ": " + r.Install.Error
 	case !r.Install.Done():
-		return "the installation is " + r.Install.Phase
+		return phaseText(r.Install.Phase)
 	case !stageInstalled[r.Stage]:
 		return fmt.Sprintf("Talos is in stage %q", r.Stage)
 	case r.SystemDisk == "":
 		return fmt.Sprintf("Talos is in stage %q and runs from memory: it has no system disk", r.Stage)
 	}
 	return ""
+}
+
+// phaseTexts has a sentence for each phase of an unfinished installation that Talos reports.
+var phaseTexts = map[string]string{
+	"pending":            "the installation has not begun",
+	"installing":         "Talos is installing itself",
+	"waiting-for-reboot": "Talos is on the disk and waits for its reboot",
+	"failed":             "the installation failed",
+}
+
+func phaseText(phase string) string {
+	return cmp.Or(phaseTexts[phase], "the installation is in phase "+phase)
 }
 
 // differs says how an installed node differs from the inventory, or returns "".

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
@@ -27,6 +28,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	}
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
+	p.Manual, p.observed = m.Manual(), time.Now()
 	if m.RunsConfig() {
 		p.configured = m
 	}
@@ -34,7 +36,10 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 		return p.refuse(mistake)
 	}
 	p.Was = m.Known.Was()
-	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Was != "" {
+	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
+		p = judgeManual(p, m, request)
+	}
+	if p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
 	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
@@ -67,17 +72,15 @@ func (c *Controller) checkFile(p *PlanNode, request Request) *Failure {
 // work that was interrupted (I8), and last what runs on the machine already (I2).
 func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
 	interrupted := m.Record.Run == unfinished && touched(m.Record)
-	switch {
-	case m.Known.Hold != nil:
-	case p.BMC == "":
-		return p.refuse(failed(CauseNoBMC, "no BMC is configured (bmc.address), so the node cannot be identified or powered"))
-	case m.BMCErr != nil && !interrupted:
+	if m.BMCErr != nil && !p.Manual && !interrupted && m.Known.Hold == nil {
 		return p.refuse(classify(m.BMCErr))
 	}
 	if p = p.permitted(m, preflight.Adopt, preflight.Consent{}); p.failure != nil {
 		return p
 	}
-	p.Facts, p.IdentifiedBy = m.Facts, identifiedBy(p.node, m.Facts, m.Known)
+	if p.Facts, p.IdentifiedBy = m.Facts, c.identifiedBy(p.node, m.Facts, m.Known); p.Manual {
+		p.IdentifiedBy = c.fleet.Match(p.node.Facts()).Key
+	}
 	if refusal := c.checkSameMachine(p, m, unfinished); refusal != nil {
 		return p.refuse(refusal)
 	}
@@ -152,7 +155,7 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	_, hasConfig, _ := c.configOf(p.node)
 	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
-		return p.decide(ActionInstall, fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power))
+		return p.decide(ActionInstall, p.howFound())
 	}
 	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
 	reason := "already in maintenance at " + p.host + ", confirmed by its identity"
@@ -177,11 +180,11 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
 		f := held(CauseIdentity, "it is switched on, and %s: only a person decides to install it", doubt)
-		f.Hint = fmt.Sprintf("see whose machine it is; if it is to be installed, run provision --cluster %s --node %s", p.Cluster, p.Node)
+		f.Hint = fmt.Sprintf("see whose machine it is; if it is to be installed, run provision install --cluster %s --node %s", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
 	r := m.Record
-	installing := State(r.State) == Configured || State(r.State) == Failed && Cause(r.Message) == CauseNotInstalled
+	installing := State(r.State) == Configured || State(r.State) == Failed && Cause(r.Cause) == CauseNotInstalled
 	switch {
 	case p.installedBy == "":
 	case installing && p.Until.Installs():
@@ -194,11 +197,19 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 	if p = p.permitted(m, preflight.Install, c.consentOf(p, request)); p.failure != nil {
 		return p
 	}
-	reason := fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power)
-	if p.MayBeInUse = p.unknown; p.MayBeInUse {
+	reason := p.howFound()
+	if p.MayBeInUse = p.unknown && !p.Manual; p.MayBeInUse {
 		reason += ", no Talos answers: it may be in use"
 	}
 	return p.decide(ActionInstall, reason)
+}
+
+// howFound is the reason of a plain installation.
+func (p PlanNode) howFound() string {
+	if p.Manual {
+		return "identified by " + string(p.IdentifiedBy)
+	}
+	return fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power)
 }
 
 // switchedOff reports whether an interrupted run left an installed machine off, and this run does
@@ -273,6 +284,6 @@ func (p PlanNode) refuse(f *Failure) PlanNode {
 	if f.Hold {
 		p.Action = ActionHold
 	}
-	p.failure, p.Cause, p.Reason, p.Hint = f, f.Cause, f.Err.Error(), f.Advice()
+	p.failure, p.Cause, p.Reason, p.Hint = f, f.Cause, f.reason(), f.Advice()
 	return p
 }

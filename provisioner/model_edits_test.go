@@ -75,7 +75,7 @@ func swapNodes(m *model, nodes []inventory.Node, i int) []inventory.Node {
 // giveAddress gives a node an unused address. Its machine is silent there until it is installed
 // again.
 func giveAddress(m *model, nodes []inventory.Node, i int) []inventory.Node {
-	if of := m.w.behind(nodes[i].BMC.Address); nodes[i].IP != "" && m.w.mayHide(of) {
+	if of := m.w.behind(placeOf(nodes[i])); nodes[i].IP != "" && m.w.mayHide(of) {
 		nodes[i].IP = fmt.Sprintf("10.0.2.%d", m.number())
 	}
 	return nodes
@@ -124,8 +124,8 @@ func (w *world) noteEdits(before, after []inventory.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range before {
-		i := slices.IndexFunc(after, func(o inventory.Node) bool { return o.BMC.Address == n.BMC.Address })
-		m := w.behind(n.BMC.Address)
+		i := slices.IndexFunc(after, func(o inventory.Node) bool { return placeOf(o) == placeOf(n) })
+		m := w.behind(placeOf(n))
 		switch {
 		case i < 0:
 			m.edited = true

@@ -17,7 +17,7 @@ import (
 // something lets a random event happen.
 func (m *model) something() {
 	n := m.nodes[m.rng.IntN(len(m.nodes))]
-	of := m.w.behind(n.BMC.Address)
+	of := m.w.behind(placeOf(n))
 	switch m.rng.IntN(14) {
 	case 0, 1:
 		m.hold(n)
@@ -51,7 +51,7 @@ func (m *model) hold(n inventory.Node) {
 	m.mu.Lock()
 	state := m.state
 	m.mu.Unlock()
-	of := m.w.behind(n.BMC.Address)
+	of := m.w.behind(placeOf(n))
 	if state == nil || machines.Hold(state, n, store.Hold{Reason: "a look at its fans", By: "me", Since: time.Now()}) != nil {
 		return
 	}
@@ -63,7 +63,7 @@ func (m *model) release(n inventory.Node) {
 	m.mu.Lock()
 	state := m.state
 	m.mu.Unlock()
-	of := m.w.behind(n.BMC.Address)
+	of := m.w.behind(placeOf(n))
 	if state == nil || !m.held[of] {
 		return
 	}

@@ -23,7 +23,7 @@ func (w *world) mayHide(m *machine) bool {
 // only while both are in its cluster. Therefore their files may be renamed, but not moved.
 const aTwin = "a twin"
 
-func (m *model) isTwin(n inventory.Node) bool { return m.w.behind(n.BMC.Address).frozen == aTwin }
+func (m *model) isTwin(n inventory.Node) bool { return m.w.behind(placeOf(n)).frozen == aTwin }
 
 // configuredByOthers is why a machine is frozen that runs a config of another person.
 const configuredByOthers = "configured"
@@ -34,7 +34,7 @@ func (w *world) noteFound(nodes []inventory.Node, began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range nodes {
-		if m := w.behind(n.BMC.Address); m.frozen == configuredByOthers && m.since.Before(began) && !m.identified.Before(began) && !m.shown.Before(began) {
+		if m := w.behind(placeOf(n)); m.frozen == configuredByOthers && m.since.Before(began) && !m.identified.Before(began) && !m.shown.Before(began) {
 			m.found = true
 			w.note(entry{what: didEdit, m: m, run: "found by a run"})
 		}
@@ -46,7 +46,7 @@ func (w *world) noteFound(nodes []inventory.Node, began time.Time) {
 func (m *model) configureByHand(n inventory.Node) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
-	of := m.w.behind(n.BMC.Address)
+	of := m.w.behind(placeOf(n))
 	if n.IP != "" && n.IP != of.address || of.frozen != "" || of.talos != inMaintenance || !of.ready || of.ended.Before(of.upSince) || !m.w.itself(of) {
 		return
 	}
@@ -66,7 +66,7 @@ func (m *model) replaceBoard() {
 	of := m.w.machines[m.rng.IntN(len(m.w.machines))]
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
-	if m.rng.IntN(4) > 0 || of.frozen != "" && !of.found || of.facts.BoardSerial != of.reports.BoardSerial {
+	if m.rng.IntN(4) > 0 || of.manual || of.frozen != "" && !of.found || of.facts.BoardSerial != of.reports.BoardSerial {
 		return
 	}
 	number := 100 + m.number()
@@ -112,7 +112,7 @@ func (m *model) installEarlier() {
 func (m *model) nameForReinstall(o *order, r Request) {
 	for _, n := range r.Selected {
 		m.w.mu.Lock()
-		of := m.w.behind(n.BMC.Address)
+		of := m.w.behind(placeOf(n))
 		installed := of.configured && of.frozen != ""
 		m.w.mu.Unlock()
 		if m.oneIn(20) && installed {

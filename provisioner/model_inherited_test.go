@@ -153,13 +153,13 @@ func (m *model) askAnything(cluster string) {
 
 // spoil notes that the machines of a node need not come up any more.
 func (m *model) spoil(n inventory.Node) {
-	m.good = slices.DeleteFunc(m.good, func(of *machine) bool { return of == m.w.meant(n) || of == m.w.behind(n.BMC.Address) })
+	m.good = slices.DeleteFunc(m.good, func(of *machine) bool { return of == m.w.meant(n) || of == m.w.behind(placeOf(n)) })
 }
 
 // spoilByRemoval is spoil for a node that is removed. If its BMC fails, the state may know it only by the
 // serial of its chassis, and then holds the other boards too.
 func (m *model) spoilByRemoval(n inventory.Node) {
-	behind := m.w.behind(n.BMC.Address)
+	behind := m.w.behind(placeOf(n))
 	for _, other := range m.nodes {
 		if other.File == n.File || behind.faults > 0 && n.Serial != "" && other.Serial == n.Serial {
 			m.spoil(other)
@@ -252,7 +252,7 @@ func (m *model) meddle() {
 // exchangeBMCs gives the machines of two nodes each other's BMC address.
 func (m *model) exchangeBMCs(first, second inventory.Node) {
 	a, b := m.w.meant(first), m.w.meant(second)
-	if a == b || m.held[a] || m.held[b] {
+	if a == b || a.manual || b.manual || m.held[a] || m.held[b] {
 		return
 	}
 	m.spoil(first)

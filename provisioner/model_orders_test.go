@@ -60,7 +60,9 @@ type permission struct {
 // runTruth is what has happened in a run, over all orders that have worked on it.
 type runTruth struct {
 	// last is the latest of these orders. It is nil if the state has been replaced since.
-	last              *order
+	last *order
+	// current is the latest of them, even if nobody has asked for it.
+	current           *order
 	allAtOnce, passed bool
 	// chosen are the machines that a person has selected. named has the generation that was named first.
 	chosen map[*machine]bool
@@ -147,13 +149,14 @@ func (w *world) beginRun(o *order, r Request, id string) {
 	defer w.mu.Unlock()
 	w.runs[o.cluster], o.run = id, o.cluster+" "+id
 	truth := w.truthOf(o)
+	truth.current = o
 	if o.unasked {
 		return
 	}
 	truth.last, truth.allAtOnce = o, truth.allAtOnce || o.allAtOnce
 	for _, n := range r.Selected {
 		if !o.automatic {
-			truth.chosen[w.behind(n.BMC.Address)] = true
+			truth.chosen[w.behind(placeOf(n))] = true
 		}
 		if _, named := truth.named[w.meant(n)]; r.Reinstall[n.ID()] && !named {
 			truth.named[w.meant(n)] = w.meant(n).generation

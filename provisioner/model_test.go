@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -24,18 +26,21 @@ import (
 // repeats one history.
 const modelSeeds = 180
 
+// raceSeeds is how many of them are tried with the race detector, which makes each several times slower.
+const raceSeeds = 40
+
 // PlayModel plays the random histories. doJob carries out an upgrade or a removal.
 func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error) {
 	t.Helper()
 	first, count := uint64(1), uint64(modelSeeds)
+	if needs.Race {
+		count = raceSeeds
+	}
 	if n, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32); err == nil {
 		count = n
 	}
 	if n, err := strconv.ParseUint(os.Getenv("MODEL_SEED"), 10, 32); err == nil {
 		first, count = n, 1
-	}
-	if testing.Short() {
-		count = min(count, 40)
 	}
 	var mu sync.Mutex
 	counts := map[string]int{}
@@ -72,7 +77,7 @@ func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories have %s", counts[what], what)
 	}
-	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", excuseTrial} {
+	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a script without a BMC", excuseTrial} {
 		if counts[what] == 0 && histories >= modelSeeds && !t.Failed() {
 			t.Errorf("no history has %s", what)
 		}
@@ -122,6 +127,9 @@ func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob)
 		if m.rng.IntN(3) == 0 {
 			n.Serial = "CHASSIS"
 		}
+		if (seed/2+uint64(i))%5 == 0 && seed%3 == 0 {
+			n = withoutBMC(n, i+1)
+		}
 		nodes = append(nodes, n)
 	}
 	m.lab = newLab(t, seed, nodes...)
@@ -133,7 +141,7 @@ func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob)
 			m.character(nodes, i, machine)
 		}
 	}
-	m.onRecord, m.w.modelled = m.write, true
+	m.onRecord, m.w.modelled, m.w.person = m.write, true, true
 	m.installEarlier()
 	if m.inherited {
 		m.inherit()
@@ -154,7 +162,11 @@ func (m *model) habits(i int, of *machine) {
 
 // character decides what kind of machine it is.
 func (m *model) character(nodes []inventory.Node, i int, of *machine) {
-	switch m.rng.IntN(15) {
+	kind := m.rng.IntN(15)
+	if (kind == 0 || kind == 2 || kind == 4) && (of.manual || i > 0 && m.w.machines[i-1].manual) {
+		kind = 5 // these are faults of BMCs
+	}
+	switch kind {
 	case 0: // the BMC of another machine is behind the node's address
 		of.reports.BoardSerial, of.reports.UUID, of.frozen, of.faults = "OTHER", "", "not the node's", 0
 		nodes[i].BoardSerial = of.facts.BoardSerial
@@ -346,7 +358,7 @@ func (m *model) calm() {
 		m.work.Wait()
 	}
 	for _, n := range m.nodes {
-		id, of := n.ID(), m.w.behind(n.BMC.Address)
+		id, of := n.ID(), m.w.behind(placeOf(n))
 		if !slices.Contains(m.good, of) {
 			continue
 		}
@@ -354,6 +366,13 @@ func (m *model) calm() {
 		m.w.mu.Lock()
 		up, over := of.talos == inMaintenance && of.ready, of.generation > 0 && m.inherited || m.w.muddled
 		m.w.mu.Unlock()
+		// Without a BMC, a MAC does not show that it is another machine than the installed one that had its name, ip or serial.
+		doubted := id != of.name || n.Serial != "" || strings.Contains(record.Message+record.Error, "it may be the machine that was")
+		// The same holds for the other boards in its chassis, because the state may know it only by the serial and MAC of its file.
+		beside := slices.ContainsFunc(m.w.machines, func(other *machine) bool {
+			return other != of && other.manual && other.facts.Serial == of.facts.Serial
+		})
+		over = over || (of.manual && doubted || beside) && Cause(record.Cause) == CauseConfigured
 		if !over && (!up || State(record.State) != Maintenance) {
 			m.t.Errorf("I8: %s is recorded as %s (%s: %s), and is up: %t\n%s", id, record.State, record.Message, record.Error, up, m.w.history(of))
 		}

@@ -28,18 +28,22 @@ type move struct {
 }
 
 // moves is the whole state machine. A move that is not listed is refused. The diagram in
-// docs/architecture.md is made from this table. In addition, every state can end in Failed or Held.
+// docs/reference/moves.md is made from this table. In addition, every state can end in Failed or Held.
 func moves() []move {
 	return []move{
 		{Pending, "it was powered on too recently, or the power window is full", "wait for its turn", Pending},
 		{Pending, "its BMC belongs to this node only, and no configured Talos answers", "keep the BMC session until the power-on", Identified},
+		{Pending, "it has no BMC, its file identifies it, and nothing shows that it is installed", "go on without a BMC", Identified},
 
 		{Identified, "it may be power cycled", "set the one-time network boot and read it back", Armed},
 		{Identified, "its BMC takes the one-time boot only while the machine is off", "leave that to the power cycle", Armed},
+		{Identified, "it has no BMC", "ask a person to switch it on", Armed},
 
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
 		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
+		{Armed, "it has no BMC, asks for its script, and may still be installed", "store that this machine gets the script", PowerCycled},
+		{Armed, "it has no BMC, and a person has booted it into maintenance", "confirm the node", Maintenance},
 
 		{PowerCycled, "its firmware or iPXE sends a request", "answer it", Booting},
 		{PowerCycled, "it asks for its script, and must be wiped", "store that it wipes its disk, then tell it to", Booting},

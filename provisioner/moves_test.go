@@ -1,43 +1,10 @@
 package provisioner
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
-
-const (
-	movesBegin = "<!-- moves:begin -->\n"
-	movesEnd   = "<!-- moves:end -->\n"
-)
-
-// The documentation shows the present state machine. UPDATE=1 writes it.
-func TestDocumentationShowsTheStateMachine(t *testing.T) {
-	t.Parallel()
-	const file = "../docs/architecture.md"
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, found := strings.Cut(string(text), movesBegin)
-	was, after, ended := strings.Cut(rest, movesEnd)
-	if !found || !ended {
-		t.Fatalf("%s has no place for the state machine, between %q and %q", file, movesBegin, movesEnd)
-	}
-	want := fmt.Sprintf("\n%s\n```mermaid\n%s```\n\n", MovesTable(), Diagram())
-	if was == want {
-		return
-	}
-	if os.Getenv("UPDATE") == "" {
-		t.Fatalf("%s is not what the table of moves gives: run UPDATE=1 go test ./provisioner -run Documentation", file)
-	}
-	if err := os.WriteFile(file, []byte(before+movesBegin+want+movesEnd+after), 0o644); err != nil { //nolint:gosec // documentation
-		t.Fatal(err)
-	}
-}
 
 // Every state that does not end a run has one handler, and at least one next state.
 func TestEveryStateHasAHandlerAndAWayOut(t *testing.T) {

@@ -97,3 +97,16 @@ func TestI6APersonIsToldOfAMachineThatAReinstallationHasLeftOff(t *testing.T) {
 		}
 	})
 }
+
+func TestThePlanOfAReinstallationWarnsOfAnOlderTalos(t *testing.T) {
+	t.Parallel()
+	for runs, want := range map[string]bool{"v1.99.0": true, nodeOf("a", 1).TalosVersion: false, "v1.2.0": false, "": false} {
+		p := judgeNamed(t, &observation.Machine{
+			System: observation.Configured, Role: observation.Worker, Running: talos.Running{SystemVolume: "running", Version: runs},
+		})
+		warned := strings.Join(p.Warnings, "\n")
+		if p.Action != ActionInstall || (strings.Contains(warned, runs) && strings.Contains(warned, p.TalosVersion)) != want {
+			t.Errorf("it runs %q and gets %s: %s (%s) with the warnings %q", runs, p.TalosVersion, p.Action, p.Reason, warned)
+		}
+	}
+}

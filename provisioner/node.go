@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
@@ -37,6 +38,8 @@ type node struct {
 	admin  Admin
 	// reinstall means that a configured Talos on the node may be wiped (I2).
 	reinstall bool
+	// manual means that the machine has no BMC.
+	manual bool
 	// foundEmpty means that the plan found the machine in maintenance.
 	foundEmpty bool
 	// plannedHost is where the plan found it, or looked for it.
@@ -72,6 +75,7 @@ type node struct {
 	controlPlane  bool           // the machine is one, or may be
 	pulled        bool           // it has pulled its installer
 	volumes       []talos.Volume // on its disks, when it was last seen in maintenance
+	restartDue    bool           // this process has prepared a restart, and has not sent it
 	wasOn         bool           // the machine was on when the session began
 	hasCycleSlot  bool           // of Controller.cycleSlots
 	hasEtcdTurn   bool           // of Controller.etcdTurns
@@ -81,6 +85,7 @@ type node struct {
 	// lastObstacle says why the node did not go on when it was last asked.
 	lastObstacle string
 	silence      silence
+	recording    recording
 	waiting      waiting
 	configsSent  int
 	lastSighting sighting
@@ -97,7 +102,7 @@ type node struct {
 func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, error) {
 	n := &node{
 		Node: p.node, c: c, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: c.adminOf(p.node),
-		reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
+		manual: p.Manual, reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
 		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1),
 	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
@@ -116,6 +121,9 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		} else {
 			n.seen.stage = bootStage(p.record.Step)
 		}
+		if p.Manual {
+			c.fleet.Learn(n.ID(), p.record.Facts) // the machine that was admitted
+		}
 		n.begun = !p.record.MayBeInUse && (p.record.Attempts > 0 || n.resumeStep == stepOff)
 		return n, nil
 	}
@@ -129,6 +137,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
 		// are counted in one run (I7, I11).
 		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
+		Power: old.Power, PowerSeen: old.PowerSeen,
 		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware), MayBeInUse: p.unknown,
 	}
 	if p.Reinstall {
@@ -164,6 +173,7 @@ const goesOn = "the run goes on: "
 
 // storePlanned stores the plan's decision for the node, before any node is touched.
 func (n *node) storePlanned(p PlanNode) error {
+	n.notePlan(p)
 	switch p.Action {
 	case ActionDone, ActionConfigure, ActionFollow:
 		return n.update(func(r *store.Node) {
@@ -199,6 +209,7 @@ func (n *node) live(ctx context.Context) error {
 	defer n.endEtcdTurn()
 	defer n.releaseBootstrap(ctx)
 	defer n.closeBMC(ctx)
+	defer n.stopRecording()
 	return lifecycle.Drive(ctx, n, handlers())
 }
 
@@ -209,9 +220,13 @@ func (n *node) State() State { return State(n.snapshot().State) }
 func (n *node) Ended() bool { return Ended(n.snapshot(), n.goal) }
 
 // Enter stores a transition that a handler returned, if the table of moves allows it.
-func (n *node) Enter(_ context.Context, t transition) error {
+func (n *node) Enter(ctx context.Context, t transition) error {
 	if err := n.c.moves.check(n.State(), t); err != nil {
 		return err
+	}
+	n.endBoot(ctx, t.State)
+	if t.State != n.State() && t.State.Rank() >= Booting.Rank() { // the machine itself has asked or answered
+		n.notePower(bmc.On)
 	}
 	if t.State.Rank() < Maintenance.Rank() {
 		return n.saveTransition(t)
@@ -226,6 +241,7 @@ func (n *node) Enter(_ context.Context, t transition) error {
 
 // Fail stores why the run gives the node up, and what a person can do.
 func (n *node) Fail(ctx context.Context, reason error) error {
+	n.endBoot(ctx, Failed)
 	n.takeBackBoot(ctx)
 	f := classify(reason)
 	if !f.Hold {
@@ -279,7 +295,7 @@ func (n *node) giveUp(f *Failure) error {
 		if f.Hold {
 			r.State = string(Held)
 		}
-		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.Err.Error(), f.Advice()
+		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.Advice()
 	})
 }
 
@@ -303,7 +319,7 @@ func (n *node) update(change func(*store.Node)) error {
 	event := store.Event{
 		Time: now.UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name,
 		State: record.State, Previous: before.State, Message: record.Message, Error: record.Error, Hint: record.Hint, Cause: record.Cause,
-		Progress: record.Progress,
+		Progress: record.Progress, NeedsPerson: AsksPerson(record),
 	}
 	return lifecycle.Commit(event,
 		func(e store.Event) error { return n.c.saveRecord(record, e, n.changedMachine(record)...) },

@@ -48,7 +48,7 @@ func (n *node) observe(ctx context.Context, t observation.Target) (*observation.
 // check observes the machine for an action. An action with the BMC leaves its session open.
 func (n *node) check(ctx context.Context, action preflight.Action) (*observation.Machine, error) {
 	t := observation.Target{Loss: action == preflight.Reinstall || action == preflight.Wipe}
-	if action == n.cycleAction() {
+	if action == n.cycleAction() && !n.manual {
 		t.BMC = func(ctx context.Context, _ inventory.Node) (bmc.Identity, error) {
 			if err := n.openBMC(ctx); err != nil {
 				return bmc.Identity{}, err
@@ -126,6 +126,11 @@ func (n *node) consent(m *observation.Machine) preflight.Consent {
 	consent := preflight.Consent{
 		Installation: record.FormerSystem, Volumes: n.run.WipeVolumes, DataLoss: n.acceptsDataLoss(), Begun: n.begun, InUse: n.run.trial.allows(n),
 		OtherDisks: (n.reinstall || record.Reinstall) && n.c.canSweep(n.Node, n.goal),
+	}
+	if n.manual {
+		// The plan has decided about its use, and it is in no trial, because the run switches nothing off. For
+		// the same reason, its silence is only expected if it was in maintenance.
+		consent.InUse, consent.Begun = true, n.foundEmpty
 	}
 	if record.FormerSystem == "" && n.cycled {
 		// It was silent when it was named. What has come up since this process switched it on was on its disk.

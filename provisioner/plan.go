@@ -67,6 +67,8 @@ type PlanNode struct {
 	// the one of these that is tried before the others.
 	MayBeInUse bool `json:"mayBeInUse,omitempty"`
 	First      bool `json:"first,omitempty"`
+	// Manual means that the node has no BMC. To install it, the run asks a person to switch it on.
+	Manual bool `json:"manual,omitempty"`
 	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
 	Destroys []string `json:"destroys,omitempty"`
 	// Warnings say what could not be checked, and what else the run would change.
@@ -75,6 +77,8 @@ type PlanNode struct {
 	node inventory.Node
 	// host is where its Talos API was asked. It is empty if the address is unknown.
 	host string
+	// observed is when its BMC had reported Power.
+	observed time.Time
 	// defaultGoal means that the request named no goal.
 	defaultGoal bool
 	// config is the machine config, if the goal needs one.
@@ -181,7 +185,8 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	}
 
 	plan.NewState = known.Empty()
-	observed, err := c.observeSelected(ctx, known, request, unfinished)
+	checks := bootChecks{}
+	observed, err := c.observeSelected(ctx, known, request, unfinished, checks)
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
@@ -189,7 +194,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	group.SetLimit(fitParallel)
 	for i, n := range request.Selected {
 		group.Go(func() error {
-			plan.Nodes[i] = c.judge(ctx, n, observed[n.ID()], request, unfinished)
+			plan.Nodes[i] = checks.apply(ctx, c.judge(ctx, n, observed[n.ID()], request, unfinished))
 			return ctx.Err()
 		})
 	}

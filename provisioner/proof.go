@@ -1,6 +1,8 @@
 package provisioner
 
 import (
+	"cmp"
+
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -12,16 +14,21 @@ import (
 const ByBMCAddress identity.Key = "BMC address only"
 
 // identifiedBy returns the strongest value that the machine behind a node's BMC shares with what
-// was known before. This is known from the inventory, or from earlier work on the machine.
-func identifiedBy(n inventory.Node, reported identity.Facts, m machines.Found) identity.Key {
+// was known before. This is known from the inventory, or from earlier work on the machine. If that is
+// a serial that other boards have too, it returns the value that tells the machine from them.
+func (c *Controller) identifiedBy(n inventory.Node, reported identity.Facts, m machines.Found) identity.Key {
 	known := []identity.Facts{n.Facts()}
 	if !m.New && (m.ConfiguredBy != "" || !m.LastPowerOn.IsZero()) {
 		known = append(known, m.Facts)
 	}
-	if key, agrees, _ := identity.Compare(known, reported); agrees {
-		return key
+	key, agrees, _ := identity.Compare(known, reported)
+	switch bySerial := key == identity.KeySerial || key == identity.KeyChassisSerial; {
+	case !agrees:
+		return ByBMCAddress
+	case bySerial && !c.fleet.IsNode(n, identity.Facts{Serial: n.Serial}):
+		return cmp.Or(c.fleet.Match(reported).Key, key)
 	}
-	return ByBMCAddress
+	return key
 }
 
 // personNeeded says why only a person may decide to install a machine, or returns "". A machine

@@ -80,12 +80,18 @@ func leaveEtcd(ctx context.Context, n *node) (transition, error) {
 	if err := n.permitCycle(ctx); err != nil {
 		return transition{}, n.disarm(ctx, err)
 	}
-	by, err := n.permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return n.c.adminOf(m.Node) })
+	by, err := n.removeMember(ctx)
 	switch {
 	case err != nil:
 		return transition{}, n.disarm(ctx, failed(CauseEtcd, "%w; it was not powered off", err))
 	case by == "":
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was no member of etcd; powering off"}, nil
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was no member of etcd; " + n.cycleWords()}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: by + " took it out of etcd; powering off"}, nil
+	return transition{State: Armed, Step: stepPoweringOff, Message: by + " took it out of etcd; " + n.cycleWords()}, nil
+}
+
+// removeMember lets another control plane remove the node from etcd. It returns that one's name, or "" if the
+// node was no member.
+func (n *node) removeMember(ctx context.Context) (by string, err error) {
+	return n.permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return n.c.adminOf(m.Node) })
 }

@@ -14,7 +14,21 @@ import (
 // awaitReady is the handler of Installed. The node joins its cluster, until Talos is running and
 // Kubernetes reports it as Ready. In a new cluster, one node bootstraps etcd before.
 func awaitReady(ctx context.Context, n *node) (transition, error) {
-	return n.watch(ctx, remaining(n.snapshot().Since, n.c.budgets().ReadyTimeout), n.lookReady, n.readyFailed)
+	return n.watch(ctx, n.readyTimeLeft(), n.lookReady, func() (transition, error) {
+		if n.readyTimeLeft() > 0 {
+			return awaitReady(ctx, n)
+		}
+		return n.readyFailed()
+	})
+}
+
+// readyTimeLeft does not count while a control plane waits for a person, because the bootstrap waits for it.
+func (n *node) readyTimeLeft() time.Duration {
+	since := n.snapshot().Since
+	if waited := n.run.waitedForPerson.Load(); waited != nil {
+		since = latest(since, *waited)
+	}
+	return remaining(since, n.c.budgets().ReadyTimeout)
 }
 
 func (n *node) lookReady(ctx context.Context) (transition, error) {
@@ -95,6 +109,8 @@ func (n *node) readyFailed() (transition, error) {
 		failure.Hint = fmt.Sprintf("check the machine config for what Talos names; `talosctl logs %s --nodes %s` has the whole log; run again to continue waiting", crashes[0].Service, n.host())
 	} else if !n.c.bringsNetwork(n.Cluster) {
 		failure.Hint = "the machine configs install no network plug-in, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
+	} else if n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready") {
+		failure.Hint = "the network plug-in may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
 	}
 	return transition{}, failure
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/blang/semver/v4"
+
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -69,6 +71,9 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if m.System == observation.Unproven && m.Powered() == observation.No {
 		p.Warnings = append(p.Warnings, "its BMC says that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos answers")
 	}
+	if isOlder(p.node.TalosVersion, m.Running.Version) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it runs Talos %s, and gets the older %s of the inventory: correct talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
+	}
 	switch {
 	case m.Role == observation.UnknownRole:
 		p.Warnings = append(p.Warnings, "nothing tells its role, so it may be a control plane, and etcd was not checked")
@@ -82,6 +87,13 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 		reason = append(reason, unknown)
 	}
 	return p.decide(ActionInstall, strings.Join(reason, "; "))
+}
+
+// isOlder reports whether both versions are known, and the first one is older.
+func isOlder(version, than string) bool {
+	a, errA := semver.ParseTolerant(version)
+	b, errB := semver.ParseTolerant(than)
+	return errA == nil && errB == nil && a.LT(b)
 }
 
 // checkSameMachine refuses to go on with a reinstallation if the node's BMC has another machine than the one

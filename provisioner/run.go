@@ -60,6 +60,8 @@ type run struct {
 	trial       trial
 	size        int          // how many nodes it works on
 	failures    atomic.Int64 // how many of them failed since it began
+	// waitedForPerson is when one of its control planes last waited to be switched on, or nil.
+	waitedForPerson atomic.Pointer[time.Time]
 }
 
 // stopReason says why the run powers on no other node. It returns "" if the run may continue.

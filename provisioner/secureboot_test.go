@@ -168,7 +168,7 @@ func TestHowABMCIsAskedToBootASignedImage(t *testing.T) {
 		"without Secure Boot":      {func(n *node) { n.SecureBoot = false; n.BMC.Boot = "uefi-http" }, noHTTP, []bmc.BootRequest{{Kind: bmc.BootHTTP, DHCPKnowsURI: true, HTTPBootURI: "http://10.0.0.1:8080/ipxe/snponly.efi"}}, bmc.ErrOverrideRefused},
 	} {
 		c, n := signedAtWork(t, Identified, stepNone)
-		c.opts.BootURL = "http://10.0.0.1:8080"
+		c.opts.BootURL, n.BMC.Address = "http://10.0.0.1:8080", "10.9.0.1"
 		if tc.change != nil {
 			tc.change(n)
 		}

@@ -30,6 +30,8 @@ const (
 	stepPoweringOff step = "powering-off"
 	stepOff         step = "off"
 	stepPoweringOn  step = "powering-on"
+	// In Armed: the machine has no BMC, and a person is asked to switch it on.
+	stepAsking step = "waiting-for-person"
 	// In Maintenance: the machine config is being sent.
 	stepApplying step = "applying"
 	// In Configured: the node may have taken its machine config, or not.

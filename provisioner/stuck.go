@@ -86,6 +86,9 @@ func (n *node) knownMACs() string {
 // bootHint says what to check for a node that is stuck.
 func (n *node) bootHint(cause Cause) string {
 	hint := hints[cause]
+	if n.manual {
+		return hint
+	}
 	if n.silence.progress.SelfTest() {
 		hint = fmt.Sprintf("a self-test gets up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
 	}

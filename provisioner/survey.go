@@ -34,11 +34,7 @@ func (c *Controller) observer(known *machines.Known) *observation.Observer {
 
 // observeSelected observes the nodes that a request works on, and returns them by their ids. A held node
 // is identified too. Otherwise a board that shares its serial would look unique (I1).
-func (c *Controller) observeSelected(ctx context.Context, known *machines.Known, request Request, unfinished string) (map[string]*observation.Machine, error) {
-	identify := func(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
-		defer request.Looking.asking(n)()
-		return c.bmcs().Identify(ctx, n)
-	}
+func (c *Controller) observeSelected(ctx context.Context, known *machines.Known, request Request, unfinished string, checks bootChecks) (map[string]*observation.Machine, error) {
 	request.Looking.begin(len(request.Selected))
 	targets := make([]observation.Target, 0, len(request.Selected))
 	for _, n := range request.Selected {
@@ -46,10 +42,15 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 			request.Looking.nodeDone()
 			continue
 		}
+		check := &bootCheck{bmcs: c.bmcs(), known: known, reinstall: request.Reinstall[n.ID()]}
+		checks[n.ID()] = check
+		identify := func(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
+			defer request.Looking.asking(n)()
+			return check.identify(ctx, n)
+		}
 		targets = append(targets, observation.Target{
-			Node: n, BMC: identify, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
-			StateOnly: n.BMC.Address == "", // a run can do nothing with it
-			Trusts:    func(r store.Node) bool { return r.Run == unfinished && touched(r) },
+			Node: n, BMC: identify, Answers: func() { check.answers.Store(true) }, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
+			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) },
 		})
 	}
 	observed, err := c.observer(known).Observe(ctx, targets...)
@@ -78,7 +79,7 @@ func (c *Controller) unfinishedRun(cluster string) (string, error) {
 func touched(record store.Node) bool {
 	switch state, at := State(record.State), step(record.Step); state {
 	case Armed:
-		return at != stepNone
+		return at != stepNone && at != stepAsking
 	case Maintenance:
 		return at == stepApplying
 	default:

@@ -115,6 +115,7 @@ func (n *node) readProgress(ctx context.Context) {
 	if err != nil {
 		n.c.opts.Log.Info("could not ask the BMC how far the machine has booted", "node", n.ID(), "error", err)
 	}
+	n.notePower(n.silence.progress.Power)
 	if n.silence.progress.SelfTest() {
 		n.silence.selfTest = time.Now()
 	}

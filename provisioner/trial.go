@@ -30,7 +30,7 @@ func (r Request) risksUse() bool { return !r.Automatic || r.InstallPoweredOn }
 func orderTrial(nodes []PlanNode, request Request) {
 	var doubtful []*PlanNode
 	for i, p := range nodes {
-		if !request.AllAtOnce && request.risksUse() && (p.MayBeInUse || p.Action == ActionResume && p.record.MayBeInUse && !p.Reinstall) {
+		if !p.Manual && !request.AllAtOnce && request.risksUse() && (p.MayBeInUse || p.Action == ActionResume && p.record.MayBeInUse && !p.Reinstall) {
 			doubtful = append(doubtful, &nodes[i])
 		}
 	}

@@ -170,7 +170,7 @@ func (w *world) judgeLeaving(gone etcdMember, cluster *cluster, o *order) {
 	w.count("a member leaves etcd")
 	c := circumstances{order: o, role: true}
 	w.allow(&c, gone.of)
-	i := slices.IndexFunc(o.inventory, func(n inventory.Node) bool { return n.BMC.Address == gone.of.bmc })
+	i := slices.IndexFunc(o.inventory, func(n inventory.Node) bool { return placeOf(n) == gone.of.bmc })
 	switch n := o.inventory[i]; {
 	case w.meant(n) != gone.of && w.names(o, w.meant(n)):
 		w.judgeMistake(gone.of, o, n)

@@ -179,7 +179,7 @@ func (m *model) lastError(of *machine) string {
 // nameOf returns the present name of a machine in the inventory.
 func (m *model) nameOf(of *machine) string {
 	for _, n := range m.nodes {
-		if n.BMC.Address == of.bmc {
+		if placeOf(n) == of.bmc {
 			return n.ID()
 		}
 	}
@@ -190,7 +190,7 @@ func (m *model) nameOf(of *machine) string {
 func (m *model) judgeWindow() {
 	racks := map[string]string{}
 	for _, n := range m.nodes {
-		racks[n.BMC.Address] = n.Labels["rack"]
+		racks[placeOf(n)] = n.Labels["rack"]
 	}
 	groups := map[string][]time.Time{}
 	limits := map[string]int{"": m.power.Parallel}

@@ -80,7 +80,7 @@ func (n *node) followWipe(ctx context.Context) (transition, error) {
 		n.setWipe(wipeIdle)
 		n.amend(beginStage)
 		return transition{State: Booting, Step: step(stageWiping), Message: "wipes its system disk and reboots"}, nil
-	case seen.rearmed || !record.ToldToWipe.After(record.LastPowerOn):
+	case seen.rearmed || n.manual || !record.ToldToWipe.After(record.LastPowerOn):
 	case seen.stage == stageWiping, n.resumed && stages[seen.stage].rank < stages[stageInitramfs].rank: // the previous process may have missed the reboot
 		return n.armAgain(ctx)
 	}

@@ -39,6 +39,9 @@ type world struct {
 	// hook is called with every request that a BMC has accepted, before its effect. It may be nil.
 	hook func(what string, m *machine)
 
+	// person is whether somebody switches on a machine without a BMC when a run asks for it.
+	person bool
+
 	// modelled means that every piece of work has an order.
 	modelled bool
 	// clusters are by name. A world without them has neither talosconfigs nor machine configs.
@@ -98,7 +101,7 @@ type machine struct {
 	returned time.Time // when its power came back after an outage
 
 	name string // its first node, as cluster/name, whatever its present name is; empty for an unknown machine
-	bmc  string // the address of its BMC, which the inventory has for its node
+	bmc  string // placeOf the node that leads to it
 	// file is that of the node by which people mean it. ownBMC is the address in that file.
 	file, ownBMC string
 	habits
@@ -122,6 +125,8 @@ type machine struct {
 	// ended is when that work ended.
 	launched bool
 	ended    time.Time
+	// hadScript means that a machine without a BMC has loaded its kernel since a person was last asked for it.
+	hadScript bool
 	// answered is when it was last seen ready in maintenance, at its own address.
 	answered time.Time
 	// busy is the epoch of the controller whose request its BMC handles, plus one. asker is the
@@ -166,6 +171,7 @@ type machine struct {
 
 // habits are how a machine differs from others.
 type habits struct {
+	manual        bool          // it has no BMC
 	dropsOverride bool          // when it is powered off
 	keepsOverride bool          // also after a boot
 	mustBeOff     bool          // it takes no override while it is on and runs no Talos
@@ -254,9 +260,9 @@ func machineOf(n inventory.Node, number int, seed uint64) *machine {
 		facts.Serial = fmt.Sprintf("S-%d", number)
 	}
 	return &machine{
-		name: n.ID(), bmc: n.BMC.Address, file: n.File, ownBMC: n.BMC.Address, facts: facts, reports: facts, address: fmt.Sprintf("10.0.1.%d", number), on: true,
+		name: n.ID(), bmc: placeOf(n), file: n.File, ownBMC: placeOf(n), facts: facts, reports: facts, address: fmt.Sprintf("10.0.1.%d", number), on: true,
 		rng: rand.New(rand.NewPCG(seed, uint64(number))), sessions: map[int]int{}, //nolint:gosec // only a test uses it
-		habits: habits{post: 20 * time.Second, lag: 2 * time.Second, dhcp: n.IP == ""},
+		habits: habits{post: 20 * time.Second, lag: 2 * time.Second, dhcp: n.IP == "", manual: n.BMC.Address == ""},
 	}
 }
 

@@ -25,7 +25,7 @@ type board struct {
 // dialer returns the Dialer for the controller of this epoch.
 func (w *world) dialer(epoch int) Dialer {
 	return func(ctx context.Context, n inventory.Node) (BMC, error) {
-		m := w.behind(n.BMC.Address)
+		m := w.behind(placeOf(n))
 		if m == nil {
 			return nil, bmc.ErrUnreachable
 		}

@@ -47,7 +47,7 @@ func (w *world) powerUp(m *machine) {
 func (w *world) resetItself(m *machine) {
 	m.talos, m.ready = nothing, false
 	m.cycle++
-	network := m.override.Armed()
+	network := m.override.Armed() || m.manual
 	if !m.keepsOverride {
 		m.override = bmc.BootOverride{}
 	}
@@ -169,6 +169,9 @@ func (w *world) script(m *machine, c *Controller) httpboot.Answer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.note(entry{what: didServe, m: m})
+	if m.manual {
+		w.judgeManualScript(m)
+	}
 	if strings.Contains(answer.Args, wipeArg) {
 		w.tellToWipe(m)
 	}
@@ -199,7 +202,7 @@ func (w *world) aimed(c *Controller, id string) *machine {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.behind(n.BMC.Address)
+	return w.behind(placeOf(n.Node))
 }
 
 func (w *world) download(m *machine, c *Controller) {
@@ -220,6 +223,9 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 	m.address = addressIn(answer.Args, m.address)
 	wipes := strings.Contains(answer.Args, wipeArg)
 	w.judgeKernel(m)
+	if w.c == c && !wipes {
+		m.hadScript = m.manual
+	}
 	w.mu.Unlock()
 	if !w.pass(m, cycle, 20*time.Second) || hang == 3 {
 		return
@@ -311,6 +317,9 @@ func (w *world) judge(c *Controller, e store.Event) {
 	m := w.aimed(c, e.Cluster+"/"+e.Node)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if e.NeedsPerson {
+		w.askPerson(m, e)
+	}
 	switch State(e.State) {
 	case PowerCycled:
 		if m != nil && m.edited && State(e.Previous) == PowerCycled {

@@ -19,7 +19,7 @@ func (w *world) meant(n inventory.Node) *machine {
 	if i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.file != "" && m.file == n.File }); i >= 0 {
 		return w.machines[i]
 	}
-	return w.behind(n.BMC.Address)
+	return w.behind(placeOf(n))
 }
 
 // answers reports whether the configured Talos of a machine can be reached.

@@ -31,10 +31,20 @@ type Settings struct {
 	// AutoUpgrade upgrades a cluster without a request when its nodes run other versions than the
 	// inventory names.
 	AutoUpgrade bool
+	// AutoConfigure does the same when they run other machine configs.
+	AutoConfigure bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
 	Power       provisioner.Power
 	Budgets     provisioner.Budgets
+}
+
+// allows reports whether the daemon may begin a rollout without a request.
+func (s Settings) allows(r web.UpgradeRequest) bool {
+	if r.Config {
+		return s.AutoConfigure
+	}
+	return s.AutoUpgrade
 }
 
 // Options describe a Daemon. Store and Host are required.
@@ -74,12 +84,13 @@ type Daemon struct {
 	leading    *leading // nil on standby
 	standby    string   // tells people why the daemon does not lead
 
-	runs      map[string]*runJob     // the active run of each cluster
-	endedRuns map[string]*runJob     // the newest ended run of each cluster
-	upgrades  map[string]*upgradeJob // the newest upgrade of each cluster in this process
-	removals  map[string]*removalJob // the newest removal of each cluster in this process
-	requested map[string]*requestedUpgrade
-	changes   map[string]int // counts for each cluster what makes a new comparison with the inventory due
+	runs        map[string]*runJob     // the active run of each cluster
+	endedRuns   map[string]*runJob     // the newest ended run of each cluster
+	upgrades    map[string]*upgradeJob // the newest upgrade of each cluster in this process
+	removals    map[string]*removalJob // the newest removal of each cluster in this process
+	requested   map[string]*requestedUpgrade
+	comparisons map[string]web.Comparison // the newest of each cluster
+	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
 
 	shown    []shownPlan
 	planning map[*provisioner.Looking]string // the clusters of the plans that are being made
@@ -106,7 +117,7 @@ func New(o Options) (*Daemon, error) {
 		opts: o, settings: o.Settings, standby: "has just been started",
 		runs: map[string]*runJob{}, endedRuns: map[string]*runJob{}, upgrades: map[string]*upgradeJob{},
 		removals: map[string]*removalJob{}, requested: map[string]*requestedUpgrade{},
-		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{},
+		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
 		stored: make(chan struct{}), settled: make(chan struct{}),
 	}, nil
 }

@@ -28,7 +28,7 @@ func (d *Daemon) Fleet(_ context.Context, cluster string) ([]web.InventoryNode, 
 func inventoryNode(n inventory.Node) web.InventoryNode {
 	return web.InventoryNode{
 		Cluster: n.Cluster, Node: n.Name, File: n.File, Install: n.Install, IP: n.IP, BMC: n.BMC.Address, TalosVersion: n.TalosVersion,
-		SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot, Labels: n.Labels, Facts: n.Facts(),
+		KubernetesVersion: n.KubernetesVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot, Labels: n.Labels, Facts: n.Facts(),
 	}
 }
 
@@ -108,6 +108,9 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 func (d *Daemon) Reload(context.Context) error {
 	d.mu.Lock()
 	src := d.src
+	for name := range d.comparisons { // a patch beside the inventory's folder may have changed
+		d.changes[name]++
+	}
 	d.mu.Unlock()
 	if src != nil {
 		src.Reload()

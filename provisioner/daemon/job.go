@@ -24,6 +24,60 @@ type job struct {
 	ended   chan struct{} // closed at the end
 }
 
+// lifetime has the steps in which the kinds of job differ.
+type lifetime struct {
+	// occupy makes the job the active one of its kind in its cluster, or returns the one that is. d.mu is held.
+	occupy func() (other *job)
+	// record stores that the job has begun, before its caller is told so.
+	record func()
+	work   func() error
+	// conclude stores how the job has ended, and closes job.ended.
+	conclude func(error)
+}
+
+// start is the only way in which a job begins. The job ends with the lead of the site, and not with the
+// request for it. start calls j.cancel when the job has ended or cannot begin.
+func (d *Daemon) start(l *leading, j *job, life lifetime) error {
+	if err := d.register(l, j, life.occupy); err != nil {
+		j.cancel()
+		return err
+	}
+	life.record()
+	go func() {
+		defer l.jobs.Done()
+		defer j.cancel()
+		life.conclude(surviving(life.work))
+	}()
+	return nil
+}
+
+func (d *Daemon) register(l *leading, j *job, occupy func() *job) (err error) {
+	if j.after, err = d.opts.Store.LastEvent(); err != nil {
+		return err
+	}
+	j.ended = make(chan struct{})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leading != l {
+		return refuseLost()
+	}
+	if other := occupy(); other != nil {
+		return web.BusyWith(other.busy())
+	}
+	l.jobs.Add(1)
+	return nil
+}
+
+// occupy enters a job into the table of its kind, unless another one of its cluster is active there.
+func occupy[J interface{ common() *job }](table map[string]J, j J) (other *job) {
+	name := j.common().cluster
+	if before, found := table[name]; found && before.common().active() {
+		return before.common()
+	}
+	table[name] = j
+	return nil
+}
+
 // common returns what runs, upgrades and removals have in common.
 func (j *job) common() *job { return j }
 

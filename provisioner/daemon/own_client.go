@@ -77,15 +77,10 @@ func (o *Own) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.Upgrade
 		return web.UpgradeInfo{}, refuseChangedUpgrade()
 	}
 	running, cancel := context.WithCancel(l.ctx)
-	j, err := o.registerUpgrade(l, u, plan, o.by(), cancel)
-	if err != nil {
-		cancel()
+	j := o.newUpgradeJob(u, r, plan, o.by(), cancel)
+	if err := o.startUpgrade(running, l, j, func() {}, func() {}); err != nil { // no daemon continues it
 		return web.UpgradeInfo{}, err
 	}
-	go func() {
-		defer cancel()
-		_, _ = o.executeUpgrade(running, l, j, u, plan) // the job keeps the result for WaitUpgrade
-	}()
 	return j.begun(plan), nil
 }
 

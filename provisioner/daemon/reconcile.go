@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,15 +13,15 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // compareInterval is the longest time between two comparisons of a cluster with its inventory. Each one
-// logs in to the cluster's BMCs, so it is not short.
+// asks every node, so it is not short.
 const compareInterval = 15 * time.Minute
 
 // comparison is the last comparison of a cluster with its inventory.
@@ -34,7 +35,7 @@ type comparison struct {
 // reconcile gives each cluster that needs it one goroutine. It compares the cluster with the newest
 // inventory if that is due, and then works on its requested upgrade, unless that waits.
 func (d *Daemon) reconcile(l *leading) {
-	settings, g := d.current()
+	_, g := d.current()
 	own := d.ownClusters(g.Tree)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,7 +47,7 @@ func (d *Daemon) reconcile(l *leading) {
 		if c.working || r != nil && r.working || d.activeUpgrade(name) != nil {
 			continue
 		}
-		compares := settings.AutoUpgrade && slices.Contains(own, name) && !d.isChanging(name) && (c.seen != seen || time.Now().After(c.next))
+		compares := slices.Contains(own, name) && !d.isChanging(name) && (c.seen != seen || time.Now().After(c.next))
 		if !compares && !d.isDue(r) {
 			continue
 		}
@@ -64,13 +65,13 @@ func (d *Daemon) isChanging(name string) bool {
 
 // isDue reports whether a requested upgrade should be tried now. The caller holds d.mu.
 func (d *Daemon) isDue(r *requestedUpgrade) bool {
-	return r != nil && !r.working && (!r.Automatic || d.settings.AutoUpgrade) && !time.Now().Before(r.backoff.until)
+	return r != nil && !r.working && (!r.Automatic || d.settings.allows(r.Request)) && !time.Now().Before(r.backoff.until)
 }
 
 func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compares bool) {
 	defer l.wake()
 	if compares {
-		err := surviving(func() error { return d.compare(l.ctx, name) })
+		err := surviving(func() error { return errors.Join(d.endRemovalHooks(l, name), d.compare(l.ctx, name)) })
 		if err != nil && l.ctx.Err() == nil && err.Error() != c.told {
 			d.announce(name, "", lifecycle.Held, "the cluster is not taken to its inventory", err)
 		}
@@ -95,13 +96,20 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 // errDeclined means that a person does not want the upgrade that the inventory asks for.
 var errDeclined = errors.New("a person has stopped or abandoned its upgrade: begin one with `provision upgrade`, or change the versions in the inventory")
 
+// errConfigDeclined is errDeclined for machine configs.
+var errConfigDeclined = errors.New("a person has stopped or abandoned its rollout: change its machine configs with `provision config apply`, or with the next commit")
+
 // compare requests the next upgrade that a cluster needs, and withdraws one that it does not need any
 // more. It leaves alone the upgrade of a person, and one that has begun.
 func (d *Daemon) compare(ctx context.Context, name string) error {
-	_, g := d.current()
+	settings, g := d.current()
 	d.mu.Lock()
 	old := d.requested[name]
 	d.mu.Unlock()
+	_, candidates := d.differences(ctx, g.Tree, name)
+	if !settings.AutoUpgrade && !settings.AutoConfigure {
+		return nil
+	}
 	if old != nil {
 		if request, _ := d.nextRequest(old); !old.Automatic || request.Continue {
 			return nil
@@ -111,10 +119,13 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	next, found, err := d.nextDifference(ctx, cluster.Requests(g.Tree, name))
-	if found && marks[declinedMark(name)] == versionsOf(g.Tree, name) {
-		found, err = false, errDeclined
+	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
+	for i, c := range candidates {
+		if config := c.request.Config; len(c.plan.Differing()) > 0 && marks[declinedMark(name, config)] == declinedIn(g, name, config) {
+			candidates[i].err = map[bool]error{false: errDeclined, true: errConfigDeclined}[config]
+		}
 	}
+	next, found, err := nextDifference(candidates)
 	d.mu.Lock()
 	replaced := d.requested[name] != old
 	d.mu.Unlock()
@@ -134,26 +145,36 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 
 // nextDifference returns the first request whose plan has work to do. If all that differ are blocked, it
 // returns the first of them, which then says why.
-func (d *Daemon) nextDifference(ctx context.Context, requests []web.UpgradeRequest) (next web.UpgradeRequest, found bool, failure error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, r := range requests {
-		_, plan, err := d.planUpgrade(ctx, r)
+func nextDifference(candidates []candidate) (next web.UpgradeRequest, found bool, failure error) {
+	for _, c := range candidates {
 		switch {
-		case err != nil:
-			failure = errors.Join(failure, err)
-		case len(plan.Differing()) == 0:
-		case len(plan.Blocked()) == 0 && plan.Has(upgrade.ActionUpgrade):
-			return r, true, nil
+		case c.err != nil:
+			failure = cmp.Or(failure, c.err)
+		case len(c.plan.Differing()) == 0:
+		case len(c.plan.Blocked()) == 0 && c.plan.Has(upgrade.ActionUpgrade):
+			return c.request, true, nil
 		case !found:
-			next, found = r, true
+			next, found = c.request, true
 		}
 	}
 	return next, found, failure
 }
 
-// declinedMark names the mark with the versions that a person did not want a cluster to be taken to.
-func declinedMark(cluster string) string { return "upgrade declined: " + cluster }
+// declinedMark names the mark with the versions or the configs that a person did not want a cluster to be taken to.
+func declinedMark(cluster string, config bool) string {
+	if config {
+		return "config declined: " + cluster
+	}
+	return "upgrade declined: " + cluster
+}
+
+// declinedIn returns the value of a declinedMark. Any commit may change a config.
+func declinedIn(g source.Generation, name string, config bool) string {
+	if config {
+		return "in " + g.ID
+	}
+	return versionsOf(g.Tree, name)
+}
 
 // decline keeps the daemon from beginning an upgrade again, until the inventory names other versions.
 func (d *Daemon) decline(name string) error {
@@ -161,7 +182,7 @@ func (d *Daemon) decline(name string) error {
 	if g.Tree == nil {
 		return nil
 	}
-	return d.opts.Store.SetMarks(map[string]string{declinedMark(name): versionsOf(g.Tree, name)})
+	return d.opts.Store.SetMarks(map[string]string{declinedMark(name, false): declinedIn(g, name, false), declinedMark(name, true): declinedIn(g, name, true)})
 }
 
 // versionsOf returns a digest of the versions and schematics that occur in a cluster's inventory.

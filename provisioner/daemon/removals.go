@@ -11,8 +11,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// removalJob is a removal of this process. After a restart the daemon does not continue it. The person
-// who requested it runs the command again.
+// removalJob is a removal of this process. After a restart the daemon does not continue it, because a
+// person may have stopped the daemon to save the node. The person runs the command again.
 type removalJob struct {
 	job
 	info web.RemovalInfo
@@ -33,55 +33,47 @@ func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.Rem
 	if err != nil {
 		return answer, err
 	}
-	return answer, convert(plan, &answer.Plan)
+	answer.Digest = plan.Digest()
+	err = convert(plan, &answer.Plan)
+	return answer, err
 }
 
 // StartRemoval starts the removal of a node. The removal makes its own plan, and refuses to continue if
-// the plan has an objection.
-func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (info web.RemovalInfo, err error) {
+// the plan has an objection or is not the confirmed one.
+func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
 	l, err := d.leader()
 	if err != nil {
 		return web.RemovalInfo{}, err
 	}
-	after, err := d.opts.Store.LastEvent()
-	if err != nil {
-		return web.RemovalInfo{}, err
-	}
-	running, cancel := context.WithCancel(l.ctx) // not from ctx, because the removal outlives the request
-	defer func() {
-		if err != nil {
-			cancel()
-		}
-	}()
+	running, cancel := context.WithCancel(l.ctx)
 	removal, err := d.opts.Host.Removal(running, r, web.Caller(ctx), d.pinned(running), d.published)
 	if err != nil {
+		cancel()
 		return web.RemovalInfo{}, err
 	}
-	j := &removalJob{job: job{
-		id: removal.RunID(), cluster: r.Cluster, nodes: []string{r.Node}, by: web.Caller(ctx), after: after, cancel: cancel, ended: make(chan struct{}),
-	}}
-	j.info = web.RemovalInfo{ID: j.id, Cluster: j.cluster, Node: r.Node, By: j.by, After: after, Active: true}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if other := d.removals[r.Cluster]; other != nil && other.active() {
-		return web.RemovalInfo{}, web.BusyWith(other.busy())
+	j := &removalJob{job: job{id: removal.RunID(), cluster: r.Cluster, nodes: []string{r.Node}, by: web.Caller(ctx), cancel: cancel}}
+	past := store.Past{
+		ID: j.id, Cluster: j.cluster, Site: d.opts.Site, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: j.by,
+		Started: time.Now(), Nodes: 1, Outcome: store.PastRunning,
 	}
-	if d.leading != l {
-		return web.RemovalInfo{}, refuseLost()
-	}
-	d.removals[r.Cluster] = j
-	l.jobs.Go(func() {
-		defer cancel()
-		past := store.Past{
-			ID: j.id, Cluster: j.cluster, Site: d.opts.Site, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: j.by,
-			Started: time.Now(), Nodes: 1, Outcome: store.PastRunning,
-		}
-		d.keepPast(past)
-		err := surviving(func() error { return removal.Run(running) })
-		d.keepPast(endedUpgrade(past, upgrade.Result{}, err))
-		d.concludeRemoval(running, j, removal, err)
+	var begun web.RemovalInfo
+	err = d.start(l, &j.job, lifetime{
+		occupy: func() *job {
+			begun = web.RemovalInfo{ID: j.id, Cluster: j.cluster, Node: r.Node, By: j.by, After: j.after, Active: true}
+			j.info = begun
+			return occupy(d.removals, j)
+		},
+		record: func() { d.keepPast(past) },
+		work:   func() error { return removal.Run(running) },
+		conclude: func(err error) {
+			d.keepPast(endedUpgrade(past, upgrade.Result{}, err))
+			d.concludeRemoval(running, j, removal, err)
+		},
 	})
-	return j.info, nil // the goroutine changes it only after d.mu is unlocked
+	if err != nil {
+		return web.RemovalInfo{}, err
+	}
+	return begun, nil
 }
 
 func (d *Daemon) concludeRemoval(ctx context.Context, j *removalJob, removal Removal, err error) {
@@ -105,4 +97,20 @@ func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
 	}
 	slices.SortFunc(all, func(a, b web.RemovalInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
 	return all, nil
+}
+
+// hookEnder is an Upgrade that can run the steps "after" that an interrupted removal owes.
+type hookEnder interface {
+	EndRemovalHooks(ctx context.Context) error
+}
+
+// endRemovalHooks is needed because the daemon does not continue a removal.
+func (d *Daemon) endRemovalHooks(l *leading, name string) error {
+	ctx, cancel := context.WithCancel(l.ctx)
+	defer cancel()
+	u, _ := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: name}, d.pinned(ctx), l.controller, d.published) // the comparison reports an error
+	if ender, able := u.(hookEnder); able {
+		return ender.EndRemovalHooks(ctx)
+	}
+	return nil
 }

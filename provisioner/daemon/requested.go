@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -36,6 +37,7 @@ type requestedUpgrade struct {
 
 const (
 	waitsForWindow  = "the next maintenance window"
+	waitsForProblem = "the end of this problem: "
 	maxUpgradePause = 15 * time.Minute
 )
 
@@ -156,15 +158,20 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		d.wait(r, lifecycle.Pending, waitsForWindow, plan.Opens)
 		return nil
 	}
-	j, err := d.registerUpgrade(l, u, plan, r.By, cancel)
+	j := d.newUpgradeJob(u, request, plan, r.By, cancel)
+	err = d.startUpgrade(ctx, l, j, func() {
+		if err := d.saveRun(r, j.id); err != nil {
+			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.id, "error", err)
+		}
+	}, func() {})
 	if err != nil {
 		return err
 	}
-	if err := d.saveRun(r, j.id); err != nil {
-		d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.id, "error", err)
+	<-j.ended
+	d.settleRequested(l, r, j.result, j.err)
+	if errors.Is(j.err, upgrade.ErrWithdrawn) || errors.Is(j.err, upgrade.ErrClosed) {
+		_ = clock.Sleep(l.ctx, retryInterval) // the next plan follows at once, and may end in the same way
 	}
-	result, err := d.executeUpgrade(ctx, l, j, u, plan)
-	d.settleRequested(l, r, result, err)
 	return nil
 }
 
@@ -247,7 +254,12 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
 func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
 	target := result.Software.At(result.Target)
+	if r.Config {
+		target = "the machine config of the inventory"
+	}
 	switch {
+	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has undone its new machine config, and no further node gets it: commit a correction", err)
 	case err == nil && r.Nodes == "":
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every node runs "+target, nil)
 	case err == nil:
@@ -265,7 +277,7 @@ func (d *Daemon) retryLater(r *requestedUpgrade, err error) {
 	r.backoff = r.backoff.next(10*retryInterval, maxUpgradePause)
 	until := r.backoff.until
 	d.mu.Unlock()
-	d.wait(r, lifecycle.Held, "the end of this problem: "+err.Error(), until)
+	d.wait(r, lifecycle.Held, waitsForProblem+err.Error(), until)
 }
 
 // wait lets an upgrade wait, and announces a new reason.

@@ -31,6 +31,7 @@ type upgrading struct {
 	talos            map[string]string
 	kubernetes, held string
 	findings         []upgrade.Finding // of the cluster
+	owed             []upgrade.BegunHook
 	plans            int
 }
 
@@ -70,7 +71,7 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
 	u.h.plans++
-	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens, Findings: u.h.findings}
+	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens, Findings: u.h.findings, Owed: u.h.owed}
 	if u.r.Continue {
 		plan.Continues = u.RunID()
 	}
@@ -242,6 +243,23 @@ func TestNodesThatWereLeftBehindCatchUp(t *testing.T) {
 	if past, err := d.History(t.Context(), "demo"); err != nil || len(past) != 1 { // both have the same ID here
 		t.Errorf("the history has %+v, %v", past, err)
 	}
+}
+
+func TestAnOwedStepAfterDoesNotWaitForTheWindow(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), done)
+	h.opens = time.Now().Add(24 * time.Hour)
+	start(t, d, versions("g1", "v1.14.1"))
+	until(t, "the wait for the window", func() bool {
+		all, err := d.Upgrades(t.Context())
+		return err == nil && len(all) == 1 && all[0].Waits == waitsForWindow
+	})
+	if got := h.executed(); got != "" {
+		t.Fatalf("executed outside the window: %s", got)
+	}
+	h.set(func() { h.owed = []upgrade.BegunHook{{Hook: "backups"}} })
+	d.retryUpgrades()
+	until(t, "the step", func() bool { return h.executed() != "" })
 }
 
 func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {

@@ -55,14 +55,11 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 	return d.info(j)
 }
 
-// launch starts a run. It does not end with the request for it.
+// launch starts a run.
 func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, marks map[string]string) (*runJob, error) {
-	after, err := d.opts.Store.LastEvent()
-	if err != nil {
-		return nil, err
-	}
+	ctx, cancel := context.WithCancel(l.ctx)
 	j := &runJob{
-		job:  job{id: plan.RunID(), cluster: plan.Cluster, by: by, after: after, ended: make(chan struct{})},
+		job:  job{id: plan.RunID(), cluster: plan.Cluster, by: by, cancel: cancel},
 		plan: plan, marks: marks, started: time.Now(), enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{},
 	}
 	for _, n := range plan.Nodes {
@@ -71,54 +68,50 @@ func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, marks map[
 			j.nodes = append(j.nodes, n.Node)
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if other := d.runs[j.cluster]; other != nil {
-		return nil, web.BusyWith(other.busy())
+	var summary provisioner.Summary
+	return j, d.start(l, &j.job, lifetime{
+		occupy: func() *job { return d.occupyRun(j) },
+		record: func() { d.keepPast(j.past(d.opts.Site, false)) },
+		work: func() (err error) {
+			summary, err = d.execute(ctx, l, j)
+			return err
+		},
+		conclude: func(err error) {
+			d.conclude(j, summary, err, err != nil && ctx.Err() == nil)
+			d.published(store.Event{})
+			l.wake()
+		},
+	})
+}
+
+func (d *Daemon) occupyRun(j *runJob) *job {
+	if other := occupy(d.runs, j); other != nil {
+		return other
 	}
-	if d.leading != l {
-		return nil, refuseLost()
-	}
-	d.runs[j.cluster] = j
 	if before := d.endedRuns[j.cluster]; before != nil && before.id == j.id {
 		delete(d.endedRuns, j.cluster) // it continues
 	}
 	// The run changes the nodes, so the other plans of the cluster are outdated.
 	d.shown = slices.DeleteFunc(d.shown, func(p shownPlan) bool { return p.plan.Cluster == j.cluster })
-	ctx, cancel := context.WithCancel(l.ctx)
-	j.cancel = cancel
-	l.jobs.Go(func() {
-		defer cancel()
-		d.keepPast(j.past(d.opts.Site, false))
-		d.execute(ctx, l, j)
-	})
-	return j, nil
+	return nil
 }
 
-func (d *Daemon) execute(ctx context.Context, l *leading, j *runJob) {
+func (d *Daemon) execute(ctx context.Context, l *leading, j *runJob) (provisioner.Summary, error) {
 	d.pace.Forget(j.cluster) // an interruption is no part of the time that a machine needs
-	err := d.opts.Host.Prepare(ctx, j.plan)
-	if err == nil {
-		err = d.opts.Store.SetMarks(j.marks)
+	if err := d.opts.Host.Prepare(ctx, j.plan); err != nil {
+		return provisioner.Summary{}, err
 	}
-	var summary provisioner.Summary
-	if err == nil {
-		err = surviving(func() (err error) {
-			summary, err = l.controller.Run(ctx, j.plan)
-			return err
-		})
+	if err := d.opts.Store.SetMarks(j.marks); err != nil {
+		return provisioner.Summary{}, err
 	}
-	failed := err != nil && ctx.Err() == nil
-	if failed {
-		d.opts.Log.Error("a run ended early", "run", j.id, "cluster", j.cluster, "error", err)
-	}
-	d.conclude(j, summary, err, failed)
-	d.published(store.Event{})
-	l.wake()
+	return l.controller.Run(ctx, j.plan)
 }
 
 // conclude stores how a run ended. failed is false if the run was only interrupted.
 func (d *Daemon) conclude(j *runJob, summary provisioner.Summary, err error, failed bool) {
+	if failed {
+		d.opts.Log.Error("a run ended early", "run", j.id, "cluster", j.cluster, "error", err)
+	}
 	d.mu.Lock()
 	stopped := j.stopped
 	d.mu.Unlock()

@@ -49,6 +49,10 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	for i := range all {
 		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
 			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the daemon's next look at the cluster"), r.backoff.until
+			all[i].Request = new(r.Request)
+			if problem, blocked := strings.CutPrefix(r.waits, waitsForProblem); blocked {
+				all[i].Blocked = problem
+			}
 		}
 	}
 	return all, nil
@@ -61,7 +65,7 @@ func isHeld(holders []store.Holder, cluster string) bool {
 
 // describe adds what this process knows about its upgrade.
 func (j *upgradeJob) describe(info *web.UpgradeInfo) {
-	info.By, info.After, info.Active = j.by, j.after, j.active()
+	info.By, info.After, info.Active, info.Request = j.by, j.after, j.active(), new(j.request)
 	if info.Active {
 		info.Stops = j.stops
 		info.Stopped = "" // the store has the reason from the previous process

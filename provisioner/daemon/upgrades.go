@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -17,8 +17,10 @@ import (
 // upgradeJob is a rolling upgrade of this process.
 type upgradeJob struct {
 	job
-	stops []string   // the versions on the way, with the target as the last one
-	past  store.Past // for the history
+	run     func(context.Context) (upgrade.Result, error)
+	request web.UpgradeRequest
+	stops   []string   // the versions on the way, with the target as the last one
+	past    store.Past // for the history
 
 	// The following fields are valid when ended is closed.
 	outcome string
@@ -56,7 +58,7 @@ func (d *Daemon) planUpgrade(ctx context.Context, r web.UpgradeRequest) (Upgrade
 
 // follower is an Upgrade that can ask the newest inventory before each node.
 type follower interface {
-	Follow(newest func() *inventory.Tree, always bool)
+	Follow(newest func() source.Generation, always bool)
 }
 
 // planFollowing makes an upgrade and its plan. The files of its generation stay until ctx ends.
@@ -70,9 +72,9 @@ func (d *Daemon) planFollowing(ctx context.Context, r web.UpgradeRequest, automa
 		return nil, upgrade.Plan{}, err
 	}
 	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
-		f.Follow(func() *inventory.Tree {
+		f.Follow(func() source.Generation {
 			_, g := d.current()
-			return g.Tree
+			return g
 		}, automatic)
 	}
 	plan, err := u.Plan(ctx)
@@ -86,7 +88,7 @@ func upgradeDigest(p upgrade.Plan) string {
 	line := func(values ...any) { _, _ = fmt.Fprintf(sum, "%q\n", values) } // a hash never returns an error
 	line(p.Cluster, p.Software, p.Target, p.Stops, p.Continues)
 	for _, n := range p.Nodes {
-		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch)
+		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
 	}
 	for _, f := range p.All() {
 		if f.Blocks != upgrade.ScopeNote {
@@ -119,24 +121,26 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 	case upgradeDigest(plan) != r.Digest:
 		return web.UpgradeInfo{}, refuseChangedUpgrade()
 	}
-	j, err := d.registerUpgrade(l, u, plan, web.Caller(ctx), cancel)
-	if err != nil {
-		return web.UpgradeInfo{}, err
-	}
 	r.Digest = ""
-	requested := &requestedUpgrade{Request: r, By: j.by, Run: j.id, working: true}
-	errSave := d.saveRequested(requested, nil)
-	go func() {
-		defer cancel()
-		result, err := d.executeUpgrade(running, l, j, u, plan)
-		if err = errors.Join(err, errSave); err != nil {
+	requested := &requestedUpgrade{Request: r, By: web.Caller(ctx), working: true}
+	j := d.newUpgradeJob(u, r, plan, requested.By, cancel)
+	var errSave error
+	err = d.startUpgrade(running, l, j, func() {
+		requested.Run = j.id
+		errSave = d.saveRequested(requested, nil)
+	}, func() {
+		err := errors.Join(j.err, errSave)
+		if err != nil {
 			d.opts.Log.Error("an upgrade ended early", "run", j.id, "cluster", j.cluster, "error", err)
 		}
-		d.settleRequested(l, requested, result, err)
+		d.settleRequested(l, requested, j.result, err)
 		d.mu.Lock()
 		requested.working = false
 		d.mu.Unlock()
-	}()
+	})
+	if err != nil {
+		return web.UpgradeInfo{}, err
+	}
 	return j.begun(plan), nil
 }
 
@@ -144,29 +148,16 @@ func refuseChangedUpgrade() error {
 	return &web.Error{Code: web.CodePlanChanged, Message: "the plan is not the confirmed one any more, and nothing was touched", Hint: "look at the plan again"}
 }
 
-// registerUpgrade makes an upgrade the active one of its cluster. It fails if there is another one.
-// After it, executeUpgrade must be called.
-func (d *Daemon) registerUpgrade(l *leading, u Upgrade, plan upgrade.Plan, by string, cancel context.CancelFunc) (*upgradeJob, error) {
-	after, err := d.opts.Store.LastEvent()
-	if err != nil {
-		return nil, err
+func (d *Daemon) newUpgradeJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, by string, cancel context.CancelFunc) *upgradeJob {
+	j := &upgradeJob{
+		job: job{id: u.RunID(), cluster: plan.Cluster, by: by, cancel: cancel}, request: r,
+		run: func(ctx context.Context) (upgrade.Result, error) { return u.Run(ctx, plan) },
 	}
-	j := &upgradeJob{job: job{id: u.RunID(), cluster: plan.Cluster, by: by, after: after, cancel: cancel, ended: make(chan struct{})}}
 	j.past = newPast(j.job, plan, d.opts.Site)
 	for _, stop := range plan.Stops {
 		j.stops = append(j.stops, stop.String())
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if other := d.activeUpgrade(j.cluster); other != nil {
-		return nil, web.BusyWith(other.busy())
-	}
-	if d.leading != l {
-		return nil, refuseLost()
-	}
-	d.upgrades[j.cluster] = j
-	l.jobs.Add(1)
-	return j, nil
+	return j
 }
 
 // activeUpgrade returns the upgrade of a cluster that this process works on, or nil. The caller holds
@@ -178,22 +169,29 @@ func (d *Daemon) activeUpgrade(cluster string) *upgradeJob {
 	return nil
 }
 
-// executeUpgrade executes an upgrade that registerUpgrade has registered.
-func (d *Daemon) executeUpgrade(ctx context.Context, l *leading, j *upgradeJob, u Upgrade, plan upgrade.Plan) (upgrade.Result, error) {
-	defer l.jobs.Done()
-	d.keepPast(j.past)
+// startUpgrade starts an upgrade. It calls begun before a node is touched, and ended when the job has its result.
+func (d *Daemon) startUpgrade(ctx context.Context, l *leading, j *upgradeJob, begun, ended func()) error {
 	var result upgrade.Result
-	err := surviving(func() (err error) {
-		result, err = u.Run(ctx, plan)
-		return err
+	return d.start(l, &j.job, lifetime{
+		occupy: func() *job { return occupy(d.upgrades, j) },
+		record: func() {
+			begun()
+			d.keepPast(j.past)
+		},
+		work: func() (err error) {
+			result, err = j.run(ctx)
+			return err
+		},
+		conclude: func(err error) {
+			d.keepPast(endedUpgrade(j.past, result, err))
+			if err == nil && result.Software != upgrade.SoftwareReboot { // whoever declined an upgrade has carried one out since
+				err = d.opts.Store.SetMarks(map[string]string{declinedMark(j.cluster, result.Software == upgrade.SoftwareConfig): ""})
+			}
+			j.outcome, j.err, j.result = outcomeOf(ctx, err), err, result
+			close(j.ended)
+			ended()
+		},
 	})
-	d.keepPast(endedUpgrade(j.past, result, err))
-	if err == nil && result.Software != upgrade.SoftwareReboot { // whoever declined an upgrade has carried one out since
-		err = d.opts.Store.SetMarks(map[string]string{declinedMark(j.cluster): ""})
-	}
-	j.outcome, j.err, j.result = outcomeOf(ctx, err), err, result
-	close(j.ended)
-	return result, err
 }
 
 // StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended.

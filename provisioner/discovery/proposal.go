@@ -95,13 +95,7 @@ func Propose(seen []Sighting, tree *inventory.Tree, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	d := &decider{tree: tree, options: o}
-	for _, s := range seen {
-		d.proposals = append(d.proposals, Proposal{Sighting: s})
-	}
-	d.compareKnown()
-	d.recogniseNew()
-	chassis := d.collide()
+	d, chassis := recognise(seen, tree, o)
 	named := map[string]string{} // by label, before the machine had a name
 	for i := range d.proposals {
 		p := &d.proposals[i]
@@ -123,6 +117,27 @@ func Propose(seen []Sighting, tree *inventory.Tree, o Options) (Report, error) {
 		return Report{}, err
 	}
 	return Report{Proposals: d.proposals, Chassis: chassis, Changes: changes}, nil
+}
+
+// Join finds the machines behind BMCs among the nodes of a tree, whose files need not exist. A machine
+// that is none of them gets no action. bmc is as in Options.
+func Join(seen []Sighting, tree *inventory.Tree, bmc []Field) []Proposal {
+	d, _ := recognise(seen, tree, Options{BMC: bmc})
+	for i := range d.proposals {
+		d.fields(&d.proposals[i])
+	}
+	return d.proposals
+}
+
+// recognise gives each sighting its node, or a conflict.
+func recognise(seen []Sighting, tree *inventory.Tree, o Options) (*decider, []Chassis) {
+	d := &decider{tree: tree, options: o}
+	for _, s := range seen {
+		d.proposals = append(d.proposals, Proposal{Sighting: s})
+	}
+	d.compareKnown()
+	d.recogniseNew()
+	return d, d.collide()
 }
 
 // decider has the data for the decisions.

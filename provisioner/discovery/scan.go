@@ -145,7 +145,7 @@ func (r *run) ask(ctx context.Context, job Job) Sighting {
 		s.Status, s.Err = NotAsked, ErrStopped
 		return s
 	}
-	if err := r.knock(ctx, job.Endpoint); err != nil {
+	if err := r.knock(ctx, job.Target); err != nil {
 		s.Status, s.Err = Unreachable, fmt.Errorf("connect to BMC %s: %w", job.Endpoint, err)
 		return s
 	}
@@ -163,9 +163,16 @@ func (r *run) ask(ctx context.Context, job Job) Sighting {
 	return s
 }
 
-func (r *run) knock(ctx context.Context, endpoint string) error {
+func (r *run) knock(ctx context.Context, t Target) error {
+	if _, ipmi := cutIPMI(t.Address); ipmi { // UDP has no connection
+		_, err := new(bmc.Pool).Reach(ctx, bmc.Config{Address: t.Address, Timeouts: bmc.Timeouts{Dial: r.ConnectTimeout}})
+		if !errors.Is(err, bmc.ErrUnreachable) {
+			return nil // the log-in tells what else is wrong
+		}
+		return errors.Unwrap(err)
+	}
 	dialer := net.Dialer{Timeout: r.ConnectTimeout}
-	connection, err := dialer.DialContext(ctx, "tcp", endpoint)
+	connection, err := dialer.DialContext(ctx, "tcp", t.Endpoint)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,20 @@ import (
 // maxTargets limits one scan to a /16.
 const maxTargets = 65536
 
+// ipmiPrefix begins an address or a CIDR prefix that is asked by IPMI, at ipmiPort unless it names one.
+const (
+	ipmiPrefix = "ipmi://"
+	ipmiPort   = 623
+)
+
+// cutIPMI returns an address without ipmiPrefix, and whether it had it.
+func cutIPMI(address string) (string, bool) {
+	if len(address) >= len(ipmiPrefix) && strings.EqualFold(address[:len(ipmiPrefix)], ipmiPrefix) {
+		return address[len(ipmiPrefix):], true
+	}
+	return address, false
+}
+
 // Target is a BMC to ask.
 type Target struct {
 	// Address is the value for the inventory: a host, host:port or a URL.
@@ -26,6 +40,7 @@ type Target struct {
 // ParseTargets parses a set of BMCs: CIDR prefixes, hosts, host:port and https:// URLs, separated
 // by commas, or the name of a file with one item on each line. In a file, # begins a comment. port
 // is for addresses without one, and 0 means 443. The targets keep their order without duplicates.
+// With ipmi:// in front, a host or a prefix is asked by IPMI, and 443 means 623.
 // readFile is usually os.ReadFile, and isFile reports whether a file exists.
 func ParseTargets(spec string, port uint16, isFile func(string) bool, readFile func(string) ([]byte, error)) ([]Target, error) {
 	items := strings.Split(spec, ",")
@@ -72,8 +87,9 @@ type targets struct {
 }
 
 func (t *targets) add(item string) error {
-	if strings.Contains(item, "/") && !strings.Contains(item, "://") {
-		return t.addPrefix(item)
+	rest, ipmi := cutIPMI(item)
+	if strings.Contains(strings.TrimRight(rest, "/"), "/") && !strings.Contains(rest, "://") {
+		return t.addPrefix(rest, ipmi)
 	}
 	endpoint, err := Endpoint(item, t.port)
 	if err != nil {
@@ -81,14 +97,16 @@ func (t *targets) add(item string) error {
 	}
 	address := strings.TrimRight(item, "/")
 	if !hasPort(address) && t.port != 443 {
-		address = endpoint
+		if address = endpoint; ipmi {
+			address = ipmiPrefix + endpoint
+		}
 	}
 	return t.append(Target{address, endpoint})
 }
 
 // addPrefix adds every address of the prefix. The first and the last one may be BMCs too, because
 // the prefix need not be a whole network.
-func (t *targets) addPrefix(item string) error {
+func (t *targets) addPrefix(item string, ipmi bool) error {
 	prefix, err := netip.ParsePrefix(item)
 	if err != nil {
 		return fmt.Errorf("%q is neither a CIDR like 10.0.0.0/28 nor a file that exists: correct it", item)
@@ -99,12 +117,14 @@ func (t *targets) addPrefix(item string) error {
 		return fmt.Errorf("%s has %s addresses, at most %d are scanned at once: give a smaller network", prefix, new(big.Int).Lsh(big.NewInt(1), uint(size)), maxTargets)
 	}
 	for a := prefix.Addr(); prefix.Contains(a); a = a.Next() {
-		endpoint := net.JoinHostPort(a.String(), strconv.Itoa(int(t.port)))
 		address := a.String()
-		if t.port != 443 {
-			address = endpoint
+		if ipmi && a.Is6() {
+			address = "[" + address + "]"
 		}
-		if err := t.append(Target{address, endpoint}); err != nil {
+		if ipmi {
+			address = ipmiPrefix + address
+		}
+		if err := t.add(address); err != nil {
 			return err
 		}
 	}
@@ -126,11 +146,14 @@ func (t *targets) append(target Target) error {
 var hostname = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?\.?$`)
 
 // Endpoint returns a BMC's address as a normalised host:port, so that different spellings are
-// equal. port is for an address without one.
+// equal. port is for an address without one. With IPMI, 443 means 623.
 func Endpoint(address string, port uint16) (string, error) {
 	u, err := parse(address)
 	if err != nil {
 		return "", err
+	}
+	if _, ipmi := cutIPMI(address); ipmi && port == 443 {
+		port = ipmiPort
 	}
 	host := u.Hostname()
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -163,7 +186,7 @@ func parse(address string) (*url.URL, error) {
 		return nil, errors.New("a BMC's address cannot be read: write it like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
 	case u.User != nil:
 		return nil, fmt.Errorf("the BMC's address of %s holds a user or a password: give --username, and --password-env or --password-file", u.Hostname())
-	case u.Scheme != "https":
+	case u.Scheme != "https" && u.Scheme+"://" != ipmiPrefix:
 		return nil, fmt.Errorf("the BMC's address of %s does not use HTTPS, so the password would be sent unencrypted: write https://%s", u.Hostname(), u.Host)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
 		return nil, fmt.Errorf("the BMC's address of %s has a path after the host: leave it out", u.Hostname())

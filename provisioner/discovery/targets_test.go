@@ -29,6 +29,9 @@ func TestTargets(t *testing.T) {
 		{"a list in the order given, each once", "bmc-02.example.com, 10.0.0.1:444 ,https://10.0.0.1:444/,BMC-02.example.com.,https://10.0.0.3/", 0, []Target{
 			{"bmc-02.example.com", "bmc-02.example.com:443"}, {"10.0.0.1:444", "10.0.0.1:444"}, {"https://10.0.0.3", "10.0.0.3:443"},
 		}},
+		{"IPMI", "ipmi://10.0.0.8/31,IPMI://bmc-1:6230/,ipmi://fd00::/128", 0, []Target{
+			{"ipmi://10.0.0.8", "10.0.0.8:623"}, {"ipmi://10.0.0.9", "10.0.0.9:623"}, {"IPMI://bmc-1:6230", "bmc-1:6230"}, {"ipmi://[fd00::]", "[fd00::]:623"},
+		}},
 		{"a port for those without", "10.0.0.1,10.0.0.2:443", 8443, []Target{{"10.0.0.1:8443", "10.0.0.1:8443"}, {"10.0.0.2:443", "10.0.0.2:443"}}},
 	} {
 		got, err := ParseTargets(tc.spec, tc.port, noFile, nil)

@@ -113,13 +113,18 @@ func comment(text string) string {
 	}, text)
 }
 
-// Check loads the inventory with the changes, and returns the errors that they would add.
-func Check(dir string, changes []Change) (inventory.Findings, error) {
+// Load loads the inventory as it would be with the changes.
+func Load(dir string, changes []Change) (*inventory.Tree, inventory.Findings, error) {
 	changed := make(map[string][]byte, len(changes))
 	for _, c := range changes {
 		changed[c.File] = c.After
 	}
-	_, findings, err := loadChanged(dir, changed, func(string) bool { return true })
+	return loadChanged(dir, changed, func(string) bool { return true })
+}
+
+// Check loads the inventory with the changes, and returns the errors that they would add.
+func Check(dir string, changes []Change) (inventory.Findings, error) {
+	_, findings, err := Load(dir, changes)
 	if err != nil {
 		return nil, err
 	}

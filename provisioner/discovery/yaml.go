@@ -28,9 +28,12 @@ var anchors = []string{"serial", "boardSerial", "uuid", "mac", "macs"}
 // lists are the keys whose values are lists.
 var lists = []string{"macs", "bmc.passwordCommand", "bond.members", "configPatches"}
 
+// flags are the keys whose values are true or false.
+var flags = []string{"bmc.insecure", "install", "secureBoot"}
+
 // isList and isFlag report whether the value is not a text.
 func (f Field) isList() bool { return slices.Contains(lists, f.Name) && len(f.Values) > 0 }
-func (f Field) isFlag() bool { return f.Name == "bmc.insecure" }
+func (f Field) isFlag() bool { return slices.Contains(flags, f.Name) }
 
 // addFields adds missing fields to a file. Every other byte stays as it is. Writing the parsed
 // content would lose alignment, quotes and blank lines. The result is parsed again, and must

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
-	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	"golang.org/x/sys/unix"
 )
 
@@ -114,8 +113,7 @@ func tidy(words []string) []string {
 // discover broadcasts two questions, one as an ordinary machine and one as PXE firmware, and
 // collects the offers.
 func (h *host) discover(ctx context.Context, link *net.Interface) ([]offer, error) {
-	// This is not a UDP socket, because this host's own DHCP client may use port 68.
-	conn, err := nclient4.NewRawUDPConn(link.Name, nclient4.ClientPort)
+	conn, err := clientSocket(link.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +132,7 @@ func (h *host) discover(ctx context.Context, link *net.Interface) ([]offer, erro
 			return nil, err
 		}
 		questions[question.TransactionID] = true
-		if _, err := conn.WriteTo(question.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: nclient4.ServerPort}); err != nil {
+		if _, err := conn.WriteTo(question.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: dhcpv4.ServerPort}); err != nil {
 			return nil, err
 		}
 	}

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -96,6 +97,8 @@ type Options struct {
 	Client *http.Client
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
+	// Log receives a debug line at the end of each check. nil discards them.
+	Log *slog.Logger
 }
 
 // host has the options and the results of checks that others need.
@@ -133,7 +136,10 @@ func Run(ctx context.Context, o Options) []Finding {
 	found := make([][]Finding, len(checks)+1)
 	var all sync.WaitGroup
 	for i, c := range checks {
-		all.Go(func() { found[i] = named(c.name, c.run(ctx, h)) })
+		all.Go(func() {
+			found[i] = named(c.name, c.run(ctx, h))
+			h.Log.DebugContext(ctx, "a check has ended", "check", c.name, "result", Worst(found[i]))
+		})
 	}
 	all.Wait()
 	found[len(checks)] = named("clock", checkClock(h))
@@ -152,6 +158,9 @@ func newHost(o Options) *host {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
 	}
 	return &host{Options: o, proc: "/proc"}
 }

@@ -21,6 +21,17 @@ type BMC struct {
 	Node string
 	// Config is the configuration that a run would use. The account is not used.
 	Config bmc.Config
+
+	// Address is used if Config has none, together with the fields below.
+	//
+	// Deprecated: Set Config.Address.
+	Address string
+	// Deprecated: Set the fields of Config with these names.
+	Insecure, LegacyTLS bool
+	// Deprecated: Set Config.CAFile.
+	CAFile string
+	// Deprecated: Set Config.Fingerprint to these bytes in hex.
+	Fingerprint []byte
 }
 
 // bmcParallel limits the connections at the same time. Each BMC gets one (I10).
@@ -31,7 +42,7 @@ func checkBMCs(ctx context.Context, h *host) []Finding {
 	var bad []Finding
 	var group errgroup.Group
 	group.SetLimit(bmcParallel)
-	targets := once(h.BMCs)
+	targets := once(withConfigs(h.BMCs))
 	for _, b := range targets {
 		group.Go(func() error {
 			if f, good := h.reach(ctx, b); !good {
@@ -82,7 +93,8 @@ func once(all []BMC) []BMC {
 // which needs no account. good is false if a run could not use this BMC.
 func (h *host) reach(ctx context.Context, b BMC) (f Finding, good bool) {
 	subject := b.Node + " " + b.Config.Address
-	b.Config.Timeouts = bmc.Timeouts{Dial: h.ConnectTime, Operation: 2 * h.ConnectTime} // the request has the shorter limit, because its error says more
+	limit := max(h.ConnectTime, b.Config.Timeouts.Dial)                 // bmc.timeout may raise it
+	b.Config.Timeouts = bmc.Timeouts{Dial: limit, Operation: 2 * limit} // the request has the shorter limit, because its error says more
 	asked := h.Now()
 	clock, err := h.Pool.Reach(ctx, b.Config)
 	if err != nil {

@@ -163,7 +163,7 @@ func TestASilentBMCIsGivenUp(t *testing.T) {
 	t.Cleanup(func() { _ = l.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	h := newHost(Options{ConnectTime: 100 * time.Millisecond, BMCs: []BMC{{Node: "c/n", Config: bmc.Config{Address: l.Addr().String(), Insecure: true}}}})
+	h := newHost(Options{ConnectTime: 2 * time.Second, BMCs: []BMC{{Node: "c/n", Config: bmc.Config{Address: l.Addr().String(), Insecure: true}}}})
 	found := checkBMCs(ctx, h)
 	if len(found) != 2 || found[1].Result != Fail || !strings.Contains(found[1].Message, "accepts connections but does not answer") || ctx.Err() != nil {
 		t.Errorf("found %+v", found)

@@ -3,10 +3,14 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -26,7 +30,8 @@ type Admin interface {
 // member is a node of a running cluster.
 type member struct {
 	inventory.Node
-	role string // controlplane, worker, or "" without a machine config
+	role   string // controlplane, worker, or "" without a machine config
+	config machineconfig.Config
 	// machine is nil until the cluster was observed.
 	machine *observation.Machine
 }
@@ -83,24 +88,12 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 	running := &Cluster{Name: name}
 	accesses := host.NewAccesses(source)
 	var access *talos.Access
-	for _, n := range nodes {
-		config, ok, err := source.Read(n)
-		if err != nil {
-			return nil, err
-		}
-		node := member{Node: n}
-		switch {
-		case ok && config.ControlPlane():
-			node.role = roleControlPlane
-		case ok:
-			node.role = roleWorker
-		}
-		running.nodes = append(running.nodes, node)
-		if access == nil {
-			if access, err = accesses.Of(n); err != nil {
-				return nil, err
-			}
-		}
+	configs, err := running.readConfigs(nodes, source)
+	for i := 0; i < len(nodes) && access == nil && err == nil; i++ {
+		access, err = accesses.Of(nodes[i])
+	}
+	if err != nil {
+		return nil, err
 	}
 	if access == nil {
 		return nil, fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
@@ -109,9 +102,37 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 	running.admin = admin
 	running.observer = &observation.Observer{
 		Fleet: observation.NewFleet(nodes), Known: machines.Told(nil, nil), Probe: talos.Prober{}.Probe,
-		Admin: func(inventory.Node) observation.Admin { return admin }, Config: observation.Configs(source),
+		Admin: func(inventory.Node) observation.Admin { return admin }, Config: configs,
 	}
 	return running, nil
+}
+
+// readConfigs makes the members, on all processors. It returns an Observer.Config.
+func (r *Cluster) readConfigs(nodes []inventory.Node, source machineconfig.Source) (func(inventory.Node) (machineconfig.Config, bool), error) {
+	r.nodes = make([]member, len(nodes))
+	failures := make([]error, len(nodes))
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for i, n := range nodes {
+		group.Go(func() error {
+			config, ok, err := source.Read(n)
+			r.nodes[i], failures[i] = member{Node: n, config: config}, err
+			if ok && config.ControlPlane() {
+				r.nodes[i].role = roleControlPlane
+			} else if ok {
+				r.nodes[i].role = roleWorker
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the error of the first node is returned, and not the quickest one
+	byID := make(map[string]member, len(nodes))
+	for _, m := range r.nodes {
+		byID[m.ID()] = m
+	}
+	return func(n inventory.Node) (machineconfig.Config, bool) {
+		return byID[n.ID()].config, byID[n.ID()].role != ""
+	}, cmp.Or(failures...)
 }
 
 // addresses returns the IP addresses of the control plane nodes, or of the other nodes.

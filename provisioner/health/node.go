@@ -21,6 +21,8 @@ type Node struct {
 	Ready           bool     `json:"ready"`
 	Kubernetes      string   `json:"kubernetes,omitempty"` // Ready, NotReady, or "" if Kubernetes does not know the node
 	Problems        []string `json:"problems,omitempty"`   // what is unhealthy, or differs from the inventory
+	// Config is how its machine config differs. It is missing if the inventory has none.
+	Config *ConfigDiff `json:"config,omitempty"`
 }
 
 // compareMachine notes what was observed of a node.

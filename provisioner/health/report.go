@@ -63,8 +63,9 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 func (r *Cluster) Inspect(ctx context.Context) []Node {
 	err := r.observe(ctx)
 	results := make([]Node, 0, len(r.nodes))
-	for _, n := range r.nodes {
-		h := Node{Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
+	diffs := r.diffs(ctx, func() {})
+	for i, n := range r.nodes {
+		h := Node{Config: diffs[i], Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
 		switch {
 		case err != nil:
 			h.add("not asked: %v", err)
@@ -72,6 +73,9 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 			h.add("not asked: the inventory has no ip, and its cluster does not list it")
 		default:
 			h.compareMachine(n)
+		}
+		if h.Config != nil && len(h.Config.Keys) > 0 {
+			h.add("%s", h.Config)
 		}
 		results = append(results, h)
 	}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/talos-provision/provision/inventory"
@@ -30,20 +31,26 @@ func NewAccesses(source machineconfig.Source) *Accesses {
 	return &Accesses{source: source, known: map[accessKey]*talos.Access{}}
 }
 
-// Of returns the talosconfig of a node's cluster, or nil if the inventory names none.
+// Of returns the access to a node's cluster, or nil if the inventory names no talosconfig and no secrets bundle.
 func (a *Accesses) Of(n inventory.Node) (*talos.Access, error) {
-	path, ok, err := a.source.Talosconfig(n)
-	if err != nil || !ok {
+	field, written := "talosconfig", n.Talosconfig
+	if written == "" {
+		field, written = "secretsBundle", n.SecretsBundle
+	}
+	if written == "" {
+		return nil, nil
+	}
+	from, err := a.source.Locate(n, inventory.Reference{Field: field, Written: written, Origin: n.Origin(field)})
+	if err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	key := accessKey{path, n.Cluster, n.MachineConfig != ""}
+	key := accessKey{fmt.Sprintf("%q %q", from.Path, from.Command), n.Cluster, n.MachineConfig != "" || n.GeneratesConfig()}
 	if access, known := a.known[key]; known {
 		return access, nil
 	}
-	config, _, _ := a.source.Read(n) // whoever needs the config reports its error
-	access, err := talos.LoadAccess(path, config.Authority())
+	access, err := a.source.Access(n)
 	if err != nil {
 		return nil, err
 	}

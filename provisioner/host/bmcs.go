@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"time"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
@@ -32,8 +33,12 @@ func (h *Host) dial(ctx context.Context, n inventory.Node) (provisioner.BMC, err
 
 // BMC describes a BMC as the inventory does, without the password.
 func BMC(b inventory.BMC) bmc.Config {
-	return bmc.Config{
+	c := bmc.Config{
 		Address: b.Address, Username: b.Username, Insecure: b.Insecure, CAFile: b.CAFile, Fingerprint: b.Fingerprint,
 		LegacyTLS: b.LegacyTLS, System: b.System, BootMode: b.BootMode, Boot: bmc.BootKind(b.Boot),
 	}
+	if slow, err := time.ParseDuration(b.Timeout); err == nil { // the inventory has checked it
+		c.Timeouts = c.Timeouts.Allowing(slow)
+	}
+	return c
 }

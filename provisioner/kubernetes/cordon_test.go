@@ -19,6 +19,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 var nodeScenarios = []scenario{
@@ -30,6 +31,21 @@ var nodeScenarios = []scenario{
 		version, err := l.cluster.ServerVersion(t.Context())
 		if err != nil || version != want.GitVersion {
 			t.Errorf("the version is %q (%v)", version, err)
+		}
+	}},
+	{"is cordoned, drained and uncordoned by an Upgrader", func(t *testing.T, l lab) {
+		u, node := kubernetes.Upgrader{Cluster: l.cluster}, l.node(t, "by-upgrader")
+		cordoned := func() bool {
+			nodes, err := u.Nodes(t.Context())
+			must(t, err)
+			return slices.ContainsFunc(nodes, func(n upgrade.KubernetesNode) bool { return n.Name == node && n.Unschedulable && n.Ours })
+		}
+		if ours, err := u.Cordon(t.Context(), node, "run-1", "an upgrade"); err != nil || !ours || !cordoned() {
+			t.Errorf("the cordon is ours: %t, %v", ours, err)
+		}
+		must(t, u.Drain(t.Context(), node, patience, nil))
+		if must(t, u.Uncordon(t.Context(), node)); cordoned() {
+			t.Error("the node is still cordoned")
 		}
 	}},
 	// siderolabs/talos#10760

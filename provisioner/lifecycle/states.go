@@ -4,7 +4,7 @@ package lifecycle
 
 import "slices"
 
-// State is how far a node is in an installation or an upgrade. docs/architecture.md has a diagram.
+// State is how far a node is in an installation or an upgrade. docs/reference/moves.md has a diagram.
 type State string
 
 // The states of an installation, in their order. A run has ended for a node when the node has reached

@@ -2,8 +2,11 @@ package machineconfig
 
 import (
 	"bytes"
-	"path/filepath"
+	"cmp"
+	"encoding/hex"
+	"net"
 	"slices"
+	"strings"
 	"unique"
 
 	"github.com/talos-provision/provision/inventory"
@@ -22,28 +25,33 @@ func networkOf(n inventory.Node) (inventory.Network, error) {
 
 // inputs are what a config was made from.
 type inputs struct {
-	folder string
+	source Source
 	node   inventory.Node
 	// files are interned, because all nodes of a cluster have the same.
 	files     map[string]unique.Handle[string]
-	templates bool // one of the files is a template
+	templates bool // the config is generated, or one of the files is a template
 	complete  bool // no more files are read from the disk
 }
 
-// readFile reads a file, and keeps its content. The receiver may be nil.
-func (in *inputs) readFile(file string) ([]byte, error) {
+// read returns the content with a name, and keeps it. The receiver may be nil.
+func (in *inputs) read(name string, get func() ([]byte, error)) ([]byte, error) {
 	if in == nil {
-		return readFile(file)
+		return get()
 	}
-	if kept, there := in.files[file]; there {
+	if kept, there := in.files[name]; there {
 		return []byte(kept.Value()), nil
 	}
-	data, err := readFile(file)
+	data, err := get()
 	if err == nil && !in.complete {
-		in.files[file] = unique.Make(string(data))
-		in.templates = in.templates || filepath.Ext(file) == ".tmpl"
+		in.files[name] = unique.Make(string(data))
 	}
 	return data, err
+}
+
+func (in *inputs) noteTemplate() {
+	if in != nil && !in.complete {
+		in.templates = true
+	}
 }
 
 // readKeeping is read. If the config may depend on the card that boots, it keeps its inputs.
@@ -51,7 +59,7 @@ func (s Source) readKeeping(n inventory.Node) (Config, []part, error) {
 	if w, _ := n.Network(); !w.NeedsBootCard() {
 		return s.read(n)
 	}
-	s.inputs = &inputs{folder: s.Inventory, node: n, files: map[string]unique.Handle[string]{}}
+	s.inputs = &inputs{source: s, node: n, templates: n.GeneratesConfig() && n.NetworkFrom != inventory.NetworkFromPatches, files: map[string]unique.Handle[string]{}}
 	c, parts, err := s.read(n)
 	if s.inputs.complete = true; err == nil && s.inputs.templates {
 		c.text.inputs = s.inputs
@@ -59,14 +67,16 @@ func (s Source) readKeeping(n inventory.Node) (Config, []part, error) {
 	return c, parts, err
 }
 
-// BootedFrom returns a config of Render as it is for a machine that booted from the card with this
-// MAC. It uses the files as Render read them, so a later edit does not reach a run that has begun.
+// BootedFrom returns a config as it is for a machine that booted from the card with this
+// MAC. It uses the files as they were read, so a later edit does not reach a run that has begun.
 func (c Config) BootedFrom(mac string) (Config, error) {
 	in := c.of().inputs
 	if in == nil || mac == "" || len(in.node.MACs) > 0 && identity.NormalizeMAC(in.node.MACs[0]) == mac {
 		return c, nil
 	}
-	c, _, err := Source{Inventory: in.folder, inputs: in}.read(in.node.BootedFrom(mac))
+	s := in.source
+	s.inputs = in
+	c, _, err := s.read(in.node.BootedFrom(mac))
 	return c, err
 }
 
@@ -85,4 +95,32 @@ func forTemplate(n inventory.Node, template []byte) inventory.Node {
 		n.Interface, n.MACs = "", append([]string{w.Card.MAC()}, others...)
 	}
 	return n
+}
+
+// ForCard is BootedFrom for a node that has booted long ago. mac may be empty. If the config then depends
+// on a card that is not known, it returns an error, because a guess would take the node off its network.
+func (c Config) ForCard(n inventory.Node, mac string) (Config, error) {
+	if mac != "" || len(n.MACs) == 1 {
+		return c.BootedFrom(mac)
+	}
+	other, err := c.BootedFrom("02:00:00:00:00:01")
+	if err == nil && other.Digest() != c.Digest() {
+		err = problem(n, "ip", inventory.RuleConfigLink, "set interface to the name or the MAC of that card", "it is not known which card of %s has its address", n.ID())
+	}
+	return c, err
+}
+
+// CardMAC returns the MAC by which a config names the card below its addresses, or "".
+func (c Config) CardMAC() string {
+	l := &c.of().facts.links
+	for _, ref := range l.below(slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return len(one.addresses) == 0 })) {
+		named, isAlternative := strings.CutPrefix(ref.name, "enx")
+		if !isAlternative {
+			named = cmp.Or(scalar(ref.selector, "permanentAddr"), scalar(ref.selector, "hardwareAddr"))
+		}
+		if mac, err := hex.DecodeString(strings.ReplaceAll(named, ":", "")); err == nil && len(mac) == 6 {
+			return net.HardwareAddr(mac).String()
+		}
+	}
+	return ""
 }

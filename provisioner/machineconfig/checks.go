@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Check compares a config with its node, as far as this is possible without the machine. The
@@ -22,6 +23,7 @@ func (c Config) Check(n inventory.Node) inventory.Findings {
 var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
+	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
 }
 
 type checker struct {
@@ -92,7 +94,10 @@ func (k *checker) installDisk() {
 // image checks that the installed image is the one of the inventory. The check after the
 // installation expects this too.
 func (k *checker) image() {
-	const hint = "correct machine.install.image, or talosVersion and schematicID"
+	hint := "correct machine.install.image, or talosVersion and schematicID"
+	if k.hasKind(unattendedKind) {
+		hint = "correct installer.image of " + unattendedKind + ", or talosVersion and schematicID"
+	}
 	i := k.Install()
 	wanted := InstallerImage(k.node.TalosVersion, k.node.SchematicID, k.node.SecureBoot)
 	switch {
@@ -151,13 +156,19 @@ func (k *checker) imageSchematic(image installerImage, wanted, hint string) {
 
 // kubernetes checks the version early. The node would only refuse it after the installation.
 func (k *checker) kubernetes() {
-	kube, ok := parseVersion(k.KubernetesVersion())
+	written := k.KubernetesVersion()
+	if wanted := strings.TrimPrefix(k.node.KubernetesVersion, "v"); wanted != "" && written != "" && talos.ImageVersion(":"+written) != wanted {
+		k.warn(inventory.RuleConfigKube, "correct the tags of its images, or generate the config from secretsBundle",
+			"has Kubernetes %s, and kubernetesVersion is %s (%s), which an installation takes instead", written, k.node.KubernetesVersion, k.node.Origin("kubernetesVersion"))
+		written = wanted
+	}
+	kube, ok := parseVersion(written)
 	row, err := rowOf(k.node.TalosVersion)
 	if !ok || err != nil {
 		return
 	}
 	if why := row.refuses(kube); why != "" {
-		k.fail(inventory.RuleConfigKube, "correct the tag of machine.kubelet.image and of the control plane's images, or talosVersion", "has Kubernetes %s: %s", k.KubernetesVersion(), why)
+		k.fail(inventory.RuleConfigKube, "correct the tag of machine.kubelet.image and of the control plane's images, or talosVersion", "has Kubernetes %s: %s", written, why)
 	}
 }
 

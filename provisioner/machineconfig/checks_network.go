@@ -35,7 +35,14 @@ func (k *checker) network() {
 // reservation there.
 func (k *checker) address(w inventory.Network, l *links) {
 	switch {
-	case !w.Address.IsValid() || l.dhcp:
+	case k.node.GeneratesConfig() && l.count(w.Address.Addr()) > 1:
+		k.fail(inventory.RuleConfigLink, "remove it from the patch, or write networkFrom: patches into the inventory", "has its ip %s twice: from the inventory and from a patch", k.node.IP)
+	case l.addressless() && !strings.Contains(k.node.IP, ":") && !k.imageHas("ip="): // a router may give an address of IPv6
+		k.warn(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the card", "has a document for a link, which ends the default DHCP, and gives no card an address: the installed node would have none")
+	case !w.Address.IsValid() || l.leases > 0:
+	case k.node.NetworkFrom == inventory.NetworkFromPatches && len(k.Addresses()) == 0: // its patches leave it to DHCP
+	case len(l.with(w.Address.Addr())) == 0 && l.documented:
+		k.warn(inventory.RuleConfigAddress, "add it to the addresses of a link, or add a DHCPv4Config", "gives its ip %s (%s) to no interface, and its documents for links end the default DHCP: the installed node would not have this address", k.node.IP, k.node.Origin("ip"))
 	case len(l.with(w.Address.Addr())) == 0:
 		k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "gives its ip %s (%s) to no interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
 	case !l.routed && k.node.Install:
@@ -49,7 +56,7 @@ var bondName = regexp.MustCompile(`^bond\d+(\.\d+)?$`)
 
 // bonds reports a bond that the installed node would not have.
 func (k *checker) bonds(w inventory.Network, l *links) {
-	if k.imageHasBond() {
+	if k.imageHas("bond=") {
 		return
 	}
 	const hint = "define the bond in the config, or describe it with the key bond and " + useNodePatch
@@ -68,14 +75,15 @@ func (k *checker) bonds(w inventory.Network, l *links) {
 	}
 }
 
-// imageHasBond reports whether the installed system may get a bond from elsewhere than its config.
-func (k *checker) imageHasBond() bool {
+// imageHas reports whether the installed system may get a part of its network from elsewhere than its
+// config: from META, or from a kernel argument with this beginning.
+func (k *checker) imageHas(argument string) bool {
 	var image schematic.Customization
 	if k.node.Schematic != nil {
 		image = k.node.Schematic.Customization
 	}
 	return slices.ContainsFunc(image.Meta, func(m schematic.Meta) bool { return m.Key == meta.MetalNetworkPlatformConfig }) ||
-		slices.ContainsFunc(slices.Concat(k.Install().ExtraArgs, image.ExtraKernelArgs), func(arg string) bool { return strings.HasPrefix(arg, "bond=") })
+		slices.ContainsFunc(slices.Concat(k.Install().ExtraArgs, image.ExtraKernelArgs), func(arg string) bool { return strings.HasPrefix(arg, argument) })
 }
 
 func (k *checker) vip(w inventory.Network, l *links) {

@@ -33,7 +33,7 @@ var checkCases = map[string]struct {
 	"sound, older name":             {config: rack(disk + "image: 'factory.talos.dev/installer/" + vanilla + ":v1.13.9'")},
 	"sound, the release's":          {config: rack(disk + "image: 'ghcr.io/siderolabs/installer:v1.13.9'")},
 	"sound, no image":               {config: rack(disk + "wipe: false")},
-	"sound, arguments":              {config: rack(disk + "extraKernelArgs: [a=b], grubUseUKICmdline: true, image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.9.5'"), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigKube, want: "Talos 1.9 runs Kubernetes 1.27 to 1.32"},
+	"sound, arguments":              {config: rack(disk + "extraKernelArgs: [a=b], image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.9.5'"), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigKube, want: "Talos 1.9 runs Kubernetes 1.27 to 1.32"},
 	"sound, its address":            {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.0.0.2/24}]\n", node: "ip: 10.0.0.2\nnetmask: 24\n"},
 	"no machine.type":               {config: whole("install: {" + disk + metalImage + "}"), rule: inventory.RuleConfigType, want: "stay in maintenance mode"},
 	"a document alone":              {config: "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: node-01\n---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\ninstaller: {image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.14.0'}\nprovisioning: {diskSelector: {match: 'true'}}\n", node: "talosVersion: v1.14.0\n", rule: inventory.RuleConfigType, want: "no machine.type"},
@@ -58,7 +58,7 @@ var checkCases = map[string]struct {
 	"image without a schematic":     {config: rack(disk + "image: 'registry.local/metal-installer:v1.13.9'"), rule: inventory.RuleConfigImage, severity: inventory.Warning, want: "whose name does not contain the schematic"},
 	"kubernetes":                    {config: strings.Replace(rack(disk+metalImage), "v1.36.3", "v1.37.0", 1), rule: inventory.RuleConfigKube, want: "has Kubernetes 1.37.0: Talos 1.13 runs Kubernetes 1.31 to 1.36"},
 	"extraKernelArgs, grubUseUKI":   {config: rack(disk + "extraKernelArgs: [a=b], grubUseUKICmdline: true, " + metalImage), rule: inventory.RuleConfigArgs, want: "which Talos v1.13.9 refuses"}, // devantler-tech/platform#2099
-	"the same, before 1.12":         {config: strings.NewReplacer("v1.13.9", "v1.11.6", "1.36.3", "1.34.1").Replace(rack(disk + "extraKernelArgs: [a=b], grubUseUKICmdline: true, " + metalImage)), node: "talosVersion: v1.11.6\n", rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "ignores"},
+	"extraKernelArgs, before 1.12":  {config: strings.NewReplacer("v1.13.9", "v1.11.6", "1.36.3", "1.34.1").Replace(rack(disk + "extraKernelArgs: [a=b], " + metalImage)), node: "talosVersion: v1.11.6\n", rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "ignores"},
 	"extraKernelArgs":               {config: rack(disk + "extraKernelArgs: [a=b], " + metalImage), rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "ignores on a machine with UEFI"},
 	"variable in the path":          {config: strings.Replace(strings.Replace(rack(disk+"extraKernelArgs: ['talos.config=https://c/${uuid}'], "+metalImage), "v1.13.9", "v1.9.5", 1), "1.36.3", "1.32.3", 1), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigArgs, want: "variable in the path"}, // siderolabs/talos#10225
 	"variable in the query":         {config: strings.Replace(strings.Replace(rack(disk+"extraKernelArgs: ['talos.config=https://c/?u=${uuid}'], "+metalImage), "v1.13.9", "v1.9.5", 1), "1.36.3", "1.32.3", 1), node: "talosVersion: v1.9.5\n"},
@@ -114,7 +114,10 @@ func TestChecksFindWhatIsWrongAndOnlyThat(t *testing.T) {
 // Every rule about machine configs needs a case.
 func TestEveryRuleAboutConfigsHasACase(t *testing.T) {
 	t.Parallel()
-	found := map[inventory.Rule]bool{inventory.RuleConfigPKI: true, inventory.RuleConfigClient: true} // they have their own tests
+	found := map[inventory.Rule]bool{ // they have their own tests
+		inventory.RuleConfigPKI: true, inventory.RuleConfigClient: true, inventory.RuleConfigUnfilled: true, inventory.RuleConfigCreate: true,
+		inventory.RuleConfigFirewall: true, inventory.RuleConfigTPM: true, inventory.RuleConfigExempt: true, inventory.RuleConfigInputs: true, inventory.RuleConfigUnchecked: true,
+	}
 	for _, tc := range checkCases {
 		found[tc.rule] = true
 	}

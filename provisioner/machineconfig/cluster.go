@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +40,8 @@ type Cluster struct {
 	Endpoints, Nodes []string
 	// Secrets is the file of an existing secrets bundle. "" means new secrets.
 	Secrets string
+	// Loaded are used in place of that file, if they are set.
+	Loaded *Secrets `json:"-"`
 }
 
 // clusterName matches a DNS label, because the name becomes part of names in Kubernetes and in
@@ -184,7 +185,7 @@ func checkEndpoint(endpoint string) error {
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 		return errors.New("the endpoint must be the URL of the cluster's Kubernetes API, like https://10.20.0.10:6443 or https://k8s.example.com:6443")
 	}
-	if addr, err := netip.ParseAddr(u.Hostname()); err == nil && (addr.IsLoopback() || addr.IsUnspecified()) {
+	if addr, err := netip.ParseAddr(u.Hostname()); err == nil && (addr.String() == "127.0.0.1" || addr == netip.IPv6Loopback() || addr.IsUnspecified()) {
 		return fmt.Errorf("the endpoint %s is each node's own loopback: give the address of a control plane node, of a virtual IP or of a load balancer", endpoint)
 	}
 	return nil
@@ -193,6 +194,9 @@ func checkEndpoint(endpoint string) error {
 // secrets reads the secrets bundle, or makes a new one. Its errors contain nothing from the bundle
 // (I9).
 func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bundle, fresh bool, err error) {
+	if c.Loaded != nil {
+		return c.Loaded.bundle, false, nil
+	}
 	if c.Secrets == "" {
 		bundle, err = secrets.NewBundle(secrets.NewFixedClock(time.Now()), contract)
 		if err != nil {
@@ -200,20 +204,15 @@ func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bund
 		}
 		return bundle, true, nil
 	}
-	data, err := os.ReadFile(c.Secrets)
+	loaded, err := ReadSecrets(c.Secrets)
 	if err != nil {
 		return nil, false, fmt.Errorf("read the secrets of %s: %w", c.Name, err)
 	}
-	if err := refuseEncrypted(c.Secrets, data); err != nil {
-		return nil, false, fmt.Errorf("read the secrets of %s: %w; %s", c.Name, err, hintOf(err))
-	}
-	bundle, err = secrets.LoadBundle(c.Secrets)
-	if err == nil {
-		err = bundle.Validate(contract)
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("read the secrets of %s: %s is no whole secrets bundle as talosctl gen secrets writes it: give another file, or none to make new secrets", c.Name, c.Secrets)
-	}
-	bundle.Clock = secrets.NewFixedClock(time.Now()) // for the certificates that are made now
-	return bundle, false, nil
+	return loaded.bundle, false, nil
+}
+
+// ContractOf returns the version contract of a new cluster with a version of Talos.
+func ContractOf(talosVersion string) string {
+	v, _ := parseVersion(talosVersion) // Generate reports a wrong one
+	return fmt.Sprintf("v%d.%d", v[0], v[1])
 }

@@ -8,6 +8,7 @@ package machineconfig
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 )
 
 // Config is the machine config of a node, ready to be applied. The zero value is an empty config.
@@ -24,6 +25,8 @@ type text struct {
 	digest string
 	facts  facts
 	inputs *inputs // nil unless the config may depend on the card that boots
+	// protected are the texts that were decrypted or printed by a command.
+	protected [][]byte
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid
@@ -65,6 +68,19 @@ func (c Config) Install() Install { return c.of().facts.install }
 // Kinds are the kinds of the config's documents in their order. The document with machine and
 // cluster is "v1alpha1".
 func (c Config) Kinds() []string { return c.of().facts.kinds }
+
+func (c Config) hasKind(kind string) bool { return slices.Contains(c.Kinds(), kind) }
+
+// madeOf returns a copy that knows its protected parts. The original may be shared.
+func (c Config) madeOf(parts []part) Config {
+	own := *c.of()
+	for _, p := range parts {
+		if p.protected {
+			own.protected = append(own.protected, p.data)
+		}
+	}
+	return Config{&own}
+}
 
 // of also works for the zero value.
 func (c Config) of() *text {

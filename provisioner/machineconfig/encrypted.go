@@ -60,7 +60,7 @@ func (e encryption) mayBeIn(data []byte) bool {
 }
 
 func (e encryption) refuses(what string) error {
-	return hinted{errors.New(what + " encrypted with " + e.tool), "decrypt it (" + e.undo + ") to a file that only you can read, and name that one"}
+	return hinted{errors.New(what + " encrypted with " + e.tool), "decrypt it (" + e.undo + "), name a command that prints it with exec:, or encrypt the whole file with sops"}
 }
 
 // refuseValues looks for the first encrypted value below a node. before is the number of lines

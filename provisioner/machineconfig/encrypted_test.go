@@ -15,9 +15,7 @@ var encryptedFiles = map[string]struct{ text, want string }{
 	"sops, keys only":        {"machine:\n  ca:\n    crt: " + authority + "\n    key: " + sopsValue + "\n", ":4: machine.ca.key is encrypted with sops"},
 	"sops, in a list":        {"machine:\n  acceptedCAs:\n  - crt: \"" + sopsValue + "\"\n", ":3: machine.acceptedCAs.crt is encrypted with sops"},
 	"sops, second document":  {"machine: {type: worker}\n---\nkind: RegistryAuthConfig\npassword: " + sopsValue + "\n", ":4: password is encrypted with sops"},
-	"sops, whole":            {"machine:\n    type: " + sopsValue + "\nsops:\n    mac: " + sopsValue + "\n", ":2: machine.type is encrypted with sops"},
 	"sops, its key alone":    {"machine: {type: worker}\nsops:\n    version: 3.9.0\n", ":2: it is encrypted with sops"},
-	"sops, binary":           {"{\n\t\"data\": \"" + sopsValue + "\",\n\t\"sops\": {\"version\": \"3.9.0\"}\n}\n", ":2: data is encrypted with sops"},
 	"age, armoured":          {"-----BEGIN AGE ENCRYPTED FILE-----\nhunter2\n-----END AGE ENCRYPTED FILE-----\n", " is encrypted with age"},
 	"age, binary":            {"age-encryption.org/v1\n-> X25519 hunter2\n--- \x00\xff\x01", " is encrypted with age"},
 	"age, a value":           {"machine:\n  token: |\n    -----BEGIN AGE ENCRYPTED FILE-----\n    hunter2\n", ":2: machine.token is encrypted with age"},
@@ -52,7 +50,7 @@ func TestEncryptedFilesAreRefusedByFileLineAndTool(t *testing.T) {
 					t.Fatalf("findings:\n%s", found)
 				}
 				contains(t, found[0].Message, "/f.yaml"+tc.want)
-				contains(t, found[0].Hint, "decrypt it")
+				contains(t, found[0].Hint, "exec:")
 				if field != "talosconfig" {
 					contains(t, s.refused(t), "/f.yaml"+tc.want)
 				}

@@ -11,12 +11,16 @@ type facts struct {
 	kinds       []string
 	machineType string
 	hostname    string
+	clusterName string
+	endpoint    string
 	kubernetes  string
 	machineCA   string // certificate as PEM in base64
 	install     Install
 	subnets     subnets
 	links       links
 	plugin      plugin
+	late        late
+	newKeys     []newKey
 }
 
 // Install is what a config says about the installation.
@@ -25,6 +29,7 @@ type Install struct {
 	Selector     map[string]string // machine.install.diskSelector by key: size, model, …; it has priority over Disk
 	Match        string            // CEL expression of UnattendedInstallConfig (Talos 1.14)
 	Image        string            // container image of the installer; "" leaves it to Talos
+	Wipe         bool              // the disk is wiped first
 	ExtraArgs    []string          // machine.install.extraKernelArgs
 	UKICmdline   bool              // machine.install.grubUseUKICmdline
 	Given        bool              // there is machine.install or an UnattendedInstallConfig
@@ -32,14 +37,17 @@ type Install struct {
 	bothForms    bool
 }
 
+const unattendedKind = "UnattendedInstallConfig"
+
 // readers read values from each kind of document. New versions of Talos move parts of the v1alpha1
 // document into their own kinds.
 var readers = map[string]func(*facts, *yaml.Node){
-	mainKind:                  (*facts).readV1Alpha1,
-	"HostnameConfig":          func(f *facts, d *yaml.Node) { setText(&f.hostname, scalar(d, "hostname")) },
-	"KubeletConfig":           func(f *facts, d *yaml.Node) { setText(&f.kubernetes, versionOfImage(scalar(d, "image"))) },
-	"KubeNetworkConfig":       func(f *facts, d *yaml.Node) { f.subnets.read(d) },
-	"UnattendedInstallConfig": (*facts).readUnattended,
+	mainKind:            (*facts).readV1Alpha1,
+	"HostnameConfig":    func(f *facts, d *yaml.Node) { setText(&f.hostname, scalar(d, "hostname")) },
+	"KubeletConfig":     func(f *facts, d *yaml.Node) { setText(&f.kubernetes, versionOfImage(scalar(d, "image"))) },
+	"KubeClusterConfig": (*facts).readKubeCluster,
+	"KubeNetworkConfig": func(f *facts, d *yaml.Node) { f.subnets.read(d) },
+	unattendedKind:      (*facts).readUnattended,
 }
 
 func factsOf(documents []document) facts {
@@ -48,6 +56,8 @@ func factsOf(documents []document) facts {
 		f.kinds = append(f.kinds, d.kind)
 		f.links.read(d.kind, d.root)
 		f.plugin.read(d.kind, d.root)
+		f.late.read(d.kind, d.root)
+		f.newKeys = append(f.newKeys, newKeysIn(d.kind, d.root)...)
 		if read := readers[d.kind]; read != nil {
 			read(&f, d.root)
 		}
@@ -65,6 +75,8 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 	setText(&f.machineType, scalar(d, "machine", "type"))
 	setText(&f.hostname, scalar(d, "machine", "network", "hostname"))
 	setText(&f.kubernetes, versionOfImage(scalar(d, "machine", "kubelet", "image")))
+	setText(&f.clusterName, scalar(d, "cluster", "clusterName"))
+	setText(&f.endpoint, scalar(d, "cluster", "controlPlane", "endpoint"))
 	setText(&f.machineCA, scalar(d, "machine", "ca", "crt"))
 	f.subnets.read(find(d, "cluster", "network"))
 	install := find(d, "machine", "install")
@@ -75,6 +87,7 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 	f.install.Given = true
 	f.install.Disk = scalar(install, "disk")
 	f.install.Image = scalar(install, "image")
+	f.install.Wipe = isTrue(scalar(install, "wipe"))
 	f.install.UKICmdline = isTrue(scalar(install, "grubUseUKICmdline"))
 	if args := find(install, "extraKernelArgs"); args != nil {
 		for _, arg := range args.Content {
@@ -90,12 +103,19 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 	}
 }
 
+func (f *facts) readKubeCluster(d *yaml.Node) {
+	setText(&f.clusterName, scalar(d, "clusterName"))
+	setText(&f.endpoint, scalar(d, "endpoint"))
+}
+
 // readUnattended reads the document that replaces machine.install since Talos 1.14.
 func (f *facts) readUnattended(d *yaml.Node) {
 	f.install.bothForms = f.install.Given
 	f.install.Given = true
 	f.install.Image = scalar(d, "installer", "image")
 	f.install.Match = strings.TrimSpace(scalar(d, "provisioning", "diskSelector", "match"))
+	wipe := scalar(d, "provisioning", "wipe")
+	f.install.Wipe = wipe == "" || isTrue(wipe) // this document wipes by default
 }
 
 // isTrue parses a boolean like Talos, which also accepts the words of YAML 1.1.

@@ -33,6 +33,13 @@ type held struct{ content map[string][]byte }
 // Names returns the names of the files, sorted.
 func (f Files) Names() []string { return slices.Sorted(maps.Keys(f.all())) }
 
+// Only returns the file with a name, or none.
+func (f Files) Only(name string) Files {
+	content := maps.Clone(f.all())
+	maps.DeleteFunc(content, func(other string, _ []byte) bool { return other != name })
+	return Files{f.KubernetesVersion, &held{content}}
+}
+
 // all also works for the zero value.
 func (f Files) all() map[string][]byte {
 	if f.held == nil {

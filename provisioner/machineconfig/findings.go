@@ -17,14 +17,23 @@ import (
 // review checks the config and the talosconfig of one node.
 func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	c, parts, err := s.read(n)
-	findings := findingOf(err)
+	var ofFiles, ofWhole inventory.Findings
+	if !s.leftOut.skips(err) {
+		ofFiles = findingOf(err)
+	}
 	if len(parts) > 0 {
 		own := c.Check(n)
-		findings = append(append(findings, own...), c.byTalos(n, parts, own)...)
+		ofWhole = slices.Concat(own, c.verdict(n, parts, own))
 	}
-	m := member{node: n, config: c.machineCA()}
+	m := member{node: n}
+	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
+		m.config = c.machineCA()
+	}
 	faults, err := s.checkTalosconfig(&m, c)
-	return append(append(findings, findingOf(err)...), faults...), m
+	if !s.leftOut.skips(err) {
+		faults = append(findingOf(err), faults...)
+	}
+	return append(s.leftOut.add(ofFiles, ofWhole), faults...), m
 }
 
 func findingOf(err error) inventory.Findings {
@@ -82,14 +91,17 @@ func hashOfPEM(text string) string {
 // checkTalosconfig reads the talosconfig of a member, and checks its client certificate.
 func (s Source) checkTalosconfig(m *member, c Config) (faults inventory.Findings, err error) {
 	n := m.node
-	file, ok, err := s.Talosconfig(n)
-	if err != nil || !ok {
+	if n.Talosconfig == "" {
+		if !n.GeneratesConfig() { // otherwise the bundle was read for the config
+			_, err = s.issuedAccess(n)
+		}
 		return nil, err
 	}
-	data, err := s.readPlain(n, "talosconfig", file)
+	p, err := s.loadField(n, "talosconfig", n.Talosconfig)
 	if err != nil {
 		return nil, err
 	}
+	file, data := p.file, p.data
 	config, err := clientconfig.FromBytes(data)
 	if err != nil || config.Contexts[config.Context] == nil {
 		return nil, problem(n, "talosconfig", inventory.RuleConfigSyntax, "make it with talosctl config, or with provision cluster init", "%s is no talosconfig with a current context", file)

@@ -241,7 +241,7 @@ func TestWhatAreNoSecretsIsToldWithoutRepeatingIt(t *testing.T) {
 		"empty":      {"", "no whole secrets bundle"},
 		"sops":       {"cluster:\n  id: ENC[hunter2]\nsops:\n  version: 3.9.0\n", "encrypted with sops"},
 		"age":        {"age-encryption.org/v1\n-> X25519 hunter2\n", "encrypted with age"},
-		"git-crypt":  {"\x00GITCRYPT\x00hunter2", "encrypted with git-crypt; decrypt it"},
+		"git-crypt":  {"\x00GITCRYPT\x00hunter2", "encrypted with git-crypt; "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

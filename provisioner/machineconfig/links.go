@@ -14,9 +14,13 @@ type links struct {
 	all     []link
 	aliases map[string]string // the expression of each LinkAliasConfig, by its name
 	vips    []netip.Addr
-	dhcp    bool           // a link explicitly uses DHCP
-	routed  bool           // a route has a gateway, or routes are learnt by BGP
-	onLink  []netip.Prefix // the networks that are reached without a gateway
+	leases  int // how often a link explicitly uses DHCP
+	// documented means that a link has a document. Then Talos runs DHCP only where it is asked for
+	// (RunDefaultDHCPOperators).
+	documented bool
+	bgp        bool
+	routed     bool           // a route has a gateway, or routes are learnt by BGP
+	onLink     []netip.Prefix // the networks that are reached without a gateway
 }
 
 // link is one link of a config.
@@ -25,6 +29,7 @@ type link struct {
 	// virtual means that the config creates the link, on top of those in lower.
 	virtual   bool
 	bond      bool
+	inner     bool // no card carries it: a dummy or a tunnel
 	lower     []linkRef
 	addresses []netip.Addr
 }
@@ -46,10 +51,10 @@ func (l *links) read(kind string, d *yaml.Node) {
 			l.readDevice(device)
 		}
 	case kind == "DHCPv4Config", kind == "DHCPv6Config":
-		l.dhcp = true
+		l.leases++
 		l.all = append(l.all, link{linkRef: linkRef{name: name}})
 	case kind == "BGPInstanceConfig":
-		l.routed = true
+		l.routed, l.bgp = true, true
 	case kind == "Layer2VIPConfig":
 		l.addVIP(name)
 	case kind == "LinkAliasConfig":
@@ -59,6 +64,7 @@ func (l *links) read(kind string, d *yaml.Node) {
 		l.aliases[name] = scalar(d, "selector", "match")
 	case slices.Contains(linkKinds, kind):
 		one := link{linkRef: linkRef{name: name}, virtual: kind != "LinkConfig", bond: kind == "BondConfig", lower: namedLinks(find(d, "links"))}
+		one.inner, l.documented = kind == "DummyLinkConfig" || kind == "WireguardConfig" || kind == "VethConfig", true
 		if parent := scalar(d, "parent"); parent != "" {
 			one.lower = append(one.lower, linkRef{name: parent})
 		}
@@ -78,6 +84,7 @@ func (l *links) readDevice(d *yaml.Node) {
 	one := link{
 		linkRef: linkRef{scalar(d, "interface"), find(d, "deviceSelector")},
 		virtual: has("bond") || has("bridge") || has("wireguard") || isTrue(scalar(d, "dummy")), bond: has("bond"),
+		inner: has("wireguard") || isTrue(scalar(d, "dummy")),
 		lower: slices.Concat(namedLinks(find(d, "bond", "interfaces")), namedLinks(find(d, "bridge", "interfaces"))),
 	}
 	for _, selector := range items(find(d, "bond", "deviceSelectors")) {
@@ -100,7 +107,9 @@ func vlanName(parent, id string) string {
 
 // add adds a link with the addresses and routes in d, which may have either form of a config.
 func (l *links) add(one link, d *yaml.Node) {
-	l.dhcp = l.dhcp || isTrue(scalar(d, "dhcp"))
+	if isTrue(scalar(d, "dhcp")) {
+		l.leases++
+	}
 	l.addVIP(scalar(d, "vip", "ip"))
 	address := func(text string) {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
@@ -144,9 +153,24 @@ func items(list *yaml.Node) []*yaml.Node {
 	return list.Content
 }
 
+// addressless reports whether the config leaves every card without an address. A node that speaks
+// BGP needs none there.
+func (l *links) addressless() bool {
+	return l.documented && l.leases == 0 && !l.bgp &&
+		!slices.ContainsFunc(l.all, func(one link) bool { return len(one.addresses) > 0 && !one.inner && one.name != "lo" })
+}
+
 // with returns the links that have an address.
 func (l *links) with(ip netip.Addr) []link {
 	return slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return !slices.Contains(one.addresses, ip) })
+}
+
+// count returns how often the config gives an address to a link.
+func (l *links) count(ip netip.Addr) (n int) {
+	for _, one := range l.all {
+		n += len(slices.DeleteFunc(slices.Clone(one.addresses), func(a netip.Addr) bool { return a != ip }))
+	}
+	return n
 }
 
 // below returns what some links rest on and the config does not create. The machine must have it.

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -53,7 +54,8 @@ type generatedPatch struct {
 		} `yaml:"install,omitempty"`
 	} `yaml:"machine"`
 
-	documents []any
+	documents  []any
+	unattended *runtime.UnattendedInstallConfigV1Alpha1 // one of them, or nil
 }
 
 // generatePatch is the template function nodePatch. base is the config that will be patched.
@@ -70,17 +72,21 @@ func generatePatch(n inventory.Node, base Config, version string) (string, error
 		w.VIP = netip.Addr{}
 	}
 	var p generatedPatch
-	p.hostname(n.Name, contract)
-	if contract.HostDNSMultidocConfig() {
+	switch {
+	case n.NetworkFrom == inventory.NetworkFromPatches:
+	case contract.HostDNSMultidocConfig():
+		p.hostname(n.Name, contract)
 		p.serverDocuments(w)
 		err = p.linkDocuments(w)
-	} else {
+	default:
+		p.hostname(n.Name, contract)
 		p.servers(w)
 		err = p.device(w)
 	}
 	if err := errors.Join(err, p.installDisk(n, base, contract)); err != nil {
 		return "", err
 	}
+	p.followInstaller(n, base)
 	return p.encode()
 }
 
@@ -161,8 +167,39 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 		return nil
 	}
 	d.ProvisioningSpec.DiskSelector.Match, err = cel.ParseBooleanExpression(matchOfPath(n.InstallDisk), celenv.DiskLocator())
-	p.documents = append(p.documents, d)
+	p.documents, p.unattended = append(p.documents, d), d
 	return err
+}
+
+// followInstaller gives an installer of the Image Factory the node's version and schematic, so that the
+// files of `cluster init` stay right after an upgrade.
+func (p *generatedPatch) followInstaller(n inventory.Node, base Config) {
+	old := base.Install().Image
+	image, isInstaller := parseImage(old)
+	if !isInstaller || image.schematic == "" || n.TalosVersion == "" {
+		return
+	}
+	repository, _, _ := strings.Cut(old, "/"+image.schematic)
+	switch wanted := repository + "/" + cmp.Or(n.SchematicID, image.schematic) + ":" + n.TalosVersion; {
+	case wanted == old:
+	case !base.hasKind(unattendedKind):
+		p.Machine.Install.Image = wanted
+	case p.unattended != nil:
+		p.unattended.Installer.Image = wanted
+	default:
+		p.documents = append(p.documents, installerPatch(base, wanted))
+	}
+}
+
+// installerPatch returns the document that changes only the installer of an UnattendedInstallConfig. It
+// repeats the selector of the disk, because Talos replaces that one even with an empty one.
+func installerPatch(base Config, image string) *runtime.UnattendedInstallConfigV1Alpha1 {
+	d := runtime.NewUnattendedInstallConfigV1Alpha1()
+	d.Installer.Image = image
+	if match := base.Install().Match; match != "" {
+		_ = d.ProvisioningSpec.DiskSelector.Match.UnmarshalText([]byte(match)) // it only stores the text
+	}
+	return d
 }
 
 // matchOfPath returns the expression that selects the disk with a path.

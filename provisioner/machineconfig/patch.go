@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -23,30 +24,61 @@ type patch struct {
 
 // patches reads the patches of a node in their order.
 func (s Source) patches(n inventory.Node) ([]patch, error) {
-	patches := make([]patch, 0, len(n.ConfigPatches))
-	for _, written := range n.ConfigPatches {
-		file, err := s.Path(n, "configPatches", written)
+	var patches []patch
+	for _, r := range n.Patches() {
+		more, err := s.patchesOf(n, r)
+		if p, isProblem := errors.AsType[*Problem](err); isProblem && r.Origin.File != "" { // several files may add to the list
+			p.Finding.File, p.Finding.Line, p.Finding.Column = r.Origin.File, r.Origin.Line, r.Origin.Column
+		}
 		if err != nil {
 			return nil, err
 		}
-		data, err := s.content(n, "configPatches", file)
-		if err != nil {
-			return nil, err
-		}
-		if len(bytes.TrimSpace(data)) == 0 {
-			return nil, problem(n, "configPatches", inventory.RuleConfigPatch, "write the patch, or remove its path", "%s is empty", file)
-		}
-		loaded, err := configpatcher.LoadPatch(data)
-		if err != nil {
-			return nil, problem(n, "configPatches", inventory.RuleConfigPatch, patchHint(err), "%s is no patch of a machine config: %w", file, redacted(err))
-		}
-		patches = append(patches, patch{part{"configPatches", file, data}, loaded})
+		patches = append(patches, more...)
 	}
 	return patches, nil
 }
 
+func (s Source) patchesOf(n inventory.Node, r inventory.Reference) ([]patch, error) {
+	locations, err := s.Expand(n, r)
+	if err != nil {
+		return nil, err
+	}
+	patches := make([]patch, 0, len(locations))
+	for _, l := range locations {
+		p, err := s.content(n, r.Field, l)
+		switch {
+		case s.leftOut.skips(err), err == nil && isEmpty(p.data):
+			continue
+		case err != nil:
+			return nil, err
+		}
+		loaded, err := configpatcher.LoadPatch(p.data)
+		if err != nil {
+			return nil, refuseUnfilled(n, p, problem(n, r.Field, inventory.RuleConfigPatch, patchHint(err), "%s is no patch of a machine config: %w", p.file, redacted(err)))
+		}
+		patches = append(patches, patch{p, loaded})
+	}
+	return patches, nil
+}
+
+// isEmpty reports whether a text has only comments and documents without content.
+func isEmpty(data []byte) bool {
+	return !slices.ContainsFunc(split(data), func(text []byte) bool {
+		root, err := anyYAML(text)
+		return err != nil || root != nil && root.ShortTag() != "!!null" && (root.Kind == yaml.ScalarNode || len(root.Content) > 0)
+	})
+}
+
 // patch applies patches to the known kinds of documents. Documents of a newer Talos do not change.
 func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
+	inputs := append(make([][]byte, 0, 2+len(patches)), []byte(n.ID()), []byte(c.Digest())) // an error is about one node
+	for _, p := range patches {
+		inputs = append(inputs, p.data)
+	}
+	return made.Get(memo.KeyOf(inputs...), func() (Config, error) { return c.applyPatches(n, patches) })
+}
+
+func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) {
 	documents, err := documentsOf(c.Data())
 	if err != nil {
 		return Config{}, err
@@ -59,14 +91,14 @@ func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
 			foreign = append(foreign, d)
 		}
 	}
-	data := join(known)
-	for _, p := range patches {
-		output, err := configpatcher.Apply(configpatcher.WithBytes(data), []configpatcher.Patch{p.patch})
-		if err == nil {
-			data, err = output.Bytes()
+	var data []byte
+	patched := configpatcher.WithBytes(join(known))
+	for i, p := range patches {
+		if patched, err = configpatcher.Apply(patched, []configpatcher.Patch{p.patch}); err == nil && i == len(patches)-1 {
+			data, err = patched.Bytes()
 		}
 		if err != nil {
-			return Config{}, problem(n, "configPatches", inventory.RuleConfigPatch, patchHint(err), "%s cannot be applied to the machine config: %w", p.file, redacted(err))
+			return Config{}, refuseUnfilled(n, p.part, problem(n, p.field, inventory.RuleConfigPatch, patchHint(err), "%s cannot be applied to the machine config: %w", p.file, redacted(err)))
 		}
 	}
 	if len(foreign) > 0 {

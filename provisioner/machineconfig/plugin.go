@@ -1,6 +1,11 @@
 package machineconfig
 
-import "gopkg.in/yaml.v3"
+import (
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
 
 // plugin is what a config says about the network plug-in of its cluster.
 type plugin struct {
@@ -14,8 +19,11 @@ func (p *plugin) read(kind string, d *yaml.Node) {
 	switch kind {
 	case mainKind:
 		p.none = scalar(d, "cluster", "network", "cni", "name") == "none"
-		p.manifests = p.manifests || len(items(find(d, "cluster", "inlineManifests")))+len(items(find(d, "cluster", "extraManifests"))) > 0
-	case "KubeInlineManifestConfig", "KubeExternalManifestConfig":
+		p.manifests = p.manifests || len(items(find(d, "cluster", "extraManifests"))) > 0 ||
+			slices.ContainsFunc(findAll(d, "cluster", "inlineManifests", "contents"), mayBePlugin)
+	case "KubeInlineManifestConfig":
+		p.manifests = p.manifests || mayBePlugin(find(d, "manifest"))
+	case "KubeExternalManifestConfig":
 		p.manifests = true
 	case "KubeNetworkConfig":
 		p.subnets = true
@@ -24,9 +32,36 @@ func (p *plugin) read(kind string, d *yaml.Node) {
 	}
 }
 
+// passiveKinds are objects of Kubernetes that start no pod.
+var passiveKinds = []string{
+	"Namespace", "Secret", "ConfigMap", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding",
+	"CustomResourceDefinition", "PriorityClass", "RuntimeClass", "StorageClass",
+}
+
+// mayBePlugin reports whether a manifest may start a pod, which could be a plug-in or install one.
+func mayBePlugin(manifest *yaml.Node) bool {
+	text := scalar(manifest)
+	if strings.Contains(text, "DaemonSet") { // this saves parsing the long manifest of a plug-in
+		return true
+	}
+	return slices.ContainsFunc(split([]byte(text)), func(object []byte) bool {
+		root, err := parse(object)
+		return err != nil || root != nil && !slices.Contains(passiveKinds, scalar(root, "kind"))
+	})
+}
+
+// ofTalos reports whether Talos installs its own plug-in.
+func (p plugin) ofTalos() bool { return !p.none && (!p.subnets || p.flannel) }
+
+// NetworkFromManifests reports whether only the config's manifests can bring a network plug-in.
+func (c Config) NetworkFromManifests() bool {
+	p := c.of().facts.plugin
+	return p.manifests && !p.ofTalos()
+}
+
 // BringsNetwork reports whether the config installs a network plug-in, or manifests that may
 // contain one. Otherwise no node of the cluster is Ready until a person installs one.
 func (c Config) BringsNetwork() bool {
 	p := c.of().facts.plugin
-	return p.manifests || !p.none && (!p.subnets || p.flannel)
+	return p.manifests || p.ofTalos()
 }

@@ -88,7 +88,6 @@ func TestWhatCannotBeRenderedIsToldByFileAndLine(t *testing.T) {
 		"empty":            {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": "---\n# nothing\n"}, []string{"c.yaml: it is empty"}},
 		"too large":        {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": strings.Repeat("#", 4<<20+1)}, []string{"Talos takes 4194304"}},
 		"no patch":         {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small}, []string{"configPatches (k8s/n1.yaml:3): read ", "p.yaml: no such file"}},
-		"patch is empty":   {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "\n"}, []string{"p.yaml is empty"}},
 		"unknown key": {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "machine:\n  tokken: hunter2\n  network: {hosst: hunter2}\n"},
 			[]string{"p.yaml is no patch of a machine config: unknown keys: machine.network.hosst, machine.tokken", "talosctl machineconfig patch"}},
 		"wrong type":     {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "machine: {sysctls: hunter2}\n"}, []string{"p.yaml is no patch of a machine config: the value in line 1 has the wrong type"}},

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ const maxAge = 24 * time.Hour
 type Reviewer struct {
 	// Log receives the progress of a long check. It may be nil.
 	Log *slog.Logger
+	// WithoutSecrets makes a check do without the secrets that this host cannot get, and warn of each.
+	WithoutSecrets bool
 
 	known    map[string]reviewed // by the node's ID
 	rendered atomic.Int64        // number of configs in all checks
@@ -43,7 +46,12 @@ type reviewed struct {
 	findings inventory.Findings
 	member   member
 	files    map[string]digest // by their path from the folder
+	lists    map[listing]digest
+	changing bool // it depends on a command, or on a key that may come
 }
+
+// listing is a path in configPatches, from the folder and as it is written.
+type listing struct{ path, written string }
 
 // digest is the hash of a file's content, or of the error that reading it gave.
 type digest [sha256.Size]byte
@@ -55,7 +63,8 @@ func digestOf(data []byte, err error) digest {
 	return sha256.Sum256(data)
 }
 
-// Check is Source.Check.
+// Check renders the config of every node that has one. It reports errors in the config, in the
+// talosconfig, and between the configs of a cluster.
 func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	all := make([]reviewed, len(nodes))
 	look := &look{Reviewer: r, folder: s.Inventory, files: map[string]digest{}}
@@ -132,7 +141,9 @@ type look struct {
 // trace is what was read for one node.
 type trace struct {
 	*look
-	files map[string]digest
+	files    map[string]digest
+	lists    map[listing]digest
+	changing bool
 }
 
 // fill calls the function fill, unless the template did not end before.
@@ -152,13 +163,39 @@ func (t *trace) fill(file string, text []byte, n inventory.Node, base Config) ([
 }
 
 func (t *trace) read(file string, data []byte, err error) {
-	if t == nil {
-		return
+	if t != nil {
+		t.files[t.relative(file)] = digestOf(data, err)
 	}
-	if path, failed := filepath.Rel(t.folder, file); failed == nil {
-		file = path
+}
+
+func (t *trace) listed(path, written string, files []string, err error) {
+	if t != nil {
+		t.lists[listing{t.relative(path), written}] = digestOfList(files, err)
 	}
-	t.files[file] = digestOf(data, err)
+}
+
+func digestOfList(files []string, err error) digest {
+	return digestOf([]byte(strings.Join(files, "\x00")), err)
+}
+
+func (t *trace) volatile() {
+	if t != nil {
+		t.changing = true
+	}
+}
+
+func (l *look) relative(file string) string {
+	if path, err := filepath.Rel(l.folder, file); err == nil {
+		return path
+	}
+	return file
+}
+
+func (l *look) absolute(file string) string {
+	if filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(l.folder, file)
 }
 
 func (l *look) at(n inventory.Node) reviewed {
@@ -166,19 +203,28 @@ func (l *look) at(n inventory.Node) reviewed {
 		return last
 	}
 	l.rendered.Add(1)
-	read := &trace{l, map[string]digest{}}
-	findings, m := Source{Inventory: l.folder, trace: read}.review(n)
-	return reviewed{at: time.Now(), folder: l.folder, findings: findings, member: m, files: read.files}
+	read := &trace{look: l, files: map[string]digest{}, lists: map[listing]digest{}}
+	s := Source{Inventory: l.folder, trace: read}
+	if l.WithoutSecrets {
+		s.leftOut = &leftOut{}
+	}
+	findings, m := s.review(n)
+	return reviewed{at: time.Now(), folder: l.folder, findings: findings, member: m, files: read.files, lists: read.lists, changing: read.changing}
 }
 
 // holds reports whether nothing has changed on which a result depends. The absolute paths in
 // findings differ between checkouts.
 func (l *look) holds(last reviewed, n inventory.Node) bool {
-	if time.Since(last.at) > maxAge || last.folder != l.folder && len(last.findings) > 0 || !reflect.DeepEqual(last.member.node, n) {
+	if last.changing || time.Since(last.at) > maxAge || last.folder != l.folder && len(last.findings) > 0 || !reflect.DeepEqual(last.member.node, n) {
 		return false
 	}
 	for file, was := range last.files {
 		if l.digest(file) != was {
+			return false
+		}
+	}
+	for list, was := range last.lists {
+		if digestOfList(listPatches(l.absolute(list.path), list.written)) != was {
 			return false
 		}
 	}
@@ -191,11 +237,7 @@ func (l *look) digest(file string) digest {
 	defer l.mu.Unlock()
 	d, known := l.files[file]
 	if !known {
-		path := file
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(l.folder, file)
-		}
-		d = digestOf(readFile(path))
+		d = digestOf(readFile(l.absolute(file)))
 		l.files[file] = d
 	}
 	return d

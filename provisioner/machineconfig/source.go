@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/talos-provision/provision/inventory"
 )
@@ -16,25 +16,30 @@ type Source struct {
 	// Inventory is the folder of the inventory. Relative paths begin in the folder of the file that
 	// contains them.
 	Inventory string
+	// Registry is where a generated config has its installer from. "" means the public Image Factory.
+	Registry string
 
-	trace  *trace  // set when many nodes are checked
-	inputs *inputs // set when the files are kept for Config.BootedFrom
-	base   Config  // set while the patches for this config are read
+	installs bool     // the config gets the inventory's version of Kubernetes, whatever its files say
+	leftOut  *leftOut // set when a check does without the secrets that are not available
+	trace    *trace   // set when many nodes are checked
+	inputs   *inputs  // set when the files are kept for Config.BootedFrom
+	base     Config   // set while the patches for this config are read
 }
 
-// Render returns the config of a node, ready to be sent. It is the config from Read after the
-// node's version of Talos has accepted it. ok is false for a node without machineConfig. Errors
+// Render returns the config of a node, ready to be sent. It is the config from Read with the inventory's version of
+// Kubernetes, after the node's version of Talos has accepted it. ok is false for a node without a config. Errors
 // that Check reports do not matter here. For example, the health of a running cluster does not
 // depend on an install disk in its configs.
 //
 // The error is a *Problem with the place of the error. Each call reads the files again. Compare
 // Digest to see whether they have changed.
 func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
+	s.installs = true
 	c, parts, err := s.readKeeping(n)
 	if err != nil || len(parts) == 0 {
 		return Config{}, false, err
 	}
-	for _, f := range c.byTalos(n, parts, c.Check(n)) {
+	for _, f := range c.verdict(n, parts, c.Check(n)) {
 		if f.Severity == inventory.Error {
 			return Config{}, false, &Problem{Node: n.ID(), Finding: f, cause: errors.New(f.Message)}
 		}
@@ -42,42 +47,67 @@ func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
 	return c, true, nil
 }
 
-// Read returns the config of a node without validating it. It reads the file, fills in the template
-// if the name ends in .tmpl, and applies the patches.
+// Read returns the config of a node without validating it. It generates the config or reads its
+// file, fills in templates, and applies the patches.
 func (s Source) Read(n inventory.Node) (c Config, ok bool, err error) {
-	c, parts, err := s.read(n)
+	c, parts, err := s.readKeeping(n)
 	return c, len(parts) > 0 && err == nil, err
 }
 
-// read returns the config with its files. A node without machineConfig has none.
+// read returns the config with its files. A node without a config has none.
 func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
-	if n.MachineConfig == "" {
+	var patches []patch
+	var first part
+	switch {
+	case n.GeneratesConfig():
+		first = part{field: "secretsBundle", file: inventoryPart}
+		c, patches, err = s.generate(n)
+	case n.MachineConfig != "":
+		c, first, err = s.readWhole(n)
+	default:
 		return Config{}, nil, nil
 	}
-	file, err := s.Path(n, "machineConfig", n.MachineConfig)
 	if err != nil {
 		return Config{}, nil, err
 	}
-	data, err := s.content(n, "machineConfig", file)
-	if err != nil {
-		return Config{}, nil, err
-	}
-	if c, err = Parse(data); err != nil {
-		return Config{}, nil, problem(n, "machineConfig", inventory.RuleConfigSyntax, "", "%s: %w", filePlace(file, err), bare(err))
-	}
-	parts = []part{{"machineConfig", file, data}}
 	s.base = c
-	patches, err := s.patches(n)
-	if err == nil && len(patches) > 0 {
-		c, err = c.patch(n, patches)
+	users, err := s.patches(n)
+	if patches = slices.Concat(patches, users); err == nil && len(patches) > 0 {
+		if c, err = c.patch(n, patches); err != nil {
+			err = refuseUnfilled(n, first, err)
+		}
+	}
+	if err == nil && n.GeneratesConfig() {
+		c, err = s.withInstaller(n, c)
+	}
+	if err == nil && s.installs {
+		c, err = c.withKubernetes(n.KubernetesVersion)
 	}
 	if err != nil {
 		return Config{}, nil, err
 	}
+	parts = append(make([]part, 0, 1+len(patches)), first)
 	for _, p := range patches {
 		parts = append(parts, p.part)
 	}
-	return c, parts, nil
+	return c.madeOf(parts), parts, nil
+}
+
+// readWhole reads the config that machineConfig names.
+func (s Source) readWhole(n inventory.Node) (Config, part, error) {
+	l, err := s.Locate(n, referenceOf(n, "machineConfig", n.MachineConfig))
+	if err != nil {
+		return Config{}, part{}, err
+	}
+	p, err := s.content(n, "machineConfig", l)
+	if err != nil {
+		return Config{}, p, err
+	}
+	c, err := Parse(p.data)
+	if err != nil {
+		return Config{}, p, problem(n, "machineConfig", inventory.RuleConfigSyntax, "", "%s: %w", filePlace(p.file, err), bare(err))
+	}
+	return c, p, nil
 }
 
 // Talosconfig returns the path of the talosconfig for the node's cluster. ok is false for a node
@@ -91,49 +121,31 @@ func (s Source) Talosconfig(n inventory.Node) (path string, ok bool, err error) 
 }
 
 // Path returns the file that a node means by a path in its field machineConfig, configPatches or
-// talosconfig. It does not depend on the card that boots, so the file that was checked is the one
-// that is read.
+// talosconfig. Locate also knows commands.
 func (s Source) Path(n inventory.Node, field, written string) (string, error) {
-	name := written
-	if strings.Contains(written, "{{") {
-		filled, err := fill(field, []byte(written), n.BootedFrom(""), Config{})
-		if err != nil {
-			return "", problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "the path: %w", bare(err))
-		}
-		name = string(filled)
-	}
-	if filepath.IsAbs(name) {
-		return filepath.Clean(name), nil
-	}
-	return filepath.Join(s.Inventory, filepath.Dir(filepath.FromSlash(n.Origin(field).File)), filepath.FromSlash(name)), nil
+	l, err := s.Locate(n, referenceOf(n, field, written))
+	return l.String(), err
 }
 
-// content returns the content of a file for a node.
-func (s Source) content(n inventory.Node, field, file string) ([]byte, error) {
-	data, err := s.readPlain(n, field, file)
-	if err != nil || filepath.Ext(file) != ".tmpl" {
-		return data, err
+// content returns the text at a location for a node. A template is filled in.
+func (s Source) content(n inventory.Node, field string, l Location) (part, error) {
+	p, err := s.load(n, field, l)
+	if err != nil || l.Command != nil || filepath.Ext(p.file) != ".tmpl" {
+		return p, err
 	}
-	filled, err := s.trace.fill(file, data, forTemplate(n, data), s.base)
-	if err != nil {
-		return nil, problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "%s: %w", filePlace(file, err), bare(err))
+	s.inputs.noteTemplate()
+	if p.data, err = s.trace.fill(p.file, p.data, forTemplate(n, p.data), s.base); err != nil {
+		return p, problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "%s: %w", filePlace(p.file, err), bare(err))
 	}
-	return filled, encryptedFile(n, field, file, filled)
-}
-
-// readPlain reads a file that a field names. It must not be encrypted.
-func (s Source) readPlain(n inventory.Node, field, file string) ([]byte, error) {
-	data, err := s.inputs.readFile(file)
-	s.trace.read(file, data, err)
-	if err != nil {
-		return nil, problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
-	}
-	return data, encryptedFile(n, field, file, data)
+	return p, encryptedFile(n, field, p.file, p.data)
 }
 
 func encryptedFile(n inventory.Node, field, file string, data []byte) error {
 	if err := refuseEncrypted(file, data); err != nil {
 		return problem(n, field, inventory.RuleConfigSecret, hintOf(err), "%w", err)
+	}
+	if field == "secretsBundle" { // no patch can replace its values, and a worker's config has only some
+		return refuseUnfilled(n, part{field: field, file: file, data: data}, nil)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
 
@@ -22,6 +23,35 @@ func (s *subnets) read(network *yaml.Node) {
 			}
 		}
 	}
+}
+
+// Subnets returns the first pod and service subnet that a node's patches set. "" means the default. It
+// needs no secrets bundle.
+func (s Source) Subnets(n inventory.Node) (pods, services string, err error) {
+	patches, err := s.patches(n)
+	found := subnets{pods: []string{""}, services: []string{""}}
+	for _, p := range patches {
+		for _, text := range split(p.data) {
+			root, _ := anyYAML(text) // the patch was loaded
+			found.read(root)
+			found.read(find(find(root, "cluster"), "network"))
+		}
+	}
+	return found.pods[0], found.services[0], err
+}
+
+// SubnetPatch returns the patch that gives configs of a version contract the cluster's subnets.
+func (c Cluster) SubnetPatch(versionContract string) string {
+	text, indent := "cluster:\n  network:\n", "    "
+	if contract, err := config.ParseContractFromVersion(versionContract); err == nil && contract.MultidocKubernetesConfigSupported() {
+		text, indent = "apiVersion: v1alpha1\nkind: KubeNetworkConfig\n", ""
+	}
+	for _, subnet := range [][2]string{{"podSubnets", c.PodSubnet}, {"serviceSubnets", c.ServiceSubnet}} {
+		if subnet[1] != "" {
+			text += fmt.Sprintf("%s%s: [%q]\n", indent, subnet[0], subnet[1])
+		}
+	}
+	return "# The subnets cannot be changed once the cluster runs.\n" + text
 }
 
 // around returns the subnet that contains an address, or "".

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
@@ -31,6 +32,17 @@ func (metal) InContainer() bool { return false }
 type part struct {
 	field, file string
 	data        []byte
+	protected   bool // it was decrypted, or a command has printed it
+}
+
+// verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes
+// alone, because Talos' words about its text would lead elsewhere.
+func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings) inventory.Findings {
+	unfilled := c.unfilled(n, parts)
+	if unfilled.HasErrors() {
+		return unfilled
+	}
+	return slices.Concat(unfilled, c.tooNew(n, parts), c.byTalos(n, parts, told))
 }
 
 // byTalos reports what the node's version of Talos would refuse or warn of. Without this check, the
@@ -82,7 +94,7 @@ func (j *judge) tell(severity inventory.Severity, message string) {
 	if !j.says(r) || slices.ContainsFunc(j.told, isTold) {
 		return
 	}
-	field, place := j.place(cmp.Or(r.path, pathInMessage.FindString(message)))
+	field, place := j.place(cmp.Or(r.path, pathInMessage.FindString(message)), message)
 	if line := lineInMessage.FindStringSubmatch(message); line != nil {
 		message = lineInMessage.ReplaceAllString(message, "")
 		if len(j.parts) == 1 { // otherwise the line belongs to the patched config
@@ -104,24 +116,29 @@ func (j *judge) says(r remark) bool {
 	return !j.versionKnown || j.atLeast(r.since)
 }
 
-// place returns where a value was written, which is the last file that contains it.
-func (j *judge) place(path string) (field, place string) {
-	for i := len(j.parts) - 1; i >= 0 && path != ""; i-- {
-		p := j.parts[i]
-		documents, err := documentsOf(p.data)
-		if err != nil {
-			continue // a JSON patch has no such place
-		}
-		for _, d := range documents {
-			if node := find(d.root, strings.Split(path, ".")...); node != nil && d.kind == mainKind {
-				return p.field, p.file + ":" + strconv.Itoa(d.before+node.Line) + ": "
-			}
+// place returns where the subject of a message was written. Without a path, the message may quote a
+// key or a value. That is hidden later, so the place names its key.
+func (j *judge) place(path, message string) (field, where string) {
+	if path != "" {
+		return whereIs(j.parts, at(mainKind, path).isKeyOf)
+	}
+	if text, err := strconv.Unquote(inQuotes.FindString(message)); err == nil && text != "" {
+		if o, found := originOf(j.parts, func(e entry) bool { return e.node.Value == text }); found {
+			return o.field, fmt.Sprintf("%s%s: ", o.prefix(), o.place)
 		}
 	}
-	if len(j.parts) == 0 {
+	return whereIs(j.parts, func(entry) bool { return false })
+}
+
+// whereIs returns the inventory's field and "FILE:LINE: " for an entry, or else the first file.
+func whereIs(parts []part, matches func(entry) bool) (field, where string) {
+	if o, found := originOf(parts, matches); found {
+		return o.field, o.prefix()
+	}
+	if len(parts) == 0 {
 		return "machineConfig", ""
 	}
-	return "machineConfig", j.parts[0].file + ": "
+	return parts[0].field, parts[0].file + ": "
 }
 
 // eachOf splits a combined error. Documents and whole configs combine their errors differently.
@@ -191,6 +208,15 @@ func isKnown(kind string) bool {
 	if kind == mainKind {
 		return true
 	}
-	_, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + strconv.Quote(kind) + "\n"))
-	return err == nil || !isUnknownKind(err)
+	if _, known := knownKinds.Load(kind); known {
+		return true
+	}
+	if _, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + strconv.Quote(kind) + "\n")); err != nil && isUnknownKind(err) {
+		return false
+	}
+	knownKinds.Store(kind, true)
+	return true
 }
+
+// knownKinds has the kinds that the library was asked for and knows.
+var knownKinds sync.Map

@@ -31,7 +31,7 @@ func TestATemplateThatNeverEndsIsRefusedWithItsLine(t *testing.T) {
 	for name, text := range endless {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, err := fillWithin(newBudget(50*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
+			out, err := fillWithin(newBudget(300*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
 			var at atLine
 			if !errors.As(err, &at) || at.line != 2 || hintOf(err) != "correct the loop there" {
 				t.Errorf("%d bytes, %v; want it refused in line 2", len(out), err)

@@ -19,7 +19,9 @@ type Known struct {
 	index  *identity.Index
 	byBMC  map[string]int // by inventory.BMC.Key
 	byName map[string]int // by cluster/name, for machines without a known BMC
-	holds  []store.Hold
+	// byTrace has the machines by their last name and their last address, for nodes without a BMC.
+	byTrace map[string][]int
+	holds   []store.Hold
 }
 
 // Load reads the machines of a state. Without a state, there are none.
@@ -39,10 +41,15 @@ func Load(s *store.Store) (*Known, error) {
 }
 
 func know(all []store.Machine, holds []store.Hold) *Known {
-	k := &Known{all: all, holds: holds, byBMC: make(map[string]int, len(all)), byName: map[string]int{}}
+	k := &Known{all: all, holds: holds, byBMC: make(map[string]int, len(all)), byName: map[string]int{}, byTrace: map[string][]int{}}
 	candidates := make([]identity.Candidate, 0, len(all))
 	for i, m := range all {
 		candidates = append(candidates, identity.Candidate{Name: m.ID, Facts: []identity.Facts{m.Facts}})
+		for _, trace := range []string{m.NodeID(), m.Address} {
+			if trace != "" {
+				k.byTrace[trace] = append(k.byTrace[trace], i)
+			}
+		}
 		if m.BMC == "" {
 			k.byName[m.NodeID()] = i
 		} else if other, taken := k.byBMC[m.BMC]; !taken || m.Seen.After(all[other].Seen) {
@@ -88,6 +95,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 		// The boards of one chassis share its serial. A board that was worked on has more known
 		// values, so its neighbours are not confused with it.
 		maybe = slices.DeleteFunc(alike, func(i int) bool { return k.all[i].ConfiguredBy == "" && k.all[i].LastPowerOn.IsZero() })
+		maybe = slices.DeleteFunc(append(maybe, k.traces(n, reported)...), func(i int) bool { return isNeighbour(n, k.all[i]) })
 	}
 	f := Found{node: n, New: it == nil}
 	if f.New {
@@ -134,6 +142,30 @@ func (k *Known) at(n inventory.Node) (int, bool) {
 	return i, found
 }
 
+// traces returns the machines that had the name or the ip of a node without a BMC, unless a value or
+// an address shows that they are others. Its bmc.address may have been deleted, and with it all that tied the
+// file to its machine.
+func (k *Known) traces(n inventory.Node, reported identity.Facts) []int {
+	if n.BMC.Key() != "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Concat(k.byTrace[n.ID()], k.byTrace[n.IP]), func(i int) bool {
+		key, agrees, _ := identity.Compare([]identity.Facts{shown(n, reported)}, k.all[i].Facts)
+		return !agrees && (key != "" || installedElsewhere(n, k.all[i]))
+	})
+}
+
+// isNeighbour reports whether a node without a BMC is another board than a machine with which it shares at most a
+// serial. Other cards alone do not show this, because a BMC may list only some. Neither does another address alone.
+func isNeighbour(n inventory.Node, m store.Machine) bool {
+	otherCards := len(n.MACs) > 0 && len(m.Facts.MACs) > 0
+	return n.BMC.Key() == "" && otherCards && installedElsewhere(n, m)
+}
+
+func installedElsewhere(n inventory.Node, m store.Machine) bool {
+	return n.IP != "" && m.Address != "" && m.Address != n.IP
+}
+
 func (k *Known) nothingToCompare(i int, n inventory.Node, reported identity.Facts) bool {
 	return isEmpty(k.all[i].Facts) || isEmpty(shown(n, reported))
 }
@@ -146,7 +178,7 @@ func shown(n inventory.Node, reported identity.Facts) identity.Facts {
 }
 
 func isEmpty(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && len(f.MACs) == 0
+	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }
 
 // Named returns the nodes of a cluster whose machines had some names before, given as cluster/name.
@@ -206,6 +238,8 @@ func (f Found) Doubt() string {
 	switch {
 	case len(f.Maybe) == 0:
 		return ""
+	case f.New && f.BMC == "":
+		return fmt.Sprintf("it may be the machine that was %s (%s)", f.Maybe[0].NodeID(), describe(f.Maybe[0].Facts))
 	case f.New:
 		return fmt.Sprintf("behind its BMC was another machine before, %s (%s): either the machine was replaced, or its mainboard", f.Maybe[0].NodeID(), describe(f.Maybe[0].Facts))
 	}

@@ -56,7 +56,7 @@ func known(t *testing.T) (*store.Store, *machines.Known) {
 	return s, k
 }
 
-// I11: this tests every line of the table "Which machine is it" in docs/concepts.md.
+// I11: this tests every line of the table under "A machine keeps what protects it" in docs/concepts.md.
 func TestI11WhatProtectsAMachineFollowsIt(t *testing.T) {
 	t.Parallel()
 	withSerial := node("n7", "10.0.0.7")
@@ -110,6 +110,37 @@ func TestI11AReplacedBoardTakesItsPlaceWithItsProtection(t *testing.T) {
 	}
 	if f := k.Find(node("spare", "10.0.0.5"), board1); f.ID != "m1" || f.Installed() != "run-m1" {
 		t.Errorf("the old board in another place is %+v", f)
+	}
+}
+
+func TestI11ABoardWithoutABMCIsToldFromItsInstalledNeighbourByCardAndAddress(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	if err := s.SaveMachines(store.Machine{ID: "m1", Cluster: "lab", Node: "n1", BMC: "10.0.0.1", Facts: board1, ConfiguredBy: "run-m1", Address: "10.1.0.1"}); err != nil {
+		t.Fatal(err)
+	}
+	k, err := machines.Load(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		ip        string
+		macs      []string
+		installed string
+	}{
+		{"10.1.0.2", board2.MACs, ""},
+		{"10.1.0.1", board2.MACs, "run-m1"},
+		{"", board2.MACs, "run-m1"},
+		{"10.1.0.2", nil, "run-m1"},
+		{"10.1.0.2", board1.MACs, "run-m1"},
+	} {
+		for _, name := range []string{"n1", "n2"} {
+			n := node(name, "")
+			n.Serial, n.IP, n.MACs = "CHASSIS", test.ip, test.macs
+			if got := k.Find(n, nobody).Installed(); got != test.installed {
+				t.Errorf("%s at %q with the cards %v was installed by %q, want %q", name, test.ip, test.macs, got, test.installed)
+			}
+		}
 	}
 }
 

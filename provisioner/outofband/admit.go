@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -31,7 +32,9 @@ func (b *Batch) admit(ctx context.Context) error {
 		// If the state is broken, a person can still confirm a machine. If only rights are missing, the
 		// person can find out instead.
 		m.consent.Held = b.opts.Confirm != nil && (m.Hold != nil || m.HoldUnknown != nil && !errors.Is(m.HoldUnknown, fs.ErrPermission))
-		m.check()
+		if refusal, refused := errors.AsType[preflight.Refusal](power.MaySwitchOff(m.node())); m.check() && refused && b.Job.switchesOff {
+			m.refuse(refusal.Text, refusal.Hint)
+		}
 	}
 	if asked := b.ToConfirm(); len(asked) > 0 && b.opts.Confirm != nil {
 		return b.opts.Confirm(ctx, asked)

@@ -26,6 +26,8 @@ type Job struct {
 	// keepsPower is true if the job does not switch the power. Then nobody is asked about nodes of the inventory,
 	// because their identity is checked.
 	keepsPower bool
+	// switchesOff is true if the job cannot be done by a restart.
+	switchesOff bool
 	// powersOn reports whether the job switches a machine on, which must wait for the power window (I10). It
 	// may be nil.
 	powersOn func(*Machine) bool
@@ -83,7 +85,7 @@ func PowerOn() Job {
 
 // PowerOff switches machines off. Their operating system has the time grace to shut down.
 func PowerOff(grace time.Duration) Job {
-	return Job{Action: "power off", WillBe: "POWERED OFF", change: func(ctx context.Context, m *Machine) error {
+	return Job{Action: "power off", WillBe: "POWERED OFF", switchesOff: true, change: func(ctx context.Context, m *Machine) error {
 		return m.setPower(bmc.Off, m.session.ShutDown(ctx, m.permit, grace))
 	}}
 }
@@ -91,7 +93,7 @@ func PowerOff(grace time.Duration) Job {
 // PowerCycle switches machines off like PowerOff, and on again.
 func PowerCycle(grace time.Duration) Job {
 	return Job{
-		Action: "power cycle", WillBe: "POWER CYCLED", powersOn: func(*Machine) bool { return true },
+		Action: "power cycle", WillBe: "POWER CYCLED", switchesOff: grace > 0, powersOn: func(*Machine) bool { return true },
 		change: func(ctx context.Context, m *Machine) error {
 			return m.setPower(bmc.On, m.session.PowerCycle(ctx, m.permit, grace))
 		},

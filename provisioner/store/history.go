@@ -38,6 +38,8 @@ func (p Past) What() string {
 	switch {
 	case p.Kind == "kubernetes":
 		return "upgrade of Kubernetes"
+	case p.Kind == "config":
+		return "change of configs"
 	case p.Kind != "":
 		return p.Kind
 	case p.Upgrade:

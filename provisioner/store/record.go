@@ -14,6 +14,11 @@ type Node struct {
 	Machine string `json:"machine,omitempty"`
 	// Run is the run that wrote this record last.
 	Run string `json:"run"`
+	// Goal is how far the last installation was to take the node. Until and MaxFailures are the limits that its
+	// request named. They outlast the run, so that another attempt can keep them.
+	Goal        string `json:"goal,omitempty"`
+	Until       string `json:"until,omitempty"`
+	MaxFailures string `json:"maxFailures,omitempty"`
 	// State is the state of the node, such as PowerCycled.
 	State string `json:"state"`
 	// Step is the progress inside of State, if a step has an effect that must not be repeated.
@@ -41,6 +46,11 @@ type Node struct {
 	IdentifiedBy identity.Key `json:"identifiedBy,omitempty"`
 	Vendor       string       `json:"vendor,omitempty"`
 	Model        string       `json:"model,omitempty"`
+	// Role is controlplane or worker, if the run knew it.
+	Role string `json:"role,omitempty"`
+	// Power is On or Off, as the machine was at PowerSeen. Nothing watches it between runs.
+	Power     string    `json:"power,omitempty"`
+	PowerSeen time.Time `json:"powerSeen,omitzero"`
 	// Address is where the node's Talos API answered, or where the node was last seen.
 	Address string `json:"address,omitempty"`
 	// SeenInMaintenance means that this run found the machine in maintenance. At that time it was
@@ -73,6 +83,8 @@ type Node struct {
 	TalosFacts identity.Facts `json:"talosFacts,omitzero"`
 	// BootMAC belongs to the card that last asked for the install script. All runs keep this value.
 	BootMAC string `json:"bootMAC,omitempty"`
+	// LastWords are the last lines of the serial console, or what the BMC knows, after a boot that failed.
+	LastWords []string `json:"lastWords,omitempty"`
 	// Hardware is nil until the machine was seen in maintenance. All runs keep this value.
 	Hardware *Hardware `json:"hardware,omitempty"`
 
@@ -95,6 +107,8 @@ type Event struct {
 	Hint     string    `json:"hint"`
 	// Cause is the class of Error, in words that do not change. It is empty if nothing failed.
 	Cause string `json:"cause,omitempty"`
+	// NeedsPerson means that the node has no BMC, and waits until a person switches it on.
+	NeedsPerson bool `json:"needsPerson,omitempty"`
 	// Progress is present if the event reports the progress of a download.
 	Progress *Progress `json:"progress,omitempty"`
 }
@@ -114,7 +128,7 @@ type Progress struct {
 	Total int64  `json:"total"`
 }
 
-// Run is one `provision --cluster NAME`. Several processes may have worked on it if the first one
+// Run is one `provision install --cluster NAME`. Several processes may have worked on it if the first one
 // was killed. A cluster has one run in each site.
 type Run struct {
 	ID      string `json:"run"`

@@ -44,7 +44,7 @@ func (s *Store) Status(cluster string) ([]Node, error) {
 		}
 		if n := &nodes[i]; u.Since.After(n.Since) {
 			n.Run, n.State, n.Step, n.Since, n.Address = u.Run, u.State, u.Step, u.Since, u.Host
-			n.Message, n.Error, n.Hint, n.Progress = u.Message, u.Error, u.Hint, nil
+			n.Message, n.Error, n.Hint, n.Cause, n.Progress = u.Message, u.Error, u.Hint, "", nil
 		}
 		return nil
 	})

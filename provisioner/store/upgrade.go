@@ -60,6 +60,24 @@ func (s *Store) Tell(e Event) error {
 	return nil
 }
 
+// SetTalosVersion stores the version that a node runs after an upgrade. The upgrade's own record cannot keep it, because
+// the next rollout of any kind replaces that. It does nothing for a node without a record.
+func (s *Store) SetTalosVersion(cluster, node, version string) error {
+	err := s.db.update(func(tx writer) error {
+		var n Node
+		if found, err := getJSON(tx, bucketNodes, nodeKey(cluster, node), &n); err != nil || !found {
+			return err
+		}
+		tx.fence(cluster + "/" + node)
+		n.TalosVersion = version
+		return putJSON(tx, bucketNodes, nodeKey(cluster, node), n)
+	})
+	if err != nil {
+		return fmt.Errorf("write the version of %s/%s to the state %s: %w", cluster, node, s.path, err)
+	}
+	return nil
+}
+
 // RecordUpgrade writes the upgrade record of a node together with its event. Either both are
 // durable, or neither. It returns ErrFenced like Record.
 func (s *Store) RecordUpgrade(cluster, node string, record any, e Event) error {

@@ -29,6 +29,10 @@ type Access struct {
 	// talosconfig.
 	Context  string
 	Contexts []string
+	// Endpoints and Nodes are those of the context. The calls of this package do not use them.
+	Endpoints, Nodes []string
+	// Roles are the Talos roles of the client certificate, such as "os:admin".
+	Roles []string
 	// NotAfter is when the client certificate expires.
 	NotAfter time.Time
 
@@ -47,6 +51,11 @@ func LoadAccess(path, authority string) (*Access, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the talosconfig (set its path, or make one for the cluster): %w", err)
 	}
+	return ReadAccess(path, data, authority)
+}
+
+// ReadAccess is LoadAccess for a talosconfig that was read from path.
+func ReadAccess(path string, data []byte, authority string) (*Access, error) {
 	access, err := ParseAccess(data, authority)
 	if access != nil {
 		access.File = path
@@ -132,6 +141,9 @@ func newAccess(name string, section *clientconfig.Context) (*Access, error) {
 	}
 	return &Access{
 		Context:    name,
+		Endpoints:  section.Endpoints,
+		Nodes:      section.Nodes,
+		Roles:      certificate.Leaf.Subject.Organization,
 		NotAfter:   certificate.Leaf.NotAfter,
 		hosts:      hostsOf(section),
 		clientAuth: forClients(certificate.Leaf),

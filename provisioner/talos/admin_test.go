@@ -32,7 +32,7 @@ func TestInspectReadsARunningNode(t *testing.T) {
 		Version: "v1.13.9", Stage: "running", Unmet: []string{"nodeReady: node is not ready"},
 		Hostname: "node-01", Schematic: "376567", SystemDisk: "/dev/sda", Role: "controlplane", BootID: "0b1c-boot",
 		Kubernetes: talos.Node{Name: "node-01", Registered: true, Ready: true},
-		Etcd:       talos.Etcd{State: "Running", Message: "Running pre state"},
+		Etcd:       talos.Etcd{Service: talos.Service{ID: "etcd", State: "Running", Message: "Running pre state"}, State: "Running", Message: "Running pre state"},
 	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateErrors()); diff != "" {
 		t.Errorf("running (-want +got):\n%s", diff)
@@ -161,7 +161,7 @@ func TestEtcdCallsReadWhatEtcdSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantMembers := []talos.Member{
-		{ID: 7, Hostname: "node-01", PeerURLs: []string{"https://10.0.0.1:2380"}},
+		{ID: 7, Hostname: "node-01", PeerURLs: []string{"https://10.0.0.1:2380"}, ClientURLs: []string{"https://10.0.0.1:2379"}},
 		{ID: 8, Hostname: "node-02", Learner: true},
 	}
 	if diff := cmp.Diff(wantMembers, members); diff != "" {
@@ -171,7 +171,7 @@ func TestEtcdCallsReadWhatEtcdSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantStatus := talos.MemberStatus{MemberID: 7, Leader: 8, RaftIndex: 30, Errors: []string{"x"}}
+	wantStatus := talos.MemberStatus{MemberID: 7, Leader: 8, DBSize: 2000, DBInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"}}
 	if diff := cmp.Diff(wantStatus, status); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}

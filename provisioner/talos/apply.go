@@ -19,6 +19,8 @@ const applyTimeout = 30 * time.Second
 type Applied struct {
 	// Warnings come from the validator, without values of the config that may be secret (I9).
 	Warnings []string
+	// Details say how the node continues, also without such values.
+	Details string
 }
 
 // RefusedError means that the node's validator refused a machine config. It is an ErrConfigRefused.
@@ -82,8 +84,16 @@ func apply(ctx context.Context, c *session, host string, config []byte, dryRun b
 		for _, warning := range message.GetWarnings() {
 			applied.Warnings = append(applied.Warnings, hide.clean(warning))
 		}
+		applied.Details = hide.clean(beforeDiff(message.GetModeDetails()))
 	}
 	return applied, nil
+}
+
+// beforeDiff removes the comparison of the old and the new config from the end of a dry run's answer.
+func beforeDiff(details string) string {
+	details, _, _ = strings.Cut(details, "Config diff:")
+	details, _, _ = strings.Cut(details, "\n--- ")
+	return strings.TrimSpace(details)
 }
 
 // applyError distinguishes the refusals. It never wraps the gRPC error, because its text is the

@@ -215,7 +215,8 @@ func TestApplyReturnsWarningsWithoutTheConfig(t *testing.T) {
 	t.Parallel()
 	node := &applier{answer: func(*machine.ApplyConfigurationRequest) (*machine.ApplyConfiguration, error) {
 		return &machine.ApplyConfiguration{
-			Warnings: []string{`.machine.install.disk "/dev/sda" is deprecated`, `use "5tgb.secret-token" no more`},
+			Warnings:    []string{`.machine.install.disk "/dev/sda" is deprecated`, `use "5tgb.secret-token" no more`},
+			ModeDetails: "Dry run summary:\nApplied configuration without a reboot (skipped in dry-run).\nConfig diff:\n\n--- a\n+++ b\n+  token: 5tgb.secret-token\n",
 		}, nil
 	}}
 	port := maintenanceNode(node, "S-1").start(t)
@@ -224,7 +225,10 @@ func TestApplyReturnsWarningsWithoutTheConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := talos.Applied{Warnings: []string{`.machine.install.disk "/dev/sda" is deprecated`, `use "[hidden]" no more`}}
+	want := talos.Applied{
+		Warnings: []string{`.machine.install.disk "/dev/sda" is deprecated`, `use "[hidden]" no more`},
+		Details:  "Dry run summary:\nApplied configuration without a reboot (skipped in dry-run).",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("applied (-want +got):\n%s", diff)
 	}

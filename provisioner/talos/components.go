@@ -141,7 +141,7 @@ func (a Admin) SetComponent(ctx context.Context, host string, component Componen
 		}
 		_, err = c.ApplyConfiguration(ctx, &machine.ApplyConfigurationRequest{Data: data, Mode: machine.ApplyConfigurationRequest_NO_REBOOT})
 		if err != nil {
-			return applyError(ctx, host, false, newRedactor(data), err)
+			return applyError(ctx, host, false, newRedactor(data), withoutDiff(err))
 		}
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
+	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -15,15 +16,26 @@ type Details struct {
 	// SecureBoot means that the firmware enforced Secure Boot. It is only valid with
 	// SecureBootKnown.
 	SecureBoot, SecureBootKnown bool
+	// BootedWithUKI means that the node has booted a unified kernel image with its own command line.
+	BootedWithUKI bool
 	// BootedEntry is the entry that systemd-boot has booted, such as "Talos-v1.14.1.efi". It is
 	// empty if GRUB or the network booted the node, and before Talos 1.11.
 	BootedEntry string
+	// UpgradeFallback is the previous boot entry, which the last upgrade has stored in META. The node
+	// removes it when it is running and ready.
+	UpgradeFallback string
+	// Extensions are the installed system extensions.
+	Extensions []Extension
 	// ExtraKernelArgs and GrubUseUKICmdline come from machine.install in the machine config.
 	ExtraKernelArgs   []string
 	GrubUseUKICmdline bool
 	// EtcdImage is cluster.etcd.image in the machine config. "" means Talos' default.
 	EtcdImage string
 }
+
+// Extension is an installed system extension. The version of the one named "schematic" is the Image
+// Factory's schematic ID.
+type Extension struct{ Name, Version string }
 
 // DroppedArgs returns the kernel arguments that the node would lose with Lifecycle, which writes
 // GRUB's command line without machine.install.extraKernelArgs (siderolabs/talos#13967). Other nodes
@@ -49,7 +61,7 @@ func (a Admin) Details(ctx context.Context, host string) (Details, error) {
 
 func readDetails(ctx context.Context, c *session, host string) (Details, error) {
 	var d Details
-	for _, part := range []func(context.Context, *session) error{d.readSecurity, d.readBootedEntry} {
+	for _, part := range []func(context.Context, *session) error{d.readSecurity, d.readBootedEntry, d.readFallback, d.readExtensions} {
 		if err := part(ctx, c); err != nil {
 			return Details{}, callError(ctx, "reading how it was installed", host, err)
 		}
@@ -74,6 +86,7 @@ func (d *Details) readSecurity(ctx context.Context, c *session) error {
 		return unlessAbsent("the security state", err)
 	}
 	d.SecureBoot, d.SecureBootKnown = security.TypedSpec().SecureBoot, true
+	d.BootedWithUKI = security.TypedSpec().BootedWithUKI
 	return nil
 }
 
@@ -84,4 +97,31 @@ func (d *Details) readBootedEntry(ctx context.Context, c *session) error {
 	}
 	d.BootedEntry = entry.TypedSpec().BootedEntry
 	return nil
+}
+
+func (d *Details) readFallback(ctx context.Context, c *session) error {
+	key, err := safe.StateGetByID[*runtime.MetaKey](ctx, c.COSI, runtime.MetaKeyTagToID(meta.Upgrade))
+	if err != nil {
+		return unlessAbsent("the previous boot entry", err)
+	}
+	d.UpgradeFallback = key.TypedSpec().Value
+	return nil
+}
+
+func (d *Details) readExtensions(ctx context.Context, c *session) (err error) {
+	d.Extensions, err = readExtensions(ctx, c)
+	return err
+}
+
+func readExtensions(ctx context.Context, c *session) ([]Extension, error) {
+	list, err := safe.StateListAll[*runtime.ExtensionStatus](ctx, c.COSI)
+	if err != nil {
+		return nil, unlessAbsent("the extensions", err)
+	}
+	var extensions []Extension
+	for extension := range list.All() {
+		m := extension.TypedSpec().Metadata
+		extensions = append(extensions, Extension{Name: m.Name, Version: m.Version})
+	}
+	return extensions, nil
 }

@@ -51,6 +51,7 @@ func TestIssue9245DetailsTellSecureBoot(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			tt.want.Extensions = []talos.Extension{{Name: "gvisor", Version: "2025"}, {Name: "schematic", Version: "376567"}}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("details (-want +got):\n%s", diff)
 			}

@@ -18,8 +18,8 @@ import (
 type Member struct {
 	ID       uint64
 	Hostname string
-	// PeerURLs are for other members.
-	PeerURLs []string
+	// PeerURLs are for other members, and ClientURLs are for Kubernetes.
+	PeerURLs, ClientURLs []string
 	// Learner means that the member does not vote yet.
 	Learner bool
 }
@@ -33,8 +33,10 @@ func (m Member) Of(name, address string) bool {
 type MemberStatus struct {
 	// MemberID is its own ID, and Leader that of the leader. 0 means that it knows no leader.
 	MemberID, Leader uint64
-	// RaftIndex shows whether it is behind the others.
-	RaftIndex uint64
+	// DBSize and DBInUse are in bytes.
+	DBSize, DBInUse int64
+	// RaftIndex, RaftTerm and RaftAppliedIndex show whether it is behind the others.
+	RaftIndex, RaftTerm, RaftAppliedIndex uint64
 	// Errors are messages of etcd.
 	Errors []string
 	// Learner means that the member does not vote yet.
@@ -70,7 +72,7 @@ func readMembers(ctx context.Context, c *session) ([]Member, error) {
 	for _, message := range answer.GetMessages() {
 		for _, m := range message.GetMembers() {
 			members = append(members, Member{
-				ID: m.GetId(), Hostname: m.GetHostname(), PeerURLs: m.GetPeerUrls(), Learner: m.GetIsLearner(),
+				ID: m.GetId(), Hostname: m.GetHostname(), PeerURLs: m.GetPeerUrls(), ClientURLs: m.GetClientUrls(), Learner: m.GetIsLearner(),
 			})
 		}
 	}
@@ -88,7 +90,8 @@ func (a Admin) EtcdStatus(ctx context.Context, host string) (MemberStatus, error
 		for _, message := range answer.GetMessages() {
 			s := message.GetMemberStatus()
 			status = MemberStatus{
-				MemberID: s.GetMemberId(), Leader: s.GetLeader(), RaftIndex: s.GetRaftIndex(),
+				MemberID: s.GetMemberId(), Leader: s.GetLeader(), DBSize: s.GetDbSize(), DBInUse: s.GetDbSizeInUse(),
+				RaftIndex: s.GetRaftIndex(), RaftTerm: s.GetRaftTerm(), RaftAppliedIndex: s.GetRaftAppliedIndex(),
 				Errors: s.GetErrors(), Learner: s.GetIsLearner(),
 			}
 		}

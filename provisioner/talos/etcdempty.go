@@ -39,11 +39,10 @@ func (a Admin) EtcdEmpty(ctx context.Context, host string) (empty bool, err erro
 }
 
 func etcdPrepares(ctx context.Context, c *session) (bool, error) {
-	services, err := listServices(ctx, c)
-	return slices.ContainsFunc(services, func(s *machine.ServiceInfo) bool {
-		message, _ := lastEvent(s)
+	services, _, err := listServices(ctx, c)
+	return slices.ContainsFunc(services, func(s Service) bool {
 		// An etcd that is about to start is in the same state.
-		return s.GetId() == "etcd" && s.GetState() == "Preparing" && message != "Creating service runner"
+		return s.ID == "etcd" && s.State == "Preparing" && s.Message != "Creating service runner"
 	}), err
 }
 

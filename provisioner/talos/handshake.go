@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
@@ -21,6 +22,7 @@ type peer struct {
 	// wantsClientCertificate means that the server requested a certificate.
 	wantsClientCertificate bool
 	commonName             string
+	fingerprint            string
 }
 
 // maintenance reports whether the server is a Talos that waits for its config. In every version,
@@ -66,7 +68,8 @@ func handshake(ctx context.Context, address string, patience time.Duration) (*tl
 		_ = conn.Close()
 		return nil, peer{}, handshakeError(address, err)
 	}
-	seen.commonName = client.ConnectionState().PeerCertificates[0].Subject.CommonName
+	leaf := client.ConnectionState().PeerCertificates[0]
+	seen.commonName, seen.fingerprint = leaf.Subject.CommonName, x509.SPKIFingerprint(leaf).String()
 	return client, seen, nil
 }
 

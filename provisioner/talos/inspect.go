@@ -47,7 +47,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 	if err := r.readStatus(ctx, c); err != nil {
 		return callError(ctx, "reading the machine status", r.Host, err)
 	}
-	r.Reached = true
+	r.Reached, r.Cmdline = true, readCmdline(ctx, c)
 	var failed []error
 	for _, part := range []func(context.Context, *session) error{
 		func(ctx context.Context, c *session) (err error) { r.Version, err = readVersion(ctx, c); return err },
@@ -126,16 +126,13 @@ func (r *Running) readInstall(ctx context.Context, c *session) error {
 // readSchematic finds the extension that the Image Factory adds to each image to name its
 // schematic. Other images have none.
 func (r *Running) readSchematic(ctx context.Context, c *session) error {
-	list, err := safe.StateListAll[*runtime.ExtensionStatus](ctx, c.COSI)
-	if err != nil {
-		return unlessAbsent("the extensions", err)
-	}
-	for extension := range list.All() {
-		if m := extension.TypedSpec().Metadata; m.Name == "schematic" {
-			r.Schematic = m.Version
+	extensions, err := readExtensions(ctx, c)
+	for _, extension := range extensions {
+		if extension.Name == "schematic" {
+			r.Schematic = extension.Version
 		}
 	}
-	return nil
+	return err
 }
 
 func (r *Running) readRole(ctx context.Context, c *session) error {

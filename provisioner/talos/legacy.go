@@ -18,13 +18,19 @@ var upgradeModes = map[RebootMode]machine.UpgradeRequest_RebootMode{
 
 // upgradeLegacy sends the order. The node pulls the image and checks etcd before it answers, and
 // installs afterwards.
-func upgradeLegacy(ctx context.Context, c *session, host string, request UpgradeRequest) error {
-	_, err := c.UpgradeWithOptions(ctx, //nolint:staticcheck // older versions have no other call
+func upgradeLegacy(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
+	answer, err := c.UpgradeWithOptions(ctx, //nolint:staticcheck // older versions have no other call
 		client.WithUpgradeImage(request.Image),
 		client.WithUpgradeRebootMode(upgradeModes[request.Mode]),
+		client.WithUpgradeStage(request.Stage),
+		client.WithUpgradeForce(request.Force),
+		client.WithUpgradePreserve(request.Preserve),
 	)
 	if err != nil {
 		return legacyError(ctx, host, request.Image, err)
+	}
+	for _, message := range answer.GetMessages() {
+		result.Ack, result.ActorID = message.GetAck(), message.GetActorId()
 	}
 	return nil
 }

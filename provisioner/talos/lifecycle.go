@@ -14,8 +14,9 @@ import (
 
 // upgradeLifecycle pulls the image and runs the installer. It always pulls, because an image from
 // an earlier pull may have been deleted.
-func upgradeLifecycle(ctx context.Context, c *session, host string, request UpgradeRequest) error {
+func upgradeLifecycle(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
 	lines := &installerLines{redact: redactorFor(ctx, c, request.Image), emit: request.Line}
+	defer func() { result.Lines = lines.kept }()
 	name, err := pullImage(ctx, c, host, request.Image, systemImages(), nil)
 	if err != nil {
 		return err
@@ -33,6 +34,7 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 			lines.write(said.Message)
 		case *machine.LifecycleServiceInstallProgress_ExitCode:
 			lines.flush()
+			result.Exited, result.ExitCode = true, said.ExitCode
 			if said.ExitCode == 0 {
 				return nil
 			}

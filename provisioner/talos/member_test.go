@@ -52,12 +52,12 @@ func (m *member) Version(context.Context, *emptypb.Empty) (*machine.VersionRespo
 
 func (m *member) ServiceList(context.Context, *emptypb.Empty) (*machine.ServiceListResponse, error) {
 	list := []*machine.ServiceInfo{{
-		Id: "kubelet", State: "Running",
+		Id: "kubelet", State: "Running", Health: &machine.ServiceHealth{Healthy: true},
 		Events: &machine.ServiceEvents{Events: []*machine.ServiceEvent{{Msg: "Started"}, {Msg: "Health check successful"}}},
 	}}
 	if m.etcd != "" {
 		list = append(list, &machine.ServiceInfo{
-			Id: "etcd", State: m.etcd,
+			Id: "etcd", State: m.etcd, Health: &machine.ServiceHealth{Unknown: true},
 			Events: &machine.ServiceEvents{Events: []*machine.ServiceEvent{{Msg: "Starting"}, {Msg: "Running pre state"}}},
 		})
 	}
@@ -70,14 +70,14 @@ func (m *member) Read(_ *machine.ReadRequest, stream machine.MachineService_Read
 
 func (m *member) EtcdMemberList(context.Context, *machine.EtcdMemberListRequest) (*machine.EtcdMemberListResponse, error) {
 	return &machine.EtcdMemberListResponse{Messages: []*machine.EtcdMembers{{Members: []*machine.EtcdMember{
-		{Id: 7, Hostname: "node-01", PeerUrls: []string{"https://10.0.0.1:2380"}},
+		{Id: 7, Hostname: "node-01", PeerUrls: []string{"https://10.0.0.1:2380"}, ClientUrls: []string{"https://10.0.0.1:2379"}},
 		{Id: 8, Hostname: "node-02", IsLearner: true},
 	}}}}, nil
 }
 
 func (m *member) EtcdStatus(context.Context, *emptypb.Empty) (*machine.EtcdStatusResponse, error) {
 	return &machine.EtcdStatusResponse{Messages: []*machine.EtcdStatus{{MemberStatus: &machine.EtcdMemberStatus{
-		MemberId: 7, Leader: 8, RaftIndex: 30, Errors: []string{"x"},
+		MemberId: 7, Leader: 8, DbSize: 2000, DbSizeInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"},
 	}}}}, nil
 }
 

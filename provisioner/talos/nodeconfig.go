@@ -30,10 +30,14 @@ func (n *nodeConfig) UnmarshalProto(_ *resource.Metadata, data []byte) error {
 	return nil
 }
 
-// readConfig returns the machine config of the node. It contains secrets, and must never leave this
-// package. Reading it needs the role os:admin.
+// readConfig returns the machine config of the node. It contains secrets. Reading it needs the
+// role os:admin.
 func readConfig(ctx context.Context, c *session) ([]byte, error) {
-	pointer := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, config.ActiveID, resource.VersionUndefined)
+	return readConfigByID(ctx, c, config.ActiveID)
+}
+
+func readConfigByID(ctx context.Context, c *session, id resource.ID) ([]byte, error) {
+	pointer := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, id, resource.VersionUndefined)
 	r, err := c.COSI.Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
 	if err != nil {
 		return nil, err

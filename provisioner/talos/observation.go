@@ -63,6 +63,12 @@ type Observation struct {
 	Links   []Link
 	Disks   []Disk
 	Volumes []Volume
+	// CertCN is the common name of the server certificate. Fingerprint is the base64 SHA-256 of its
+	// public key, as Talos prints it on its console. Talos makes a new certificate when an address changes.
+	CertCN, Fingerprint string
+	// Cmdline is the kernel command line, without the values of arguments that may hold a secret, such as
+	// talos.config. It is known since Talos 1.11.
+	Cmdline string
 	// Err is always set if State is Unreachable. In Maintenance, it is set if something could not
 	// be read.
 	Err error

@@ -56,6 +56,7 @@ func (p Prober) open(ctx context.Context, host string, patience time.Duration) (
 		o.Err = err
 		return o, nil
 	}
+	o.CertCN, o.Fingerprint = seen.commonName, seen.fingerprint
 	switch {
 	case seen.wantsClientCertificate:
 		_ = conn.Close()

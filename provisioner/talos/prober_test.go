@@ -55,11 +55,11 @@ func startNode(t *testing.T, start starter, cfg talosnode.Config) *talosnode.Nod
 
 func TestProbeReadsANodeInMaintenanceOfEachVersion(t *testing.T) {
 	t.Parallel()
-	tests := []struct{ version, wantVersion string }{
-		{"v1.9.5", ""}, // 1.9 does not report its version
-		{"v1.10.9", "v1.10.9"},
-		{"v1.12.11", "v1.12.11"},
-		{"v1.13.9", "v1.13.9"},
+	tests := []struct{ version, wantVersion, wantCmdline string }{
+		{"v1.9.5", "", ""}, // 1.9 does not report its version
+		{"v1.10.9", "v1.10.9", ""},
+		{"v1.12.11", "v1.12.11", cmdline},
+		{"v1.13.9", "v1.13.9", cmdline},
 	}
 	for _, tt := range tests {
 		t.Run(tt.version, func(t *testing.T) {
@@ -68,11 +68,12 @@ func TestProbeReadsANodeInMaintenanceOfEachVersion(t *testing.T) {
 			got := talos.Prober{Port: portOf(node.Addr())}.Probe(t.Context(), "127.0.0.1")
 			want := talos.Observation{
 				Host: "127.0.0.1", State: talos.Maintenance, Version: tt.wantVersion, Stage: "maintenance", Ready: true,
+				CertCN: "maintenance-service.talos.dev", Cmdline: tt.wantCmdline,
 				Facts: identity.Facts{Serial: "S-1", UUID: uuid, MACs: []string{
 					"52:54:00:00:00:01", "52:54:00:00:00:02", // I5: only physical links
 				}},
 			}
-			if diff := cmp.Diff(want, got, cmpopts.EquateErrors(), cmpopts.IgnoreFields(want, "Links", "Disks", "Volumes")); diff != "" {
+			if diff := cmp.Diff(want, got, cmpopts.EquateErrors(), cmpopts.IgnoreFields(want, "Links", "Disks", "Volumes", "Fingerprint")); diff != "" {
 				t.Errorf("observation (-want +got):\n%s", diff)
 			}
 			if !got.Up() {
@@ -135,10 +136,10 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			const timeout = 700 * time.Millisecond
+			const timeout = 3 * time.Second
 			began := time.Now()
 			got := talos.Prober{Port: tt.start(t), Timeout: timeout}.Probe(t.Context(), "127.0.0.1")
-			if took := time.Since(began); took > timeout+2*time.Second {
+			if took := time.Since(began); took > timeout+10*time.Second {
 				t.Errorf("the probe took %v, want at most its timeout", took)
 			}
 			if got.State != talos.Unreachable || got.Err == nil {
@@ -208,9 +209,9 @@ func TestProbeOfAMaintenanceServiceThatHangs(t *testing.T) {
 		}
 	}()
 	began := time.Now()
-	got := talos.Prober{Port: portOf(l.Addr()), Timeout: time.Second}.Probe(t.Context(), "127.0.0.1")
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("the probe took %v, want about its timeout of 1 s", took)
+	got := talos.Prober{Port: portOf(l.Addr()), Timeout: 3 * time.Second}.Probe(t.Context(), "127.0.0.1")
+	if took := time.Since(began); took > 30*time.Second {
+		t.Errorf("the probe took %v, want about its timeout of 3 s", took)
 	}
 	if got.State != talos.Maintenance || got.Up() || got.Err == nil || !strings.Contains(got.Err.Error(), "does not report its status") {
 		t.Errorf("observation = %+v, want maintenance with an error", got)

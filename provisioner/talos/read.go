@@ -25,7 +25,7 @@ func read(ctx context.Context, c *session, o *Observation) error {
 		return fmt.Errorf("%s is in maintenance mode but does not report its status; it is starting or going down, look again: %w", o.Host, err)
 	}
 	version, err := readVersion(ctx, c)
-	o.Version = version
+	o.Version, o.Cmdline = version, readCmdline(ctx, c)
 	errSystem := readSystem(ctx, c, &o.Facts)
 	links, errLinks := readLinks(ctx, c)
 	if errLinks != nil {

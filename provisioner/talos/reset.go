@@ -38,9 +38,16 @@ func ResetDisks(volumes []Volume, systemDisk, version string) []string {
 // The node neither drains itself nor leaves etcd: whoever asks has done that, because the
 // graceful way goes on after a drain that failed, and stops half way where the node is no
 // member of etcd any more (siderolabs/talos, v1alpha1_sequencer.go, Reset).
-func (a Admin) Reset(ctx context.Context, host string) error {
+func (a Admin) Reset(ctx context.Context, host string) error { return a.reset(ctx, host, false) }
+
+// ResetAndReboot is like Reset, but the machine reboots and stays on.
+func (a Admin) ResetAndReboot(ctx context.Context, host string) error {
+	return a.reset(ctx, host, true)
+}
+
+func (a Admin) reset(ctx context.Context, host string, reboot bool) error {
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
-		_, err := c.MachineClient.Reset(ctx, &machine.ResetRequest{Mode: machine.ResetRequest_SYSTEM_DISK})
+		_, err := c.MachineClient.Reset(ctx, &machine.ResetRequest{Mode: machine.ResetRequest_SYSTEM_DISK, Reboot: reboot})
 		if err != nil {
 			return changeError(ctx, "resetting", host, err)
 		}

@@ -42,6 +42,9 @@ type Running struct {
 	Role string
 	// BootID changes at each boot. Reading it needs the role os:admin.
 	BootID string
+	// Cmdline is the kernel command line, without the values of arguments that may hold a secret, such as
+	// talos.config. It is known since Talos 1.11.
+	Cmdline string
 	// Kubernetes is the node as Kubernetes sees it.
 	Kubernetes Node
 	// Etcd is the etcd service. It is empty on a worker.
@@ -76,6 +79,8 @@ type Node struct {
 
 // Etcd is the etcd service of a control plane.
 type Etcd struct {
+	// Service has the health of etcd. Its State and Message are the same as those below.
+	Service
 	// State is, for example, "Running", "Preparing", "Waiting" or "Failed".
 	State string
 	// Message is the service's newest event, such as "Waiting for etcd spec".

@@ -8,6 +8,17 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
 
+// Service is a service of Talos, such as etcd or kubelet.
+type Service struct {
+	ID string
+	// State is, for example, "Running", "Preparing", "Waiting" or "Failed".
+	State string
+	// Healthy is only valid with HealthKnown.
+	Healthy, HealthKnown bool
+	// Message is the crash from which the service has not recovered, or else its newest event.
+	Message string
+}
+
 // Crash is a service that has failed or was restarted, and has not been healthy since.
 type Crash struct {
 	Service string
@@ -15,30 +26,38 @@ type Crash struct {
 	Message string
 }
 
-func listServices(ctx context.Context, c *session) ([]*machine.ServiceInfo, error) {
+func listServices(ctx context.Context, c *session) (services []Service, crashes []Crash, err error) {
 	answer, err := c.ServiceList(ctx)
 	if err != nil || len(answer.GetMessages()) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
-	return answer.GetMessages()[0].GetServices(), nil // there is one message for each node that was asked
-}
-
-// readServices reads the etcd service and all crashes. In the state Preparing, etcd looks for members
-// to join. If there are none, it waits for its bootstrap.
-func (r *Running) readServices(ctx context.Context, c *session) error {
-	services, err := listServices(ctx, c)
 	var redact *redactor
-	for _, s := range services {
+	for _, s := range answer.GetMessages()[0].GetServices() { // there is one message for each node that was asked
 		message, crashed := lastEvent(s)
 		if crashed {
 			if redact == nil {
 				redact = redactorFor(ctx, c, "")
 			}
 			message = redact.clean(message) // a log may repeat parts of the config (I9)
-			r.Crashes = append(r.Crashes, Crash{Service: s.GetId(), Message: message})
+			crashes = append(crashes, Crash{Service: s.GetId(), Message: message})
 		}
-		if s.GetId() == "etcd" {
-			r.Etcd = Etcd{State: s.GetState(), Message: message, Waiting: s.GetState() == "Preparing"}
+		health := s.GetHealth()
+		services = append(services, Service{
+			ID: s.GetId(), State: s.GetState(), Message: message,
+			Healthy: health.GetHealthy(), HealthKnown: health != nil && !health.GetUnknown(),
+		})
+	}
+	return services, crashes, nil
+}
+
+// readServices reads the etcd service and all crashes. In the state Preparing, etcd looks for members
+// to join. If there are none, it waits for its bootstrap.
+func (r *Running) readServices(ctx context.Context, c *session) error {
+	services, crashes, err := listServices(ctx, c)
+	r.Crashes = crashes
+	for _, s := range services {
+		if s.ID == "etcd" {
+			r.Etcd = Etcd{Service: s, State: s.State, Message: s.Message, Waiting: s.State == "Preparing"}
 		}
 	}
 	return err

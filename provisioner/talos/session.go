@@ -24,6 +24,10 @@ import (
 // errConnectionEnded is the error of a session's calls after its connection has ended.
 var errConnectionEnded = errors.New("the connection to the node ended")
 
+// greetingTimeout is how long a node may take to begin HTTP/2. There is no second attempt, so a busy node must
+// get all the time of the call, which is usually shorter.
+const greetingTimeout = time.Minute
+
 // session is a machinery client with one connection that is never replaced. An ordinary gRPC client
 // would reconnect without notice, possibly to another machine with the same address. What is known
 // about a node is only valid for the following calls while the connection lives (I5). This also
@@ -52,7 +56,7 @@ func newSession(conn net.Conn, tlsState tls.ConnectionState) (*session, error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(constants.GRPCMaxMessageSize)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: time.Second,
+			MinConnectTimeout: greetingTimeout,
 		}),
 	)
 	if err != nil {

@@ -2,6 +2,7 @@ package talos
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -26,7 +27,14 @@ type UpgradeRequest struct {
 	Image string
 	// API is the call to use.
 	API UpgradeAPI
-	// Mode is how the node reboots (Legacy only).
+	// Stage runs the installer during the next boot (Legacy only). The node still reboots at once
+	// (siderolabs/talos#6150).
+	Stage bool
+	// Force skips the node's own check of etcd (Legacy only).
+	Force bool
+	// Preserve keeps the data of etcd (Legacy only). Talos 1.8 and later always do.
+	Preserve bool
+	// Mode is how the node reboots (Legacy only). RebootForce is not supported.
 	Mode RebootMode
 	// Line is called with each line of the installer (Lifecycle only). It may be nil.
 	Line func(string)
@@ -46,9 +54,22 @@ type UpgradeRequest struct {
 // the upgrade may have started, so check the node before you try again.
 func (a Admin) Upgrade(ctx context.Context, host string, request UpgradeRequest) error {
 	return a.changeWithin(ctx, request.Timeout, host, func(ctx context.Context, c *session) error {
-		if request.API == Legacy {
-			return upgradeLegacy(ctx, c, host, request)
-		}
-		return upgradeLifecycle(ctx, c, host, request)
+		return request.send(ctx, c, host, new(UpgradeResult))
 	})
+}
+
+// legacyOptions reports whether the request has options that Lifecycle cannot honour.
+func (r UpgradeRequest) legacyOptions() bool { return r.Stage || r.Force || r.Preserve }
+
+// send makes the call, and notes the node's answer in result.
+func (r UpgradeRequest) send(ctx context.Context, c *session, host string, result *UpgradeResult) error {
+	switch {
+	case r.Mode == RebootForce:
+		return fmt.Errorf("upgrading %s: an upgrade cannot reboot by force; choose another Mode", host)
+	case r.API == Legacy:
+		return upgradeLegacy(ctx, c, host, r, result)
+	case r.legacyOptions():
+		return fmt.Errorf("upgrading %s: Stage, Force and Preserve need the API %q; choose it, or leave them out", host, Legacy)
+	}
+	return upgradeLifecycle(ctx, c, host, r, result)
 }

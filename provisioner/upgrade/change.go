@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -41,6 +42,7 @@ type Disruption string
 const (
 	DisruptionReboot  Disruption = ""        // the node is drained, rebooted and uncordoned
 	DisruptionNone    Disruption = "none"    // the node keeps its pods
+	DisruptionTrial   Disruption = "trial"   // the node keeps its pods, and undoes the change unless it stays healthy
 	DisruptionRemoval Disruption = "removal" // the node is drained, and does not come back
 )
 
@@ -84,6 +86,11 @@ var kinds = map[Software]kind{
 		reason: func(Record) string { return "rebooting" },
 		done:   func(Record) string { return "rebooted" },
 	},
+	SoftwareConfig: {
+		name:   "config",
+		reason: func(Record) string { return "rebooting for a new machine config" },
+		done:   func(Record) string { return "has its new machine config" },
+	},
 	SoftwareRemoval: {
 		name:   "removal",
 		reason: func(Record) string { return "it leaves the cluster" },
@@ -101,6 +108,8 @@ func (r *Runner) change() (Change, error) {
 		return talosUpgrade{r}, nil
 	case r.o.Software == SoftwareReboot:
 		return rollingReboot{r}, nil
+	case r.o.Software == SoftwareConfig && r.o.Configs != nil:
+		return configChange{r, &sync.Map{}}, nil
 	}
 	return nil, fmt.Errorf("this program cannot carry out a rollout of the kind %q: continue it with the program that began it, or end it with --abandon", string(r.o.Software))
 }

@@ -194,10 +194,15 @@ func checkAPI(p planner, m Machine, n *PlanNode) []Finding {
 	return nil
 }
 
-// chooseInstaller names the image of the installer. It never finds a reason against the node.
+// chooseInstaller names the image of the installer.
 func chooseInstaller(p planner, m Machine, n *PlanNode) []Finding {
-	if len(n.Stops) > 0 {
-		n.Image = factoryImage(p.Registry, n.TargetSchematic, m.SecureBoot, n.next()).String()
+	if len(n.Stops) == 0 {
+		return nil
+	}
+	image := factoryImage(p.Registry, n.TargetSchematic, m.SecureBoot, n.next())
+	if n.Image = image.String(); m.Image != "" {
+		n.Image = m.Image
+		return checkNamedImage(m, n.Stops, image)
 	}
 	return nil
 }

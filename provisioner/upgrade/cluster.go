@@ -21,6 +21,10 @@ type Member struct {
 	Schematic string
 	// SecureBoot is true if the node boots the signed image.
 	SecureBoot bool
+	// Image is the installer to use. Empty means the Image Factory's.
+	//
+	// Deprecated: Set Options.Registry and Schematic, which name the image of every stop.
+	Image string
 	// Chassis identifies the chassis. Two nodes of one chassis are never upgraded at the same time. Empty means
 	// that the node shares none.
 	Chassis string
@@ -47,6 +51,8 @@ type Machine struct {
 	// node unfinished. The node may then be unavailable, which is no finding.
 	Last     Record
 	InFlight bool
+	// Drift is only filled in for a change of machine configs.
+	Drift Drift
 	// ServesAPI is true if we reach the Kubernetes API at this node.
 	ServesAPI bool
 }

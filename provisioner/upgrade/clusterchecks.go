@@ -44,7 +44,9 @@ func (p planner) canaryFindings(plan Plan) []Finding {
 			found = append(found, Find(CodeCanaryUnknown, name, "the canary is no node of the cluster"))
 		case heldByPods(n):
 			found = append(found, Find(CodeCanaryHeld, name, "the canary has pods that cannot be evicted"))
-		case n.Action == ActionHold || n.Action == ActionExclude:
+		case n.Action == ActionHold:
+			found = append(found, Find(CodeCanaryUnknown, name, "the canary would not be upgraded: %s", textOf(blocking(n.Findings, ScopeNode))))
+		case n.Action == ActionExclude:
 			found = append(found, Find(CodeCanaryUnknown, name, "the canary would not be upgraded"))
 		}
 	}

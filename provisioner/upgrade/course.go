@@ -23,6 +23,12 @@ var courses = map[Disruption]map[State]handler{
 		Upgrading: guarded(apply(Verifying, "waits until it reports the change")),
 		Verifying: verifyInPlace,
 	},
+	DisruptionTrial: {
+		Gated:      restarting(awaitEtcd),
+		Upgrading:  restarting(guarded(beginTrial)),
+		Verifying:  restarting(endTrial),
+		Uncordoned: finish,
+	},
 	DisruptionRemoval: {
 		Gated:    guarded(cordon),
 		Cordoned: guarded(drain),

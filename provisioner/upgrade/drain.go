@@ -38,7 +38,7 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 // run one version and boot another (home-operations/tuppr#575).
 func drain(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Drained, Message: "its pods were not evicted"}, nil
+		return transition{State: Drained, Message: "the drain was skipped"}, nil
 	}
 	if err := n.enterStep(ctx, stepDraining, "draining "+n.record.KubernetesName, nil); err != nil {
 		return transition{}, err

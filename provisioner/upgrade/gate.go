@@ -78,29 +78,34 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 	}
 }
 
-// awaitHealthy waits until the cluster is healthy after the upgrade of a node. It ignores findings that the node
-// cannot have caused.
+// awaitHealthy waits until the cluster is healthy after the upgrade of a node.
 func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 	deadline := time.Now().Add(r.o.Timeouts.Gate)
 	for {
-		plan, err := r.plan(ctx, node)
-		if err != nil {
+		found, err := r.unhealthy(ctx, node)
+		if err != nil || len(found) == 0 {
 			return err
 		}
-		found := slices.DeleteFunc(plan.Blocked(), func(f Finding) bool { return !transient[f.Code] && !strings.HasPrefix(string(f.Code), "etcd-") })
-		if len(found) == 0 && !plan.Has(ActionResume) {
-			found = r.health(ctx, plan.survey)
-		}
-		if len(found) == 0 {
-			return nil
-		}
 		if time.Now().After(deadline) {
-			return Failure(VerdictUnfit, "it runs the new version, but the cluster is not healthy: %s", textOf(found))
+			return Failure(VerdictUnfit, "it has its change, but the cluster is not healthy: %s", textOf(found))
 		}
 		if err := clock.Sleep(ctx, r.o.Timeouts.Poll); err != nil {
 			return err
 		}
 	}
+}
+
+// unhealthy looks at the cluster after the change of a node. It ignores findings that the node cannot have caused.
+func (r *Runner) unhealthy(ctx context.Context, node string) ([]Finding, error) {
+	plan, err := r.plan(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(plan.Blocked(), func(f Finding) bool { return !transient[f.Code] && !strings.HasPrefix(string(f.Code), "etcd-") })
+	if len(found) == 0 && !plan.Has(ActionResume) {
+		found = r.health(ctx, plan.survey)
+	}
+	return found, nil
 }
 
 // health lets a control plane check the cluster. It skips the check if that could not pass, because a node is cordoned

@@ -67,18 +67,23 @@ func (n *node) objection(ctx context.Context) error {
 // guarded looks for an objection right before a step that changes the node, because hooks, drains and waits take long.
 func guarded(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
-		objection := n.objection(ctx)
-		switch {
-		case objection == nil:
-			return step(ctx, n)
-		case ctx.Err() != nil, lifecycle.IsStoreError(objection):
-			return transition{}, objection
-		case n.record.touched() && !errors.Is(objection, ErrWithdrawn):
-			n.over, n.stopped = true, objection
-			return transition{State: n.record.State, Step: lifecycle.Step(n.record.Step), Message: "stops here: " + objection.Error()}, nil
+		if objection := n.objection(ctx); objection != nil {
+			return n.stopFor(ctx, objection)
 		}
-		return n.giveBack(ctx, objection)
+		return step(ctx, n)
 	}
+}
+
+// stopFor ends the task of a node because of an objection. A step that waits before its order asks for one again.
+func (n *node) stopFor(ctx context.Context, objection error) (transition, error) {
+	switch {
+	case ctx.Err() != nil, lifecycle.IsStoreError(objection):
+		return transition{}, objection
+	case n.record.touched() && !errors.Is(objection, ErrWithdrawn):
+		n.over, n.stopped = true, objection
+		return transition{State: n.record.State, Step: lifecycle.Step(n.record.Step), Message: "stops here: " + objection.Error()}, nil
+	}
+	return n.giveBack(ctx, objection)
 }
 
 // giveBack ends the task of a node that is not changed yet. After a hold, the run goes on with the other nodes.

@@ -17,21 +17,27 @@ import (
 
 // kind is a kind of rollout in the model. done says whether a node has its change, exactly once.
 type kind struct {
-	name   string
-	runner func(w *world, o upgrade.Options) (*upgrade.Runner, error)
-	done   func(b *box) bool
+	name     string
+	software upgrade.Software
+	runner   func(w *world, o upgrade.Options) (*upgrade.Runner, error)
+	done     func(b *box) bool
 }
 
 // rolloutKinds get every test in this file. A new kind adds a row.
 var rolloutKinds = []kind{
-	{"Talos", func(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }},
-	{"Kubernetes", kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }},
-	{"reboot", rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }},
-	{"removal", removalRunner, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }},
+	{"Talos", upgrade.SoftwareTalos, talosRunner, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }},
+	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }},
+	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }},
+	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }},
+	{"removal", upgrade.SoftwareRemoval, removalRunner, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }},
 }
 
+func talosRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }
+
 func kubernetesRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
-	o.Target = version(w.t, newKubernetes)
+	if o.Software != upgrade.SoftwareKubernetes { // the options are those of an upgrade of Talos
+		o.Target = version(w.t, newKubernetes)
+	}
 	r, err := components.New(components.Options{Options: o, Nodes: parts{w}, API: parts{w}})
 	if err != nil {
 		return nil, err
@@ -39,8 +45,8 @@ func kubernetesRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
 	return r.Runner, nil
 }
 
-func rebootRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
-	o.Software, o.Target, w.onlyReboots = upgrade.SoftwareReboot, upgrade.Version{}, true
+func rebootRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) {
+	o.Software, o.Target = upgrade.SoftwareReboot, upgrade.Version{}
 	return upgrade.New(o)
 }
 
@@ -120,16 +126,16 @@ var troubles = []trouble{
 	{"a failing check", func(t *trial) { t.habits.sick = func([]string) bool { return true } }, func(t *trial) { t.habits.sick = nil }, always},
 	{"a failing hook", breakHooks(1000), breakHooks(0), always},
 	{"a lost etcd member", loseMember, findMembers, func(at upgrade.Record, _ string) bool {
-		return at.Disruption != upgrade.DisruptionNone || at.Role != upgrade.ControlPlane || !untouched(at) // takenDown judges the reboots
+		return at.Disruption == upgrade.DisruptionReboot || at.Disruption == upgrade.DisruptionRemoval || at.Role != upgrade.ControlPlane || !untouched(at) // takenDown judges the reboots
 	}},
 	{"a revert", func(t *trial) { t.wanted = errors.New("reverted") }, func(t *trial) { t.wanted = nil }, func(at upgrade.Record, _ string) bool {
-		return at.State == upgrade.Upgrading || at.State == upgrade.Rebooting
+		return at.Disruption != upgrade.DisruptionTrial && (at.State == upgrade.Upgrading || at.State == upgrade.Rebooting)
 	}},
 	{"a kill", func(t *trial) { t.killAt = t.calls + 1 }, func(*trial) {}, always},
 }
 
 // changes are the calls that change a node.
-var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "Remove"}
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "Remove", "Send"}
 
 // I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
 func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {

@@ -39,6 +39,9 @@ func install(ctx context.Context, n *node) (transition, error) {
 				return transition{}, err
 			}
 		}
+		if objection := n.objection(ctx); objection != nil {
+			return n.stopFor(ctx, objection)
+		}
 		err = n.enterStep(ctx, stepInstalling, "installing "+n.record.Image, func(r *Record) { r.BootID = before.BootID })
 		if err != nil {
 			return transition{}, err

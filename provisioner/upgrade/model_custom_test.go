@@ -65,7 +65,7 @@ func (h *habits) half(ctx context.Context, half, hook, node string) error {
 	return h.do(ctx, half, "", func() error {
 		what := half + " " + hook + " " + node
 		h.ran = append(h.ran, what)
-		if !slices.Contains(h.run.Begun, upgrade.BegunHook{Hook: hook, Node: node}) {
+		if !slices.Contains(slices.Concat(h.run.Begun, h.removal.Begun), upgrade.BegunHook{Hook: hook, Node: node}) {
 			h.blame("%s is run and not written down", what)
 		}
 		if h.broken[what] > 0 {

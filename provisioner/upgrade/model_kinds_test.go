@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -22,10 +23,7 @@ func (b *box) components() map[talos.Component]talos.ComponentSpec {
 	}
 	specs := map[talos.Component]talos.ComponentSpec{}
 	for _, c := range all {
-		specs[c] = talos.ComponentSpec{Image: "registry.example/" + string(c) + ":" + oldKubernetes}
-		if slices.Contains(b.replaced, c) {
-			specs[c] = talos.ComponentSpec{Image: "registry.example/" + string(c) + ":" + newKubernetes}
-		}
+		specs[c] = talos.ComponentSpec{Image: "registry.example/" + string(c) + ":" + cmp.Or(b.versions[c], oldKubernetes)}
 	}
 	return specs
 }
@@ -43,6 +41,7 @@ func (p parts) SetComponent(ctx context.Context, host string, c talos.Component,
 		if !p.habits.guards(b.Name) {
 			p.blame("%s is changed without the hooks around it", b.Name)
 		}
+		b.versions[c] = talos.ImageVersion(image)
 		if b.replaced = append(b.replaced, c); c == talos.Kubelet {
 			b.k.Kubelet = talos.ImageVersion(image)
 		}

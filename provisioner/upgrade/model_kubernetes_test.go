@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -16,7 +17,7 @@ type kube struct{ *world }
 
 func (k kube) Version(ctx context.Context) (version string, err error) {
 	err = k.do(ctx, "Version", "", func() error {
-		version = "v1.34.1"
+		version = talos.ImageVersion(k.controlPlanes()[0].components()[talos.APIServer].Image)
 		return nil
 	})
 	return version, err

@@ -196,7 +196,7 @@ func (w *world) Reboot(ctx context.Context, host string, _ talos.RebootMode) err
 			b.fault = noFault
 			return nil
 		}
-		if b.staged == "" && !w.onlyReboots {
+		if b.staged == "" && b.stored == b.config && w.run.Software != upgrade.SoftwareReboot {
 			w.blame("%s is rebooted with nothing installed", b.Name)
 		}
 		w.goDown(b, cmp.Or(b.takes, 3*time.Minute))

@@ -55,31 +55,35 @@ var _ upgrade.Talos = talos.Admin{}
 // box is the model of a node.
 type box struct {
 	upgrade.Member
-	role               string
-	version, staged    string
-	schematic, stagedS string
-	boot               int
-	upAt               time.Time // it is away until then
-	away               bool      // until it is power cycled
-	disk               string    // what its disk boots, while it runs from the network
-	netBoots           int
-	maintenance        bool
-	unready            bool
-	secureBoot         bool
-	args               []string
-	fault              fault
-	uuid               string
-	k                  upgrade.KubernetesNode
-	why                string
-	budgets            []string
-	unregistered       bool      // its kubelet registers no node
-	detached           time.Time // until then a volume is attached to it
-	orders, installs   int
-	cycles             int
-	busyUntil          time.Time
-	takes              time.Duration     // for a reboot; 0 means three minutes
-	replaced           []talos.Component // with their new version
-	flips              func(*box)        // what happens to it at its next boot
+	role                  string
+	version, staged       string
+	schematic, stagedS    string
+	boot                  int
+	upAt                  time.Time // it is away until then
+	away                  bool      // until it is power cycled
+	disk                  string    // what its disk boots, while it runs from the network
+	netBoots              int
+	maintenance           bool
+	unready               bool
+	secureBoot            bool
+	args                  []string
+	fault                 fault
+	uuid                  string
+	k                     upgrade.KubernetesNode
+	why                   string
+	budgets               []string
+	unregistered          bool      // its kubelet registers no node
+	detached              time.Time // until then a volume is attached to it
+	orders, installs      int
+	cycles                int
+	busyUntil             time.Time
+	takes                 time.Duration              // for a reboot; 0 means three minutes
+	replaced              []talos.Component          // with their new version
+	versions              map[talos.Component]string // of those that were replaced
+	config, stored, tried modelConfig
+	triedUntil            time.Time
+	tries                 int
+	flips                 func(*box) // what happens to it at its next boot
 }
 
 // world is a cluster and a controller's store. Every call of the code under test
@@ -100,24 +104,24 @@ type world struct {
 	locked    string
 
 	run     upgrade.Run
+	removal upgrade.Run // where it is kept apart from the upgrade of the cluster
 	records map[string]upgrade.Record
 	events  []store.Event
 	pulls   []string
 	badTags map[string]bool
 	unsound []string // what must never happen, and did
 
-	calls       int
-	killAt      int
-	killBefore  bool
-	dead        bool
-	cancel      context.CancelFunc
-	limit       int // of workers that may be cordoned by us
-	windows     maintenance.Windows
-	onCall      func(name, host string)
-	onRecord    func(upgrade.Record)
-	onlyReboots bool
-	manifests   int     // how often they were applied
-	habits      *habits // nil where the user has added nothing
+	calls      int
+	killAt     int
+	killBefore bool
+	dead       bool
+	cancel     context.CancelFunc
+	limit      int // of workers that may be cordoned by us
+	windows    maintenance.Windows
+	onCall     func(name, host string)
+	onRecord   func(upgrade.Record)
+	manifests  int     // how often they were applied
+	habits     *habits // nil where the user has added nothing
 }
 
 func newWorld(t *testing.T, controlPlanes, workers int, version string) *world {
@@ -138,11 +142,12 @@ func newWorld(t *testing.T, controlPlanes, workers int, version string) *world {
 func (w *world) add(name, host, role, version string) {
 	w.boxes[name] = &box{
 		Member: upgrade.Member{Name: name, Host: host}, role: role, version: version, schematic: schematicA,
-		uuid: "uuid-" + name, k: upgrade.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
+		versions: map[talos.Component]string{},
+		uuid:     "uuid-" + name, k: upgrade.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
 	}
 }
 
-func (b *box) up() bool { return !b.away && !time.Now().Before(b.upAt) }
+func (b *box) up() bool { return !b.away && !time.Now().Before(b.upAt) && b.active().live != cutOff }
 
 // votes says whether its etcd member is a healthy voter.
 func (b *box) votes() bool {
@@ -276,6 +281,7 @@ func (w *world) takenDown(b *box) {
 // goDown is a reboot, with what is wrong with it.
 func (w *world) goDown(b *box, takes time.Duration) {
 	b.boot++
+	b.config, b.triedUntil = b.stored, time.Time{}
 	b.upAt = time.Now().Add(takes)
 	if b.disk != "" { // it ran from the network
 		b.version, b.disk = b.disk, ""

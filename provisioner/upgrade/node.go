@@ -83,10 +83,12 @@ func (n *node) retry(ctx context.Context) error {
 		state, at = resume, stepNone
 	}
 	switch {
-	case r.Disruption == DisruptionNone:
+	case r.Disruption == DisruptionNone, r.Disruption == DisruptionTrial:
 		state, at = Gated, step(r.Component)
 	case r.Verdict == VerdictNeverRebooted && r.API == Legacy:
-		state = Drained // with the legacy API, only a new order to install leads to a reboot
+		// With the legacy API, only a new order to install leads to a reboot. The first one may have written the disk, so a
+		// revert must not give the node back.
+		state, at = Drained, stepInstalling
 	case state == Rebooting:
 		at = stepOrdered
 	}

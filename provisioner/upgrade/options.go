@@ -80,6 +80,8 @@ type Options struct {
 	Kubernetes Kubernetes
 	// NetBoot boots the target from the network before each installation. It is nil for upgrades by the disk.
 	NetBoot NetBoot
+	// Configs is only needed for SoftwareConfig.
+	Configs Configs
 	// BMC may be nil.
 	BMC   BMC
 	Store Store
@@ -114,6 +116,8 @@ type Timeouts struct {
 	// Grace is how long to wait for the effect of a reboot that may have been ordered, before it is ordered
 	// again: 90 s.
 	Grace time.Duration
+	// Try is how long a node tries a machine config before it undoes it: 4 min.
+	Try time.Duration
 	// Stable is how many looks in a row must have the same result: 3.
 	Stable int
 }
@@ -133,6 +137,7 @@ func (t Timeouts) orDefaults() Timeouts {
 	t.Call = cmp.Or(t.Call, 15*time.Second)
 	t.Poll = cmp.Or(t.Poll, 5*time.Second)
 	t.Grace = cmp.Or(t.Grace, 90*time.Second)
+	t.Try = cmp.Or(t.Try, 4*time.Minute)
 	t.Stable = cmp.Or(t.Stable, 3)
 	return t
 }
@@ -144,7 +149,7 @@ func (o Options) complete() (Options, error) {
 		what string
 		have bool
 	}{
-		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || o.Software == SoftwareReboot || o.Software == SoftwareRemoval}, {"Members", o.Members != nil},
+		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || !o.Software.versioned()}, {"Members", o.Members != nil},
 		{"Talos", o.Talos != nil}, {"Store", o.Store != nil}, {"Kubernetes or NoDrain", o.Kubernetes != nil || o.NoDrain},
 	} {
 		if !need.have {

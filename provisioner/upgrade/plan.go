@@ -29,6 +29,9 @@ type PlanNode struct {
 	Stops []Version `json:"stops"`
 	// Components are the parts of Kubernetes that change, if Kubernetes is upgraded.
 	Components []string `json:"components,omitempty"`
+	// Keys describe how its machine config differs, and Config is the digest of the new one, if configs are changed.
+	Keys   []string `json:"keys,omitempty"`
+	Config string   `json:"config,omitempty"`
 	// Schematic is the one that runs. TargetSchematic is the one that will run.
 	Schematic       string `json:"schematic"`
 	TargetSchematic string `json:"targetSchematic"`
@@ -47,8 +50,13 @@ type PlanNode struct {
 	machine Machine
 }
 
-// next returns the first stop.
-func (n PlanNode) next() Version { return n.Stops[0] }
+// next returns the first stop. A node that only gets another config stays at its version.
+func (n PlanNode) next() Version {
+	if len(n.Stops) == 0 {
+		return n.Version
+	}
+	return n.Stops[0]
+}
 
 // Plan is what a run will do. Its JSON is stable.
 type Plan struct {
@@ -98,6 +106,9 @@ func (p Plan) Differing() []string {
 	for _, n := range p.Nodes {
 		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
 		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic
+		if p.Software == SoftwareConfig {
+			differs = len(n.Keys) > 0
+		}
 		if n.Action != ActionExclude && n.Version != (Version{}) && differs {
 			names = append(names, n.Node)
 		}
@@ -147,7 +158,7 @@ func (p planner) plan() Plan {
 	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
 	for _, m := range p.Machines {
 		n := p.planNode(m)
-		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software != SoftwareReboot {
+		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software.versioned() {
 			plan.Stops = n.Stops
 		}
 		plan.Nodes = append(plan.Nodes, n)
@@ -167,6 +178,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.TargetSchematic = m.Running.Schematic
 	}
 	n.Version, _ = m.version()
+	n.Keys, n.Config = m.Drift.Keys, m.Drift.Digest
 	switch {
 	case slices.Contains(p.Exclude, m.Name):
 		n.Action = ActionExclude
@@ -184,9 +196,9 @@ func (p planner) planNode(m Machine) PlanNode {
 		return n
 	}
 	n.Action = ActionUpgrade
-	checks := nodeChecks
-	if p.Software == SoftwareReboot {
-		checks = rebootChecks
+	checks, special := map[Software][]nodeCheck{SoftwareReboot: rebootChecks, SoftwareConfig: configChecks}[p.Software]
+	if !special {
+		checks = nodeChecks
 	}
 	for _, check := range checks {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
@@ -194,7 +206,7 @@ func (p planner) planNode(m Machine) PlanNode {
 	switch {
 	case len(blocking(n.Findings, ScopeNode)) > 0:
 		n.Action = ActionHold
-	case len(n.Stops) == 0 && len(blocking(n.Findings, ScopeRun)) == 0:
+	case len(n.Stops) == 0 && len(n.Keys) == 0 && len(blocking(n.Findings, ScopeRun)) == 0:
 		n.Action = ActionDone
 	}
 	return n
@@ -208,7 +220,11 @@ const minutesPerReboot = 5
 func (p planner) schedule(plan *Plan) {
 	byStop := map[Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
-		for _, stop := range n.Stops {
+		stops := n.Stops
+		if plan.Reboots += len(stops); len(stops) == 0 && len(n.Keys) > 0 {
+			stops = []Version{n.Version}
+		}
+		for _, stop := range stops {
 			byStop[p.stage(stop)] = append(byStop[p.stage(stop)], Turn{
 				Node: n.Node, ControlPlane: n.Role == ControlPlane, Leader: n.Leader, ServesAPI: n.machine.ServesAPI,
 				Chassis: n.machine.Chassis, Label: n.machine.Labels[p.OrderLabel],
@@ -220,14 +236,28 @@ func (p planner) schedule(plan *Plan) {
 		if i == 0 {
 			plan.SetBatches(batches)
 		}
-		plan.Reboots += len(byStop[stop])
-		plan.EstimatedMinutes += len(batches) * minutesPerReboot
+		for _, batch := range batches {
+			plan.EstimatedMinutes += plan.minutesOf(batch)
+		}
 	}
+}
+
+// minutesOf estimates a batch. A trial takes a minute.
+func (p *Plan) minutesOf(batch []string) (minutes int) {
+	for _, name := range batch {
+		n, _ := p.node(name)
+		own := min(len(n.Stops), 1) * minutesPerReboot
+		if n.machine.Drift.Live {
+			own++
+		}
+		minutes = max(minutes, own)
+	}
+	return minutes
 }
 
 // stage is the same for the stops that nodes reach together. A reboot has one stage, whatever versions the nodes run.
 func (o Options) stage(stop Version) Version {
-	if o.Software == SoftwareReboot {
+	if !o.Software.versioned() {
 		return Version{}
 	}
 	return stop

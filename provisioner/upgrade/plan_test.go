@@ -254,6 +254,10 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeHealth: true,
 		// Of the snapshot, in rollout_test.go. Of the manifests, in the tests of the command.
 		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true,
+		// Of the identity, in the tests of the command.
+		upgrade.CodeWrongMachine: true,
+		// Of a change of configs, in the tests of the command.
+		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.

@@ -44,74 +44,82 @@ func (f Finding) String() string {
 	return text
 }
 
-// The codes.
+// The codes. Their comments are the text of docs/reference/rollouts.md.
 const (
-	CodeHeld             Code = "held"
-	CodeUnreachable      Code = "unreachable"
-	CodeMaintenance      Code = "in-maintenance"
-	CodeWrongCluster     Code = "wrong-cluster"
-	CodeAddressShared    Code = "address-shared"
-	CodeRoleUnknown      Code = "role-unknown"
-	CodeVersionUnknown   Code = "version-unknown"
-	CodeNotRunning       Code = "not-running"
-	CodeDetailsUnknown   Code = "details-unknown"
-	CodePath             Code = "path"
-	CodePatchFirst       Code = "patch-first"
-	CodePathUnknown      Code = "path-unknown"
-	CodeReleasesBuiltIn  Code = "releases-built-in"
-	CodeReleasesKept     Code = "releases-kept"
-	CodeDowngrade        Code = "downgrade"
-	CodeIncompatible     Code = "talos-incompatible"
-	CodeKubernetes       Code = "kubernetes-unsupported"
-	CodeKubernetesAPI    Code = "kubernetes-unreachable"
-	CodeKubernetesUnsure Code = "kubernetes-version-unknown"
-	CodeSchematic        Code = "schematic-unknown"
-	CodeSchematicChanges Code = "schematic-changes"
-	CodeSecureBootSwitch Code = "secure-boot-switch"
-	CodeSecureBootUnsure Code = "secure-boot-unknown"
-	CodeKernelArgs       Code = "kernel-args"
-	CodeKernelArgsDrop   Code = "kernel-args-dropped"
-	CodeConfigRefused    Code = "config-refused"
-	CodeEtcdImage        Code = "etcd-image"
-	CodeEtcdUnreachable  Code = "etcd-unreachable"
-	CodeEtcdMembers      Code = "etcd-members"
-	CodeEtcdTwo          Code = "etcd-two-members"
-	CodeEtcdLearner      Code = "etcd-learner"
-	CodeEtcdAlarm        Code = "etcd-alarm"
-	CodeEtcdErrors       Code = "etcd-errors"
-	CodeEtcdNoLeader     Code = "etcd-no-leader"
-	CodeEtcdLeaders      Code = "etcd-leaders-differ"
-	CodeEtcdLag          Code = "etcd-lag"
-	CodeNotRegistered    Code = "node-not-registered"
-	CodeNotReady         Code = "node-not-ready"
-	CodeNodeDoubled      Code = "node-doubled"
-	CodeNodeForeign      Code = "node-foreign"
-	CodeCordoned         Code = "cordoned-by-others"
-	CodeBudget           Code = "disruption-budget"
-	CodeServesAPI        Code = "serves-kubernetes-api"
-	CodeSingleNode       Code = "single-node"
-	CodeCanaryUnknown    Code = "canary-unknown"
-	CodeCanaryHeld       Code = "canary-held"
-	CodeNetBoot          Code = "network-boot"
-	CodeAccessExpires    Code = "talosconfig-expires"
-	CodeNoClientAuth     Code = "talosconfig-client-auth"
-	CodeHealth           Code = "health"
-	CodeCheckPassed      Code = "check-passed"
-	CodeCheckFailed      Code = "check-failed"
-	CodeHookFailed       Code = "hook-failed"
-	CodeSnapshot         Code = "snapshot-failed"
+	CodeHeld             Code = "held"                       // somebody holds the machine; the text says who, since when and why. If an unfinished upgrade has begun with the node, this blocks the run
+	CodeUnreachable      Code = "unreachable"                // the node does not answer, or does not accept the talosconfig
+	CodeMaintenance      Code = "in-maintenance"             // a machine without a config answers at the address, so it is no node of the cluster
+	CodeWrongCluster     Code = "wrong-cluster"              // the node belongs to another cluster than the talosconfig
+	CodeWrongMachine     Code = "wrong-machine"              // the machine at the address is not proven to be the node: its serial, UUID and MACs belong to another node, to several nodes, or to none
+	CodeAddressShared    Code = "address-shared"             // two nodes in the inventory have the same address
+	CodeRoleUnknown      Code = "role-unknown"               // the node does not report whether it is a control plane
+	CodeVersionUnknown   Code = "version-unknown"            // the node reports something that is no version of Talos
+	CodeNotRunning       Code = "not-running"                // the stage of the node is not `running`, or it is not ready
+	CodeDetailsUnknown   Code = "details-unknown"            // the node does not report its boot ID, or how it was installed
+	CodePath             Code = "path"                       // the target is more than one minor version away; the text lists the stops
+	CodePatchFirst       Code = "patch-first"                // the target belongs to the next minor version, and there is a newer patch of the current one
+	CodePathUnknown      Code = "path-unknown"               // no release is known of a minor version between the node and the target
+	CodeReleasesBuiltIn  Code = "releases-built-in"          // the Image Factory could not be asked, so the stops come from a list in the program; the text says how old the list is
+	CodeReleasesKept     Code = "releases-kept"              // the Image Factory could not be asked, so the stops come from the last list that it returned; the text says how old the list is
+	CodeDowngrade        Code = "downgrade"                  // the node runs a newer version than the target
+	CodeIncompatible     Code = "talos-incompatible"         // the installer of a stop refuses to replace the version before it
+	CodeKubernetes       Code = "kubernetes-unsupported"     // a stop does not support the current version of Kubernetes
+	CodeKubernetesAPI    Code = "kubernetes-unreachable"     // the Kubernetes API does not answer, or no control plane returned a kubeconfig
+	CodeKubernetesUnsure Code = "kubernetes-version-unknown" // the version of Kubernetes is unknown, for example with `--no-drain`
+	CodeSchematic        Code = "schematic-unknown"          // neither the node nor the inventory names a schematic
+	CodeSchematicChanges Code = "schematic-changes"          // the inventory names another schematic than the one that runs
+	CodeSecureBootSwitch Code = "secure-boot-switch"         // the node booted with Secure Boot and the inventory says that it does not, or the reverse
+	CodeSecureBootUnsure Code = "secure-boot-unknown"        // the node does not report whether it booted with Secure Boot
+	CodeKernelArgs       Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
+	CodeKernelArgsDrop   Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
+	CodeConfigRefused    Code = "config-refused"             // a stop (1.13.4 or newer) refuses the machine config of the node, which would then boot without a config
+	CodeEtcdImage        Code = "etcd-image"                 // `cluster.etcd.image` names an etcd before 3.6, which a stop (1.14 or newer) does not start
+	CodeEtcdUnreachable  Code = "etcd-unreachable"           // etcd does not report its members, or a member does not report its status
+	CodeEtcdMembers      Code = "etcd-members"               // the members of etcd are not the control planes
+	CodeEtcdTwo          Code = "etcd-two-members"           // etcd has two members, and stops when one of them reboots
+	CodeEtcdLearner      Code = "etcd-learner"               // a member of etcd does not vote yet
+	CodeEtcdAlarm        Code = "etcd-alarm"                 // etcd has raised the alarm NOSPACE or CORRUPT
+	CodeEtcdErrors       Code = "etcd-errors"                // a member of etcd reports errors
+	CodeEtcdNoLeader     Code = "etcd-no-leader"             // a member of etcd knows no leader
+	CodeEtcdLeaders      Code = "etcd-leaders-differ"        // the members of etcd follow different leaders
+	CodeEtcdLag          Code = "etcd-lag"                   // a member of etcd is more than 1000 entries behind
+	CodeNotRegistered    Code = "node-not-registered"        // Kubernetes has no Node object for the node
+	CodeNotReady         Code = "node-not-ready"             // the Node object of the node is not Ready
+	CodeNodeDoubled      Code = "node-doubled"               // a second Node object has the address of the node
+	CodeNodeForeign      Code = "node-foreign"               // Kubernetes has a node that is not in the inventory. It is not upgraded, and does not prevent the upgrade of others
+	CodeCordoned         Code = "cordoned-by-others"         // somebody else cordoned the node
+	CodeBudget           Code = "disruption-budget"          // a budget allows no eviction of some pods now; the text names them. Pods that no drain may evict, such as those without a controller, hold their node
+	CodeServesAPI        Code = "serves-kubernetes-api"      // the program reaches the Kubernetes API at this node
+	CodeSingleNode       Code = "single-node"                // the node is the only control plane
+	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is no node of the cluster, or would not be upgraded
+	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that no drain may evict
+	CodeNetBoot          Code = "network-boot"               // `--method pxe` cannot boot the node from the network, or the node would lose its data
+	CodeAccessExpires    Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the text has the command that makes a new one
+	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig lacks the key usage that a stop (1.12.4 or newer) requires; the text has the command that makes a new one
+	CodeHealth           Code = "health"                     // the health check of Talos fails
+	CodeCheckPassed      Code = "check-passed"               // a check of your own passes
+	CodeCheckFailed      Code = "check-failed"               // a check of your own did not pass in time. In a plan this blocks nothing, because the upgrade waits for the check
+	CodeHookFailed       Code = "hook-failed"                // a hook of your own failed
+	CodeSnapshot         Code = "snapshot-failed"            // the snapshot of etcd failed, so no control plane is changed
 
 	// These codes only appear in an upgrade of Kubernetes.
-	CodeKubernetesPath      Code = "kubernetes-path"
-	CodeKubernetesDowngrade Code = "kubernetes-downgrade"
-	CodeTalosUnsupported    Code = "talos-unsupported"
-	CodeComponentsUnknown   Code = "components-unknown"
-	CodeComponentImage      Code = "component-image"
-	CodeKubeletSkew         Code = "kubelet-skew"
-	CodeControlPlaneLeftOut Code = "control-plane-left-out"
-	CodeObsolete            Code = "obsolete"
-	CodeObsoleteUnknown     Code = "obsolete-unknown"
-	CodeManifest            Code = "manifest"
+	CodeKubernetesPath      Code = "kubernetes-path"        // the target is more than one minor version of Kubernetes away; the text lists the stops
+	CodeKubernetesDowngrade Code = "kubernetes-downgrade"   // a node runs a newer version of Kubernetes than the target
+	CodeTalosUnsupported    Code = "talos-unsupported"      // the Talos of a node does not support the target version of Kubernetes
+	CodeComponentsUnknown   Code = "components-unknown"     // a node does not report which version of Kubernetes it runs
+	CodeComponentImage      Code = "component-image"        // a machine config names an image of Kubernetes whose tag is not just a version, for example one with a digest
+	CodeKubeletSkew         Code = "kubelet-skew"           // a kubelet would be more than three minor versions older than the API server
+	CodeControlPlaneLeftOut Code = "control-plane-left-out" // a control plane is excluded or held
+	CodeObsolete            Code = "obsolete"               // a component has an argument that the target no longer knows, or somebody asks the API for a kind of objects that the target no longer has
+	CodeObsoleteUnknown     Code = "obsolete-unknown"       // the API server does not report which old kinds of objects are in use
+	CodeManifest            Code = "manifest"               // an object that Talos keeps in Kubernetes will be created, changed or deleted, or is left alone
+
+	// These codes only appear in a change of machine configs.
+	CodeConfigUnknown   Code = "config-unknown"   // the machine config of the node cannot be read, or the inventory's cannot be made
+	CodeConfigForbidden Code = "config-forbidden" // the new machine config has another role, other secrets, or switches the encryption of a system volume
+	CodeConfigInvalid   Code = "config-invalid"   // the Talos that runs would refuse the new machine config, or a new address cannot be tried
+	CodeConfigUndone    Code = "config-undone"    // the node has undone the same machine config before
+	CodeAddressTaken    Code = "address-taken"    // another node still has the address that the node would move to
 )
 
 // reason says what a code prevents, and what a person can do.
@@ -125,15 +133,16 @@ var transient = map[Code]bool{
 	CodeUnreachable: true, CodeRoleUnknown: true, CodeNotRunning: true, CodeKubernetesAPI: true,
 	CodeEtcdUnreachable: true, CodeEtcdMembers: true, CodeEtcdLearner: true, CodeEtcdErrors: true,
 	CodeEtcdNoLeader: true, CodeEtcdLeaders: true, CodeEtcdLag: true,
-	CodeComponentsUnknown: true, CodeNotRegistered: true, CodeNotReady: true, CodeBudget: true, CodeCanaryHeld: true, CodeHealth: true,
+	CodeConfigUnknown: true, CodeComponentsUnknown: true, CodeNotRegistered: true, CodeNotReady: true, CodeBudget: true, CodeCanaryHeld: true, CodeHealth: true,
 }
 
 // reasons explains every code, in the same order.
 var reasons = map[Code]reason{
 	CodeHeld:             {ScopeNode, "release it with `provision release NODE --cluster NAME` when the machine may be changed again"},
 	CodeUnreachable:      {ScopeRun, "look at the machine's console and its network, or leave it out with --exclude"},
-	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision --cluster NAME`, or remove it from the inventory"},
+	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision install --cluster NAME`, or remove it from the inventory"},
 	CodeWrongCluster:     {ScopeNode, "correct its address in the inventory, or use the talosconfig of its cluster"},
+	CodeWrongMachine:     {ScopeRun, "correct ip, serial, uuid or mac of the node in the inventory; `provision inventory list` shows which values identify each node"},
 	CodeAddressShared:    {ScopeRun, "give each node its own address in the inventory; a virtual address belongs to no node (siderolabs/talos#11830)"},
 	CodeRoleUnknown:      {ScopeRun, "run the command again; if that does not help, look at `talosctl get machinetypes` of the node"},
 	CodeVersionUnknown:   {ScopeNode, "run the command again; if that does not help, look at `talosctl version` of the node"},
@@ -148,7 +157,7 @@ var reasons = map[Code]reason{
 	CodeIncompatible:     {ScopeRun, "upgrade to a version in between first"},
 	CodeKubernetes:       {ScopeRun, "first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target"},
 	CodeKubernetesAPI:    {ScopeRun, "give a --kubeconfig that reaches the Kubernetes API, or use --no-drain to upgrade without evicting pods"},
-	CodeKubernetesUnsure: {ScopeRun, "name the version with --kubernetes-version"},
+	CodeKubernetesUnsure: {ScopeRun, "name the version with --running-kubernetes"},
 	CodeSchematic:        {ScopeNode, "give the node a schematic or schematicID in the inventory; otherwise it would lose its extensions"},
 	CodeSchematicChanges: {ScopeNote, "the inventory asks for it; remove schematicID there to keep the schematic that runs"},
 	CodeSecureBootSwitch: {ScopeNode, "an upgrade cannot switch Secure Boot (siderolabs/talos#9245): correct secureBoot in the inventory, or reinstall the node"},
@@ -195,6 +204,12 @@ var reasons = map[Code]reason{
 	CodeObsolete:            {ScopeRun, "before the upgrade, remove it from the machine config, or move the objects to the newer kind"},
 	CodeObsoleteUnknown:     {ScopeRun, "run the command again; the kubeconfig needs a user who may read the metrics of the API server"},
 	CodeManifest:            {ScopeNote, "to delete nothing, use --manifests apply; to leave all these objects alone, use --manifests skip"},
+
+	CodeConfigUnknown:   {ScopeRun, "correct what the reason names, or leave the node out with --exclude; the talosconfig needs the role os:admin"},
+	CodeConfigForbidden: {ScopeRun, "correct the node's role, secretsBundle, versionContract or patches; only --reinstall makes such a change"},
+	CodeConfigInvalid:   {ScopeRun, "correct the config; if it needs a newer Talos, upgrade first"},
+	CodeConfigUndone:    {ScopeRun, "correct the patch; if the cause was elsewhere, use `provision config apply --retry`"},
+	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.

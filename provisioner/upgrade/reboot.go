@@ -71,7 +71,7 @@ func orderReboot(ctx context.Context, n *node) (transition, error) {
 func awaitReboot(ctx context.Context, n *node) (transition, error) {
 	switch step(n.record.Step) {
 	case stepOrdering:
-		return guarded(func(ctx context.Context, n *node) (transition, error) { return n.reboot(ctx) })(ctx, n)
+		return n.reboot(ctx)
 	case stepPowerCycling:
 		return transition{State: Rebooting, Step: stepOrdered, Message: "waits for the node after the power cycle"}, n.powerCycle(ctx)
 	default:
@@ -113,6 +113,9 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 		mode = talos.RebootPowercycle
 	}
 	for attempt := 1; ; attempt++ {
+		if objection := n.objection(ctx); objection != nil {
+			return n.stopFor(ctx, objection)
+		}
 		err := n.rebootOnce(ctx, mode)
 		if err == nil || errors.Is(err, talos.ErrOutcomeUnknown) {
 			return ordered, nil

@@ -21,6 +21,9 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 	case !n.r.o.BMCRescue:
 		return transition{}, Failure(VerdictGone, "it did not come back; its power is %s: %w", power, seen.Err)
 	}
+	if err := n.r.requireNotHeld(ctx, n.record.Node); err != nil { // the holder may have switched the machine off
+		return transition{}, Failure(VerdictGone, "it did not come back, and is not power cycled; its power is %s: %w", power, err)
+	}
 	return transition{
 		State: Rebooting, Step: stepPowerCycling, Message: "it did not come back; its power is " + power + ": power cycling it",
 		Change: func(r *Record) { r.Rescued = true },

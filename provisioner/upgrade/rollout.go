@@ -30,11 +30,11 @@ type outcome struct {
 }
 
 type taskKey struct {
-	node, component string
-	target          Version
+	node, component, config string
+	target                  Version
 }
 
-func keyOf(r Record) taskKey { return taskKey{r.Node, r.Component, r.Target} }
+func keyOf(r Record) taskKey { return taskKey{r.Node, r.Component, r.Config, r.Target} }
 
 // rollOut carries out every task. It first finishes those that an earlier process has begun. Before each further task it
 // makes a new plan, because nodes come and go, and another member may lead etcd.
@@ -197,6 +197,7 @@ func (e *rollout) start(ctx context.Context, batch []*node) error {
 		e.running[n.record.Node] = n.task
 		go func() {
 			err := lifecycle.Drive(ctx, n, courses[n.record.Disruption])
+			e.rest(n.record.Node)
 			if err == nil {
 				err = errors.Join(e.Ended(ctx, []Record{n.record}), n.stopped)
 			}
@@ -252,7 +253,7 @@ func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
 		n := &node{r: e.Runner, record: e.recordOf(p.Node)}
 		var err error
 		switch old := n.record; {
-		case p.Action == ActionDone && old.State == Gated && old.Disruption == DisruptionNone: // it expected a further task
+		case p.Action == ActionDone && old.State == Gated && (old.Disruption == DisruptionNone || old.More): // it expected a further task
 			err = n.enter(ctx, n.upgraded())
 		case p.Action != ActionHold, old.State == Upgraded && (old.Target == e.o.Target || e.o.Target == Version{}): // it was held afterwards
 		default:

@@ -16,12 +16,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// The ideal schedule gives each worker, in the same order, the place that is free first, and loses no time for looks.
-// The clock is virtual, so the ratio does not depend on the host.
-func TestTheNextWorkerBeginsWhenAPlaceIsFree(t *testing.T) {
-	t.Parallel()
+// ratioToIdeal upgrades 50 nodes with five places, and divides the time by that of the ideal schedule. This schedule
+// gives each worker, in the same order, the place that is free first, and loses no time for looks. The clock is
+// virtual, so the ratio does not depend on the host.
+func ratioToIdeal(t *testing.T, seed uint64) (ratio float64) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dice := newWorld(t, 3, 47, "v1.13.4"), rand.New(rand.NewPCG(1, 30))
+		w, dice := newWorld(t, 3, 47, "v1.13.4"), rand.New(rand.NewPCG(seed, 30))
 		var places [5]time.Duration
 		var alone time.Duration
 		for _, name := range slices.Sorted(maps.Keys(w.boxes)) {
@@ -40,12 +40,32 @@ func TestTheNextWorkerBeginsWhenAPlaceIsFree(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.upgradedTo("v1.13.9")
-		ratio := float64(time.Since(start)) / float64(slices.Max(places[:])+alone)
-		t.Logf("%v, which is %.3f times the ideal schedule", time.Since(start), ratio)
-		if ratio > 1.10 {
-			t.Errorf("the rollout takes %.3f times the ideal schedule", ratio)
-		}
+		ratio = float64(time.Since(start)) / float64(slices.Max(places[:])+alone)
 	})
+	return ratio
+}
+
+func TestTheNextWorkerBeginsWhenAPlaceIsFree(t *testing.T) {
+	t.Parallel()
+	if ratio := ratioToIdeal(t, 1); ratio > 1.10 {
+		t.Errorf("the rollout takes %.3f times the ideal schedule", ratio)
+	}
+}
+
+// BenchmarkRollout draws other times for the reboots in each round.
+func BenchmarkRollout(b *testing.B) {
+	var sum, worst float64
+	for seed := uint64(1); b.Loop(); seed++ {
+		// Only a test can have a virtual clock, so each round runs as one.
+		var ratio float64
+		round := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) { ratio = ratioToIdeal(t, seed) }}
+		if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{round}) {
+			b.FailNow()
+		}
+		sum, worst = sum+ratio, max(worst, ratio)
+	}
+	b.ReportMetric(sum/float64(b.N), "mean/ideal")
+	b.ReportMetric(worst, "worst/ideal")
 }
 
 func TestNoWorkerTakesAFreePlaceAfterAFailure(t *testing.T) {
@@ -138,6 +158,7 @@ func TestI8AnUpgradeOfKubernetesThatSchema4LeftUnfinishedContinues(t *testing.T)
 			w.run, w.records["cp-1"] = upgrade.Run{ID: "old", Cluster: "prod", Software: upgrade.SoftwareKubernetes, Target: target}, old
 			if old.State == upgrade.Verifying {
 				w.boxes["cp-1"].replaced = []talos.Component{talos.APIServer}
+				w.boxes["cp-1"].versions[talos.APIServer] = newKubernetes
 			}
 			o := w.options("v1.13.9")
 			o.Continue = true
@@ -151,21 +172,26 @@ func TestI8AnUpgradeOfKubernetesThatSchema4LeftUnfinishedContinues(t *testing.T)
 	}
 }
 
-func TestI16AContinuedRebootKeepsItsSelection(t *testing.T) {
+func TestI16AContinuedRolloutKeepsItsSelection(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 3, 1, "v1.13.4")
-		o := w.options("v1.13.9")
-		reboot := func() (*upgrade.Runner, error) { return rebootRunner(w, o) }
-		o.Exclude, w.boxes["w-1"].fault = []string{"cp-1", "cp-2", "cp-3"}, drainStuck
-		if _, err := w.carryOut(reboot); !errors.Is(err, upgrade.ErrFailed) {
-			t.Fatal(err)
-		}
-		o.Exclude, o.Continue, w.boxes["w-1"].fault = nil, true, noFault
-		if result, err := w.carryOut(reboot); err != nil || len(result.Nodes) != 1 || w.boxes["w-1"].boot != 1 {
-			t.Errorf("%v, with the nodes %+v", err, result.Nodes)
-		}
-	})
+	for kind, runner := range map[string]func(*world, upgrade.Options) (*upgrade.Runner, error){
+		"reboot": rebootRunner,
+		"Talos":  func(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o := w.options("v1.13.9")
+			begin := func() (*upgrade.Runner, error) { return runner(w, o) }
+			o.Exclude, w.boxes["w-1"].fault = []string{"cp-1", "cp-2", "cp-3"}, drainStuck
+			if _, err := w.carryOut(begin); !errors.Is(err, upgrade.ErrFailed) {
+				t.Fatal(kind, err)
+			}
+			o.Exclude, o.Continue, w.boxes["w-1"].fault = nil, true, noFault
+			if result, err := w.carryOut(begin); err != nil || len(result.Nodes) != 1 || w.boxes["w-1"].boot != 1 {
+				t.Errorf("%s: %v, with the nodes %+v", kind, err, result.Nodes)
+			}
+		})
+	}
 }
 
 func TestARunOfAnUnknownKindIsNotTakenForAnUpgradeOfTalos(t *testing.T) {

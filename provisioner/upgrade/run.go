@@ -73,9 +73,7 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 		return nil, fmt.Errorf("upgrade %s: %w; begin one without --continue", r.o.Cluster, ErrNothingToContinue)
 	case !unfinished:
 		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
-		if r.o.Software == SoftwareReboot {
-			r.run.Excluded = r.o.Exclude
-		}
+		r.run.Excluded = r.o.Exclude
 		clear(r.latest)
 		return nil, nil
 	}
@@ -91,7 +89,9 @@ func (r *Runner) end(ctx context.Context, err error) error {
 		return storeErr
 	}
 	run.Stopped = ""
-	withdrawn := errors.Is(err, ErrWithdrawn) && !slices.ContainsFunc(r.records(), Record.touched)
+	// A node that has undone a config is as it was, so the next commit can correct the mistake.
+	undone := errors.Is(err, ErrFailed) && slices.ContainsFunc(r.records(), func(n Record) bool { return n.Verdict == VerdictUndone })
+	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !slices.ContainsFunc(r.records(), Record.touched)
 	switch {
 	case err == nil, errors.Is(err, ErrHeld) && !errors.Is(err, ErrHook):
 		run.Finished = time.Now().UTC()

@@ -166,6 +166,13 @@ func (r *Runner) track(record Record) {
 	r.unavailable[record.Node] = record.touched() && record.State != Uncordoned && record.State != Failed
 }
 
+// rest notes that nothing more is done to a node. Other nodes would wait in vain for it to make a check pass.
+func (r *Runner) rest(node string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.unavailable, node)
+}
+
 // othersUnavailable says whether this process has made any nodes unavailable that are not in the list.
 func (r *Runner) othersUnavailable(nodes []string) bool {
 	r.mu.Lock()

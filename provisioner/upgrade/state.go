@@ -67,7 +67,14 @@ const (
 	// SoftwareReboot and SoftwareRemoval are kinds of rollout that install nothing, and have no target.
 	SoftwareReboot  Software = "reboot"
 	SoftwareRemoval Software = "removal"
+	// SoftwareConfig changes machine configs. Each node has its own target.
+	SoftwareConfig Software = "config"
 )
+
+// versioned reports whether a rollout takes all nodes to one version.
+func (s Software) versioned() bool {
+	return s != SoftwareReboot && s != SoftwareRemoval && s != SoftwareConfig
+}
 
 // String returns the name for people.
 func (s Software) String() string { return cmp.Or(kinds[s].name, string(s)) }
@@ -114,6 +121,13 @@ type Record struct {
 	// UUID reveals if another machine answers at the address of the node.
 	UUID string `json:"uuid,omitempty"`
 
+	// Config is the digest of the machine config that the node gets, and Keys describe what that changes. NewHost is its
+	// address afterwards, if that is another one. Tried is when its trial began.
+	Config  string    `json:"config,omitempty"`
+	Keys    []string  `json:"keys,omitempty"`
+	NewHost string    `json:"newHost,omitempty"`
+	Tried   time.Time `json:"tried,omitzero"`
+
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`
 
@@ -133,7 +147,7 @@ func (r Record) touched() bool {
 	case Gated:
 		return r.Step != string(stepNone)
 	case Failed:
-		return r.FailedIn != Pending && (r.FailedIn != Gated || r.FailedStep != string(stepNone))
+		return r.Verdict != VerdictUndone && r.FailedIn != Pending && (r.FailedIn != Gated || r.FailedStep != string(stepNone))
 	default:
 		return true
 	}
@@ -141,12 +155,20 @@ func (r Record) touched() bool {
 
 // applied says whether the change itself was ordered, or may have been ordered. Until then, an uncordon undoes everything.
 func (r Record) applied() bool {
+	if r.Disruption == DisruptionTrial { // it undoes itself
+		return false
+	}
 	early := r.State == Gated || r.State == Cordoned || r.State == Drained && !r.NetBooted
 	return !early || !slices.Contains([]step{stepNone, stepCordoning, stepDraining}, step(r.Step))
 }
 
 // part names what a task installs.
-func (r Record) part() string { return r.Component + " " + r.Target.String() }
+func (r Record) part() string {
+	if r.Config != "" {
+		return "the new " + r.Component
+	}
+	return r.Component + " " + r.Target.String()
+}
 
 // ended says whether the run has nothing more to do for the node.
 func (r Record) ended() bool { return r.State == Upgraded || r.State == Failed || r.State == Held }
@@ -165,7 +187,7 @@ type Run struct {
 	Stopped string `json:"stopped,omitempty"`
 	// Begun are the hooks whose step "after" must still run.
 	Begun []BegunHook `json:"begun,omitempty"`
-	// Excluded are the nodes that a reboot leaves out. It keeps them out when it is continued (I16).
+	// Excluded are the nodes that the run leaves out. It keeps them out when it is continued (I16).
 	Excluded []string `json:"excluded,omitempty"`
 	// Snapshot is the file with the snapshot of etcd that the run has taken.
 	Snapshot string `json:"snapshot,omitempty"`

@@ -100,9 +100,10 @@ func namesOf(nodes []Record) []string {
 
 // checkAfter waits until the user's checks pass after the upgrade of the node.
 func (n *node) checkAfter(ctx context.Context) error {
+	n.r.rest(n.record.Node)
 	found, _, err := n.r.awaitChecks(ctx, time.Now(), []Record{n.record})
 	if err == nil && len(found) > 0 {
-		err = Failure(VerdictUnfit, "it runs the new version, but %s", textOf(found))
+		err = Failure(VerdictUnfit, "it has its change, but %s", textOf(found))
 	}
 	return err
 }

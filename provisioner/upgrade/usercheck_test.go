@@ -96,7 +96,7 @@ func TestACheckThatFailsAfterANodeKeepsTheNextFromBeginning(t *testing.T) {
 		h := w.withHabits(&o)
 		h.sick = func(nodes []string) bool { return nodes[0] == "w-1" && w.boxes["w-1"].version == "v1.13.9" }
 		_, err := w.upgrade(o)
-		if !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(err.Error(), "w-1: cluster unfit: it runs the new version, but the check ceph") {
+		if !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(err.Error(), "w-1: cluster unfit: it has its change, but the check ceph") {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"w-1"}, w.touchedNodes()); diff != "" {

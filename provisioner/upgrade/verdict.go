@@ -12,28 +12,31 @@ import (
 // Verdict is how the upgrade of a node ended. Verdicts are stable, so that programs can read them.
 type Verdict string
 
-// The verdicts.
+// The verdicts. Their comments are the text of docs/reference/rollouts.md.
 const (
-	VerdictUpgraded       Verdict = "upgraded"
-	VerdictRolledBack     Verdict = "rolled back"
-	VerdictNeverRebooted  Verdict = "never rebooted"
-	VerdictInstaller      Verdict = "installer failed"
-	VerdictUnanswered     Verdict = "installer unanswered"
-	VerdictMaintenance    Verdict = "maintenance again"
-	VerdictGone           Verdict = "gone"
-	VerdictNotReady       Verdict = "not ready"
-	VerdictWrongVersion   Verdict = "wrong version"
-	VerdictWrongSchematic Verdict = "wrong schematic"
-	VerdictWrongCluster   Verdict = "wrong cluster"
-	VerdictOtherMachine   Verdict = "other machine"
-	VerdictCordon         Verdict = "cordon failed"
-	VerdictDrain          Verdict = "drain failed"
-	VerdictUncordon       Verdict = "uncordon failed"
-	VerdictNetBoot        Verdict = "network boot failed"
-	VerdictComponent      Verdict = "component not up"
-	VerdictManifests      Verdict = "manifests not applied"
-	VerdictRemoval        Verdict = "removal failed"
-	VerdictUnfit          Verdict = "cluster unfit"
+	VerdictUpgraded       Verdict = "upgraded"              // it has rebooted, runs the target with its schematic, and was running and ready three times in a row
+	VerdictRolledBack     Verdict = "rolled back"           // it rebooted, but still runs the previous version
+	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the order to reboot, but did not reboot. With the legacy API, `--continue` also installs again
+	VerdictInstaller      Verdict = "installer failed"      // the installer ended with an error; the message has its last lines
+	VerdictUnanswered     Verdict = "installer unanswered"  // the call that installs broke off several times
+	VerdictMaintenance    Verdict = "maintenance again"     // it booted into maintenance mode, without its config
+	VerdictGone           Verdict = "gone"                  // it did not come back; the message has the power state from its BMC
+	VerdictNotReady       Verdict = "not ready"             // it rebooted, but does not become ready
+	VerdictWrongVersion   Verdict = "wrong version"         // it runs neither the previous version nor the target
+	VerdictWrongSchematic Verdict = "wrong schematic"       // it runs the target with another schematic
+	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster answers at its address
+	VerdictOtherMachine   Verdict = "other machine"         // another machine answers at its address, with another SMBIOS UUID
+	VerdictCordon         Verdict = "cordon failed"         // Kubernetes did not accept the cordon
+	VerdictDrain          Verdict = "drain failed"          // some pods were not evicted in time, or some volumes were not detached; the message names them. Nothing was installed
+	VerdictUncordon       Verdict = "uncordon failed"       // it runs the target, but could not be uncordoned
+	VerdictNetBoot        Verdict = "network boot failed"   // with `--method pxe`: it did not boot the target from the network
+	VerdictComponent      Verdict = "component not up"      // a part of Kubernetes does not run in its new version in time, or the node refuses the change
+	VerdictManifests      Verdict = "manifests not applied" // every node runs the new Kubernetes, but the objects that Talos keeps in it are old
+	VerdictRemoval        Verdict = "removal failed"        // a step of `provision remove` failed
+	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config that it tried, or refused it; it is as it was
+	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the timer of a tried machine config
+	VerdictConfig         Verdict = "config not applied"    // a machine config could not be kept or staged, or does not run after the reboot
+	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes was not healthy in time, before or after the upgrade of the node
 )
 
 // remedy says what to do after a failure.
@@ -49,7 +52,7 @@ var remedies = map[Verdict]remedy{
 	VerdictNeverRebooted:  {"something prevents the shutdown: look at the machine's console; --continue only reboots, and does not install again", Upgrading},
 	VerdictInstaller:      {"the last lines of the installer say why; --continue installs again", Drained},
 	VerdictUnanswered:     {"look at `talosctl logs machined` of the node; --continue installs again", Drained},
-	VerdictMaintenance:    {"its config or its disk is lost: look at the machine's console, install it with `provision --cluster NAME`, then use --continue", Verifying},
+	VerdictMaintenance:    {"its config or its disk is lost: look at the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
 	VerdictGone:           {"look at the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
 	VerdictNotReady:       {"look at `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
 	VerdictWrongVersion:   {"somebody else installed this version, or the node booted it from the network: look at its boot order; --continue installs again", Drained},
@@ -63,6 +66,9 @@ var remedies = map[Verdict]remedy{
 	VerdictComponent:      {"look at `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue tries again", ""},
 	VerdictManifests:      {"every node runs the new version, but the objects that Talos keeps in Kubernetes are old; --continue applies them again", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
+	VerdictUndone:         {"the node is as it was, and no further node gets the config: correct the patch, and apply it again", ""},
+	VerdictStranded:       {"look at the machine's console; a power cycle boots the config that it has stored; --continue looks again", ""},
+	VerdictConfig:         {"look at `provision config diff` and at `talosctl logs machined` of the node; --continue tries again", ""},
 	VerdictUnfit:          {"make the cluster healthy first; --continue looks again", ""},
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -93,6 +94,11 @@ func (c *Client) Detail(ctx context.Context, cluster, node string) (NodeDetail, 
 // KernelLog returns the newest lines of a node's kernel log. The daemon asks the node for them.
 func (c *Client) KernelLog(ctx context.Context, cluster, node string) ([]string, error) {
 	return get[[]string](ctx, c, nodePath(cluster, node)+"/kernel-log", nil)
+}
+
+// Hardware returns the parts of a node's machine. The daemon asks its BMC for them.
+func (c *Client) Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error) {
+	return get[bmc.Parts](ctx, c, nodePath(cluster, node)+"/hardware", nil)
 }
 
 // Collisions returns the values that several nodes share.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -59,6 +60,7 @@ func everyCall() []struct {
 		{"start a removal", func(ctx context.Context, c *web.Client) (any, error) { return c.StartRemoval(ctx, removal) }, aRemoval(), removal},
 		{"wait for a removal", func(ctx context.Context, c *web.Client) (any, error) { return c.WaitRemoval(ctx, "removal-1") }, aRemoval(), "removals"},
 		{"unknown", func(ctx context.Context, c *web.Client) (any, error) { return c.Unknown(ctx) }, someUnknown(), "unknown"},
+		{"hardware", func(ctx context.Context, c *web.Client) (any, error) { return c.Hardware(ctx, "prod", "node/1") }, bmc.Parts{Model: "X13", MemoryGiB: 64}, "hardware prod node/1"},
 		{"kernel log", func(ctx context.Context, c *web.Client) (any, error) { return c.KernelLog(ctx, "prod", "node/1") }, []string{"it burns"}, "kernel log prod node/1"},
 		{"history", func(ctx context.Context, c *web.Client) (any, error) { return c.History(ctx, "prod&x") }, somePast(), "history prod&x"},
 		{"holds", func(ctx context.Context, c *web.Client) (any, error) { return c.Holds(ctx) }, []store.Hold{aHold()}, "holds"},

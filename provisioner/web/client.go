@@ -26,8 +26,9 @@ const (
 	// They are a little longer than the daemon's own limits.
 	callTimeout = 40 * time.Second
 	planTimeout = 16 * time.Minute
-	// availableTimeout is the time limit of Available.
-	availableTimeout = time.Second
+	// availableTimeout is the time limit of Available. A daemon that is not there refuses at once, so the limit
+	// only has to tell a busy daemon from one that hangs.
+	availableTimeout = 3 * time.Second
 	// maxAnswer is the maximum size of an answer. A hundred thousand nodes fit.
 	maxAnswer = 256 << 20
 	// maxErrorBody is the maximum size of an error. A plan of ten thousand nodes fits.
@@ -56,7 +57,7 @@ func NewClient(e Endpoint) (*Client, error) {
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Available returns whether a daemon answers within a second.
+// Available returns whether a daemon answers within three seconds.
 func (c *Client) Available(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, availableTimeout)
 	defer cancel()

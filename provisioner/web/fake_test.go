@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner"
@@ -310,4 +311,8 @@ func (f *fake) Events(ctx context.Context, after uint64, follow bool, visit func
 			return ctx.Err()
 		}
 	}
+}
+
+func (f *fake) Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error) {
+	return bmc.Parts{Model: "X13", MemoryGiB: 64}, f.note(ctx, "hardware "+cluster+" "+node)
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -103,6 +104,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"GET /api/v1/nodes":                             {nil, []store.Node{}},
 	"GET /api/v1/nodes/{cluster}/{node}":            {nil, web.NodeDetail{}},
 	"GET /api/v1/nodes/{cluster}/{node}/kernel-log": {nil, []string{}},
+	"GET /api/v1/nodes/{cluster}/{node}/hardware":   {nil, bmc.Parts{}},
 	"GET /api/v1/inventory/nodes":                   {nil, []web.InventoryNode{}},
 	"GET /api/v1/collisions":                        {nil, []web.Collision{}},
 	"GET /api/v1/plans":                             {nil, []web.Planning{}},
@@ -111,6 +113,8 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/upgrades":                         {web.UpgradeRequest{}, web.UpgradeInfo{}},
 	"POST /api/v1/upgrades/{cluster}/stop":          {nil, nil},
 	"POST /api/v1/upgrades/{cluster}/abandon":       {nil, web.UpgradeInfo{}},
+	"POST /api/v1/comparisons/{cluster}":            {nil, web.Comparison{}},
+	"GET /api/v1/comparisons":                       {nil, []web.Comparison{}},
 	"GET /api/v1/removals":                          {nil, []web.RemovalInfo{}},
 	"POST /api/v1/removals/plans":                   {web.RemovalRequest{}, web.RemovalPlanAnswer{}},
 	"POST /api/v1/removals":                         {web.RemovalRequest{}, web.RemovalInfo{}},
@@ -338,7 +342,7 @@ func jsonType(of reflect.Type) (name, format string) {
 	}
 	kinds := map[reflect.Kind]string{
 		reflect.String: "string", reflect.Bool: "boolean", reflect.Slice: "array", reflect.Map: "object",
-		reflect.Int: "integer", reflect.Int64: "integer", reflect.Uint64: "integer",
+		reflect.Int: "integer", reflect.Int64: "integer", reflect.Uint: "integer", reflect.Uint64: "integer", reflect.Float64: "number",
 	}
 	return kinds[of.Kind()], ""
 }

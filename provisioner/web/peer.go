@@ -12,6 +12,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/platform"
 )
 
 // peer is what a connection itself says about its other end.
@@ -51,16 +53,14 @@ func peerUID(c *net.UnixConn) (int, error) {
 		return 0, fmt.Errorf("find the user at the socket: %w", err)
 	}
 	var (
-		peer    *unix.Ucred
+		uid     int
 		errPeer error
 	)
-	err = raw.Control(func(fd uintptr) {
-		peer, errPeer = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	})
+	err = raw.Control(func(fd uintptr) { uid, errPeer = platform.PeerUID(int(fd)) })
 	if err != nil || errPeer != nil {
 		return 0, fmt.Errorf("find the user at the socket: %w", errors.Join(err, errPeer))
 	}
-	return int(peer.Uid), nil
+	return uid, nil
 }
 
 // socketUsers returns the names of the users who may use the socket: root and the daemon's own.

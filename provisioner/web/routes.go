@@ -71,6 +71,10 @@ func nodeRoutes() []route {
 		id: "kernelLog", summary: "The newest hundred lines of a node's kernel log. The daemon asks the node for them, and hides text that may be secret.",
 		result: "The lines, the newest last.",
 	}, {
+		method: "GET", path: Prefix + "/nodes/{cluster}/{node}/hardware", role: roleRead, slow: true, handler: returns((*Server).hardware),
+		id: "hardware", summary: "Model, firmware versions, memory, disks and cards of a node. The daemon asks its BMC, for at most a minute.",
+		result: "What the BMC has shown.",
+	}, {
 		method: "GET", path: Prefix + "/holds", role: roleRead, handler: reads(Controller.Holds),
 		id: "holds", summary: "The nodes on hold.", result: "The holds.",
 	}, {
@@ -155,6 +159,12 @@ func upgradeRoutes() []route {
 	}, {
 		method: "POST", path: Prefix + "/upgrades/{cluster}/abandon", role: roleAdmin, handler: returns((*Server).abandonUpgrade),
 		id: "abandonUpgrade", summary: "Give up an unfinished upgrade. Cordoned nodes stay cordoned.", result: "The upgrade in its last state.",
+	}, {
+		method: "GET", path: Prefix + "/comparisons", role: roleRead, handler: returns((*Server).comparisons),
+		id: "comparisons", summary: "How each cluster differed from the inventory when the daemon last compared it.", result: "The differences by cluster.",
+	}, {
+		method: "POST", path: Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
+		id: "compare", summary: "Compare what the nodes of a cluster run with the inventory. This changes nothing.", result: "The differences.",
 	}, {
 		method: "GET", path: Prefix + "/removals", role: roleRead, handler: reads(Controller.Removals),
 		id: "removals", summary: "The newest removal of a node from each cluster, as far as this daemon has begun them.", result: "The removals by cluster.",

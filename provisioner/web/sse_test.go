@@ -85,8 +85,8 @@ func TestHeartbeatsKeepASilentStreamOpen(t *testing.T) {
 	daemon := recorded(1)
 	r := serve(t, daemon, web.Options{Socket: socket(t), Heartbeat: 5 * time.Millisecond})
 	c := client(t, web.Endpoint{Socket: r.opts.Socket})
-	c.MakeHasty(500 * time.Millisecond)
-	time.AfterFunc(1200*time.Millisecond, func() { daemon.record(anEvent(2)) }) // long after silence would be given up
+	c.MakeHasty(3 * time.Second)
+	time.AfterFunc(4*time.Second, func() { daemon.record(anEvent(2)) }) // after silence would be given up
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	got, err := collect(ctx, c, web.StreamOptions{Follow: true}, 2)

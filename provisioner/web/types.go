@@ -159,15 +159,17 @@ type InventoryNode struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
 	// File is the path of the node's file in the inventory.
-	File         string            `json:"file"`
-	Install      bool              `json:"install"`
-	IP           string            `json:"ip,omitempty"`
-	BMC          string            `json:"bmc,omitempty"` // address
-	TalosVersion string            `json:"talosVersion,omitempty"`
-	SchematicID  string            `json:"schematicID,omitempty"`
-	Arch         string            `json:"arch"`
-	SecureBoot   bool              `json:"secureBoot,omitempty"`
-	Labels       map[string]string `json:"labels,omitempty"`
+	File         string `json:"file"`
+	Install      bool   `json:"install"`
+	IP           string `json:"ip,omitempty"`
+	BMC          string `json:"bmc,omitempty"` // address
+	TalosVersion string `json:"talosVersion,omitempty"`
+	SchematicID  string `json:"schematicID,omitempty"`
+	// KubernetesVersion and TalosVersion are what the node should run.
+	KubernetesVersion string            `json:"kubernetesVersion,omitempty"`
+	Arch              string            `json:"arch"`
+	SecureBoot        bool              `json:"secureBoot,omitempty"`
+	Labels            map[string]string `json:"labels,omitempty"`
 	// Facts identify the machine.
 	Facts identity.Facts `json:"facts,omitzero"`
 }
@@ -215,10 +217,14 @@ type RemovalRequest struct {
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
 	// OutsideWindow allows the removal of a living node outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// Digest names the confirmed plan. If it is given, the removal refuses to destroy anything else.
+	Digest string `json:"digest,omitempty"`
 }
 
 // RemovalPlanAnswer is the plan of a removal.
 type RemovalPlanAnswer struct {
+	// Digest changes if the removal would destroy anything else.
+	Digest string `json:"digest,omitempty"`
 	// Plan has the format of `provision remove --dry-run -o json`.
 	Plan map[string]any `json:"plan"`
 }

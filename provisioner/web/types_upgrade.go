@@ -35,6 +35,9 @@ type UpgradeRequest struct {
 	PowerCycle        bool   `json:"powerCycle,omitempty"`
 	// Reboot reboots the nodes instead of upgrading them.
 	Reboot bool `json:"reboot,omitempty"`
+	// Config changes the machine configs of the nodes instead. Retry also sends one that a node has undone before.
+	Config bool `json:"config,omitempty"`
+	Retry  bool `json:"retry,omitempty"`
 	// Downgrade allows a version of Talos that is older than what runs.
 	Downgrade bool `json:"downgrade,omitempty"`
 	// Manifests is prune, apply or skip, for an upgrade of Kubernetes.
@@ -49,6 +52,7 @@ type UpgradeRequest struct {
 	InstallTimeout string `json:"installTimeout,omitempty"`
 	RebootTimeout  string `json:"rebootTimeout,omitempty"`
 	VerifyTimeout  string `json:"verifyTimeout,omitempty"`
+	TryTimeout     string `json:"tryTimeout,omitempty"`
 	// Digest names the confirmed plan. It is required to start an upgrade, and a plan ignores it.
 	Digest string `json:"digest,omitempty"`
 }
@@ -72,7 +76,7 @@ const (
 type UpgradeInfo struct {
 	ID      string `json:"run"`
 	Cluster string `json:"cluster"`
-	// Software is kubernetes or reboot, or empty for Talos.
+	// Software is kubernetes, config or reboot, or empty for Talos.
 	Software string `json:"software,omitempty"`
 	Target   string `json:"target"`
 	// Stops are the versions through which an active upgrade goes. The last one is the target.
@@ -91,6 +95,10 @@ type UpgradeInfo struct {
 	// checks again, such as when the next maintenance window opens.
 	Waits string    `json:"waits,omitempty"`
 	Until time.Time `json:"until,omitzero"`
+	// Blocked is the problem for whose end it waits. It is empty if it only waits for a maintenance window.
+	Blocked string `json:"blocked,omitempty"`
+	// Request is what was asked for. It is only known if this daemon has worked on the upgrade, or will.
+	Request *UpgradeRequest `json:"request,omitempty"`
 	// Outcome is how the work of this daemon ended: done, failed or refused. Error and Findings say
 	// why.
 	Outcome  string        `json:"outcome,omitempty"`

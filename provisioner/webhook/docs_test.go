@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,13 +35,9 @@ func block(t *testing.T, language string, n int) string {
 func TestTheReceiverOfTheDocumentationTakesWhatIsSigned(t *testing.T) {
 	t.Parallel()
 	needs.Program(t, "node")
-	script := filepath.Join(t.TempDir(), "receiver.mjs")
-	if err := os.WriteFile(script, []byte(block(t, "js", 0)), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", script)
+	cmd := exec.CommandContext(ctx, "node", "../../docs/examples/webhooks/receiver.mjs")
 	cmd.Env = append(os.Environ(), "PORT=0", "SECRET="+secret)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -9,8 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
+
+// problemStates are the states of the nodes that a finished run lists as problems.
+var problemStates = []string{string(lifecycle.Failed), string(lifecycle.Held)}
 
 // Message is a message in FormatEvents.
 type Message struct {
@@ -116,7 +120,7 @@ func finishedOf(run store.Run, nodes []store.Node) *Finished {
 		}
 		f.Nodes++
 		f.States[n.State]++
-		if (n.State == "Failed" || n.State == "Held") && len(f.Problems) < maxProblems {
+		if slices.Contains(problemStates, n.State) && len(f.Problems) < maxProblems {
 			f.Problems = append(f.Problems, Problem{Node: n.Name, State: n.State, Error: n.Error, Hint: n.Hint, Cause: n.Cause})
 		}
 	}

@@ -32,7 +32,9 @@ const (
 const RunFinished = "RunFinished"
 
 // defaultStates are the states in which the work on a node ends, and the end of a run.
-var defaultStates = []string{"Failed", "Held", "Maintenance", "Ready", "Upgraded", RunFinished}
+var defaultStates = []string{
+	string(lifecycle.Failed), string(lifecycle.Held), string(lifecycle.Maintenance), string(lifecycle.Ready), string(lifecycle.Upgraded), RunFinished,
+}
 
 // knownStates returns all states that a node can reach in a run or an upgrade.
 func knownStates() []string {

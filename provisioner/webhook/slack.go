@@ -58,7 +58,11 @@ func (f *Finished) lines() string {
 	for _, p := range f.Problems {
 		lines = append(lines, "- "+plain(p.Node+" "+p.State, p.Error))
 	}
-	if more := f.States["Failed"] + f.States["Held"] - len(f.Problems); more > 0 {
+	more := -len(f.Problems)
+	for _, state := range problemStates {
+		more += f.States[state]
+	}
+	if more > 0 {
 		lines = append(lines, fmt.Sprintf("- and %d more: provision status --cluster %s", more, slackEscapes.Replace(f.Cluster)))
 	}
 	return strings.Join(lines, "\n")

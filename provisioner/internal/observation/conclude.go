@@ -40,7 +40,7 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 	}
 	m.Host, m.Probe, m.Running = at.host, at.probe, at.running
 	m.Conflict = cmp.Or(o.wrongBMC(m), o.wrongTalos(m, seen), o.wrongName(m), o.namesake(m, seen))
-	m.Role = o.roleOf(m)
+	m.Role, m.Anonymous = o.roleOf(m), o.anonymous(m)
 	switch m.System {
 	case Configured:
 		m.SystemDisk = m.Running.SystemDisk
@@ -81,13 +81,25 @@ func (o *Observer) another(m *Machine, s sighting) string {
 
 // wrongBMC says why the machine behind the node's BMC is not the node's, or returns "".
 func (o *Observer) wrongBMC(m *Machine) string {
-	if m.Node.Name == "" || m.Node.BMC.Address == "" || m.BMCErr != nil && isEmpty(m.Facts) {
+	if m.Node.Name == "" || m.Manual() || m.BMCErr != nil && isEmpty(m.Facts) {
 		return ""
 	}
 	if _, err := o.Fleet.Verify(m.Node, m.Facts); err != nil {
 		return err.Error()
 	}
 	return ""
+}
+
+// anonymous says why the file of a node without a BMC names no machine of its own, or returns "".
+func (o *Observer) anonymous(m *Machine) string {
+	switch facts := m.Node.Facts(); {
+	case !m.Manual() || o.Fleet.IsNode(m.Node, facts):
+		return ""
+	case isEmpty(facts):
+		return "its file has no serial, boardSerial, uuid or mac"
+	default:
+		return o.Fleet.Match(facts).Reason
+	}
 }
 
 // wrongTalos says why the Talos at the node's ip does not run on the node's machine, or returns "".
@@ -99,7 +111,7 @@ func (o *Observer) wrongTalos(m *Machine, seen []sighting) string {
 	switch other := o.another(m, seen[0]); {
 	case other == "":
 		return ""
-	case isEmpty(m.Facts):
+	case isEmpty(m.Facts), m.Manual():
 		return fmt.Sprintf("the Talos at its address %s runs on %s, not on %s", n.IP, other, n.Name)
 	default:
 		return fmt.Sprintf("the Talos at its address %s and its BMC at %s show two different machines: Talos runs on %s, and the BMC has the machine with %s",

@@ -31,11 +31,11 @@ func NewFleet(nodes []inventory.Node) *Fleet {
 }
 
 // Replace replaces the inventory. Reports of a BMC are kept while its node has the same BMC
-// address.
+// address. What a machine without a BMC has shown is kept while its file has the same values.
 func (f *Fleet) Replace(nodes []inventory.Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	learned, bmcs, before := f.learned, f.bmcs, f.candidates
+	learned, bmcs, before, was := f.learned, f.bmcs, f.candidates, f.position
 	f.candidates = make([]identity.Candidate, 0, len(nodes))
 	f.position = make(map[string]int, len(nodes))
 	f.learned = make(map[string]identity.Facts, len(nodes))
@@ -44,7 +44,7 @@ func (f *Fleet) Replace(nodes []inventory.Node) {
 	for _, n := range nodes {
 		id := n.ID()
 		facts := []identity.Facts{n.Facts()}
-		if reported, known := learned[id]; known && bmcs[id] == n.BMC.Address {
+		if reported, known := learned[id]; known && bmcs[id] == n.BMC.Address && (bmcs[id] != "" || reflect.DeepEqual(before[was[id]].Facts[0], facts[0])) {
 			facts = append(facts, reported)
 			f.learned[id] = reported
 		}

@@ -53,7 +53,7 @@ const (
 
 // These errors say why a BMC has not reported anything.
 var (
-	ErrNoBMC    = errors.New("the inventory has no bmc.address for it")
+	ErrNoBMC    = errors.New("no BMC is configured: the inventory has no bmc.address for it")
 	ErrNotAsked = errors.New("its BMC was not asked")
 )
 
@@ -70,12 +70,14 @@ type Machine struct {
 	StateErr error
 
 	// BMC is the answer of its BMC, if BMCErr is nil. Facts are the newest report of that BMC, which may be
-	// an earlier one.
+	// an earlier one. Without a BMC, they are what its firmware or its Talos has shown.
 	BMC    bmc.Identity
 	BMCErr error
 	Facts  identity.Facts
 	// Conflict says why the machine may not be the node (I1). It is empty if all sources agree.
 	Conflict string
+	// Anonymous says why the inventory cannot tell a machine without a BMC from all others (I1), or is empty.
+	Anonymous string
 
 	System System
 	// Host is where Talos answered. For a silent machine, it is the likeliest address, or "".
@@ -99,6 +101,9 @@ type Machine struct {
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
 }
+
+// Manual reports whether the machine has no BMC, so that only a person can switch it.
+func (m *Machine) Manual() bool { return errors.Is(m.BMCErr, ErrNoBMC) }
 
 // Powered reports whether the machine is switched on.
 func (m *Machine) Powered() Answer {
@@ -131,10 +136,10 @@ func (m *Machine) MayBeInUse() bool {
 }
 
 // failedToBoot reports whether the machine is on because a run switched it on, when it was known to be
-// unused, and has never answered since.
+// unused, and has never answered since. Without a BMC, nobody knows what it has booted meanwhile.
 func (m *Machine) failedToBoot() bool {
 	r := m.Record
-	return r.Attempts > 0 && !r.MayBeInUse && !r.SeenInMaintenance
+	return !m.Manual() && r.Attempts > 0 && !r.MayBeInUse && !r.SeenInMaintenance
 }
 
 // Member reports whether the node belongs to its cluster. It does unless it was removed, or the
@@ -160,10 +165,7 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 	}
 	var changed []store.Machine
 	for _, m := range observed {
-		facts := m.Facts
-		if m.System == Configured && isEmpty(facts) {
-			facts = m.Running.Facts
-		}
+		facts := m.bestFacts()
 		// With a conflict, a Talos without proof may run on another machine.
 		if !m.RunsConfig() || isEmpty(facts) || m.Conflict != "" && m.System != Configured {
 			continue
@@ -187,6 +189,24 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 	return s.SaveMachines(changed...)
 }
 
+// bestFacts returns the values by which the state can know the machine. If it has no BMC and its Talos
+// shows nothing, only its file has any.
+func (m *Machine) bestFacts() identity.Facts {
+	switch {
+	case !isEmpty(m.Facts):
+	case m.System == Configured:
+		return m.Running.Facts
+	case m.Manual() && m.Anonymous == "":
+		facts := m.Node.Facts()
+		own := facts
+		if own.Serial = ""; !isEmpty(own) { // the other boards of its chassis have the serial too
+			return own
+		}
+		return facts
+	}
+	return m.Facts
+}
+
 func isEmpty(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && len(f.MACs) == 0
+	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }

@@ -76,12 +76,12 @@ type Target struct {
 	// Trusts reports, by the node's record, whether the facts in the state may stand for those of a silent
 	// BMC. It may be nil.
 	Trusts func(store.Node) bool
-	// StateOnly asks neither BMC nor Talos.
-	StateOnly bool
 	// Hosts are further addresses at which it may be.
 	Hosts []string
 	// Loss also asks for what is lost with its disks: its volumes and its part in etcd.
 	Loss bool
+	// Answers is called as soon as a Talos answers at its ip, while the BMC may still be asked. It may be nil.
+	Answers func()
 	// Asked is called when its BMC and its addresses have been asked. It may be nil.
 	Asked func()
 }
@@ -107,7 +107,7 @@ func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, 
 		err = each(ctx, targets, func(i int, t Target) error {
 			m := observed[i]
 			o.conclude(m, seen[i])
-			if t.Loss && !t.StateOnly && m.System != Maintenance {
+			if t.Loss && m.System != Maintenance {
 				o.readVolumes(ctx, m)
 				return o.readEtcd(ctx, m)
 			}
@@ -149,25 +149,25 @@ func each[T any](ctx context.Context, items []T, do func(int, T) error) error {
 func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sighting, err error) {
 	n := t.Node
 	m = &Machine{Node: n, BMCErr: ErrNotAsked}
-	if t.StateOnly {
-		m.Known = o.Known.Find(n, identity.Facts{})
-		return m, nil, nil
+	if n.BMC.Address == "" {
+		m.BMCErr, t.BMC, t.NoBMC = ErrNoBMC, nil, true
 	}
 	// The BMC and the node are asked at the same time. Otherwise the timeouts of a silent one would add up.
 	atIP := make(chan []sighting, 1)
-	go func() { atIP <- o.ask(ctx, n, nil, n.IP) }()
-	if n.BMC.Address == "" {
-		m.BMCErr = ErrNoBMC
-	} else if t.BMC != nil {
+	go func() { atIP <- o.askAtIP(ctx, t) }()
+	if t.BMC != nil {
 		o.askBMC(ctx, m, t.BMC)
 	}
 	seen = <-atIP
 	needsBMC := t.BMC != nil || !o.identifiedWithoutBMC(n, seen)
-	if needsBMC && t.BMC == nil && !t.NoBMC && o.Identify != nil && n.BMC.Address != "" {
+	if needsBMC && t.BMC == nil && !t.NoBMC && o.Identify != nil {
 		o.askBMC(ctx, m, o.Identify)
 	}
 	if m.Facts = m.BMC.Facts; m.BMCErr != nil {
 		m.Facts = o.Fleet.Reported(n.ID())
+	}
+	if m.Manual() && isEmpty(m.Facts) && len(seen) > 0 && o.Fleet.IsNode(n, seen[0].facts()) {
+		m.Facts = seen[0].facts() // the state then knows the machine by more than its file says (I11)
 	}
 	m.Known = o.Known.Find(n, m.Facts)
 	if m.Record, err = m.Known.Record(o.State); err != nil {
@@ -178,6 +178,14 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 		o.Fleet.Learn(n.ID(), m.Facts)
 	}
 	return m, o.search(ctx, m, t, seen), nil
+}
+
+func (o *Observer) askAtIP(ctx context.Context, t Target) []sighting {
+	seen := o.ask(ctx, t.Node, nil, t.Node.IP)
+	if t.Answers != nil && len(seen) > 0 && (seen[0].probe.State == talos.Maintenance || seen[0].probe.State == talos.Configured) {
+		t.Answers()
+	}
+	return seen
 }
 
 func (o *Observer) askBMC(ctx context.Context, m *Machine, identify Identify) {

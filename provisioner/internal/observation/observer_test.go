@@ -2,6 +2,7 @@ package observation
 
 import (
 	"context"
+	"path/filepath"
 	"testing"
 
 	"github.com/talos-provision/provision/bmc"
@@ -9,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -45,5 +47,76 @@ func TestANodeWithOnlyABoardSerialIsProvenThroughItsBMC(t *testing.T) {
 	m, err := o.One(t.Context(), Target{Node: n})
 	if err != nil || m.System != Configured || m.Facts.UUID != uuid {
 		t.Errorf("%+v, %v; want a configured machine with the UUID %s", m, err, uuid)
+	}
+}
+
+// listing is an Admin whose cluster has one member.
+type listing struct {
+	answering
+	host string
+}
+
+func (l listing) Endpoints() []string { return []string{l.host} }
+
+func (l listing) Members(context.Context, string) ([]talos.ClusterMember, error) {
+	return []talos.ClusterMember{{Hostname: "talos-2", Addresses: []string{l.host}}}, nil
+}
+
+// observerAt returns an observer for nodes without BMCs. A configured Talos answers at one address.
+func observerAt(t *testing.T, host string, admin Admin, nodes ...inventory.Node) *Observer {
+	t.Helper()
+	known, err := machines.Load(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Observer{
+		Fleet: NewFleet(nodes), Known: known,
+		Probe: func(_ context.Context, asked string) talos.Observation {
+			if asked != host {
+				return talos.Observation{State: talos.Unreachable}
+			}
+			return talos.Observation{State: talos.Configured}
+		},
+		Admin:  func(inventory.Node) Admin { return admin },
+		Config: func(inventory.Node) (machineconfig.Config, bool) { return machineconfig.Config{}, false },
+	}
+}
+
+// Another file has a value of the member too, so nothing proves which node it is.
+func TestI14AMemberWithTheCardOfANodeMayBeThatNode(t *testing.T) {
+	t.Parallel()
+	facts := identity.Facts{Serial: "S-1", UUID: "7a1e0000-0000-4000-8000-000000000001", MACs: []string{"0c:c4:7a:00:00:01"}}
+	n := inventory.Node{Cluster: "a", Name: "node-1", IP: "10.0.2.1", MACs: facts.MACs}
+	other := inventory.Node{Cluster: "a", Name: "node-2", UUID: facts.UUID}
+	o := observerAt(t, "10.0.1.1", listing{answering{facts: facts}, "10.0.1.1"}, n, other)
+	m, err := o.One(t.Context(), Target{Node: n})
+	if err != nil || !m.RunsConfig() && m.Conflict == "" {
+		t.Errorf("%+v, %v; want that it counts as a machine in use", m, err)
+	}
+}
+
+func TestI11AnUnprovenMachineWithoutABMCIsRememberedByItsFile(t *testing.T) {
+	t.Parallel()
+	n := inventory.Node{Cluster: "a", Name: "node-1", IP: "10.0.1.1", Serial: "S-1", MACs: []string{"0c:c4:7a:00:00:01"}}
+	m, err := observerAt(t, n.IP, nil, n).One(t.Context(), Target{Node: n})
+	if err != nil || m.System != Unproven {
+		t.Fatalf("%+v, %v; want an unproven machine", m, err)
+	}
+	state, err := store.Open(filepath.Join(t.TempDir(), "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = state.Close() })
+	if err := Note(state, "run-1", m); err != nil {
+		t.Fatal(err)
+	}
+	known, err := machines.Load(state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	renamed := inventory.Node{Cluster: "b", Name: "other", IP: "10.0.9.9", MACs: n.MACs}
+	neighbour := inventory.Node{Cluster: "a", Name: "node-2", IP: "10.0.1.2", Serial: n.Serial, MACs: []string{"0c:c4:7a:00:00:02"}}
+	if known.Find(renamed, identity.Facts{}).Installed() == "" || known.Find(neighbour, identity.Facts{}).Installed() != "" {
+		t.Error("want that the machine counts as installed under another name, and the next board of its chassis does not")
 	}
 }

@@ -15,7 +15,7 @@ type sighting struct {
 	host    string
 	probe   talos.Observation
 	running talos.Running
-	// foreign means that nothing ties the address to the node, except what answers there.
+	// foreign means that neither the address nor a value of the board there is the node's.
 	foreign bool
 }
 
@@ -83,7 +83,7 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 	own := len(seen)
 	seen = o.ask(ctx, n, seen, slices.Concat(roster.hostsOf(n.Facts(), m.Facts, m.Known.Facts), roster.hostsNamed(n.Name))...)
 	for i := own; i < len(seen); i++ {
-		seen[i].foreign = true
+		seen[i].foreign = !seen[i].shows(n.Facts(), m.Facts)
 	}
 	return seen
 }

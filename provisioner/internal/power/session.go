@@ -4,6 +4,7 @@
 package power
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,13 @@ type cycler interface {
 
 var _ cycler = (*bmc.Client)(nil)
 
+// recorder is a Client that can record the serial console.
+type recorder interface {
+	RecordConsole(ctx context.Context) (stop func())
+}
+
+var _ recorder = (*bmc.Client)(nil)
+
 // BMCs opens the BMCs of a fleet.
 type BMCs struct {
 	Fleet *observation.Fleet
@@ -51,10 +59,19 @@ type Session struct {
 	fleet  *observation.Fleet
 }
 
+// Connect returns the driver of a node's machine, which the caller closes. It does not find out which machine
+// that is, so only a Session may change it (I1).
+func (b BMCs) Connect(ctx context.Context, n inventory.Node) (Client, error) {
+	if n.BMC.Address == "" {
+		return manual{}, nil
+	}
+	return b.Dial(ctx, n)
+}
+
 // Open logs in and asks for the machine. The caller closes the session. A node without a name stands for
 // a BMC that the inventory does not have.
 func (b BMCs) Open(ctx context.Context, n inventory.Node) (*Session, error) {
-	client, err := b.Dial(ctx, n)
+	client, err := b.Connect(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +131,7 @@ func (s *Session) Arm(ctx context.Context, permit preflight.Permit, r bmc.BootRe
 
 // PowerOff cuts the power.
 func (s *Session) PowerOff(ctx context.Context, permit preflight.Permit) error {
-	if err := s.permitted(permit, preflight.PowerOff); err != nil {
+	if err := cmp.Or(MaySwitchOff(s.node), s.permitted(permit, preflight.PowerOff)); err != nil {
 		return err
 	}
 	return s.client.PowerOff(ctx)
@@ -129,8 +146,12 @@ func (s *Session) ShutDown(ctx context.Context, permit preflight.Permit, grace t
 	return client.PowerOffGracefully(ctx, grace)
 }
 
-// PowerCycle switches the machine off like ShutDown, and on again.
+// PowerCycle switches the machine off like ShutDown, and on again. Without grace, a machine that must
+// never be off is restarted instead.
 func (s *Session) PowerCycle(ctx context.Context, permit preflight.Permit, grace time.Duration) error {
+	if s.node.BMC.NeverOff && grace <= 0 {
+		return s.Restart(ctx, permit)
+	}
 	client, err := s.cycler(permit)
 	if err == nil && grace > 0 {
 		err = client.PowerOffGracefully(ctx, grace)
@@ -146,7 +167,7 @@ func (s *Session) cycler(permit preflight.Permit) (cycler, error) {
 	if !can {
 		return nil, fmt.Errorf("shut down or power cycle the machine behind %s: %w", s.node.BMC.Address, errors.ErrUnsupported)
 	}
-	return client, s.permitted(permit, preflight.PowerOff)
+	return client, cmp.Or(MaySwitchOff(s.node), s.permitted(permit, preflight.PowerOff))
 }
 
 // PowerOn switches the machine on.
@@ -168,6 +189,14 @@ func (s *Session) Disarm(ctx context.Context) error {
 // BootOverride reads what the machine boots next.
 func (s *Session) BootOverride(ctx context.Context) (bmc.BootOverride, error) {
 	return s.client.BootOverride(ctx)
+}
+
+// RecordConsole records the serial console, if the BMC can, until stop is called. It outlasts the session.
+func (s *Session) RecordConsole(ctx context.Context) (stop func()) {
+	if r, can := s.client.(recorder); can {
+		return r.RecordConsole(ctx)
+	}
+	return func() {}
 }
 
 // Close logs out.

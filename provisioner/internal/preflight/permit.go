@@ -67,7 +67,15 @@ type Resetter interface {
 	Reset(ctx context.Context, host string) error
 }
 
-// Reset lets the machine wipe the disks with its system volumes, and switch itself off.
+// rebooter is a Resetter that can leave the machine on.
+type rebooter interface {
+	ResetAndReboot(ctx context.Context, host string) error
+}
+
+var _ rebooter = talos.Admin{}
+
+// Reset lets the machine wipe the disks with its system volumes, and switch itself off. One that must
+// never be off reboots instead.
 func (p Permit) Reset(ctx context.Context, node Resetter) error {
 	if err := p.Covers(reset); err != nil {
 		return err
@@ -75,7 +83,13 @@ func (p Permit) Reset(ctx context.Context, node Resetter) error {
 	if p.machine.System != observation.Configured {
 		return fmt.Errorf("reset %s: %w, because it did not answer; run again", p.machine.Node.Name, ErrNoPermit)
 	}
-	return node.Reset(ctx, p.machine.Host)
+	if !p.machine.Node.BMC.NeverOff {
+		return node.Reset(ctx, p.machine.Host)
+	}
+	if node, can := node.(rebooter); can {
+		return node.ResetAndReboot(ctx, p.machine.Host)
+	}
+	return fmt.Errorf("reset %s without switching it off: %w", p.machine.Node.Name, errors.ErrUnsupported)
 }
 
 // EtcdRemover asks the etcd member on a host to remove another member.

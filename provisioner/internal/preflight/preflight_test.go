@@ -48,6 +48,8 @@ var (
 		func(m *machine, _ *Consent) { m.BMC.PowerState = bmc.Off },
 		func(m *machine, _ *Consent) { m.BMC.PowerState = bmc.Unknown },
 		func(m *machine, _ *Consent) { m.BMCErr = errSilent },
+		func(m *machine, _ *Consent) { m.BMCErr = observation.ErrNoBMC },
+		func(m *machine, _ *Consent) { m.BMCErr, m.Anonymous = observation.ErrNoBMC, "its serial is shared" },
 	}
 	systems = dimension{
 		unchanged,
@@ -126,6 +128,7 @@ func breach(m *machine, a Action, c Consent) string {
 	has := func(v talos.Volume) bool { return slices.Contains(m.Volumes, v) }
 	configured := m.System == observation.Configured || m.System == observation.Unproven
 	silent, off := m.System == observation.Silent, m.BMC.PowerState == bmc.Off
+	manual := errors.Is(m.BMCErr, observation.ErrNoBMC)
 	inEtcd := m.Role == observation.ControlPlane && m.Etcd.Member != observation.No && (m.System != observation.Maintenance || a == Remove && m.Etcd.Member == observation.Yes)
 	spare := m.Etcd.Member == observation.Yes && m.Etcd.Findings == nil
 	losesData := has(dataOnA) && is(Reinstall|Configure) || a == Remove && m.System == observation.Configured && (has(dataOnA) || has(dataOnB) && has(varOnB))
@@ -133,12 +136,14 @@ func breach(m *machine, a Action, c Consent) string {
 		name   string
 		broken bool
 	}{
-		{"I1: its identity is in doubt", m.Conflict != "" || m.BMCErr != nil && is(Install|Reinstall|Reboot|Manual)},
+		{"I1: its identity is in doubt", m.Conflict != "" || m.BMCErr != nil && (is(Reboot|Manual) || !manual && is(Install|Reinstall))},
+		{"I1: nothing identifies it", m.Anonymous != "" && is(Install|Reinstall|Wipe)},
+		{"I15: a person would stop it long after the check", manual && configured && a == Reinstall},
 		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (a != Remove || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
 		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
 		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
 		{"I2: it is a member", a == Install && silent && !off && m.Listed == observation.Yes && (!c.Begun || !m.Record.Reinstall)},
-		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (m.Record.Attempts == 0 || m.Record.MayBeInUse)},
+		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
 		{"I14: it is taken for dead, or for the node", a == Remove && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
 		{"I15: it is another installation", is(Reinstall|Remove) && m.System == observation.Configured && c.Installation == ""},

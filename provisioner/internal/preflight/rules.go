@@ -24,12 +24,14 @@ var rules = []struct {
 	{everything, CodeHeld, held},
 	{everything, CodeWrongMachine, conflict},
 	{powers, CodeBMC, silentBMC},
+	{Install | wipes, CodeWrongMachine, anonymous},
 
 	{Install, CodeInstalled, runsConfig},
 	{Install, CodeInstalled, installedBefore},
 	{Install, CodeInstalled, listedByCluster},
 	{Install, CodeInUse, mayBeInUse},
 
+	{wipes, CodeInstalled, runsWithoutBMC},
 	{Reinstall | Remove, CodeInstalled, anotherInstallation},
 	{Wipe, CodeWrongMachine, stillAnswers},
 	{Sweep | Configure, CodeInstalled, notInMaintenance},
@@ -73,11 +75,24 @@ func conflict(r request) (text, hint string) {
 }
 
 func silentBMC(r request) (text, hint string) {
-	return when(r.BMCErr != nil, "its BMC does not say which machine it has: %v", r.BMCErr), "check the BMC's address, its network and its account"
+	byPerson := r.Manual() && r.action&(Install|Reinstall) != 0
+	return when(r.BMCErr != nil && !byPerson, "its BMC does not say which machine it has: %v", r.BMCErr), "check the BMC's address, its network and its account"
+}
+
+func anonymous(r request) (text, hint string) {
+	return when(r.Anonymous != "", "it has no BMC, and nothing identifies its machine: %s", r.Anonymous),
+		"give the node its bmc.address, or a mac, uuid or boardSerial that only its machine has"
 }
 
 func runsConfig(r request) (text, hint string) {
 	return when(r.RunsConfig(), "a configured Talos answers at %s", r.Host), reinstallHint
+}
+
+// runsWithoutBMC leaves a running machine to its Talos API. A person would restart it long after etcd and
+// its volumes were checked (I15).
+func runsWithoutBMC(r request) (text, hint string) {
+	return when(r.Manual() && r.RunsConfig(), "a configured Talos answers at %s, and it has no BMC that could boot it from the network", r.Host),
+		fmt.Sprintf("add its bmc.address; or wipe it with provision remove %s --cluster %s and install it again; or switch it off, and then name it with --reinstall", r.Node.Name, r.Node.Cluster)
 }
 
 // installedBefore protects a machine that may be installing itself, or may be off with the data of a
@@ -102,12 +117,20 @@ func installedBefore(r request) (text, hint string) {
 func listedByCluster(r request) (text, hint string) {
 	reinstalling := r.consent.Begun && r.Record.Reinstall
 	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
-		"it is switched on and does not answer, and its cluster lists a member with its name or address"), "check the network between here and the node; " + reinstallHint
+		"%s and does not answer, and its cluster lists a member with its name or address", r.power()), "check the network between here and the node; " + reinstallHint
+}
+
+// power describes a machine that is not known to be off.
+func (r request) power() string {
+	if r.Manual() {
+		return "it has no BMC, may be switched on"
+	}
+	return "it is switched on"
 }
 
 func mayBeInUse(r request) (text, hint string) {
-	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "it is switched on, no Talos answers, and the state does not know what it runs: it may be in use"),
-		fmt.Sprintf("see what it runs; if it is to be installed, run provision --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
+	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "%s, no Talos answers, and the state does not know what it runs: it may be in use", r.power()),
+		fmt.Sprintf("see what it runs; if it is to be installed, run provision install --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
 }
 
 func anotherInstallation(r request) (text, hint string) {

@@ -36,7 +36,9 @@ func Admit(plan upgrade.Plan, continues bool) error {
 }
 
 // Explain returns the findings that keep a plan from its work, each with its node and its remedy.
-func Explain(plan upgrade.Plan) string {
+func Explain(plan upgrade.Plan) string { return strings.Join(obstacles(plan), "; ") }
+
+func obstacles(plan upgrade.Plan) []string {
 	found := plan.Blocked()
 	if len(found) == 0 {
 		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool {
@@ -57,7 +59,7 @@ func Explain(plan upgrade.Plan) string {
 		}
 		texts = append(texts, fmt.Sprintf("%s%s (%s) -> %s", withSuffix(shorten(nodes), ": "), f.Text, f.Code, f.Hint))
 	}
-	return strings.Join(texts, "; ")
+	return texts
 }
 
 func withSuffix(text, suffix string) string {

@@ -17,16 +17,8 @@ type nodeBMCs struct{ u *Upgrade }
 
 var _ upgrade.BMC = nodeBMCs{}
 
-func (b nodeBMCs) node(name string) (inventory.Node, error) {
-	n, err := b.u.member(name)
-	if err != nil || n.BMC.Address == "" {
-		return n, fmt.Errorf("the inventory has no bmc.address for %s", name)
-	}
-	return n, nil
-}
-
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
-	n, err := b.node(name)
+	n, err := b.u.member(name)
 	if err != nil {
 		return "", err
 	}
@@ -34,7 +26,7 @@ func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
 }
 
 func (b nodeBMCs) PowerCycle(ctx context.Context, name string) error {
-	n, err := b.node(name)
+	n, err := b.u.member(name)
 	if err != nil {
 		return err
 	}

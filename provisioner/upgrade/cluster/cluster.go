@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
@@ -69,9 +70,10 @@ type Upgrade struct {
 	target   upgrade.Version
 	// follows is true if the target came from the inventory. newest returns the newest inventory, and may be nil.
 	follows bool
-	newest  func() *inventory.Tree
+	newest  func() source.Generation
 	canary  []string
 	exclude []string
+	noBMC   bool   // only Talos is asked
 	runner  runner // nil until Plan was called
 	runID   string
 	fleet   *observation.Fleet
@@ -84,6 +86,8 @@ type Upgrade struct {
 	nodes []inventory.Node
 	// observed are the machines of the cluster's nodes when the plan was made, by the node's ID.
 	observed map[string]*observation.Machine
+	// moved has the addresses that a change of their configs has given to nodes, by their names.
+	moved map[string]string
 	// factsOfNode are what each node last reported about itself, by its address.
 	factsOfNode map[string]identity.Facts
 }
@@ -114,7 +118,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 // newUpgrade only knows the cluster, and not the request.
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{},
+		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{}, moved: map[string]string{},
 	}
 	u.clients = clients.Of(ctx, u.realClients())
 	u.ctx, u.lost = context.WithCancelCause(ctx)
@@ -129,6 +133,27 @@ func (u *Upgrade) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.identify(ctx); err != nil {
 		return upgrade.Plan{}, err
 	}
+	plan, err := u.plan(ctx)
+	if err == nil {
+		u.addIdentities(&plan)
+	}
+	return plan, err
+}
+
+// Compare returns a plan that only shows what differs, and must not be carried out. It asks no BMC, so it is cheap
+// enough to be repeated. The plan is empty if no node of the cluster is known to be installed.
+func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
+	if err := u.chooseTarget(ctx); err != nil {
+		return upgrade.Plan{}, err
+	}
+	u.noBMC = true
+	if err := u.identify(ctx); err != nil || !u.anyInstalled() {
+		return upgrade.Plan{}, err
+	}
+	return u.plan(ctx)
+}
+
+func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.checkAddresses(); err != nil {
 		return upgrade.Plan{}, err
 	}
@@ -147,7 +172,6 @@ func (u *Upgrade) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if plan.Continues != "" {
 		u.runID = plan.Continues
 	}
-	u.addIdentities(&plan)
 	return plan, nil
 }
 
@@ -172,6 +196,9 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 		}
 	}
 	result, err := u.runner.Run(ctx)
+	if u.software == upgrade.SoftwareConfig {
+		err = errors.Join(err, u.noteUndone(result))
+	}
 	if cause := context.Cause(u.ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		err = fmt.Errorf("stopped: %w", cause)
 	}
@@ -180,13 +207,17 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 
 // Abandon ends the unfinished upgrade of the cluster.
 func (u *Upgrade) Abandon(ctx context.Context) (upgrade.Result, error) {
+	return u.abandon(ctx, runStore{u})
+}
+
+func (u *Upgrade) abandon(ctx context.Context, runs upgrade.Store) (upgrade.Result, error) {
 	custom, err := u.custom(u.Config.timeouts())
 	if err != nil {
 		return upgrade.Result{}, web.Invalid(err, "")
 	}
 	runner, err := upgrade.New(upgrade.Options{
 		Cluster: u.Request.Cluster, Target: upgrade.Version{Major: 1}, NoDrain: true, // Abandon uses neither of the last two
-		Members: u.listMembers, Talos: talosNodes{u}, Store: runStore{u}, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
+		Members: u.listMembers, Talos: talosNodes{u}, Store: runs, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
 	})
 	if err != nil {
 		return upgrade.Result{}, web.Invalid(err, "")

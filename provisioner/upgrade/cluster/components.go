@@ -37,7 +37,7 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 		}
 	}
 	api := components.API(noKubernetes{errors.New("we cannot reach the Kubernetes API")})
-	if k, reached := o.Kubernetes.(kubernetesAPI); reached {
+	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {
 		api = k.Cluster
 	}
 	return components.New(components.Options{Options: o, Nodes: talosNodes{u}, API: api, Manifests: components.Manifests(u.Request.Manifests)})
@@ -53,7 +53,7 @@ func (u *Upgrade) checkKubernetesFlags() error {
 	}{
 		{"--to", r.To != ""}, {"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""}, {"--downgrade", r.Downgrade},
 		{"--no-drain", r.NoDrain}, {"--evict-bare-pods", r.EvictBarePods}, {"--keep-emptydir", r.KeepEmptyDir},
-		{"--bmc-rescue", r.BMCRescue}, {"--powercycle", r.PowerCycle}, {"--kubernetes-version", r.KubernetesVersion != ""},
+		{"--bmc-rescue", r.BMCRescue}, {"--powercycle", r.PowerCycle}, {"--running-kubernetes", r.KubernetesVersion != ""},
 	} {
 		if f.set {
 			given = append(given, f.flag)

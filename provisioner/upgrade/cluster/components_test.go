@@ -11,7 +11,7 @@ func TestAnUpgradeOfKubernetesRefusesWhatNeedsARebootOrADrain(t *testing.T) {
 	t.Parallel()
 	for flag, request := range map[string]web.UpgradeRequest{
 		"--to": {To: "v1.14.1"}, "--method pxe": {Method: MethodPXE}, "--api": {API: "legacy"}, "--no-drain": {NoDrain: true},
-		"--bmc-rescue": {BMCRescue: true}, "--powercycle": {PowerCycle: true}, "--kubernetes-version": {KubernetesVersion: "v1.35.0"},
+		"--bmc-rescue": {BMCRescue: true}, "--powercycle": {PowerCycle: true}, "--running-kubernetes": {KubernetesVersion: "v1.35.0"},
 	} {
 		u := &Upgrade{Options: Options{Request: request}}
 		if err := u.checkKubernetesFlags(); err == nil || !strings.HasPrefix(err.Error(), flag+":") {

@@ -13,24 +13,38 @@ import (
 type Config struct {
 	// Registry is where nodes pull installers from: the Image Factory or a mirror of it.
 	Registry string `yaml:"registry"`
-	// MaxUnavailable is how many workers may be unavailable at the same time, such as 2 or 25%.
+	// MaxUnavailable is how many workers may be unavailable at the same time, such as `2` or `25%`.
 	MaxUnavailable string `yaml:"maxUnavailable"`
 	// Windows are the times in which the upgrade of a node may begin, for clusters without windows of their own.
-	Windows        maintenance.Windows `yaml:"windows"`
-	GateTimeout    time.Duration       `yaml:"gateTimeout"`
-	PullTimeout    time.Duration       `yaml:"pullTimeout"`
-	DrainTimeout   time.Duration       `yaml:"drainTimeout"`
-	InstallTimeout time.Duration       `yaml:"installTimeout"`
-	RebootTimeout  time.Duration       `yaml:"rebootTimeout"`
-	VerifyTimeout  time.Duration       `yaml:"verifyTimeout"`
-	CallTimeout    time.Duration       `yaml:"callTimeout"`
-	// Poll is the time between two looks at a node. Grace is how long to wait for a reboot that may have been ordered.
-	Poll  time.Duration `yaml:"poll"`
+	Windows maintenance.Windows `yaml:"windows"`
+	// GateTimeout is how long the cluster may take to become healthy before and after each node.
+	GateTimeout time.Duration `yaml:"gateTimeout"`
+	// PullTimeout is how long a node may take to pull one installer.
+	PullTimeout time.Duration `yaml:"pullTimeout"`
+	// DrainTimeout is how long a node may take to be drained.
+	DrainTimeout time.Duration `yaml:"drainTimeout"`
+	// InstallTimeout is how long an installer may run.
+	InstallTimeout time.Duration `yaml:"installTimeout"`
+	// RebootTimeout is how long a node may take from the order to reboot to its new boot. The firmware of servers is
+	// slow.
+	RebootTimeout time.Duration `yaml:"rebootTimeout"`
+	// VerifyTimeout is how long a node may take from its new boot until it is as it should be.
+	VerifyTimeout time.Duration `yaml:"verifyTimeout"`
+	// TryTimeout is how long a node tries a machine config before it undoes it.
+	TryTimeout time.Duration `yaml:"tryTimeout"`
+	// CallTimeout is how long one answer of a node or of Kubernetes may take.
+	CallTimeout time.Duration `yaml:"callTimeout"`
+	// Poll is the time between two looks at a node.
+	Poll time.Duration `yaml:"poll"`
+	// Grace is how long to wait for a reboot that an interrupted run may have ordered, before it is ordered again.
 	Grace time.Duration `yaml:"grace"`
-	// LeaseDuration and LeaseRenew configure the Lease that prevents two upgrades of one cluster.
+	// LeaseDuration is how long the Lease in the cluster keeps other controllers off after its holder died or was cut
+	// off.
 	LeaseDuration time.Duration `yaml:"leaseDuration"`
-	LeaseRenew    time.Duration `yaml:"leaseRenew"`
-	// Snapshots is the folder that gets a snapshot of etcd before the first control plane changes. Empty takes none.
+	// LeaseRenew is how often the Lease is renewed.
+	LeaseRenew time.Duration `yaml:"leaseRenew"`
+	// Snapshots is the folder that gets a snapshot of etcd before the first control plane changes. Without it, none is
+	// taken.
 	Snapshots string `yaml:"snapshots"`
 	// KeepSnapshots is how many snapshots of each cluster are kept.
 	KeepSnapshots int `yaml:"keepSnapshots"`
@@ -44,7 +58,7 @@ func DefaultConfig() Config {
 	return Config{
 		Registry: upgrade.DefaultRegistry, MaxUnavailable: "1", KeepSnapshots: 5,
 		GateTimeout: 10 * time.Minute, PullTimeout: 15 * time.Minute, DrainTimeout: 5 * time.Minute, InstallTimeout: 15 * time.Minute,
-		RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, CallTimeout: 15 * time.Second,
+		RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, TryTimeout: 4 * time.Minute, CallTimeout: 15 * time.Second,
 		Poll: 5 * time.Second, Grace: 90 * time.Second, LeaseDuration: 15 * time.Minute, LeaseRenew: 10 * time.Second,
 	}
 }
@@ -65,6 +79,9 @@ func (c *Config) Check() error {
 			return fmt.Errorf("upgrade.%s is %v: it must be more than zero", key, value)
 		}
 	}
+	if c.TryTimeout < 0 { // a Config of an older program has none, which means the default
+		return fmt.Errorf("upgrade.tryTimeout is %v: it must be more than zero", c.TryTimeout)
+	}
 	if c.LeaseDuration < 3*c.LeaseRenew {
 		return fmt.Errorf("upgrade.leaseDuration is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
 	}
@@ -83,6 +100,6 @@ func (c *Config) Check() error {
 func (c *Config) timeouts() upgrade.Timeouts {
 	return upgrade.Timeouts{
 		Gate: c.GateTimeout, Pull: c.PullTimeout, Drain: c.DrainTimeout, Install: c.InstallTimeout, Reboot: c.RebootTimeout,
-		Verify: c.VerifyTimeout, Call: c.CallTimeout, Poll: c.Poll, Grace: c.Grace,
+		Verify: c.VerifyTimeout, Call: c.CallTimeout, Poll: c.Poll, Grace: c.Grace, Try: c.TryTimeout,
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// CodeWrongMachine is not in package upgrade, because finding it needs the whole inventory.
-const CodeWrongMachine upgrade.Code = "wrong-machine"
+// CodeWrongMachine is found in this package, because finding it needs the whole inventory.
+const CodeWrongMachine upgrade.Code = upgrade.CodeWrongMachine
 
 // observer returns an observer with the present machines and holds of the state.
 func (u *Upgrade) observer() (*observation.Observer, error) {
@@ -54,7 +54,7 @@ func (u *Upgrade) identify(ctx context.Context) error {
 	nodes := u.listed()
 	targets := make([]observation.Target, 0, len(nodes))
 	for _, n := range nodes {
-		targets = append(targets, observation.Target{Node: n, NoBMC: slices.Contains(u.exclude, n.Name), Trusts: func(store.Node) bool { return true }})
+		targets = append(targets, observation.Target{Node: n, NoBMC: u.noBMC || slices.Contains(u.exclude, n.Name), Trusts: func(store.Node) bool { return true }})
 	}
 	observed, err := observer.Observe(ctx, targets...)
 	u.mu.Lock()
@@ -64,6 +64,22 @@ func (u *Upgrade) identify(ctx context.Context) error {
 		u.observed[m.Node.ID()] = m
 	}
 	return err
+}
+
+// anyInstalled reports whether identify has met an installation, or the state knows of one.
+func (u *Upgrade) anyInstalled() bool {
+	return slices.ContainsFunc(u.listed(), func(n inventory.Node) bool {
+		m := u.machineOf(n)
+		return m != nil && (m.RunsConfig() || m.Known.Installed() != "")
+	})
+}
+
+// anyRunsAnother reports whether identify has met another version of Talos than the target.
+func (u *Upgrade) anyRunsAnother() bool {
+	return slices.ContainsFunc(u.listed(), func(n inventory.Node) bool {
+		m := u.machineOf(n)
+		return m != nil && m.RunsConfig() && m.Running.Version != u.target.String()
+	})
 }
 
 // machineOf returns what identify has observed of a node, or nil.
@@ -114,10 +130,7 @@ func (u *Upgrade) addIdentities(plan *upgrade.Plan) {
 			err = errors.New(m.Conflict)
 		}
 		if err != nil {
-			p.Findings = append(p.Findings, upgrade.Finding{
-				Code: CodeWrongMachine, Blocks: upgrade.ScopeRun, Node: n.Name, Text: err.Error(),
-				Hint: "correct ip, serial, uuid or mac of the node in the inventory; `provision inventory list` shows which values identify each node",
-			})
+			p.Findings = append(p.Findings, upgrade.Find(CodeWrongMachine, n.Name, "%v", err))
 		}
 	}
 }

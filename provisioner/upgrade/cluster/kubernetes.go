@@ -35,10 +35,10 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 		o.Kubernetes = noKubernetes{err}
 		return nil //nolint:nilerr // the plan reports it, with a hint
 	}
-	k := kubernetesAPI{
+	k := kubernetes.Upgrader{
 		Cluster: cluster,
-		drain:   kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, Retry: u.Config.Poll},
-		lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.lost},
+		Options: kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, Retry: u.Config.Poll},
+		Lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.lost},
 	}
 	o.Kubernetes, o.Locks = k, []upgrade.Locker{k}
 	o.APIHost = u.apiHost(ctx, cluster.Endpoint())

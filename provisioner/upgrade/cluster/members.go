@@ -98,6 +98,11 @@ func (u *Upgrade) members() []inventory.Node {
 			nodes[i].IP = m.Address()
 		}
 	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i, n := range nodes {
+		nodes[i].IP = cmp.Or(u.moved[n.Name], n.IP)
+	}
 	return nodes
 }
 

@@ -63,7 +63,12 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
 		return o, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
 	}
-	if u.software == upgrade.SoftwareTalos {
+	if u.software == upgrade.SoftwareConfig {
+		if o.Configs, err = u.newConfigs(); err != nil {
+			return o, err
+		}
+	}
+	if u.software == upgrade.SoftwareTalos && (!u.noBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
 		o.Releases, o.ReleasesKept = u.releases(ctx)
 	}
 	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion
@@ -98,7 +103,7 @@ func (u *Upgrade) timeouts() (upgrade.Timeouts, error) {
 		time *time.Duration
 	}{
 		{r.GateTimeout, &t.Gate}, {r.PullTimeout, &t.Pull}, {r.DrainTimeout, &t.Drain},
-		{r.InstallTimeout, &t.Install}, {r.RebootTimeout, &t.Reboot}, {r.VerifyTimeout, &t.Verify},
+		{r.InstallTimeout, &t.Install}, {r.RebootTimeout, &t.Reboot}, {r.VerifyTimeout, &t.Verify}, {r.TryTimeout, &t.Try},
 	} {
 		if asked.text == "" {
 			continue

@@ -3,6 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -45,6 +47,16 @@ type RemovalPlan struct {
 // Refused returns the findings that forbid the removal.
 func (p RemovalPlan) Refused() []upgrade.Finding {
 	return slices.DeleteFunc(slices.Clone(p.Findings), func(f upgrade.Finding) bool { return f.Blocks == upgrade.ScopeNote })
+}
+
+// Digest is the same for two plans that destroy the same volumes of the same installation (I15).
+func (p RemovalPlan) Digest() string {
+	installation := ""
+	if p.observed.Machine != nil {
+		installation = p.observed.Running.SystemVolume
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{p.Cluster, p.Node, p.Host, installation, p.Destroys}))
+	return hex.EncodeToString(sum[:16])
 }
 
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.

@@ -39,6 +39,9 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 		return empty, nil, Refused("refused, and nothing was touched: " + Codes(refused))
 	}
 	s := plan.observed
+	if r.Digest != "" && r.Digest != plan.Digest() {
+		return empty, nil, Refused("the plan is not the confirmed one any more, and nothing was wiped: look at the plan again")
+	}
 	c.planned = s
 	record := upgrade.Record{
 		Cluster: r.node.Cluster, Node: r.node.Name, Run: r.id, Host: s.Host, Role: s.Running.Role, State: upgrade.Pending,
@@ -123,7 +126,7 @@ func (r *Removal) ended(result upgrade.Result, err error) error {
 // only the run is stored, and only while it owes the step "after" of a hook.
 type removalStore struct {
 	runStore
-	r *Removal
+	r *Removal // nil after its process has ended
 }
 
 func removalMark(cluster string) string { return "removal in " + cluster }
@@ -151,9 +154,22 @@ func (removalStore) Records(context.Context, string, string) ([]upgrade.Record, 
 }
 
 func (s removalStore) Tell(_ context.Context, event store.Event) error {
-	return s.u.State.Tell(s.r.own(event))
+	if s.r != nil {
+		event = s.r.own(event)
+	}
+	return s.u.State.Tell(event)
 }
 
 func (s removalStore) Record(ctx context.Context, _ upgrade.Record, event store.Event) error {
 	return s.Tell(ctx, event)
+}
+
+// EndRemovalHooks runs the steps "after" that an interrupted removal of the cluster owes, if there are any.
+func (u *Upgrade) EndRemovalHooks(ctx context.Context) error {
+	runs := removalStore{runStore: runStore{u}}
+	if _, owes, err := runs.Run(ctx, u.Request.Cluster); err != nil || !owes {
+		return err
+	}
+	_, err := u.abandon(ctx, runs)
+	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -31,7 +32,6 @@ func (r *Removal) steps(s situation) []removalStep {
 	if s.object != nil {
 		name = s.object.Name
 	}
-	hasBMC := r.node.BMC.Address != ""
 	by := "another control plane"
 	if s.Etcd.By != nil {
 		by = s.Etcd.By.Node.Name
@@ -41,6 +41,10 @@ func (r *Removal) steps(s situation) []removalStep {
 	for _, loss := range losses {
 		disks = append(disks, loss.Disk)
 	}
+	off, end := "switch the machine off by its BMC", " and switch it off"
+	if r.node.BMC.NeverOff {
+		off, end = "leave its power alone, because of bmc.neverOff: make sure yourself that it does no work", " and reboot it"
+	}
 	var steps []removalStep
 	for _, step := range []struct {
 		due bool
@@ -49,9 +53,10 @@ func (r *Removal) steps(s situation) []removalStep {
 		{s.drains(), removalStep{"cordon and drain " + name, nil}},
 		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
-		{!s.alive() && hasBMC, removalStep{"switch the machine off by its BMC", r.switchOff}},
+		{!s.alive() && !s.Manual(), removalStep{off, r.switchOff}},
+		{!s.alive() && s.Manual(), removalStep{"leave it to you that the machine is off, because it has no BMC", r.switchOff}},
 		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
-		{s.alive(), removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + " and switch it off", r.reset}},
+		{s.alive(), removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
 		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
 		{s.wiped(), removalStep{"note that nothing is installed on it", r.forget}},
 		{!s.wiped(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
@@ -103,14 +108,15 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 		return err
 	}
 	late := r.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
-		if s.BMCErr == nil {
+		if s.BMCErr == nil && !r.node.BMC.NeverOff {
 			state, err := r.u.powerState(ctx, r.node)
 			if err == nil && state == string(bmc.Off) {
 				return "", nil
 			}
 			return "its power is " + state, err
 		}
-		if admin.Inspect(ctx, s.Host).State != talos.Unreachable {
+		// A machine that reboots may come up in maintenance.
+		if state := admin.Inspect(ctx, s.Host).State; state != talos.Unreachable && (state != talos.Maintenance || !r.node.BMC.NeverOff) {
 			return "its Talos API still answers", nil
 		}
 		return "", nil
@@ -127,8 +133,11 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 
 // switchOff is for a machine that does not switch itself off.
 func (r *Removal) switchOff(ctx context.Context, s situation) error {
+	if r.node.BMC.NeverOff {
+		return r.tell(upgrade.Drained, "it has bmc.neverOff and stays on: make sure yourself that the machine does no work")
+	}
 	if s.BMCErr != nil {
-		return r.tell(upgrade.Drained, "its BMC does not help: make sure yourself that the machine is off and stays off")
+		return r.tell(upgrade.Drained, "no BMC helps: make sure yourself that the machine is off and stays off")
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
 		return r.permit(ctx, s, identify)
@@ -141,7 +150,7 @@ type nodeDeleter interface {
 	DeleteNode(ctx context.Context, name string) error
 }
 
-var _ nodeDeleter = kubernetesAPI{}
+var _ nodeDeleter = kubernetes.Upgrader{}
 
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 	api, ok := r.options.Kubernetes.(nodeDeleter)

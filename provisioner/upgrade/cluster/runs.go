@@ -60,5 +60,10 @@ func (s runStore) Records(_ context.Context, cluster, run string) ([]upgrade.Rec
 func (s runStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
 
 func (s runStore) Record(_ context.Context, record upgrade.Record, event store.Event) error {
+	if s.u.software == upgrade.SoftwareTalos && record.State == upgrade.Upgraded {
+		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {
+			return err
+		}
+	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }

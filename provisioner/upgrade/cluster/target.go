@@ -20,6 +20,12 @@ func (u *Upgrade) chooseTarget(ctx context.Context) (err error) {
 	case u.Request.Reboot:
 		u.software = upgrade.SoftwareReboot
 		return nil
+	case u.Request.Config:
+		u.software, u.follows = upgrade.SoftwareConfig, true
+		if !anyHasConfig(u.Tree.Nodes, u.Request.Cluster) {
+			return web.Invalid(errors.New("no node of "+u.Request.Cluster+" has a machine config in the inventory: set secretsBundle or machineConfig"), "")
+		}
+		return nil
 	case u.Request.ToKubernetes != "":
 		return u.chooseKubernetes()
 	case u.Request.To != "":

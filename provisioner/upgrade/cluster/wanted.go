@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Requests returns the upgrades that together take a cluster to its inventory: one for each version of Talos, and one for
-// Kubernetes. Their plans show whether anything differs.
+// Requests returns the upgrades that together take a cluster to its inventory: one for each version of Talos, one for
+// Kubernetes, and one for the machine configs. Their plans show whether anything differs.
 func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
 	byVersion, all, kubernetes := map[string][]string{}, 0, false
 	for _, n := range tree.Nodes {
@@ -38,24 +39,31 @@ func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
 		manifests := cmp.Or(string(tree.Policy(cluster).Manifests), string(components.ManifestsApply))
 		requests = append(requests, web.UpgradeRequest{Cluster: cluster, Stops: true, ToKubernetes: web.FromInventory, Manifests: manifests})
 	}
+	if anyHasConfig(tree.Nodes, cluster) { // last, because a config may have keys of the new version
+		requests = append(requests, web.UpgradeRequest{Cluster: cluster, Config: true})
+	}
 	return requests
 }
 
 // Follow makes the upgrade ask newest for what is wanted, instead of the folder that it was made from. If always is true,
 // it also does so for a stored run that does not say where its target came from.
-func (u *Upgrade) Follow(newest func() *inventory.Tree, always bool) {
+func (u *Upgrade) Follow(newest func() source.Generation, always bool) {
 	u.newest, u.follows = newest, always
 }
 
 // wanted returns an error if the newest inventory no longer names the target for a node (I17).
 func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
-	nodes := u.listed() // listMembers has just read them again
+	nodes, folder := u.listed(), u.Inventory // listMembers has just read them again
 	if u.newest != nil {
-		nodes = u.newest().Nodes
+		g := u.newest()
+		nodes, folder = g.Tree.Nodes, g.Folder
 	}
 	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Cluster == r.Cluster && n.Name == r.Node })
 	if i < 0 {
 		return fmt.Errorf("the inventory no longer has the node %s", r.Node)
+	}
+	if u.software == upgrade.SoftwareConfig {
+		return u.wantedConfig(folder, nodes[i], r)
 	}
 	text, schematic := nodes[i].TalosVersion, nodes[i].SchematicID
 	if u.software == upgrade.SoftwareKubernetes {

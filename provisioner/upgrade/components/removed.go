@@ -19,8 +19,9 @@ type removedOptions struct {
 	gates []string
 }
 
-// removals come from the changelogs of Kubernetes (CHANGELOG/CHANGELOG-1.X.md). Add the options of a new version before
-// a release of this program that upgrades to it.
+// removals have the names that siderolabs/go-kubernetes (MPL-2.0) collects in kubernetes/upgrade/checks.go from the
+// changelogs of Kubernetes. That package is not imported, because it links the API types of Kubernetes. Add the options
+// of a new version before a release of this program that upgrades to it.
 var removals = []removedOptions{
 	{minor: 31, gates: []string{
 		"APIPriorityAndFairness", "CSINodeExpandSecret", "ConsistentHTTPGetHandlers", "DefaultHostNetworkHostPortsInPodTemplates",

@@ -35,7 +35,7 @@ func (p hostProgram) run(ctx context.Context, s *Set, node string) error {
 	err := command.Run()
 	var exit *exec.ExitError
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it ended with 0, and may have left a helper in the background
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s does not end in time%s", p[0], output.lastLines())

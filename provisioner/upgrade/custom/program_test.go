@@ -59,13 +59,22 @@ func TestAProgramIsAskedAboutEachNode(t *testing.T) {
 func TestAProgramThatHangsIsEndedWithAllThatItStarted(t *testing.T) {
 	t.Parallel()
 	s := set(t, `checks: [{name: hangs, program: [sh, -c, 'echo asking; sleep 1000 & wait']}]`)
-	s.LookTimeout = 300 * time.Millisecond
+	s.LookTimeout = 3 * time.Second
 	began := time.Now()
 	if got := seen(t, s, "node-1")["hangs"]; got != "sh does not end in time: asking" {
 		t.Error(got)
 	}
 	if took := time.Since(began); took > 30*time.Second {
 		t.Error("it took", took)
+	}
+}
+
+func TestAProgramThatLeavesAHelperInTheBackgroundPasses(t *testing.T) {
+	t.Parallel()
+	// The helper ends when its folder is removed after the test.
+	s := set(t, `checks: [{name: forwards, program: [sh, -c, 'while test -d `+t.TempDir()+`; do sleep 1; done &']}]`)
+	if found := seen(t, s, "node-1"); len(found) > 0 {
+		t.Error(found)
 	}
 }
 

@@ -44,6 +44,8 @@ func (p prometheusCheck) run(ctx context.Context, _ *Set, _ []string) error {
 }
 
 func (p prometheusCheck) checkAlert(ctx context.Context, client prometheus.API) error {
+	// The rules come first, so that the alerts are at least as new as the evaluation that the rules report.
+	unusable := p.checkRule(ctx, client)
 	active, err := client.Alerts(ctx)
 	if err != nil {
 		return p.queryError(err)
@@ -57,23 +59,35 @@ func (p prometheusCheck) checkAlert(ctx context.Context, client prometheus.API) 
 	if len(firing) > 0 {
 		return firingError("the alert "+p.Alert+" fires", firing)
 	}
-	return p.checkRule(ctx, client)
+	return unusable
 }
 
-// checkRule returns an error if no rule has the name of the alert, because a misspelt alert never fires.
+// checkRule returns an error if the alert could not fire: its name is misspelt, its rule fails, or Prometheus has just
+// started, for example after a drain.
 func (p prometheusCheck) checkRule(ctx context.Context, client prometheus.API) error {
 	rules, err := client.Rules(ctx, nil)
 	if err != nil {
 		return p.queryError(err)
 	}
+	found := false
 	for _, group := range rules.Groups {
 		for _, rule := range group.Rules {
-			if alerting, ok := rule.(prometheus.AlertingRule); ok && alerting.Name == p.Alert {
-				return nil
+			alerting, ok := rule.(prometheus.AlertingRule)
+			switch {
+			case !ok || alerting.Name != p.Alert:
+			case alerting.Health == prometheus.RuleHealthBad:
+				return fmt.Errorf("%s cannot evaluate the rule for the alert %s: %s: correct the rule", p.URL, p.Alert, maintenance.Shortened(alerting.LastError))
+			case alerting.Health == prometheus.RuleHealthUnknown:
+				return fmt.Errorf("%s has not evaluated the rule for the alert %s yet: wait for one interval of its group", p.URL, p.Alert)
+			default:
+				found = true
 			}
 		}
 	}
-	return fmt.Errorf("%s has no rule for the alert %s: correct its name", p.URL, p.Alert)
+	if !found {
+		return fmt.Errorf("%s has no rule for the alert %s: correct its name", p.URL, p.Alert)
+	}
+	return nil
 }
 
 // checkQuery treats a query like the expression of an alerting rule: the check fails if there is any result.

@@ -39,7 +39,7 @@ func TestFormsDoWhatTheySay(t *testing.T) {
 	if said := words(p.get("/nodes/k8s-prod/node-01?done=held")); !strings.Contains(said, "Held. No run touches this node") || !strings.Contains(said, "on hold a new disk by token") {
 		t.Errorf("the page after a hold says: %s", said)
 	}
-	if said := words(p.get("/")); !strings.Contains(said, "On hold : 2 nodes") {
+	if said := words(p.get("/")); !strings.Contains(said, "provision release node-01 --cluster k8s-prod") {
 		t.Errorf("the overview after a hold says: %s", said)
 	}
 	act("/nodes/k8s-prod/node-01/release", "", "/nodes/k8s-prod/node-01?done=released")

@@ -207,5 +207,5 @@ func compareMachines(source string, known []identity.Facts, seen identity.Facts)
 }
 
 func isBlank(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && len(f.MACs) == 0
+	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }

@@ -106,7 +106,7 @@ func TestI11EachPageShowsWhoHoldsANode(t *testing.T) {
 	}
 	p := serve(t, data, nil)
 	for path, wants := range map[string][]string{
-		"/":           {"c 1 on hold", "On hold : 1 node", "c/n fans (mei)"},
+		"/":           {"On hold fans (mei)", "provision release n --cluster c"},
 		"/clusters/c": {"on hold", "Held by mei: fans"},
 		"/nodes/c/n":  {"on hold fans by mei"},
 	} {

@@ -62,6 +62,8 @@ type Options struct {
 	Version string
 	// Docs is the URL of the documentation, with a slash at its end. The default is the repository.
 	Docs string
+	// Flags are added to each command that a page proposes, such as --config with its file.
+	Flags []string
 	// Log gets errors. It may be nil.
 	Log *slog.Logger
 	// Viewer returns the viewer of a request. The default is the caller in package web.
@@ -138,17 +140,18 @@ func New(o Options) (http.Handler, error) {
 func (s *site) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	for pattern, handle := range map[string]pageHandler{
-		"GET /{$}":                        s.ofFleet(s.overview),
-		"GET /nodes":                      s.ofFleet(s.nodes),
-		"GET /clusters/{cluster}":         s.ofFleet(s.nodes),
-		"GET /nodes/{cluster}/{node}":     s.node,
-		"GET /nodes/{cluster}/{node}/log": s.kernelLog,
-		"GET /unknown":                    s.ofFleet(s.unknown),
-		"GET /collisions":                 s.ofFleet(s.collisions),
-		"GET /inventory":                  s.ofFleet(s.inventory),
-		"GET /runs":                       s.ofFleet(s.runs),
-		"GET /runs/{id}":                  s.ofFleet(s.run),
-		"GET /":                           s.notFound,
+		"GET /{$}":                             s.ofFleet(s.overview),
+		"GET /nodes":                           s.ofFleet(s.nodes),
+		"GET /clusters/{cluster}":              s.ofFleet(s.nodes),
+		"GET /nodes/{cluster}/{node}":          s.node,
+		"GET /nodes/{cluster}/{node}/log":      s.kernelLog,
+		"GET /nodes/{cluster}/{node}/hardware": s.hardware,
+		"GET /unknown":                         s.ofFleet(s.unknown),
+		"GET /collisions":                      s.ofFleet(s.collisions),
+		"GET /inventory":                       s.ofFleet(s.inventory),
+		"GET /runs":                            s.ofFleet(s.runs),
+		"GET /runs/{id}":                       s.ofFleet(s.run),
+		"GET /":                                s.notFound,
 	} {
 		mux.Handle(pattern, s.page(handle))
 	}

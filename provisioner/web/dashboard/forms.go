@@ -23,7 +23,7 @@ type formHandler func(r *http.Request, v Viewer) (next string, err error)
 var notices = map[string]string{
 	"held":     "Held. No run touches this node's power until it is released.",
 	"released": "Released. Runs may work on this node again.",
-	"stopped":  "Stopped. To continue the run, use `provision --cluster NAME`.",
+	"stopped":  "Stopped. To continue the run, use `provision install --cluster NAME`.",
 	"halted":   "Stopped. To continue the upgrade, use `provision upgrade --cluster NAME --continue`.",
 	"reload":   "The daemon is reading the inventory now.",
 }

@@ -29,13 +29,18 @@ func funcs(o Options, files checksums) template.FuncMap {
 		"docs":       func(page string) string { return o.Docs + page },
 		"group":      groupOf,
 		"sources":    func() [sourceCount]string { return sourceNames },
+		"columns":    nodeColumns,
+		"words":      func(s string) []string { return strings.Split(s, " ") },
 		"split":      func(id string) []string { return strings.SplitN(id, "/", 2) },
 
 		"number": number,
+		"plural": plural,
 		"text":   func(s string) string { return clip(s, maxText) },
-		"first":  func(s string) string { line, _, _ := strings.Cut(s, "\n"); return clip(line, maxError) },
-		"rest":   func(s string) string { _, rest, _ := strings.Cut(s, "\n"); return clip(rest, maxError) },
 		"whole":  func(s string) string { return clip(s, maxError) },
+		"prose":  func(s string) template.HTML { return prose(clip(s, maxText)) },
+		"long":   func(s string) template.HTML { return prose(clip(s, maxError)) },
+		"first":  func(s string) string { line, _, _ := strings.Cut(s, "\n"); return line },
+		"rest":   func(s string) string { _, rest, _ := strings.Cut(s, "\n"); return rest },
 		"short":  func(s string) string { return firstOf(s, 12) },
 
 		"iso":     func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
@@ -46,6 +51,18 @@ func funcs(o Options, files checksums) template.FuncMap {
 		"took":    func(from, to time.Time) string { return took(to.Sub(from)) },
 		"usually": usually,
 	}
+}
+
+// prose returns a message as HTML, with what stands between backticks as code.
+func prose(message string) template.HTML {
+	var b strings.Builder
+	for i, part := range strings.Split(message, "`") {
+		if part = template.HTMLEscapeString(part); i%2 == 1 {
+			part = "<code>" + part + "</code>"
+		}
+		b.WriteString(part)
+	}
+	return template.HTML(b.String()) //nolint:gosec // each part is escaped
 }
 
 // nodeURL returns the URL of a node's page. The names may contain any character.

@@ -106,8 +106,8 @@ func (u *updates) run(ctx context.Context, news <-chan struct{}, slow bool) erro
 			case <-news:
 				due, since = true, time.Now()
 			case <-heartbeat.C:
-				// There are no events for holds, unknown machines and the inventory, so the page
-				// looks for changes at each heartbeat. A slow page does so at every sixth one.
+				// There are no events for holds, unknown machines, comparisons and the inventory, so the
+				// page looks for changes at each heartbeat. A slow page does so at every sixth one.
 				if beats++; !slow || beats%6 == 0 {
 					due = true
 				} else if err := u.send(nil); err != nil {

@@ -15,7 +15,10 @@ type nodeData struct {
 	Facts    []factRow
 	Evidence []evidence
 	Events   []web.Event // the newest first
+	Drift    drift
 	Viewer   Viewer
+	// Console opens the console of the machine, and Command is what to do about the node's state. Each may be empty.
+	Console, Command string
 }
 
 func (s *site) node(r *http.Request, v Viewer) (page, error) {
@@ -24,18 +27,38 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
+	now, err := s.snapshots.get(r.Context())
+	if err != nil {
+		return page{}, err
+	}
 	d := nodeData{
+		Drift:      driftOf(now, cluster, node),
 		NodeDetail: detail, Facts: factRows(detail), Evidence: evidenceOf(detail), Events: slices.Clone(detail.Events), Viewer: v,
 		Row: nodeRow{Cluster: cluster, Node: node, Record: detail.Record, Inventory: detail.Inventory, Hold: detail.Hold, Frozen: detail.Conflict != ""},
 	}
 	slices.Reverse(d.Events)
+	if known := now.node(cluster, node); known != nil {
+		d.Row.machine, d.Row.Rollout = known.machine, known.Rollout
+	}
+	d.addCommands(now, s.opts.Flags)
 	return page{
 		title: node, section: "fleet", template: "node", data: d, cluster: cluster, node: node, slow: true,
 		parts: []part{
-			{template: "node-state", data: d}, {template: "node-says", data: d.Row, every: announceEvery},
+			{template: "node-state", data: d}, {template: "node-says", data: d.Row, every: announceEvery}, {template: "drift", data: d.Drift},
 			{template: "node-facts", data: d}, {template: "node-hardware", data: d}, {template: "node-events", data: d}, {template: "node-boot", data: d},
 		},
 	}, nil
+}
+
+func (d *nodeData) addCommands(now *snapshot, c commands) {
+	if d.Row.listed().BMC != "" {
+		d.Console = c.console(d.Cluster, d.Node)
+	}
+	if u := d.Row.Rollout; u != nil && stopped(*u) {
+		d.Command = c.toContinue(*u, false)
+	} else if places := d.Row.stateNeed(now).withCommands(now, c).Places; len(places) > 0 {
+		d.Command = places[0].Command
+	}
 }
 
 // kernelLog is a page of its own without updates, because each time the daemon has to ask the node.
@@ -48,5 +71,21 @@ func (s *site) kernelLog(r *http.Request, _ Viewer) (page, error) {
 	return page{
 		title: "Kernel log of " + node, section: "fleet", template: "kernel-log",
 		data: struct{ Cluster, Node, Text string }{cluster, node, strings.Join(lines, "\n")},
+	}, nil
+}
+
+// hardware is a page of its own without updates, because a BMC takes long to show all this.
+func (s *site) hardware(r *http.Request, _ Viewer) (page, error) {
+	cluster, node := r.PathValue("cluster"), r.PathValue("node")
+	parts, err := web.ReadParts(r.Context(), s.opts.Control, cluster, node)
+	if err != nil {
+		return page{}, err
+	}
+	return page{
+		title: "Hardware of " + node, section: "fleet", template: "bmc-hardware",
+		data: struct {
+			Cluster, Node string
+			Tables        []web.Table
+		}{cluster, node, web.PartsTables(parts)},
 	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -18,6 +19,8 @@ type nodeRow struct {
 	Inventory     *web.InventoryNode // nil if the node is no longer in the inventory
 	Hold          *store.Hold
 	Frozen        bool // the node cannot be distinguished from others
+	machine
+	Rollout *web.UpgradeInfo // nil unless Record is from the newest rollout of the cluster
 	// ShowCluster is for tables with nodes of several clusters.
 	ShowCluster bool
 }
@@ -34,6 +37,15 @@ func (n nodeRow) record() *store.Node {
 		return &store.Node{}
 	}
 	return n.Record
+}
+
+// listed returns the node of the inventory, or an empty one.
+func (n nodeRow) listed() *web.InventoryNode { return cmp.Or(n.Inventory, &web.InventoryNode{}) }
+
+// HeldByHold reports whether the node's state only says that it is on hold.
+func (n nodeRow) HeldByHold() bool {
+	cause := provisioner.Cause(n.record().Cause)
+	return n.Hold != nil && groupOf(n.State()) == groupHeld && (cause == provisioner.CauseHeld || cause == "")
 }
 
 // State returns the node's last known state, or noState.
@@ -84,7 +96,7 @@ func (n nodeRow) Attempts() int { return n.record().Attempts }
 // contains returns whether any name, state or number of the node contains a text in lower case.
 func (n nodeRow) contains(text string) bool {
 	r := n.record()
-	values := []string{n.ID(), n.State(), n.Message(), n.Address(), r.Vendor, r.Model, r.TalosVersion, r.Run}
+	values := []string{n.ID(), n.State(), n.Message(), n.Address(), r.Vendor, r.Model, r.Cause, r.Run, n.Role(), n.talos.Value, n.kubernetes.Value}
 	facts := []identity.Facts{r.Facts}
 	if i := n.Inventory; i != nil {
 		values, facts = append(values, i.BMC, i.IP, i.TalosVersion), append(facts, i.Facts)

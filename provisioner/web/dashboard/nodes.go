@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/blang/semver/v4"
+
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -29,6 +31,7 @@ type nodesData struct {
 	Summary  string
 	Runs     []runRow // active ones of this cluster
 	History  []pastRow
+	Drift    drift
 }
 
 // nodeQuery is the query of the page's URL.
@@ -73,7 +76,20 @@ var nodeOrders = map[string]func(a, b nodeRow) int{
 	"since":    func(a, b nodeRow) int { return a.Since().Compare(b.Since()) },
 	"attempts": func(a, b nodeRow) int { return cmp.Compare(a.Attempts(), b.Attempts()) },
 	"address":  func(a, b nodeRow) int { return cmp.Compare(a.Address(), b.Address()) },
-	"message":  func(a, b nodeRow) int { return cmp.Compare(a.Message(), b.Message()) },
+	"power":    func(a, b nodeRow) int { return cmp.Compare(a.Power.Value, b.Power.Value) },
+	"role":     func(a, b nodeRow) int { return cmp.Compare(a.Role(), b.Role()) },
+	"model":    func(a, b nodeRow) int { return cmp.Compare(a.Model(), b.Model()) },
+	"versions": func(a, b nodeRow) int {
+		return cmp.Or(compareVersions(a.talos.Value, b.talos.Value), compareVersions(a.kubernetes.Value, b.kubernetes.Value))
+	},
+	"message": func(a, b nodeRow) int { return cmp.Compare(a.Message(), b.Message()) },
+}
+
+// compareVersions puts what is no version first.
+func compareVersions(a, b string) int {
+	first, _ := semver.ParseTolerant(a)
+	second, _ := semver.ParseTolerant(b)
+	return first.Compare(second)
 }
 
 func groupRank(n nodeRow) int { return slices.Index(groups, groupOf(n.State())) }
@@ -92,9 +108,9 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		d.History = pastRows(now, past)
+		d.History, d.Drift = pastRows(now, past), driftOf(now, d.Cluster, "")
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
-		p.parts = append(p.parts, part{template: "history", data: d.History})
+		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift})
 	}
 	d.fill(now, path)
 	p.data = d
@@ -137,11 +153,16 @@ func (d *nodesData) fill(now *snapshot, path string) {
 	d.Columns = d.Query.columns(path)
 }
 
-func (q nodeQuery) columns(path string) []column {
-	columns := []column{
-		{Key: "node", Name: "Node"}, {Key: "state", Name: "State"}, {Key: "since", Name: "Since (UTC)"},
-		{Key: "attempts", Name: "Power cycles", Minor: true}, {Key: "address", Name: "Address", Minor: true}, {Key: "message", Name: "Message"},
+// nodeColumns returns the columns of a table of nodes.
+func nodeColumns() []column {
+	return []column{
+		{Key: "node", Name: "Node"}, {Key: "state", Name: "State"}, {Key: "since", Name: "Since (UTC)"}, {Key: "power", Name: "Power"}, {Key: "role", Name: "Role"},
+		{Key: "model", Name: "Model"}, {Key: "versions", Name: "Versions"}, {Key: "address", Name: "Address", Minor: true}, {Key: "message", Name: "Message"},
 	}
+}
+
+func (q nodeQuery) columns(path string) []column {
+	columns := nodeColumns()
 	for i := range columns {
 		c, next := &columns[i], q
 		next.Page, next.Sort, next.Descending = 1, c.Key, false

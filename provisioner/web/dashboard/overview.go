@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/web"
@@ -13,10 +14,9 @@ import (
 type clusterRow struct {
 	Name    string
 	Bar     bar
-	Install int // nodes that are marked install: true
-	Running int // active runs
-	Frozen  int // nodes
-	OnHold  int // nodes
+	Drift   drift
+	Install int      // nodes that are still to be installed
+	Running []runRow // active runs and rollouts
 }
 
 // Key returns the id of the row's element.
@@ -24,49 +24,37 @@ func (c clusterRow) Key() string { return elementID("c", c.Name) }
 
 type overviewData struct {
 	Bar      bar
-	Alerts   []alert
-	Running  []runRow
+	Needs    []need
 	Clusters []clusterRow
-	Health   []web.Check
+	Health   []web.Check // those that need nobody
 }
 
 func (s *site) overview(now *snapshot, _ *http.Request, _ Viewer) (page, error) {
 	d := overviewData{
-		Bar: barOfNodes(now.nodes), Alerts: alertsOf(now, s.opts.Now()), Running: activeRuns(now), Clusters: clusterRows(now), Health: now.health,
+		Bar: barOfNodes(now.nodes), Needs: needsOf(now, s.opts.Flags), Clusters: clusterRows(now),
+		Health: slices.DeleteFunc(slices.Clone(now.health), func(c web.Check) bool { return !c.OK || c.Warns }),
 	}
 	return page{title: "Fleet", section: "fleet", template: "overview", data: d, parts: []part{
-		{template: "fleet-bar", data: d.Bar},
+		{template: "fleet-sum", data: d.Bar},
 		{template: "fleet-counts", data: d.Bar, every: announceEvery},
-		{template: "alerts", data: d.Alerts},
-		{template: "running", data: d.Running},
-		{template: "health", data: d.Health},
+		rowsOf("needs", d.Needs, "need", d.Needs),
 		rowsOf("cluster-rows", d.Clusters, "cluster-row", d.Clusters),
+		{template: "health", data: d.Health},
 	}}, nil
 }
 
 func clusterRows(now *snapshot) []clusterRow {
-	rows := make([]clusterRow, 0, len(now.clusters))
+	rows, active := make([]clusterRow, 0, len(now.clusters)), activeRuns(now)
 	nodes := now.nodes // of this cluster and the following ones
 	for _, name := range now.clusters {
-		c, count := clusterRow{Name: name}, 0
+		c, count := clusterRow{Name: name, Drift: driftOf(now, name, "")}, 0
 		for ; count < len(nodes) && nodes[count].Cluster == name; count++ {
-			n := nodes[count]
-			if n.Inventory != nil && n.Inventory.Install {
+			if nodes[count].toInstall() {
 				c.Install++
-			}
-			if n.Frozen {
-				c.Frozen++
-			}
-			if n.Hold != nil {
-				c.OnHold++
 			}
 		}
 		c.Bar, nodes = barOfNodes(nodes[:count]), nodes[count:]
-		for _, r := range now.runs {
-			if r.Cluster == name && r.Finished.IsZero() {
-				c.Running++
-			}
-		}
+		c.Running = slices.DeleteFunc(slices.Clone(active), func(r runRow) bool { return r.Cluster != name })
 		rows = append(rows, c)
 	}
 	return rows

@@ -20,7 +20,7 @@ import (
 
 // every are all pages of the fleet of twelve.
 var every = []string{
-	"/", "/nodes", "/nodes?q=zzz", "/clusters/k8s-prod", "/nodes/k8s-prod/node-03", "/nodes/k8s-stage/node-04", "/nodes/k8s-stage/node-01", "/nodes/k8s-stage/node-01/log", "/unknown",
+	"/", "/nodes", "/nodes?q=zzz", "/clusters/k8s-prod", "/nodes/k8s-prod/node-03", "/nodes/k8s-stage/node-04", "/nodes/k8s-stage/node-01", "/nodes/k8s-stage/node-01/log", "/nodes/k8s-stage/node-01/hardware", "/unknown",
 	"/collisions", "/inventory", "/runs", "/runs/20261130T203112Z-k8s-prod", "/runs/upgrade-1", "/login", "/nowhere",
 }
 
@@ -44,7 +44,7 @@ func TestAnUpgradeThatWaitsForItsWindowSaysSo(t *testing.T) {
 	p := serve(t, data, nil)
 	const says = "upgrade to v1.14.0 by way of v1.13.9, step 1 of 2 waits for the next maintenance window, until 2026-11-30 22:00:00 UTC"
 	for path, want := range map[string][]string{
-		"/":                   {"k8s-stage : " + says, "k8s-prod : upgrade waits for the next maintenance window"},
+		"/":                   {says, "upgrade waits for the next maintenance window"},
 		"/clusters/k8s-stage": {says + " · the upgrade"}, "/runs": {"upgrade to v1.14.0 by way of v1.13.9, step 1 of 2 ‖ waits", "not begun k8s-prod upgrade ‖ waits"},
 		"/runs/upgrade-1": {"waits for the next maintenance window, until 2026-11-30 22:00:00 UTC"},
 	} {
@@ -56,29 +56,20 @@ func TestAnUpgradeThatWaitsForItsWindowSaysSo(t *testing.T) {
 	}
 }
 
-// Thirty nodes that fail for one reason are one thing to look at.
-func TestNodesThatFailForOneReasonAreOneAlert(t *testing.T) {
-	t.Parallel()
-	p := serve(t, dashboardtest.Fleet(dashboardtest.Size{Clusters: 6, Nodes: 1000}, moment), nil)
-	said := unescaped(words(p.get("/")))
-	if n := strings.Count(said, "no DHCP seen: check"); n != 1 || !strings.Contains(said, "Failed : 30 nodes") || !strings.Contains(said, "and 22 more: no DHCP seen: check") {
-		t.Errorf("the reason is there %d times: %s", n, said)
-	}
-}
-
 func TestEachPageSaysWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	p := serve(t, upgraded(ofTwelve()), nil)
 	for path, want := range map[string][]string{
 		"/": {
-			"12 nodes", "✕ 2 failed", "‖ 1 held", "○ 1 not run yet", "Failed : 2 nodes", "k8s-stage/node-04 no DHCP seen: check that the node's first network port", "In conflict : 2 nodes",
-			"On hold : 1 node", "memory is being replaced, ticket 4711 (user alice)", "2 machines asked for a boot script", "✓ works state the state store answers", "provision v1.2.3",
-			"k8s-prod : installation, since 2026-11-30 20:35:00 UTC 55 min ago",
+			"12 nodes", "✕ 2 failed", "‖ 1 held", "○ 1 not run yet", "Failed no DHCP seen no DHCP request of this machine", "What to do: check that the node's first network port",
+			"In conflict nothing distinguishes these nodes from others 2 nodes", "On hold memory is being replaced, ticket 4711 (user alice)", "2 machines asked for a boot script",
+			"✓ state the state store answers", "provision v1.2.3", "installation began 55 min ago",
 		},
-		"/nodes/k8s-stage/node-04/log": {"Kernel log of node-04", "NIC Link is Up 10 Gbps"},
+		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "The BMC showed none"},
+		"/nodes/k8s-stage/node-04/log":      {"Kernel log of node-04", "NIC Link is Up 10 Gbps"},
 		"/clusters/k8s-prod": {"Fleet k8s-prod", "6 nodes", "node-05 ‖ Held", "already configured : to wipe and install it anew, name it with --reinstall", "10.20.0.6", "on hold", "installation under way", "2 min ago usually 4 min",
 			"2026-11-17 21:30 upgrade to v1.13.9 ✕ ended, 1 of 6 failed a node failed to upgrade 6 11 min user alice"},
-		"/nodes/k8s-stage/node-04":  {"✕ Failed since 2026-11-30 21:24:07 UTC 5 min ago", "no DHCP seen What to do: check that the node's first network port", "in its BIOS. no DHCP request of this machine within 15 minutes", "Power cycles in this run 2", "k8s-stage/node-04.yaml", "It has not asked for one."},
+		"/nodes/k8s-stage/node-04":  {"✕ Failed since 2026-11-30 21:24:07 UTC 5 min ago", "no DHCP seen no DHCP request of this machine within 15 minutes", "What to do: check that the node's first network port", "Power cycles in this run 2", "k8s-stage/node-04.yaml", "It has not asked for one."},
 		"/nodes/k8s-prod/node-03":   {"BMC : it is the node's machine: board serial VM102S000002 agrees", "Serial VM102S000002 S166000000 S166000000 S166000000 = equal to its board serial", "Talos version v1.13.9 – – v1.13.9 = equal", "is claimed by k8s-prod/node-02 and k8s-prod/node-03", "Told to install : its run waits for it", "#!ipxe # node-03 of k8s-prod kernel http://10.20.0.1:8080/assets", "21:27:45 ◐ Booting asked for its boot script", "Hold this node"},
 		"/nodes/k8s-prod/node-04":   {"on hold memory is being replaced, ticket 4711 by user alice, 2026-11-30 18:30:00 UTC 3 h 0 min ago", "Release this node"},
 		"/unknown":                  {"S166009911", "52:54:00:12:34:56", "Asked 3 times, last from 10.20.9.88", "serial: S166009911 boardSerial: VM177S009911 uuid: 7a1effff-0000-4000-8000-0cc47affff01", "install: false"},
@@ -117,7 +108,7 @@ func TestAnInventoryThatIsRefusedIsShownByFileAndLine(t *testing.T) {
 			t.Errorf("the page does not say %q: %s", want, said)
 		}
 	}
-	if said := words(p.get("/")); !strings.Contains(said, "Refused : the newest inventory is not used") {
+	if said := words(p.get("/")); !strings.Contains(said, "Refused the newest inventory is not used") {
 		t.Errorf("the overview says nothing of it: %s", said)
 	}
 }
@@ -175,6 +166,7 @@ func TestWhatMachinesSendIsHarmless(t *testing.T) {
 	data.Unknown = append(data.Unknown, store.Unknown{Seen: moment, Times: 1, Source: hostile, Facts: identity.Facts{Serial: hostile, UUID: hostile, MACs: []string{hostile}}, Manufacturer: hostile, Product: long, Reason: hostile})
 	for i := range data.Nodes {
 		n := &data.Nodes[i]
+		n.LastWords = []string{hostile}
 		n.Message, n.Hint, n.Vendor, n.Model, n.Facts.Serial, n.Address, n.TalosVersion = hostile, hostile, hostile, long, hostile, hostile, hostile
 		if n.Error != "" {
 			n.Error = hostile

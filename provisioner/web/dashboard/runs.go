@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner"
@@ -14,7 +15,8 @@ import (
 // runRow is a run or a rolling upgrade in a table.
 type runRow struct {
 	ID, Cluster       string
-	Kind              string // installation or upgrade
+	Kind              string // for people, such as installation or reboot
+	Rolling           bool   // it changes running nodes
 	Target            string // goal of a run, or version of an upgrade
 	Via               string // version to which nodes are upgraded before Target, if any
 	Step, Steps       int    // number of the current version of an upgrade, from 1, and of all; 0 means unknown
@@ -24,6 +26,7 @@ type runRow struct {
 	// known.
 	Waits    string
 	Until    time.Time
+	Blocked  bool // it waits for the end of a problem
 	By, Site string
 	Bar      bar
 	// Failed and Held are how many of the Total nodes ended so.
@@ -34,6 +37,17 @@ type runRow struct {
 
 // Key returns the id of the row's element.
 func (r runRow) Key() string { return elementID("r", r.Cluster, r.ID) }
+
+// Noun returns what a sentence calls it.
+func (r runRow) Noun() string {
+	if r.Rolling {
+		return r.Kind
+	}
+	return "run"
+}
+
+// Heading returns Noun for the start of a line.
+func (r runRow) Heading() string { return strings.ToUpper(r.Noun()[:1]) + r.Noun()[1:] }
 
 // Active returns whether it is under way.
 func (r runRow) Active() bool { return r.Finished.IsZero() && r.Stopped == "" }
@@ -92,8 +106,8 @@ func rowOfRun(r web.RunInfo) runRow {
 
 func rowOfUpgrade(u web.UpgradeInfo) runRow {
 	row := runRow{
-		ID: u.ID, Cluster: u.Cluster, Kind: "upgrade", Target: u.Target, Started: u.Started, Finished: u.Finished,
-		Stopped: u.Stopped, Waits: u.Waits, Until: u.Until, By: u.By, Total: len(u.Nodes), Steps: len(u.Stops), Stoppable: u.Active,
+		ID: u.ID, Cluster: u.Cluster, Kind: store.Past{Upgrade: true, Kind: u.Software}.What(), Rolling: true, Target: u.Target, Started: u.Started, Finished: u.Finished,
+		Stopped: u.Stopped, Waits: u.Waits, Until: u.Until, Blocked: u.Blocked != "", By: u.By, Total: len(u.Nodes), Steps: len(u.Stops), Stoppable: u.Active,
 	}
 	states, version := map[string]int{}, ""
 	for _, n := range u.Nodes {
@@ -137,7 +151,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 		return page{}, web.NotFound("There is no run %s. Only the newest of each cluster are kept.", clip(id, maxText))
 	}
 	parts := []part{{template: "run-state", data: d}, {template: "run-counts", data: d, every: announceEvery}, {template: "run-skipped", data: d}}
-	if d.Kind == "upgrade" {
+	if d.Rolling {
 		parts = append(parts, part{template: "upgrade-rows", data: d.Upgrade})
 	} else {
 		parts = append(parts, rowsOf("node-rows", d.Nodes, "node-row", d.Nodes), part{template: "run-more", data: d})

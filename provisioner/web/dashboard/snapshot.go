@@ -13,14 +13,23 @@ import (
 
 // snapshot is the state of the fleet at one moment. All pages share it, so it must not be changed.
 type snapshot struct {
-	nodes      []nodeRow // by cluster and name
-	clusters   []string
-	runs       []web.RunInfo
-	upgrades   []web.UpgradeInfo
-	collisions []web.Collision
-	unknown    []store.Unknown    // the last seen first
-	inventory  *web.InventoryInfo // nil if none is loaded
-	health     []web.Check
+	nodes       []nodeRow // by cluster and name
+	clusters    []string
+	runs        []web.RunInfo
+	upgrades    []web.UpgradeInfo
+	collisions  []web.Collision
+	unknown     []store.Unknown    // the last seen first
+	inventory   *web.InventoryInfo // nil if none is loaded
+	health      []web.Check
+	comparisons []web.Comparison
+}
+
+// comparison returns the last comparison of a cluster, or the zero one.
+func (s *snapshot) comparison(cluster string) web.Comparison {
+	if i := slices.IndexFunc(s.comparisons, func(c web.Comparison) bool { return c.Cluster == cluster }); i >= 0 {
+		return s.comparisons[i]
+	}
+	return web.Comparison{}
 }
 
 // snapshotCache keeps the newest snapshot, so that many viewers cost no more than one.
@@ -102,6 +111,12 @@ func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
 		func() (err error) { s.unknown, err = c.Unknown(ctx); return err },
 		func() (err error) { s.runs, err = c.Runs(ctx); return err },
 		func() (err error) { s.upgrades, err = c.Upgrades(ctx); return err },
+		func() (err error) {
+			if keeper, able := c.(comparisonKeeper); able {
+				s.comparisons, err = keeper.Comparisons(ctx)
+			}
+			return err
+		},
 	} {
 		if err := read(); err != nil {
 			return nil, fmt.Errorf("read the state of the fleet: %w", err)
@@ -112,6 +127,7 @@ func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
 	}
 	slices.SortStableFunc(s.unknown, func(a, b store.Unknown) int { return b.Seen.Compare(a.Seen) })
 	s.nodes = joinNodes(fleet, records, holds, s.collisions)
+	s.seeMachines()
 	for _, n := range s.nodes {
 		if len(s.clusters) == 0 || s.clusters[len(s.clusters)-1] != n.Cluster {
 			s.clusters = append(s.clusters, n.Cluster)

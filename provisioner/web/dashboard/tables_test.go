@@ -96,7 +96,7 @@ func TestAThousandNodesComeInPagesAndNoneIsLost(t *testing.T) {
 	if unique := slices.Compact(slices.Clone(seen)); len(seen) != 1000 || len(unique) != 1000 {
 		t.Errorf("the pages have %d nodes, %d of them different, want 1,000", len(seen), len(unique))
 	}
-	if body := p.get("/"); len(body) > 40_000 || !strings.Contains(words(body), "and 22 more") {
+	if body := p.get("/"); len(body) > 40_000 {
 		t.Errorf("the overview has %d bytes", len(body))
 	}
 }

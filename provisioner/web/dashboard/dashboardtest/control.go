@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -27,6 +28,8 @@ type Data struct {
 	KernelLog  []string
 	Events     []store.Event
 	Err        error
+
+	Comparisons []web.Comparison
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.
@@ -86,6 +89,11 @@ func (c *Control) Nodes(_ context.Context, cluster string) ([]store.Node, error)
 		c.asked++
 		return slices.DeleteFunc(slices.Clone(d.Nodes), func(n store.Node) bool { return cluster != "" && n.Cluster != cluster })
 	})
+}
+
+// Comparisons returns the last comparison of each cluster with the inventory.
+func (c *Control) Comparisons(context.Context) ([]web.Comparison, error) {
+	return read(c, func(d *Data) []web.Comparison { return slices.Clone(d.Comparisons) })
 }
 
 // Fleet returns the nodes of the inventory.
@@ -243,4 +251,14 @@ func (c *Control) Events(ctx context.Context, after uint64, follow bool, visit f
 		case <-news:
 		}
 	}
+}
+
+// Hardware returns the same parts for all nodes.
+func (c *Control) Hardware(context.Context, string, string) (bmc.Parts, error) {
+	return read(c, func(*Data) bmc.Parts {
+		return bmc.Parts{
+			Model: "Supermicro X13", Health: "OK", MemoryGiB: 256, Firmware: []bmc.Firmware{{Name: "BIOS", Version: "2.1"}},
+			Disks: []bmc.Drive{{Name: "Disk 0", Size: 960e9, Type: "NVMe SSD"}},
+		}
+	})
 }

@@ -2,6 +2,7 @@ package dashboardtest
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -31,6 +32,7 @@ func Fleet(size Size, now time.Time) Data {
 	if size.Nodes > 0 {
 		d.addRuns(size, now)
 		d.addProblems(size, now)
+		d.addComparisons(now)
 	}
 	return d
 }
@@ -62,7 +64,7 @@ var situations = []situation{
 	{"Booting", "initramfs 46 % of 34 MB", "", "", ""},
 	{"PowerCycled", "the BMC took the power-on", "", "", ""},
 	{"Armed", "waits for a place in the power window", "", "", ""},
-	{"Failed", "", "no DHCP request of this machine within 15 minutes of power-on, after 2 power cycles", "no DHCP seen", "check that the node's first network port is in the provisioning network, untagged, with portfast, and that network boot is enabled in its BIOS"},
+	{"Failed", "", "no DHCP request of this machine within 15 minutes of power-on, after 2 power cycles", "no DHCP seen", "check that the node's first network port is in the provisioning network, untagged, with portfast, and that network boot is enabled in its BIOS; `provision doctor` checks this host"},
 	{"Held", "", "a Talos with a machine config answers at 10.20.0.17", "already configured", "to wipe and install it anew, name it with --reinstall"},
 	{"Failed", "", "the BMC refused the account root", "BMC authentication", "check bmc.username and the password in bmc.passwordEnv or bmc.passwordFile; only one attempt was made, so that the account is not locked"},
 }
@@ -92,6 +94,10 @@ func (d *Data) add(i int, size Size, now time.Time) {
 	if per >= 100 {
 		name = fmt.Sprintf("node-%03d", i%per+1)
 	}
+	role := "worker"
+	if i%per < 3 {
+		role = "controlplane"
+	}
 	board := fmt.Sprintf("VM%03dS%06d", 100+i%900, i)
 	serial := fmt.Sprintf("S166%06d", i/4)
 	uuid := fmt.Sprintf("7a1e%04x-0000-4000-8000-0cc47a%06x", i%65536, i)
@@ -99,8 +105,8 @@ func (d *Data) add(i int, size Size, now time.Time) {
 	ip, bmc := fmt.Sprintf("10.20.%d.%d", i/250, i%250+2), fmt.Sprintf("10.30.%d.%d", i/250, i%250+2)
 	d.Fleet = append(d.Fleet, web.InventoryNode{
 		Cluster: cluster, Node: name, File: cluster + "/" + name + ".yaml", Install: true, IP: ip, BMC: "https://" + bmc, TalosVersion: "v1.13.9",
-		SchematicID: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", Arch: "amd64", Labels: map[string]string{"rack": fmt.Sprintf("r%02d", i/40+1)},
-		Facts: identity.Facts{Serial: board},
+		SchematicID: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", Arch: "amd64", Labels: map[string]string{"rack": fmt.Sprintf("r%02d", i/40+1), "role": role},
+		KubernetesVersion: "v1.35.2", Facts: identity.Facts{Serial: board},
 	})
 	d.Inventory.Install++
 	l, worked := situationOf(i)
@@ -113,12 +119,15 @@ func (d *Data) add(i int, size Size, now time.Time) {
 		Attempts: 1 + i%41/40, LastPowerOn: now.Add(-52 * time.Minute), Facts: identity.Facts{Serial: serial, BoardSerial: board, ChassisSerial: "C" + serial, UUID: uuid, MACs: []string{mac, mac[:15] + "fe"}},
 		Vendor: "Supermicro", Model: "SYS-2029BT-HNR", Address: ip, IdentifiedBy: identity.KeyBoardSerial,
 	}
+	n.Role, n.Goal, n.Power, n.PowerSeen = role, "ready", "On", n.Since
 	switch l.state {
+	case "Armed":
+		n.Power = "Off"
 	case "Booting":
 		n.Progress = &store.Progress{File: "initramfs-amd64.xz", Bytes: 15_728_640, Total: 33_554_500}
 		n.Usual = &store.Usual{Seconds: 247, Stays: 20, Late: now.Sub(n.Since) > 9*time.Minute}
 	case "Ready", "Maintenance":
-		n.TalosVersion = "v1.13.9"
+		n.TalosVersion, n.Goal = "v1.13.9", strings.ToLower(l.state)
 		n.TalosFacts = identity.Facts{Serial: serial, UUID: uuid, MACs: []string{mac, mac[:15] + "fe"}}
 		n.BootMAC, n.Hardware = mac, &store.Hardware{
 			Disks: []store.Disk{{Path: "/dev/sda", Size: 480e9, Type: "ssd", Transport: "sata", Model: "MZ7L3480", Serial: fmt.Sprintf("D%07d", i)}},
@@ -126,6 +135,9 @@ func (d *Data) add(i int, size Size, now time.Time) {
 		}
 	case "Failed":
 		n.Attempts = 2
+		if l.cause == "BMC authentication" {
+			n.Power, n.PowerSeen = "", time.Time{}
+		}
 	}
 	d.Nodes = append(d.Nodes, n)
 	if l.state != "Failed" && l.state != "Held" {
@@ -196,6 +208,7 @@ func (d *Data) addRuns(size Size, now time.Time) {
 		}
 		if i%3 == 2 {
 			r.Finished = now.Add(-9 * time.Minute)
+			d.finishNodes(cluster)
 			r.Summary = &web.RunSummary{Run: r.ID}
 			for _, n := range d.Nodes {
 				if n.Cluster == cluster && n.State == "Failed" {
@@ -242,5 +255,14 @@ func (d *Data) addProblems(size Size, now time.Time) {
 		d.Inventory.Refused = &web.Refusal{Generation: "c07e11d4f3aa", Time: now.Add(-3 * time.Minute), Findings: []inventory.Finding{
 			{Severity: inventory.Error, Rule: "ip-unique", File: first + "/node-017.yaml", Line: 3, Column: 5, Field: "ip", Message: "10.20.0.17 is the address of k8s-prod/node-016 too", Hint: "give each node its own address"},
 		}}
+	}
+}
+
+// finishNodes takes the nodes of a cluster that are on their way to Ready, as the end of their run does.
+func (d *Data) finishNodes(cluster string) {
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.Cluster == cluster && n.Error == "" {
+			n.State, n.Message, n.Power, n.TalosVersion, n.Progress, n.Usual = situations[0].state, situations[0].message, "On", "v1.13.9", nil, nil
+		}
 	}
 }

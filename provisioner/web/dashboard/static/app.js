@@ -39,7 +39,7 @@
   document.addEventListener("click", function (e) {
     var button = e.target.closest && e.target.closest("button.copy");
     if (!button) return;
-    var source = document.getElementById(button.dataset.copy);
+    var source = button.parentElement.querySelector("pre");
     function show(word) {
       button.textContent = word;
       setTimeout(function () { button.textContent = "Copy"; }, 2000);
@@ -52,6 +52,15 @@
     }
   });
   showCopyButtons();
+
+  // An update replaces a whole row. What a person has unfolded in it stays open.
+  var unfolded = new Set();
+  document.addEventListener("toggle", function (e) {
+    if (e.target.open) unfolded.add(e.target.id); else unfolded.delete(e.target.id);
+  }, true);
+  function unfoldAgain() {
+    document.querySelectorAll("details[id]").forEach(function (d) { if (unfolded.has(d.id)) d.open = true; });
+  }
 
   // The state of the page's updates is still (not connected), live, cut (reconnecting) or out (signed out).
   // A live stream sends something every few seconds.
@@ -68,6 +77,7 @@
     lastMessage = Date.now();
     setState("live", "Live");
     showCopyButtons();
+    unfoldAgain();
     updateAges();
   });
   document.addEventListener("htmx:sseError", function () {

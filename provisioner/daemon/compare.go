@@ -1,0 +1,122 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// comparer is an Upgrade that can show what differs at less cost than a plan.
+type comparer interface {
+	Compare(ctx context.Context) (upgrade.Plan, error)
+}
+
+// difference returns the plan that shows whether a request has work to do.
+func (d *Daemon) difference(ctx context.Context, r web.UpgradeRequest) (upgrade.Plan, error) {
+	l, err := d.leader()
+	if err != nil {
+		return upgrade.Plan{}, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
+	if err != nil {
+		return upgrade.Plan{}, err
+	}
+	if c, able := u.(comparer); able {
+		return c.Compare(ctx)
+	}
+	return u.Plan(ctx)
+}
+
+// Compare implements web.Comparer.
+func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, error) {
+	if _, err := d.leader(); err != nil {
+		return web.Comparison{}, err
+	}
+	_, g := d.current()
+	if !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
+		return web.Comparison{}, web.NotFound("the inventory has no cluster %s", name)
+	}
+	c, _ := d.differences(ctx, g.Tree, name)
+	return c, ctx.Err()
+}
+
+// candidate is a request with its plan, or with the reason why it has none.
+type candidate struct {
+	request web.UpgradeRequest
+	plan    upgrade.Plan
+	err     error
+}
+
+// differences makes the plans that people are shown, and from which the daemon chooses its next rollout.
+func (d *Daemon) differences(ctx context.Context, tree *inventory.Tree, name string) (web.Comparison, []candidate) {
+	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
+	requests := cluster.Requests(tree, name)
+	candidates := make([]candidate, 0, len(requests))
+	for _, r := range requests {
+		plan, err := d.difference(ctx, r)
+		candidates, c.Nodes = append(candidates, candidate{r, plan, err}), max(c.Nodes, len(plan.Nodes))
+		unknown := cluster.Uncompared(plan)
+		switch {
+		case err != nil:
+			unknown = []string{err.Error()}
+		case len(plan.Differing()) > 0:
+			c.Rollouts = append(c.Rollouts, cluster.Summary(plan))
+		}
+		c.Unknown = append(c.Unknown, slices.DeleteFunc(unknown, func(u string) bool { return slices.Contains(c.Unknown, u) })...)
+	}
+	c.Running = runningNodes(candidates)
+	if ctx.Err() == nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.comparisons[name] = c
+	}
+	return c, candidates
+}
+
+// runningNodes returns what the nodes have told the plans, by name.
+func runningNodes(candidates []candidate) []web.RunningNode {
+	byName := map[string]web.RunningNode{}
+	for _, c := range candidates {
+		for _, n := range c.plan.Nodes {
+			if n.Version == (upgrade.Version{}) {
+				continue
+			}
+			running := byName[n.Node]
+			running.Node, running.Role = n.Node, cmp.Or(running.Role, n.Role)
+			if c.plan.Software == upgrade.SoftwareKubernetes {
+				running.KubernetesVersion = n.Version.String()
+			} else {
+				running.TalosVersion = n.Version.String()
+			}
+			byName[n.Node] = running
+		}
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b web.RunningNode) int { return cmp.Compare(a.Node, b.Node) })
+}
+
+// Comparisons returns the newest comparison of each cluster of the inventory.
+func (d *Daemon) Comparisons(context.Context) ([]web.Comparison, error) {
+	_, g := d.current()
+	if g.Tree == nil {
+		return nil, nil
+	}
+	own := d.ownClusters(g.Tree)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var all []web.Comparison
+	for _, name := range own {
+		if c, found := d.comparisons[name]; found {
+			all = append(all, c)
+		}
+	}
+	return all, nil
+}

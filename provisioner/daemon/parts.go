@@ -1,0 +1,27 @@
+package daemon
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var _ web.PartsReader = (*Daemon)(nil)
+
+// Hardware asks the BMC of a node for the parts of its machine.
+func (d *Daemon) Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error) {
+	l, err := d.leader()
+	if err != nil {
+		return bmc.Parts{}, err
+	}
+	n, err := d.findNode(cluster, node)
+	if err != nil {
+		return bmc.Parts{}, err
+	}
+	parts, err := l.controller.Hardware(ctx, n)
+	if err != nil {
+		return parts, web.Unavailable(err, "only a BMC that answers can show the hardware")
+	}
+	return parts, nil
+}

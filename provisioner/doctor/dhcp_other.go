@@ -1,0 +1,11 @@
+//go:build !linux
+
+package doctor
+
+import (
+	"net"
+
+	"github.com/talos-provision/provision/internal/platform"
+)
+
+func clientSocket(string) (net.PacketConn, error) { return nil, platform.ErrNeedsLinux }

@@ -1,0 +1,83 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// ConfigDiff is how the machine config of a node differs from the inventory's. Its JSON is stable.
+type ConfigDiff struct {
+	Node   string              `json:"node"`
+	Keys   []machineconfig.Key `json:"keys"`
+	Reboot bool                `json:"reboot"`
+	// Refusal says why the node must not get the inventory's config.
+	Refusal string `json:"refusal,omitempty"`
+	// Unknown says why the node could not be compared.
+	Unknown string `json:"unknown,omitempty"`
+}
+
+// String names the keys.
+func (d ConfigDiff) String() string {
+	return "its machine config differs: " + strings.Join(machineconfig.Describe(d.Keys), ", ")
+}
+
+// Diff compares the machine config of each member that has one in the inventory. progress gets how many
+// are done, from several goroutines.
+func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, error) {
+	if err := r.observe(ctx); err != nil {
+		return nil, err
+	}
+	var diffs []ConfigDiff
+	for _, d := range r.diffs(ctx, progress) {
+		if d != nil {
+			diffs = append(diffs, *d)
+		}
+	}
+	return diffs, ctx.Err()
+}
+
+// diffs has a result for each observed node. It is nil for a node without a config.
+func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
+	const parallel = 16
+	diffs := make([]*ConfigDiff, len(r.nodes))
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	for i, n := range r.nodes {
+		if n.role == "" {
+			continue
+		}
+		group.Go(func() error {
+			defer progress()
+			found, err := r.drift(ctx, n)
+			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
+			if diffs[i] = d; err != nil {
+				d.Unknown = err.Error()
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the functions return no error
+	return diffs
+}
+
+func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
+	reader, reads := r.admin.(drift.Reader)
+	switch m := n.machine; {
+	case !reads || m == nil || m.Host == "":
+		return drift.Node{}, errors.New("the inventory has no ip, and its cluster does not list it")
+	case m.Probe.State != talos.Configured:
+		return drift.Node{}, errors.New(unreachable(talos.Running{State: m.Probe.State, Err: m.Probe.Err}))
+	case !m.Running.Reached:
+		return drift.Node{}, errors.New(unreachable(m.Running))
+	case m.Conflict != "":
+		return drift.Node{}, errors.New(m.Conflict)
+	}
+	return drift.Of(ctx, reader, n.address(), n.Node, n.config)
+}

@@ -1,0 +1,111 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// Upgrader is a Cluster as package upgrade uses it.
+type Upgrader struct {
+	Cluster *Cluster
+	// Options say how nodes are drained. The upgrade sets Timeout and Progress.
+	Options DrainOptions
+	// Lease says how the cluster is locked. The upgrade sets Holder.
+	Lease LockOptions
+}
+
+var (
+	_ upgrade.Kubernetes   = Upgrader{}
+	_ upgrade.DrainChecker = Upgrader{}
+	_ upgrade.Locker       = Upgrader{}
+)
+
+// Version implements upgrade.Kubernetes.
+func (u Upgrader) Version(ctx context.Context) (string, error) { return u.Cluster.ServerVersion(ctx) }
+
+// Nodes implements upgrade.Kubernetes.
+func (u Upgrader) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+	nodes, err := u.Cluster.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := make([]upgrade.KubernetesNode, 0, len(nodes))
+	for _, n := range nodes {
+		found = append(found, upgrade.KubernetesNode{
+			Name: n.Name, Addresses: n.Addresses, Kubelet: n.Kubelet, Ready: n.Ready, Unschedulable: n.Unschedulable, Ours: n.Ours,
+		})
+	}
+	return found, nil
+}
+
+// Budgets implements upgrade.Kubernetes.
+func (u Upgrader) Budgets(ctx context.Context) (map[string][]string, error) {
+	all, _, err := u.CheckDrains(ctx)
+	return all, err
+}
+
+// CheckDrains implements upgrade.DrainChecker.
+func (u Upgrader) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
+	blockers, err := u.Cluster.DrainChecks(ctx, u.Options)
+	all, unevictable = map[string][]string{}, map[string][]string{}
+	for node, pods := range blockers {
+		for _, pod := range pods {
+			all[node] = append(all[node], pod.String())
+			if pod.Never && pod.Budget == "" {
+				unevictable[node] = append(unevictable[node], pod.String())
+			}
+		}
+	}
+	return all, unevictable, err
+}
+
+// Cordon implements upgrade.Kubernetes.
+func (u Upgrader) Cordon(ctx context.Context, node, run, reason string) (bool, error) {
+	return u.Cluster.Cordon(ctx, node, run, reason)
+}
+
+// Uncordon implements upgrade.Kubernetes.
+func (u Upgrader) Uncordon(ctx context.Context, node string) error {
+	return u.Cluster.Uncordon(ctx, node)
+}
+
+// DeleteNode deletes the Node object of a node that is removed.
+func (u Upgrader) DeleteNode(ctx context.Context, node string) error {
+	return u.Cluster.DeleteNode(ctx, node)
+}
+
+// Drain implements upgrade.Kubernetes.
+func (u Upgrader) Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
+	o := u.Options
+	// Zero would mean the default timeout.
+	o.Timeout, o.Progress = max(timeout, time.Nanosecond), progress
+	return u.Cluster.Drain(ctx, node, o)
+}
+
+// Attached implements upgrade.Kubernetes.
+func (u Upgrader) Attached(ctx context.Context, node string) ([]string, error) {
+	volumes, err := u.Cluster.Attached(ctx, node)
+	if errors.Is(err, ErrForbidden) {
+		err = fmt.Errorf("%w: %w", upgrade.ErrVolumesHidden, err)
+	}
+	return volumes, err
+}
+
+// Lock takes the Lease of the cluster. It also excludes controllers that use another state.
+func (u Upgrader) Lock(ctx context.Context, _, holder string) (func(context.Context) error, error) {
+	o := u.Lease
+	o.Holder = holder
+	lock, err := u.Cluster.Lock(ctx, o)
+	var locked *LockedError
+	if errors.As(err, &locked) {
+		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return lock.Release, nil
+}

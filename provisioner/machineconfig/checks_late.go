@@ -1,0 +1,175 @@
+package machineconfig
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// late has the facts about mistakes that Talos accepts, and notices only after the installation.
+type late struct {
+	misplaced   []int // the entries of machine.files that create a file where Talos allows none, from 1
+	firewall    firewall
+	filters     []addressFilter
+	checksBoot  bool   // a TPM key is only enrolled with Secure Boot
+	exemptTwice string // the list of PodSecurity's exemptions that repeats a name
+}
+
+func (l *late) read(kind string, d *yaml.Node) {
+	for i, file := range at(mainKind, "machine.files").in(kind, d) {
+		if scalar(file, "op") == "create" && !mayCreate(scalar(file, "path")) {
+			l.misplaced = append(l.misplaced, i+1)
+		}
+	}
+	l.firewall.read(kind, d)
+	for _, filter := range addressFilters {
+		for _, subnet := range filter.in(kind, d) {
+			filter.subnets = append(filter.subnets, scalar(subnet))
+		}
+		if len(filter.subnets) > 0 {
+			l.filters = append(l.filters, filter)
+		}
+	}
+	for _, encryption := range []*yaml.Node{find(d, "encryption"), find(d, "machine", "systemDiskEncryption", "state"), find(d, "machine", "systemDiskEncryption", "ephemeral")} {
+		for _, check := range findAll(encryption, "keys", "tpm", "checkSecurebootStatusOnEnroll") {
+			l.checksBoot = l.checksBoot || isTrue(scalar(check))
+		}
+	}
+	for _, plugin := range slices.Concat(at(mainKind, "cluster.apiServer.admissionControl").in(kind, d), at("KubeAdmissionControlConfig", "").in(kind, d)) {
+		for _, list := range []string{"namespaces", "runtimeClasses", "usernames"} {
+			if scalar(plugin, "name") == "PodSecurity" && repeats(findAll(plugin, "configuration", "exemptions", list)) {
+				l.exemptTwice = list
+			}
+		}
+	}
+}
+
+// mayCreate follows WriteUserFiles in Talos' v1alpha1_sequencer_tasks.go.
+func mayCreate(file string) bool {
+	top, _, _ := strings.Cut(strings.TrimLeft(file, "/"), "/")
+	return top == "var" || path.Dir(file) == constants.ManifestsDirectory || file == path.Join("/etc", constants.CRICustomizationConfigPart)
+}
+
+func repeats(list []*yaml.Node) bool {
+	seen := map[string]bool{}
+	for _, item := range list {
+		seen[scalar(item)] = true
+	}
+	return len(seen) < len(list)
+}
+
+func (k *checker) createdFiles() {
+	for _, number := range k.of().facts.late.misplaced {
+		k.warn(inventory.RuleConfigCreate, "put the file below /var, or use op: overwrite for a file that exists",
+			"creates a file outside of /var in entry %d of machine.files: the installed node would never finish its boot", number)
+	}
+}
+
+func (k *checker) tpm() {
+	if k.of().facts.late.checksBoot && !k.node.SecureBoot {
+		k.warn(inventory.RuleConfigTPM, "write secureBoot: true into the inventory, or remove the check",
+			"has a TPM key with checkSecurebootStatusOnEnroll, and the node boots without Secure Boot: the volume would get no key")
+	}
+}
+
+func (k *checker) podSecurity() {
+	if list := k.of().facts.late.exemptTwice; list != "" && k.ControlPlane() {
+		k.warn(inventory.RuleConfigExempt, "remove it from the patch: a patch adds to this list, in which Talos has kube-system already",
+			"has a name twice in exemptions.%s of PodSecurity: the API server would not start", list)
+	}
+}
+
+// firewall is what a config says about the port of the Talos API. With the default action block, a
+// rule admits its subnets. With accept, it drops all others (Talos' nftables_chain_config.go).
+type firewall struct {
+	blocks bool // the default action is block
+	admits bool // a rule for the port has a subnet
+	shuts  bool // a rule for the port has none
+}
+
+func (f *firewall) read(kind string, d *yaml.Node) {
+	switch kind {
+	case "NetworkDefaultActionConfig":
+		f.blocks = scalar(d, "ingress") == "block"
+	case "NetworkRuleConfig":
+		if scalar(d, "portSelector", "protocol") == "tcp" && slices.ContainsFunc(findAll(d, "portSelector", "ports"), hasAPIPort) {
+			some := len(findAll(d, "ingress", "subnet")) > 0
+			f.admits, f.shuts = f.admits || some, f.shuts || !some
+		}
+	}
+}
+
+// hasAPIPort takes a port, or a range like 50000-50001.
+func hasAPIPort(ports *yaml.Node) bool {
+	first, last, isRange := strings.Cut(scalar(ports), "-")
+	if !isRange {
+		last = first
+	}
+	low, _ := strconv.Atoi(strings.TrimSpace(first)) // Talos reports what is no number
+	high, _ := strconv.Atoi(strings.TrimSpace(last))
+	return low <= constants.ApidPort && constants.ApidPort <= high
+}
+
+// firewall cannot tell whether a subnet contains the controller, because validation runs on any host.
+func (k *checker) firewall() {
+	if f := k.of().facts.late.firewall; f.blocks && !f.admits || !f.blocks && f.shuts {
+		k.warn(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that admits the networks of this program and of the control planes to the port",
+			"has a firewall that admits nobody to TCP port %d: the node would never answer", constants.ApidPort)
+	}
+}
+
+// addressFilter is a list of subnets by which a service chooses its address.
+type addressFilter struct {
+	place
+	service      string
+	controlPlane bool // workers ignore it
+	subnets      []string
+}
+
+var addressFilters = []addressFilter{
+	{place: at(mainKind, "cluster.etcd.advertisedSubnets"), service: "etcd", controlPlane: true},
+	{place: at(mainKind, "machine.kubelet.nodeIP.validSubnets"), service: "the kubelet"},
+	{place: at("KubeNodeConfig", "nodeIP.validSubnets"), service: "the kubelet"},
+}
+
+// excludes reports whether the filter leaves none of the addresses. It says no if a subnet is of a
+// family without a known address, which the node may get from a router.
+func (f addressFilter) excludes(addresses []netip.Addr) bool {
+	chosen, chooses := map[netip.Addr]bool{}, false
+	for _, subnet := range f.subnets {
+		text, negated := strings.CutPrefix(subnet, "!")
+		prefix, err := netip.ParsePrefix(text)
+		if single, errSingle := netip.ParseAddr(text); errSingle == nil {
+			prefix, err = single.Prefix(single.BitLen())
+		}
+		if err != nil || !negated && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Is4() == prefix.Addr().Is4() }) {
+			return false
+		}
+		chooses = chooses || !negated
+		for _, address := range addresses {
+			if prefix.Contains(address) {
+				chosen[address] = !negated
+			}
+		}
+	}
+	return chooses && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return chosen[a] })
+}
+
+func (k *checker) addressFilters() {
+	addresses, leases := k.Addresses(), k.of().facts.links.leases
+	if ip, err := netip.ParseAddr(k.node.IP); err == nil && !slices.Contains(addresses, ip) {
+		addresses, leases = append(addresses, ip), leases-1 // one lease is the inventory's ip
+	}
+	for _, f := range k.of().facts.late.filters {
+		if leases <= 0 && (k.ControlPlane() || !f.controlPlane) && f.excludes(addresses) {
+			k.warn(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.place, f.service)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package machineconfig_test
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+func TestAClusterIsCheckedWithoutKeys(t *testing.T) {
+	t.Parallel()
+	kube, err := machineconfig.DefaultKubernetesVersion("v1.13.9")
+	if err != nil || kube != "1.36.3" {
+		t.Errorf("the default is %q, %v", kube, err)
+	}
+	for version, fits := range map[string]bool{kube: true, "1.37.0": false} {
+		c := machineconfig.Cluster{Name: "c", Endpoint: "https://10.0.0.1:6443", TalosVersion: "v1.13.9", KubernetesVersion: version}
+		if err := c.Check(); (err == nil) != fits {
+			t.Errorf("Kubernetes %s: %v", version, err)
+		}
+	}
+}
+
+func siteWith(t *testing.T, config string) site {
+	t.Helper()
+	return newSite(t, map[string]string{
+		"nodes/_defaults.yaml": "talosVersion: v1.14.1\nschematicID: " + vanilla + "\nmachineConfig: ../c.yaml\n",
+		"nodes/k8s/n1.yaml":    "serial: S-1\n", "c.yaml": config,
+	})
+}
+
+func TestNameEndpointAndWipeAreReadFromBothForms(t *testing.T) {
+	t.Parallel()
+	const (
+		machine = "version: v1alpha1\nmachine: {type: worker, ca: {crt: " + authority + "}"
+		cluster = "}\ncluster: {clusterName: prod, controlPlane: {endpoint: 'https://10.0.0.1:6443'}}\n"
+		newer   = "}\ncluster: {id: abc}\n---\napiVersion: v1alpha1\nkind: KubeClusterConfig\nclusterName: prod\nendpoint: https://10.0.0.1:6443\n" +
+			"---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\nprovisioning:\n  diskSelector: {match: disk.transport == 'nvme'}\n"
+	)
+	for config, wipe := range map[string]bool{
+		machine + ", install: {disk: /dev/sda}" + cluster:             false,
+		machine + ", install: {disk: /dev/sda, wipe: true}" + cluster: true,
+		machine + newer:                     true,
+		machine + newer + "  wipe: false\n": false,
+	} {
+		c := siteWith(t, config).render(t)
+		if c.ClusterName() != "prod" || c.Endpoint() != "https://10.0.0.1:6443" || c.Install().Wipe != wipe {
+			t.Errorf("name %q, endpoint %q and wipe %t of:\n%s", c.ClusterName(), c.Endpoint(), c.Install().Wipe, config)
+		}
+	}
+}
+
+func TestASourceFindsWhatAReviewerFinds(t *testing.T) {
+	t.Parallel()
+	s := siteWith(t, "machine: [\n")
+	if got := s.source.Check(s.nodes(t)); !got.HasErrors() || got.String() != s.check(t).String() {
+		t.Errorf("findings:\n%s", got)
+	}
+}

@@ -1,0 +1,243 @@
+package machineconfig_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// madeByOthers is a cluster as talosctl makes it. In its patches, NUMBER is the number of the node.
+type madeByOthers struct {
+	contract           string
+	all, controlPlanes []string
+	// where has the file in which each text must stand, and in no other.
+	where map[string]string
+}
+
+// running returns two control planes and two workers. Their Talos is newer than their configs.
+func (c madeByOthers) running(t *testing.T) []machineconfig.RunningNode {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	contract, err := config.ParseContractFromVersion(c.contract)
+	must(err)
+	bundle, err := secrets.NewBundle(secrets.NewClock(), contract, secrets.WithECDSAServiceAccountKey())
+	must(err)
+	input, err := generate.NewInput("prod", "https://10.0.0.10:6443", "1.35.2", generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
+		generate.WithInstallDisk("/dev/sda"), generate.WithInstallImage("ghcr.io/siderolabs/installer:"+c.contract+".77"))
+	must(err)
+	kinds := []machine.Type{machine.TypeControlPlane, machine.TypeControlPlane, machine.TypeWorker, machine.TypeWorker}
+	nodes := make([]machineconfig.RunningNode, 0, len(kinds))
+	for i, kind := range kinds {
+		provider, err := input.Config(kind)
+		must(err)
+		patched, texts := configpatcher.WithConfig(provider), c.all
+		if kind == machine.TypeControlPlane {
+			texts = append(texts[:len(texts):len(texts)], c.controlPlanes...)
+		}
+		for _, text := range texts {
+			patch, err := configpatcher.LoadPatch([]byte(strings.ReplaceAll(text, "NUMBER", fmt.Sprint(i+1))))
+			must(err)
+			patched, err = configpatcher.Apply(patched, []configpatcher.Patch{patch})
+			must(err)
+		}
+		data, err := patched.Bytes()
+		must(err)
+		parsed, err := machineconfig.Parse(data)
+		must(err)
+		nodes = append(nodes, machineconfig.RunningNode{Config: parsed, Node: inventory.Node{
+			Cluster: "prod", Name: fmt.Sprint("n", i+1), IP: fmt.Sprint("10.0.0.", i+1), TalosVersion: "v1.14.1", KubernetesVersion: "v1.35.2",
+		}})
+	}
+	return nodes
+}
+
+func inKind(kind, rest string) string { return "apiVersion: v1alpha1\nkind: " + kind + "\n" + rest }
+
+var clustersOfOthers = map[string]madeByOthers{
+	"defaults with automatic hostnames": {contract: "v1.13"},
+	"one document": {
+		contract: "v1.7",
+		all: []string{`machine:
+  network:
+    hostname: nNUMBER.example.net
+    interfaces:
+    - interface: bond0
+      bond: {mode: 802.3ad, interfaces: [eno1, eno2]}
+      vlans: [{vlanId: 40, addresses: [10.0.0.NUMBER/24]}]
+  install: {diskSelector: {serial: DISK-NUMBER}}
+  sysctls: {vm.nr_hugepages: "512"}
+  nodeLabels: {rack: rack-NUMBER, empty: ""}
+  kubelet: {image: "mirror.example.net/kubelet:v1.35.2-fat", extraArgs: {some-token: hunter1}}
+  features: {kubePrism: {enabled: false, port: {$patch: delete}}}
+  env: {https_proxy: hunter2}
+  files: [{path: /var/x, op: create, permissions: 0o600, content: "{{ hunter3 }}"}]
+  registries:
+    mirrors: {docker.io: {endpoints: ["https://me:hunter4@mirror.example.net"]}}
+    config: {ghcr.io: {auth: {username: me, password: hunter5}}}
+  systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, static: {passphrase: hunter6}}, {slot: 1, nodeID: {}}]}}
+cluster:
+  network: {cni: {name: none}, podSubnets: [172.20.0.0/16]}
+  discovery: {enabled: false}`},
+		controlPlanes: []string{
+			"cluster: {apiServer: {admissionControl: {$patch: delete}, certSANs: {$patch: delete}, auditPolicy: {$patch: delete}}}",
+			`machine: {network: {interfaces: [{interface: bond0, vlans: [{vlanId: 40, vip: {ip: 10.0.0.10}}]}]}}
+cluster:
+  aescbcEncryptionSecret: hunter7
+  proxy: {disabled: true}
+  apiServer: {certSANs: [k8s.example.net], auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}}
+  inlineManifests: [{name: x, contents: hunter8}]`,
+		},
+		where: map[string]string{
+			"vm.nr_hugepages": "all/20-settings.yaml", "name: none": "all/20-settings.yaml", "kubelet:{{ .kubernetesVersion }}-fat": "all/30-images.yaml.tmpl",
+			"hunter6": "all/40-secrets.yaml", "hunter8": "controlplane/40-secrets.yaml", "admissionControl": "controlplane/10-removed.yaml",
+			"k8s.example.net": "controlplane/20-settings.yaml", "n3.example.net": "node/n3/20-settings.yaml", "10.0.0.2/24": "node/n2/20-settings.yaml", "DISK-4": "node/n4/20-settings.yaml",
+		},
+	},
+	"documents for the network": {
+		contract: "v1.13",
+		all: []string{
+			inKind("HostnameConfig", "$patch: delete"), inKind("HostnameConfig", "hostname: nNUMBER"),
+			inKind("LinkAliasConfig", "name: z\nselector: {match: link.driver == 'ice'}"), inKind("LinkAliasConfig", "name: a\nselector: {match: link.driver == 'igb'}"),
+			inKind("BondConfig", "name: bond0\nlinks: [z, a]\nbondMode: 802.3ad"), inKind("VLANConfig", "name: bond0.40\nvlanID: 40\nparent: bond0\naddresses: [{address: 10.0.0.NUMBER/24}]"),
+			inKind("WireguardConfig", "name: wg0\nprivateKey: hunterNUMBER"), inKind("ExtensionServiceConfig", "name: tailscale\nenvironment: [TS=hunter5]"),
+			inKind("UserVolumeConfig", "name: data\nprovisioning: {diskSelector: {match: '!system_disk'}, minSize: 10GiB}"),
+			inKind("VolumeConfig", "name: STATE\nencryption: {provider: luks2, keys: [{slot: 0, static: {passphrase: hunter6}}]}"),
+		},
+		controlPlanes: []string{
+			inKind("Layer2VIPConfig", "name: 10.0.0.10\nlink: bond0.40"), `machine: {nodeLabels: {$patch: delete}}
+cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {exemptions: {namespaces: [storage]}}}]}}`,
+		},
+		where: map[string]string{"UserVolumeConfig": "all/20-settings.yaml", "hunter3": "node/n3/40-secrets.yaml", "hostname: n2": "node/n2/20-settings.yaml", "storage": "controlplane/20-settings.yaml"},
+	},
+	"defaults with expressions": {contract: "v1.14", all: []string{
+		inKind("UnattendedInstallConfig", `provisioning: {wipe: true, diskSelector: {match: disk.dev_path == "/dev/sdb"}}`),
+		inKind("VolumeConfig", "name: EPHEMERAL\nprovisioning: {diskSelector: {match: system_disk}, maxSize: NUMBER0GiB}"),
+	}},
+	"documents for Kubernetes": {
+		contract: "v1.14",
+		all: []string{
+			inKind("KubeletConfig", "image: mirror.example.net/kubelet:v1.35.2"), inKind("SysctlConfig", `params: {vm.nr_hugepages: "512"}`),
+			inKind("UnattendedInstallConfig", `provisioning: {diskSelector: {match: disk.serial == "DISK-NUMBER"}}`), inKind("DiscoveryServiceConfig", "name: default\n$patch: delete"),
+			inKind("KubeNetworkConfig", "podSubnets: [172.20.0.0/16]"), inKind("RegistryAuthConfig", "name: ghcr.io\nusername: me\npassword: hunter1"),
+		},
+		controlPlanes: []string{
+			inKind("KubeFlannelCNIConfig", "$patch: delete"), inKind("KubeAuthorizerConfig", "name: node\n$patch: delete"), inKind("KubeAuthorizerConfig", "name: node\ntype: Node"),
+			inKind("KubeInlineManifestConfig", "name: x\nmanifest: hunter2"),
+		},
+		where: map[string]string{"KubeFlannelCNIConfig": "controlplane/10-removed.yaml", "172.20.0.0/16": "all/20-settings.yaml", "mirror.example.net": "all/30-images.yaml.tmpl", "DISK-3": "node/n3/20-settings.yaml"},
+	},
+}
+
+// regenerated writes the files, and returns the config of a node as any command would read it.
+func regenerated(t *testing.T, d machineconfig.Derivation, n inventory.Node) machineconfig.Config {
+	t.Helper()
+	dir := t.TempDir()
+	for _, f := range d.Files {
+		write(t, filepath.Join(dir, f.Path), string(f.Data))
+	}
+	n.SecretsBundle, n.ConfigPatches = d.Files[0].Path, machineconfig.PatchFolders()
+	c, _, err := machineconfig.Source{Inventory: dir}.Read(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestDerivedFilesGenerateTheRunningConfigs(t *testing.T) {
+	needs.NoRace(t)
+	for name, c := range clustersOfOthers {
+		t.Run(name, func(t *testing.T) {
+			running := c.running(t)
+			d, err := machineconfig.Derive(running)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, r := range d.Nodes {
+				if r.Node.VersionContract != c.contract {
+					t.Errorf("%s has the contract %s, want %s", r.Node.Name, r.Node.VersionContract, c.contract)
+				}
+				// The library compares here, so that a fault of Compare cannot hide one of Derive.
+				got := regenerated(t, d, r.Node)
+				before, errBefore := configloader.NewFromBytes([]byte(strings.Replace(string(running[i].Config.Data()), running[i].Config.Install().Image, machineconfig.InstallerImage("v1.14.1", "", false), 1)))
+				after, errAfter := configloader.NewFromBytes(got.Data())
+				if errBefore != nil || errAfter != nil {
+					t.Fatal(errBefore, errAfter)
+				}
+				if patches, err := configdiff.Patch(before, after); err != nil || len(patches) > 0 {
+					t.Errorf("%s differs (%v):\n%s", r.Node.Name, err, cmp.Diff(string(running[i].Config.Data()), string(got.Data())))
+				}
+			}
+			c.checkFiles(t, d.Files)
+		})
+	}
+}
+
+func (c madeByOthers) checkFiles(t *testing.T, files []machineconfig.DerivedFile) {
+	t.Helper()
+	where := map[string]string{}
+	for _, f := range files[1:] {
+		text := string(f.Data)
+		t.Logf("%s\n%s", f.Path, text)
+		for wanted := range c.where {
+			if strings.Contains(text, wanted) {
+				where[wanted] += f.Path
+			}
+		}
+		if f.Secret != strings.Contains(text, "hunter") {
+			t.Errorf("%s is secret: %t", f.Path, f.Secret)
+		}
+		if strings.Contains(text, "1.35.2") || strings.Contains(text, "installer") {
+			t.Errorf("%s has a version", f.Path)
+		}
+		if !strings.HasPrefix(f.Path, "node/") && (strings.Contains(text, "bond0") || strings.Contains(strings.ToLower(text), "hostname")) {
+			t.Errorf("%s would give its network to a new node", f.Path)
+		}
+	}
+	if diff := cmp.Diff(c.where, where); len(c.where) > 0 && diff != "" {
+		t.Errorf("places (-want +got):\n%s", diff)
+	}
+	if len(c.all) == 0 && len(files) != 2 {
+		t.Errorf("the defaults give %d files, want the bundle and one patch without content", len(files))
+	}
+}
+
+func TestANodeOfTheTypeInitIsDerivedAsAControlPlane(t *testing.T) {
+	d, err := machineconfig.Derive(madeByOthers{contract: "v1.10", controlPlanes: []string{"machine: {type: init}"}}.running(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := regenerated(t, d, d.Nodes[0].Node).MachineType(); got != "controlplane" {
+		t.Errorf("the type is %s", got)
+	}
+}
+
+func TestI9AConfigThatPatchesCannotCarryIsRefusedWithoutItsValues(t *testing.T) {
+	running := madeByOthers{contract: "v1.13"}.running(t)
+	var err error
+	if running[3].Config, err = machineconfig.Parse(fmt.Appendf(nil, "%s---\n%s", running[3].Config.Data(), inKind("FutureConfig", "password: hunter2"))); err != nil {
+		t.Fatal(err)
+	}
+	_, err = machineconfig.Derive(running)
+	if text := fmt.Sprint(err); !strings.Contains(text, "n4") || !strings.Contains(text, "FutureConfig") || strings.Contains(text, "hunter2") {
+		t.Errorf("the error is %v", err)
+	}
+}

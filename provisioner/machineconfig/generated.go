@@ -1,0 +1,127 @@
+package machineconfig
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// inventoryPart names the values of the inventory in messages.
+const inventoryPart = "the config that the inventory generates"
+
+// made has configs by their inputs, because a plan needs each one several times.
+var made = memo.Table[Config]{Keep: 5 * time.Minute, Size: 2048}
+
+// generate returns what `talosctl gen config` makes of the inventory's values, and the patch with the
+// node's own ones. The user's patches follow both, and so have the last word.
+func (s Source) generate(n inventory.Node) (Config, []patch, error) {
+	contract, err := contractOf(n)
+	if err != nil {
+		return Config{}, nil, err
+	}
+	bundle, from, err := s.bundle(n)
+	if s.leftOut.skips(err) {
+		bundle, err = standIn()
+	}
+	if err != nil {
+		return Config{}, nil, err
+	}
+	key := memo.KeyOf("generated", string(from.data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n))
+	base, err := made.Get(key, func() (Config, error) { return s.generateBase(n, bundle, contract) })
+	if err != nil {
+		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), redacted(err))
+	}
+	own, err := generatePatch(n, base, n.VersionContract)
+	if err != nil {
+		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "correct or remove it", "%w", err)
+	}
+	patches, err := ownPatch(own)
+	return base, patches, err
+}
+
+func ownPatch(text string) ([]patch, error) {
+	if text == "" {
+		return nil, nil
+	}
+	loaded, err := configpatcher.LoadPatch([]byte(text))
+	return []patch{{part{field: "secretsBundle", file: inventoryPart, data: []byte(text)}, loaded}}, err
+}
+
+// contractOf checks the values that a config is generated from, and returns its version contract.
+func contractOf(n inventory.Node) (*config.VersionContract, error) {
+	contract, err := config.ParseContractFromVersion(n.VersionContract)
+	runs, _ := parseVersion(n.TalosVersion)
+	switch errEndpoint := checkEndpoint(n.ClusterEndpoint); {
+	case n.MachineType() == "":
+		return nil, problem(n, "labels.role", inventory.RuleConfigType, "write labels: {role: worker} or labels: {role: controlplane} into its file", "%s has no role, so its machine config cannot be generated", n.ID())
+	case err != nil || contract.Minor > newestKnown:
+		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("write the minor version of Talos that the cluster was made with, at most v1.%d", newestKnown), "this program cannot generate configs for the version contract %q", n.VersionContract)
+	case contract.Minor > runs[1]:
+		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, "write the minor version of Talos that the cluster was made with", "the version contract %s is newer than Talos %s of %s", n.VersionContract, n.TalosVersion, n.ID())
+	case errEndpoint != nil:
+		return nil, problem(n, "clusterEndpoint", inventory.RuleConfigInputs, "", "%w", errEndpoint)
+	}
+	return contract, nil
+}
+
+func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract *config.VersionContract) (Config, error) {
+	input, err := generate.NewInput(n.Cluster, n.ClusterEndpoint, strings.TrimPrefix(n.KubernetesVersion, "v"),
+		generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
+		generate.WithInstallDisk(n.InstallDisk), generate.WithInstallImage(s.installer(n)),
+	)
+	if err != nil {
+		return Config{}, err
+	}
+	kind, err := machine.ParseType(n.MachineType())
+	if err != nil {
+		return Config{}, err
+	}
+	provider, err := input.Config(kind)
+	if err != nil {
+		return Config{}, err
+	}
+	data, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	if err != nil {
+		return Config{}, err
+	}
+	return Parse(data)
+}
+
+// installer returns the image that a node installs.
+func (s Source) installer(n inventory.Node) string {
+	return Cluster{TalosVersion: n.TalosVersion, Schematic: n.SchematicID, SecureBoot: n.SecureBoot, Registry: s.Registry}.Image()
+}
+
+// withInstaller names the installer where only a patch describes the installation. Since 1.14, Talos'
+// generator leaves the image out together with the disk.
+func (s Source) withInstaller(n inventory.Node, c Config) (Config, error) {
+	install := c.Install()
+	if !install.Given || install.Image != "" {
+		return c, nil
+	}
+	var p generatedPatch
+	if c.hasKind(unattendedKind) {
+		p.documents = append(p.documents, installerPatch(c, s.installer(n)))
+	} else {
+		p.Machine.Install.Image = s.installer(n)
+	}
+	text, err := p.encode()
+	if err != nil {
+		return Config{}, err
+	}
+	patches, err := ownPatch(text)
+	if err != nil {
+		return Config{}, err
+	}
+	return c.patch(n, patches)
+}

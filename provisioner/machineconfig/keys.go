@@ -1,0 +1,96 @@
+package machineconfig
+
+import (
+	"fmt"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// newKey is a key that Talos added to a kind of document after it had introduced the kind.
+type newKey struct {
+	place
+	since version
+}
+
+// newKeys is the difference between the releases of the Go module
+// github.com/siderolabs/talos/pkg/machinery: the first of each minor version (v1.14.1 for 1.14),
+// v1.9.5, v1.10.9, v1.11.6, v1.12.7, v1.13.9, and those between that show where a key began.
+// The key paths of each release were listed twice, from the yaml tags of the structs in config/types
+// and from config/schemas/config.schema.json. Both gave these additions. The schema also drops
+// deprecated keys, but the structs, by which a node decodes, have lost none.
+//
+// A key below a new key has no row. kindSince has the new kinds.
+var newKeys = []newKey{
+	{at("SideroLinkConfig", "uniqueToken"), version{1, 10, 0}},
+	{at("UserVolumeConfig", "encryption.keys.lockToState"), version{1, 11, 0}},
+	{at("UserVolumeConfig", "filesystem.projectQuotaSupport"), version{1, 11, 0}},
+	{at("VolumeConfig", "encryption"), version{1, 11, 0}},
+	{at("RawVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
+	{at("SwapVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
+	{at("UserVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
+	{at("UserVolumeConfig", "volumeType"), version{1, 12, 0}},
+	{at("VolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
+	{at("EthernetConfig", "wakeOnLan"), version{1, 12, 0}},
+	{at(mainKind, "machine.install.grubUseUKICmdline"), version{1, 12, 0}},
+	{at(mainKind, "machine.network.kubespan.filters.excludeAdvertisedNetworks"), version{1, 12, 4}},
+	{at("ExistingVolumeConfig", "mount.disableAccessTime"), version{1, 13, 0}},
+	{at("ExistingVolumeConfig", "mount.secure"), version{1, 13, 0}},
+	{at("UserVolumeConfig", "mount"), version{1, 13, 0}},
+	{at("VolumeConfig", "mount"), version{1, 13, 0}},
+	{at(mainKind, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled"), version{1, 13, 0}},
+	{at("OOMConfig", "strictCgroupClassOrdering"), version{1, 13, 4}},
+	{at("ExistingVolumeConfig", "scrub"), version{1, 14, 0}},
+	{at("ExistingVolumeConfig", "trim"), version{1, 14, 0}},
+	{at("RawVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
+	{at("SwapVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
+	{at("UserVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
+	{at("UserVolumeConfig", "filesystem.xfs"), version{1, 14, 0}},
+	{at("UserVolumeConfig", "scrub"), version{1, 14, 0}},
+	{at("UserVolumeConfig", "trim"), version{1, 14, 0}},
+	{at("VolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
+	{at("VolumeConfig", "filesystem"), version{1, 14, 0}},
+	{at("VolumeConfig", "mount.disableAccessTime"), version{1, 14, 0}},
+	{at("VolumeConfig", "scrub"), version{1, 14, 0}},
+	{at("VolumeConfig", "trim"), version{1, 14, 0}},
+	{at("DHCPv4Config", "ignoreRoutes"), version{1, 14, 0}},
+	{at("ResolverConfig", "hostDNS"), version{1, 14, 0}},
+	{at("ResolverConfig", "nameservers.protocol"), version{1, 14, 0}},
+	{at("ResolverConfig", "nameservers.tlsServerName"), version{1, 14, 0}},
+	{at("TimeSyncConfig", "ntp.useNTS"), version{1, 14, 0}},
+}
+
+// newKeysIn returns the new keys that a document has.
+func newKeysIn(kind string, d *yaml.Node) []newKey {
+	var found []newKey
+	for _, key := range newKeys {
+		if key.kind != kind {
+			continue
+		}
+		last := len(key.path) - 1
+		for _, parent := range findAll(d, key.path[:last]...) {
+			if find(parent, key.path[last]) != nil {
+				found = append(found, key)
+				break
+			}
+		}
+	}
+	return found
+}
+
+// tooNew reports the keys that the library knows and the node's version of Talos does not.
+func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
+	runs, known := parseVersion(n.TalosVersion)
+	var findings inventory.Findings
+	for _, key := range c.of().facts.newKeys {
+		if !known || !runs.less(key.since) || runs.less(version{1, kindSince[key.kind], 0}) { // knownTo reports a new kind
+			continue
+		}
+		field, where := whereIs(parts, key.isKeyOf)
+		message := fmt.Sprintf("the machine config of %s is refused by Talos: %sit has the key %s, which Talos %s does not know", n.ID(), where, key.place, n.TalosVersion)
+		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", key.since[0], key.since[1], key.since[2])
+		findings = append(findings, findingAt(n, field, inventory.Error, inventory.RuleConfigTalos, message, hint))
+	}
+	return findings
+}

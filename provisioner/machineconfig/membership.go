@@ -1,0 +1,37 @@
+package machineconfig
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+)
+
+// Membership is what a config says about how its node is found in its cluster.
+type Membership struct {
+	// Cluster is the cluster's name. The config of a worker may lack it.
+	Cluster string
+	// Discovery means that the nodes tell each other who they are.
+	Discovery bool
+	// VIPs are the addresses that move between control planes.
+	VIPs []netip.Addr
+	// Prefixes are the node's static addresses with the lengths of their networks.
+	Prefixes []netip.Prefix
+}
+
+// Membership reads these values from the config. Those that cannot be read stay empty.
+func (c Config) Membership() Membership {
+	m := Membership{VIPs: slices.Clone(c.of().facts.links.vips)}
+	if provider, err := configloader.NewFromBytes(c.Data()); err == nil && provider.K8sClusterConfig() != nil {
+		m.Cluster = provider.K8sClusterConfig().ClusterName()
+	}
+	documents, _ := documentsOf(c.Data()) // Parse has accepted them
+	m.Discovery = c.hasKind("DiscoveryServiceConfig") || isTrue(scalar(tree(documents).root(documentID{kind: mainKind}), "cluster", "discovery", "enabled"))
+	own := c.Addresses()
+	for _, value := range valuesIn(c.Data()) {
+		if p, err := netip.ParsePrefix(value); err == nil && slices.Contains(own, p.Addr()) {
+			m.Prefixes = append(m.Prefixes, p)
+		}
+	}
+	return m
+}

@@ -1,0 +1,167 @@
+package machineconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// Location is where the content of a reference comes from: a path, or a command.
+type Location struct {
+	// Path is a file, a folder or a pattern of files. For a command, it is the folder in which that runs.
+	Path    string
+	Command []string
+}
+
+// String returns the path or the program. Arguments may be secret (I9).
+func (l Location) String() string {
+	if l.Command != nil {
+		return "the output of " + l.Command[0]
+	}
+	return l.Path
+}
+
+func referenceOf(n inventory.Node, field, written string) inventory.Reference {
+	return inventory.Reference{Field: field, Written: written, Origin: n.Origin(field)}
+}
+
+// Locate returns what a node means by a reference. It reads nothing. The result does not depend on
+// the card that boots, so the file that was checked is the one that is read.
+func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error) {
+	name := r.Written
+	if strings.Contains(name, "{{") {
+		filled, err := fill(r.Field, []byte(name), n.BootedFrom(""), Config{})
+		if err != nil {
+			return Location{}, problem(n, r.Field, inventory.RuleConfigTemplate, hintOf(err), "the path: %w", bare(err))
+		}
+		name = string(filled)
+	}
+	folder := filepath.Join(s.Inventory, filepath.Dir(filepath.FromSlash(r.Origin.File)))
+	switch {
+	case secret.IsCommand(r.Written):
+		words, err := secret.Words(name)
+		if err != nil {
+			return Location{}, problem(n, r.Field, inventory.RuleConfigFile, "write it like exec:op read op://vault/talos/secrets", "%w", err)
+		}
+		return Location{Path: folder, Command: words}, nil
+	case filepath.IsAbs(name):
+		return Location{Path: filepath.Clean(name)}, nil
+	}
+	return Location{Path: filepath.Join(folder, filepath.FromSlash(name))}, nil
+}
+
+// load returns the plain text at a location. A command is run, and a file of sops is decrypted.
+func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
+	p := part{field: field, file: l.String()}
+	data, err := s.inputs.read(fmt.Sprintf("%q", append([]string{l.Path}, l.Command...)), func() ([]byte, error) {
+		if l.Command != nil {
+			s.trace.volatile()
+			return secret.Output(context.Background(), l.Path, l.Command)
+		}
+		data, err := readFile(l.Path)
+		s.trace.read(l.Path, data, err)
+		return data, err
+	})
+	if err == nil {
+		p.protected = l.Command != nil || secret.Encrypted(data)
+		p.data, err = secret.Decrypt(context.Background(), p.file, data)
+	}
+	switch {
+	case errors.Is(err, secret.ErrUnavailable):
+		s.trace.volatile()
+		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
+	case err != nil && p.protected:
+		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
+	case err != nil:
+		return p, problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+	}
+	return p, encryptedFile(n, field, p.file, p.data)
+}
+
+// loadField returns the plain text of what a field with one value names.
+func (s Source) loadField(n inventory.Node, field, written string) (part, error) {
+	l, err := s.Locate(n, referenceOf(n, field, written))
+	if err != nil {
+		return part{}, err
+	}
+	return s.load(n, field, l)
+}
+
+// Expand returns the locations of the patches that a reference names. A folder or a pattern means its
+// files in the order of their names. One that is named after a value of the node need not exist.
+func (s Source) Expand(n inventory.Node, r inventory.Reference) ([]Location, error) {
+	l, err := s.Locate(n, r)
+	if err != nil || l.Command != nil {
+		return []Location{l}, err
+	}
+	listing, err := s.inputs.read("the files of "+l.Path, func() ([]byte, error) {
+		files, err := listPatches(l.Path, r.Written)
+		s.trace.listed(l.Path, r.Written, files, err)
+		return []byte(strings.Join(files, "\x00")), err
+	})
+	if err != nil {
+		return nil, problem(n, r.Field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+	}
+	var all []Location
+	for name := range strings.FieldsFuncSeq(string(listing), func(c rune) bool { return c == 0 }) {
+		all = append(all, Location{Path: filepath.Join(l.Path, name)})
+	}
+	return all, nil
+}
+
+// patchExtensions are those of the files in a folder that are patches. foreignTemplates would be
+// left out without a word.
+var patchExtensions, foreignTemplates = []string{".yaml", ".yml", ".json", ".tmpl"}, []string{".tpl", ".j2", ".jinja", ".gotmpl"}
+
+// listPatches returns the files that a path means, relative to it.
+func listPatches(path, written string) ([]string, error) {
+	info, err := os.Stat(path)
+	folder, pattern, prefix := path, "*", ""
+	switch isPattern := err != nil && strings.ContainsAny(filepath.Base(path), "*?["); {
+	case isPattern:
+		folder, pattern, prefix = filepath.Dir(path), filepath.Base(path), "../"
+	case err == nil && !info.IsDir(), err != nil && !strings.HasSuffix(written, "/"):
+		return []string{"."}, nil // the reader of the file reports an error
+	}
+	entries, err := os.ReadDir(folder)
+	if errors.Is(err, fs.ErrNotExist) && strings.Contains(written, "{{") {
+		return nil, misspeltFolder(folder)
+	} else if err != nil {
+		return nil, fmt.Errorf("read %s: %w", folder, withoutPath(err))
+	}
+	var files []string
+	for _, e := range entries {
+		matches, err := filepath.Match(pattern, e.Name())
+		switch extension := filepath.Ext(e.Name()); {
+		case err != nil:
+			return nil, hinted{fmt.Errorf("%s is not a valid pattern", path), "write it like all/*.yaml"}
+		case !matches || e.IsDir() || strings.HasPrefix(e.Name(), "."):
+		case slices.Contains(patchExtensions, extension):
+			files = append(files, prefix+e.Name())
+		case slices.Contains(foreignTemplates, extension):
+			return nil, hinted{fmt.Errorf("%s is a template of another tool", filepath.Join(folder, e.Name())), "make it a .tmpl file with the values of the inventory, or render it with exec:"}
+		}
+	}
+	return files, nil
+}
+
+// misspeltFolder returns an error if a missing folder exists with another spelling, as control-plane
+// does for controlplane. Otherwise a node would lose its patches without a word.
+func misspeltFolder(folder string) error {
+	letters := strings.NewReplacer("-", "", "_", "")
+	siblings, _ := os.ReadDir(filepath.Dir(folder)) // without them, nothing is misspelt
+	for _, e := range siblings {
+		if e.IsDir() && strings.EqualFold(letters.Replace(e.Name()), letters.Replace(filepath.Base(folder))) {
+			return hinted{fmt.Errorf("there is no folder %s, but there is %s", folder, e.Name()), "give the folder and the node's value the same spelling"}
+		}
+	}
+	return nil
+}

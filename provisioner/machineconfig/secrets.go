@@ -1,0 +1,72 @@
+package machineconfig
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// Secrets is a secrets bundle in memory, because a pipe can be read only once. Formatting it shows no
+// key (I9).
+type Secrets struct {
+	file   *held // has the text as it was read, by the name SecretsFile
+	bundle *secrets.Bundle
+}
+
+// ReadSecrets reads a bundle from a file or a pipe, which sops may have encrypted.
+func ReadSecrets(file string) (*Secrets, error) {
+	stored, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	data, err := secret.Decrypt(context.Background(), file, stored)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseEncrypted(file, data); err != nil {
+		return nil, fmt.Errorf("%w; decrypt it into a pipe, or encrypt the whole file with sops", err)
+	}
+	bundle, err := parseBundle(file, data)
+	if err != nil {
+		return nil, fmt.Errorf("%w: give another file, or none to make new secrets", err)
+	}
+	return &Secrets{&held{map[string][]byte{SecretsFile: stored}}, bundle}, nil
+}
+
+// Secrets returns the bundle that a node's secretsBundle names.
+func (s Source) Secrets(n inventory.Node) (*Secrets, error) {
+	bundle, _, err := s.bundle(n)
+	if err != nil {
+		return nil, err
+	}
+	return &Secrets{&held{}, bundle}, nil
+}
+
+// Encrypted reports whether ReadSecrets had to decrypt the bundle.
+func (s *Secrets) Encrypted() bool { return secret.Encrypted(s.file.content[SecretsFile]) }
+
+// Copy returns the text that ReadSecrets has read as a file with a name. An encrypted one stays so.
+func (s *Secrets) Copy(name string) Files {
+	return Files{held: &held{map[string][]byte{name: s.file.content[SecretsFile]}}}
+}
+
+// Equal reports whether two bundles have the same keys, however they are written.
+func (s *Secrets) Equal(other *Secrets) bool {
+	a, errA := yaml.Marshal(s.bundle)
+	b, errB := yaml.Marshal(other.bundle)
+	return errors.Join(errA, errB) == nil && bytes.Equal(a, b)
+}
+
+// HasAuthority reports whether the ca of a talosconfig is that of this bundle.
+func (s *Secrets) HasAuthority(ca string) bool {
+	return hashOfPEM(ca) == hashOfPEM(base64.StdEncoding.EncodeToString(s.bundle.Certs.OS.Crt))
+}

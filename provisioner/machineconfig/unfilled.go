@@ -1,0 +1,139 @@
+package machineconfig
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// placeholder is a form of text that another tool replaces. Talos would use the text itself.
+type placeholder struct {
+	what, hint string
+	pattern    *regexp.Regexp
+	// carried finds it in a file or manifest that the config carries. Scripts and charts have
+	// variables and templates of their own, so only what looks like a secret counts there.
+	carried *regexp.Regexp
+}
+
+var (
+	onePassword = regexp.MustCompile(`\bop://[^/\n]+/`)
+	vals        = regexp.MustCompile(`\b(secret)?ref\+\w+://`)
+
+	anyTemplate = placeholder{
+		what: "an unfilled template", hint: "give the file the extension .tmpl, or name a command that prints the result with exec:",
+		pattern: regexp.MustCompile(`\{\{-?\s*[.$\w].*\}\}`),
+	}
+	placeholders = []placeholder{
+		{"an unfilled reference of 1Password", "name a command that fills it in, like exec:op inject -i FILE", onePassword, onePassword},
+		{"an unfilled reference of vals", "name a command that fills it in, like exec:vals eval -f FILE", vals, vals},
+		{
+			"an unfilled variable of envsubst", "write the value and encrypt the file with sops, or name a command that prints the result with exec:",
+			regexp.MustCompile(`\$\{[A-Za-z_]\w*(:?[-=?+][^}]*)?\}|(^|^\w+=)\$[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$|^\$[A-Z]+$`),
+			regexp.MustCompile(`\$\{\w*(PASSWORD|PASSPHRASE|SECRET|TOKEN|AUTHKEY)\w*\}`),
+		},
+		{what: "escaped for envsubst", hint: "write $patch with one $", pattern: regexp.MustCompile(`^\$\$patch$`)},
+		anyTemplate,
+	}
+
+	// ownVariables are those that Talos fills in, in the URL of talos.config= among the kernel arguments.
+	ownVariables = regexp.MustCompile(`(?i)\$\{(uuid|serial|mac|hostname|code)\}`)
+)
+
+// carriedPlaces hold files, manifests and commands that other programs read.
+var carriedPlaces = []place{
+	at(mainKind, "machine.files.content"), at("EtcFileConfig", "contents"), at("CRICustomizationConfig", "content"),
+	at(mainKind, "cluster.inlineManifests.contents"), at("KubeInlineManifestConfig", "manifest"),
+	at(mainKind, "machine.pods"), at("KubeStaticPodConfig", "pod"),
+	at(mainKind, "machine.udev.rules"), at("UdevRulesConfig", "rules"),
+	at(mainKind, "machine.nodeAnnotations"), at("KubeNodeConfig", "annotations"),
+	at("ExtensionServiceConfig", "configFiles.content"), at("ContainerConfig", "entrypoint"), at("ContainerConfig", "args"),
+}
+
+var kernelArgsPlace = at(mainKind, "machine.install.extraKernelArgs")
+
+// unfilled is a placeholder in a config or one of its files.
+type unfilled struct {
+	entry
+	placeholder
+	severity inventory.Severity
+}
+
+// unfilledIn returns the placeholders of a text.
+func unfilledIn(data []byte) []unfilled {
+	if !slices.ContainsFunc([]string{"$", "{{", "op://", "ref+"}, func(mark string) bool { return bytes.Contains(data, []byte(mark)) }) {
+		return nil // most texts need not be parsed again
+	}
+	var found []unfilled
+	for e := range entriesOf(data) {
+		if u, is := unfilledAt(e); is {
+			found = append(found, u)
+		}
+	}
+	return found
+}
+
+func unfilledAt(e entry) (unfilled, bool) {
+	if e.isKey && e.node.Kind == yaml.MappingNode { // YAML reads {{ x }} without quotes as a mapping in a key
+		e.path = e.path[:len(e.path)-1]
+		return unfilled{e, anyTemplate, inventory.Error}, true
+	}
+	text := e.node.Value
+	if kernelArgsPlace.contains(e.place) {
+		text = ownVariables.ReplaceAllString(text, "")
+	}
+	carried := slices.ContainsFunc(carriedPlaces, func(p place) bool { return p.contains(e.place) })
+	for _, p := range placeholders {
+		switch {
+		case (!carried || e.isKey) && p.pattern.MatchString(text):
+			return unfilled{e, p, inventory.Error}, true
+		case carried && p.carried != nil && p.carried.MatchString(text):
+			return unfilled{e, p, inventory.Warning}, true
+		}
+	}
+	return unfilled{}, false
+}
+
+// finding names the key, and never the value, of which the rest may be secret (I9).
+func (u unfilled) finding(n inventory.Node, field, where string) inventory.Finding {
+	verb := "is"
+	if u.severity == inventory.Warning {
+		verb = "seems to contain"
+	}
+	return findingAt(n, field, u.severity, inventory.RuleConfigUnfilled, fmt.Sprintf("%s%s %s %s, which Talos would use as it is written", where, u.place, verb, u.what), u.hint)
+}
+
+// unfilled reports the placeholders that are left in a config. A patch may have replaced others.
+func (c Config) unfilled(n inventory.Node, parts []part) inventory.Findings {
+	var findings inventory.Findings
+	for _, u := range unfilledIn(c.Data()) {
+		sameText := func(e entry) bool { return e.node.Kind == u.node.Kind && e.node.Value == u.node.Value }
+		o, found := originOf(parts, func(e entry) bool { return sameText(e) && u.contains(e.place) })
+		if !found { // a JSON patch has it at another place
+			o, found = originOf(parts, sameText)
+		}
+		if found {
+			findings = append(findings, u.finding(n, o.field, o.prefix()))
+		} else {
+			findings = append(findings, u.finding(n, parts[0].field, parts[0].file+": "))
+		}
+	}
+	return findings
+}
+
+// refuseUnfilled returns an error for the first placeholder of a file, or else the error that is given.
+// The library fails on a placeholder for a number or a certificate with words that lead elsewhere.
+func refuseUnfilled(n inventory.Node, p part, otherwise error) error {
+	for _, u := range unfilledIn(p.data) {
+		if u.severity == inventory.Error {
+			f := u.finding(n, p.field, origin{p, u.entry}.prefix())
+			return &Problem{Node: n.ID(), Finding: f, cause: errors.New(f.Message)}
+		}
+	}
+	return otherwise
+}

@@ -1,0 +1,32 @@
+package talos
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+)
+
+// secretArgs are how the kernel arguments begin whose values may hold a machine config, a token that
+// fetches one, a token that joins a network, or the password of a proxy.
+var secretArgs = []string{constants.KernelParamConfig, constants.KernelParamSideroLink, constants.KernelParamEnvironment}
+
+// readCmdline returns the kernel command line without the values of secretArgs (I9). It returns "" if the
+// node does not report it, because no decision depends on it.
+func readCmdline(ctx context.Context, c *session) string {
+	r, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.COSI, runtime.KernelCmdlineID)
+	if err != nil {
+		return ""
+	}
+	args := strings.Fields(r.TypedSpec().Cmdline)
+	for i, arg := range args {
+		name, _, hasValue := strings.Cut(arg, "=")
+		if hasValue && slices.ContainsFunc(secretArgs, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			args[i] = name + "=" + hidden
+		}
+	}
+	return strings.Join(args, " ")
+}

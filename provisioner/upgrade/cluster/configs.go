@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// configurer reads and changes the configs of running nodes. talos.Admin implements it.
+type configurer interface {
+	drift.Reader
+	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
+}
+
+// nodeConfigs gives a rollout the machine configs of the inventory. It makes each one once, so that a file that is
+// edited after the plan is never sent (I16).
+type nodeConfigs struct {
+	u *Upgrade
+	// wanted and refusals have a function for each node, which returns the same at each call.
+	wanted   map[string]func() (machineconfig.Config, error)
+	refusals sync.Map
+	// undone has the marks of the state when the rollout was planned.
+	undone map[string]string
+}
+
+func (u *Upgrade) source(folder string) machineconfig.Source {
+	return machineconfig.Source{Inventory: folder, Registry: u.Config.Registry}
+}
+
+func (u *Upgrade) newConfigs() (*nodeConfigs, error) {
+	marks, err := u.State.Marks()
+	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks}
+	for _, n := range u.listed() {
+		if hasConfig(n) {
+			c.wanted[n.Name] = sync.OnceValues(func() (machineconfig.Config, error) {
+				config, _, err := u.source(u.Inventory).Read(n)
+				return config, err
+			})
+		}
+	}
+	return c, err
+}
+
+func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.GeneratesConfig() }
+
+// compare returns the client for a node, and how the node differs from the config with the digest.
+func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin configurer, found drift.Node, digest string, err error) {
+	n, err := c.u.member(name)
+	if err != nil || c.wanted[name] == nil {
+		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
+	}
+	wanted, err := c.wanted[name]()
+	if err != nil {
+		return nil, found, "", err
+	}
+	at := n
+	at.IP = host
+	admin, able := c.u.adminOf(at).(configurer)
+	if !able {
+		return nil, found, "", talos.ErrNotSupported
+	}
+	found, err = drift.Of(ctx, admin, host, n, wanted)
+	return admin, found, wanted.Digest(), err
+}
+
+// Drift implements upgrade.Configs.
+func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string) upgrade.Drift {
+	if c.wanted[name] == nil {
+		return upgrade.Drift{}
+	}
+	_, found, digest, err := c.compare(ctx, name, host)
+	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
+	find := func(code upgrade.Code, format string, args ...any) upgrade.Drift {
+		d.Findings = []upgrade.Finding{upgrade.Find(code, name, format, args...)}
+		return d
+	}
+	switch {
+	case err != nil:
+		return find(upgrade.CodeConfigUnknown, "its machine config cannot be compared: %v", err)
+	case len(d.Keys) == 0:
+		return d
+	case found.Refusal != "":
+		return find(upgrade.CodeConfigForbidden, "%s", found.Refusal)
+	case d.NewHost != "" && !d.Live:
+		return find(upgrade.CodeConfigInvalid, "its new address cannot be tried without the changes that need a reboot: make them one after the other")
+	case c.undone[undoneMark(c.u.Request.Cluster, name)] == digest && !c.u.Request.Retry:
+		return find(upgrade.CodeConfigUndone, "it has undone this very config in an earlier rollout")
+	}
+	if err := c.refusal(name, talosVersion); err != nil {
+		return find(upgrade.CodeConfigInvalid, "%v", err)
+	}
+	return d
+}
+
+// refusal returns an error if the Talos that runs would refuse the config of a node. That may be older than the inventory's.
+func (c *nodeConfigs) refusal(name, talosVersion string) error {
+	check, _ := c.refusals.LoadOrStore(name, sync.OnceValue(func() error {
+		n, err := c.u.member(name)
+		if n.TalosVersion = talosVersion; err == nil {
+			_, _, err = c.u.source(c.u.Inventory).Render(n)
+		}
+		return err
+	}))
+	return check.(func() error)() //nolint:forcetypeassert // the map contains nothing else
+}
+
+// Send implements upgrade.Configs.
+func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.ApplyMode, undoAfter time.Duration) error {
+	host := r.Host
+	if mode == talos.ApplyNow {
+		host = cmp.Or(r.NewHost, host)
+	}
+	admin, found, digest, err := c.compare(ctx, r.Node, host)
+	config := map[talos.ApplyMode]machineconfig.Config{talos.ApplyTry: found.Live, talos.ApplyNow: found.Active, talos.ApplyStaged: found.Whole}[mode]
+	switch pending := found.Live.Data() != nil; {
+	case err != nil:
+		return err
+	case digest != r.Config:
+		return errors.New("its config in the inventory has changed since its turn began")
+	case found.Refusal != "":
+		return errors.New(found.Refusal)
+	case mode == talos.ApplyTry && !pending:
+		return nil
+	case mode != talos.ApplyTry && pending:
+		return errors.New("it does not run the settings that it has tried")
+	}
+	return admin.Reconfigure(ctx, host, config.Data(), mode, undoAfter)
+}
+
+// Move implements upgrade.Configs.
+func (c *nodeConfigs) Move(name, host string) {
+	c.u.mu.Lock()
+	defer c.u.mu.Unlock()
+	c.u.moved[name] = host
+}
+
+// undoneMark names the mark with the digest of the config that a node has undone.
+func undoneMark(cluster, node string) string { return "config undone: " + cluster + "/" + node }
+
+// noteUndone keeps the next rollout from cutting a node off again with the same config.
+func (u *Upgrade) noteUndone(result upgrade.Result) error {
+	marks := map[string]string{}
+	for _, r := range result.Nodes {
+		if r.Verdict == upgrade.VerdictUndone {
+			marks[undoneMark(r.Cluster, r.Node)] = r.Config
+		} else if r.Config != "" && r.State == upgrade.Upgraded {
+			marks[undoneMark(r.Cluster, r.Node)] = ""
+		}
+	}
+	return u.State.SetMarks(marks)
+}
+
+// wantedConfig returns an error unless a node's config in a folder is the one of its record.
+func (u *Upgrade) wantedConfig(folder string, n inventory.Node, r upgrade.Record) error {
+	config, _, err := u.source(folder).Read(n)
+	if err == nil && config.Digest() != r.Config {
+		return fmt.Errorf("the inventory has another machine config for %s by now", r.Node)
+	}
+	return err
+}
+
+func anyHasConfig(nodes []inventory.Node, cluster string) bool {
+	return slices.ContainsFunc(nodes, func(n inventory.Node) bool { return n.Cluster == cluster && hasConfig(n) })
+}

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Summary returns what a plan changes, and what keeps it from doing so.
+func Summary(plan upgrade.Plan) web.Rollout {
+	r := web.Rollout{
+		Kind: cmp.Or(string(plan.Software), "talos"), Target: plan.Target.String(), Obstacles: obstacles(plan),
+		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes, Snapshot: plan.Snapshot, Opens: plan.Opens,
+	}
+	differing := plan.Differing()
+	for _, n := range plan.Nodes {
+		if slices.Contains(differing, n.Node) {
+			r.Nodes = append(r.Nodes, summarizeNode(plan, n))
+		}
+	}
+	for _, f := range plan.Findings {
+		if f.Code == upgrade.CodeManifest {
+			r.Notes = append(r.Notes, f.Text)
+		}
+	}
+	return r
+}
+
+func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
+	if plan.Software == upgrade.SoftwareConfig {
+		return web.RolloutNode{Node: n.Node, Change: strings.Join(n.Keys, ", "), Reboots: len(n.Stops)}
+	}
+	node, stops := web.RolloutNode{Node: n.Node, Change: plan.Software.At(n.Version)}, n.Stops
+	if plan.Software == upgrade.SoftwareTalos {
+		node.Reboots = len(stops)
+	}
+	if len(stops) == 0 { // it is held, or ahead of the target
+		stops = []upgrade.Version{plan.Target}
+	}
+	for _, stop := range stops {
+		if stop != n.Version {
+			node.Change += " -> " + stop.String()
+		}
+	}
+	if n.TargetSchematic != "" && n.TargetSchematic != n.Schematic {
+		node.Change += ", another schematic"
+	}
+	return node
+}
+
+// Uncompared says which nodes of a plan have not told what they run (I14).
+func Uncompared(plan upgrade.Plan) []string {
+	var silent, others []string
+	for _, n := range plan.Nodes {
+		for _, f := range n.Findings {
+			if f.Code == upgrade.CodeConfigUnknown {
+				others = append(others, n.Node+": "+f.Text)
+			}
+		}
+		if n.Action != upgrade.ActionExclude && n.Version == (upgrade.Version{}) {
+			silent = append(silent, n.Node)
+		}
+	}
+	if len(silent) == 0 {
+		return others
+	}
+	return append(others, shorten(silent)+" did not say which version runs there")
+}

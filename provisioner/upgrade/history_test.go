@@ -1,0 +1,308 @@
+package upgrade_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// declaration is something that git names for every node, and that a kind of rollout brings about.
+type declaration struct {
+	software upgrade.Software
+	values   []string // that are committed, the newest last
+	field    func(*inventory.Node) *string
+	asks     func(web.UpgradeRequest) bool // the request is for this kind
+	runs     func(*box) []string           // a value for each part of the node
+}
+
+// declared has a row for each kind of rolloutKinds that the daemon begins by itself. The others are among the acts.
+var declared = []declaration{
+	{
+		upgrade.SoftwareTalos,
+		[]string{"v1.13.4", "v1.13.9", "v1.14.1"},
+		func(n *inventory.Node) *string { return &n.TalosVersion },
+		func(r web.UpgradeRequest) bool { return r.ToKubernetes == "" && !r.Config },
+		func(b *box) []string { return []string{b.version} },
+	},
+	{
+		upgrade.SoftwareKubernetes,
+		[]string{"v1.34.5", newKubernetes, "v1.36.3"},
+		func(n *inventory.Node) *string { return &n.KubernetesVersion },
+		func(r web.UpgradeRequest) bool { return r.ToKubernetes != "" },
+		func(b *box) (versions []string) {
+			for _, spec := range b.components() {
+				versions = append(versions, talos.ImageVersion(spec.Image))
+			}
+			return versions
+		},
+	},
+	{
+		upgrade.SoftwareConfig,
+		[]string{"a/", "b/", "b/b"},
+		func(n *inventory.Node) *string { return &n.MachineConfig },
+		func(r web.UpgradeRequest) bool { return r.Config },
+		func(b *box) []string { return []string{b.active().String(), b.stored.String()} },
+	},
+}
+
+func (d declaration) in(tree *inventory.Tree) string { return *d.field(&tree.Nodes[0]) }
+
+func declarationOf(software upgrade.Software) (declaration, bool) {
+	i := slices.IndexFunc(declared, func(d declaration) bool { return d.software == software })
+	return declared[max(i, 0)], i >= 0
+}
+
+// history is what happens to one cluster.
+type history struct {
+	*site
+	random *rand.Rand
+	// commits have what git has named for every node, the newest last.
+	commits []inventory.Node
+	// ordered has the nodes whose change was stored as ordered while git named it. Such a change may be finished.
+	ordered map[string]bool
+	changed time.Time // when a node was last changed
+	removes bool      // somebody has asked for the removal
+	diary   []store.Event
+}
+
+// acts are what may happen next, each with its weight.
+var acts = []struct {
+	name   string
+	weight int
+	do     func(*history)
+}{
+	{"a commit", 4, (*history).commitAny},
+	{"a revert", 2, func(h *history) { h.commit(h.commits[max(len(h.commits)-2, 0)]) }},
+	{"a reboot", 2, func(h *history) { h.ask(web.UpgradeRequest{Reboot: true}) }},
+	{"a removal", 1, (*history).remove},
+	{"a hold", 2, func(h *history) { h.with(func() { h.anyBox().Held = "mei holds it" }) }},
+	{"a release", 3, (*history).release},
+	{"a fault", 1, func(h *history) { h.with(func() { h.anyBox().fault = faults[h.random.IntN(len(faults))] }) }},
+	{"a broken hook", 1, (*history).breakHook},
+	{"a kill", 3, func(h *history) {
+		h.with(func() { h.killAt, h.killBefore = h.calls+1+h.random.IntN(300), h.random.IntN(2) == 0 })
+	}},
+	{"a repair", 5, (*history).attend},
+}
+
+// TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot (I8, I13, I17) mixes every kind of rollout with commits, reverts, holds,
+// faults and kills. The daemon and the loop are the real ones. The model stands for package cluster: it reads the target
+// from the request, compares it with the daemon's newest inventory, and removes a worker in one step.
+func TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(200) {
+		// In history 36, a commit changes the config of a node that the running rollout has finished.
+		if seed >= 4 && seed != 36 && os.Getenv("CHAOS_SEEDS") != "all" {
+			continue
+		}
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { newHistory(t, rand.New(rand.NewPCG(seed, 10))).live() }) //nolint:gosec // a test is to be repeatable
+		})
+	}
+}
+
+func newHistory(t *testing.T, random *rand.Rand) *history {
+	w, o := randomWorld(t, random)
+	if o.Windows != nil { // shorter waits, because the daemon looks for work every two seconds
+		o.Windows = windows(t, `[{cron: "0 * * * *", duration: 40m}]`)
+		w.windows = o.Windows
+	}
+	o.Timeouts.Poll = 15 * time.Second
+	w.withHabits(&o)
+	state, err := store.Open(filepath.Join(t.TempDir(), "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := state.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	h := &history{site: &site{world: w, o: o, state: state}, random: random, ordered: map[string]bool{}}
+	w.onCall, w.onRecord = h.judgeCall, h.noteRecord
+	var first inventory.Node
+	for _, d := range declared {
+		*d.field(&first) = d.runs(w.boxes["cp-1"])[0]
+	}
+	h.commit(first)
+	return h
+}
+
+func (h *history) live() {
+	ctx, stop := context.WithCancel(h.t.Context())
+	troubled, calm := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer h.report()
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { h.serve(ctx) })
+	if random := rand.New(rand.NewPCG(h.random.Uint64(), 9)); h.random.IntN(3) == 0 { //nolint:gosec // a test is to be repeatable
+		running.Go(func() { h.disturb(troubled, random) })
+	}
+	for range 40 {
+		h.pause(time.Duration(1+h.random.IntN(600)) * time.Second)
+		h.act()
+	}
+
+	h.note("the faults end")
+	calm()
+	h.with(func() {
+		h.killAt = 0
+		clear(h.habits.broken)
+	})
+	h.repairAll()
+	h.settle()
+	h.judgeReasons()
+
+	h.note("people do what they are told")
+	h.release()
+	newest := h.commits[0]
+	for _, d := range declared {
+		*d.field(&newest) = d.values[len(d.values)-1]
+	}
+	h.commit(newest)
+	h.pause(time.Second)
+	for range 5 {
+		h.repairAll()
+		h.attend()
+		if h.settle(); len(h.differences()) == 0 && !h.unfinished() && !h.isLeaving() {
+			break
+		}
+	}
+	h.judgeEnd()
+}
+
+// pause returns when the daemon waits too. So nothing happens between the last look of a guard and its call, which no
+// guard could notice, and the history may read the world without its mutex.
+func (h *history) pause(d time.Duration) {
+	h.with(func() {}) // orders those reads before the next writes of the daemon
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// settle waits until no node has changed for longer than any pause, timeout and closed window together.
+func (h *history) settle() {
+	const quiet, limit = 70 * time.Minute, 48 * time.Hour
+	began := time.Now()
+	for h.pause(quiet); time.Since(h.changed) < quiet; h.pause(quiet - time.Since(h.changed)) {
+		if time.Since(began) > limit {
+			h.t.Fatal("the daemon never stops changing nodes")
+		}
+	}
+}
+
+func (h *history) act() {
+	lots := make([]int, 0, len(acts))
+	for i, a := range acts {
+		lots = append(lots, slices.Repeat([]int{i}, a.weight)...)
+	}
+	a := acts[lots[h.random.IntN(len(lots))]]
+	h.note(a.name)
+	a.do(h)
+}
+
+func (h *history) note(what string) {
+	h.diary = append(h.diary, store.Event{Time: time.Now(), State: "***", Message: what})
+}
+
+func (h *history) anyBox() *box {
+	names := slices.Sorted(maps.Keys(h.boxes))
+	return h.boxes[names[h.random.IntN(len(names))]]
+}
+
+func (h *history) commitAny() {
+	next, d := h.commits[len(h.commits)-1], declared[h.random.IntN(len(declared))]
+	*d.field(&next) = d.values[h.random.IntN(len(d.values))]
+	h.commit(next)
+}
+
+func (h *history) commit(n inventory.Node) {
+	h.commits = append(h.commits, n)
+	g := source.Generation{ID: fmt.Sprint(len(h.commits)), Tree: &inventory.Tree{}}
+	h.with(func() {
+		for _, name := range slices.Sorted(maps.Keys(h.boxes)) {
+			n.Cluster, n.Name, n.Serial = h.o.Cluster, name, "serial-"+name
+			g.Tree.Nodes = append(g.Tree.Nodes, n)
+		}
+		h.git = g
+	})
+	for _, d := range declared {
+		h.note("git names " + d.software.String() + " " + d.in(g.Tree))
+	}
+	if h.daemon != nil {
+		h.daemon.Apply(g)
+	}
+}
+
+func (h *history) release() {
+	h.with(func() {
+		for _, b := range h.boxes {
+			b.Held = ""
+		}
+	})
+}
+
+func (h *history) breakHook() {
+	half := []string{"before", "after"}[h.random.IntN(2)]
+	h.with(func() { h.habits.broken[half+" noout "+h.anyBox().Name] = 1 + h.random.IntN(3) })
+}
+
+// ask is a person who confirms any plan that a command would offer. The daemon may refuse, or be dead.
+func (h *history) ask(r web.UpgradeRequest) {
+	r.Cluster, r.Stops = h.o.Cluster, true
+	answer, err := h.daemon.PlanUpgrade(h.t.Context(), r)
+	if r.Digest = answer.Digest; err == nil && r.Continue == h.unfinished() {
+		_, err = h.daemon.StartUpgrade(h.t.Context(), r)
+	}
+	if err != nil {
+		h.note("refused: " + err.Error())
+	}
+}
+
+func (h *history) remove() {
+	h.removes = true
+	if _, err := h.daemon.StartRemoval(h.t.Context(), web.RemovalRequest{Cluster: h.o.Cluster, Node: "w-1"}); err != nil {
+		h.note("refused: " + err.Error())
+	}
+}
+
+func (h *history) isLeaving() bool {
+	return h.removes && h.boxes["w-1"] != nil || h.removal.ID != ""
+}
+
+// attend repairs the nodes that have failed, and continues what has stopped.
+func (h *history) attend() {
+	for name, r := range h.records {
+		if b := h.boxes[name]; b != nil && r.State == upgrade.Failed {
+			h.repair(b)
+		}
+	}
+	switch {
+	case h.unfinished():
+		h.ask(web.UpgradeRequest{Continue: true})
+	case h.isLeaving():
+		h.remove()
+	}
+}
+
+func (h *history) repairAll() {
+	for _, b := range h.boxes {
+		h.repair(b)
+	}
+}

@@ -1,0 +1,129 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Drift is how the machine config of a node differs from the wanted one. It contains no value of either (I9).
+type Drift struct {
+	// Keys describe the differences for people.
+	Keys []string
+	// Live is true if some of them need no reboot, and Reboot if some do.
+	Live, Reboot bool
+	// Digest names the wanted config.
+	Digest string
+	// NewHost is where the node will answer, if that changes.
+	NewHost string
+	// Findings say why the node must not get the config, or why it could not be compared.
+	Findings []Finding
+}
+
+// Configs compares and changes the machine configs of running nodes.
+type Configs interface {
+	// Drift is empty for a node that has no config in the inventory.
+	Drift(ctx context.Context, node, host, talosVersion string) Drift
+	// Send sends the config that a record names. With ApplyTry it sends the changes that need no reboot, unless they are
+	// active. With ApplyNow it stores the active config, unless the node has gone back. With ApplyStaged it sends all.
+	Send(ctx context.Context, r Record, mode talos.ApplyMode, undoAfter time.Duration) error
+	// Move makes the clients ask a node at another address.
+	Move(node, host string)
+}
+
+// The components of a change of the config, in their order. What can undo itself is tried first, so that a mistake in
+// the network never waits in a staged config.
+const (
+	componentLive   = "settings"
+	componentStaged = "staged settings"
+)
+
+// configChange gives each node the machine config that the inventory has for it.
+type configChange struct {
+	r *Runner
+	// proven has the changes that one node has survived. Others may then get them side by side.
+	proven *sync.Map
+}
+
+var configChecks = []nodeCheck{checkPresence, checkDrift, checkKubernetesNode}
+
+// checkDrift gives a node that needs a reboot one stop, at the version that it runs.
+func checkDrift(p planner, m Machine, n *PlanNode) []Finding {
+	if n.TargetSchematic = m.Running.Schematic; m.Drift.Reboot {
+		n.Stops = append(n.Stops, n.Version)
+	}
+	if i := slices.IndexFunc(p.Machines, func(o Machine) bool { return m.Drift.NewHost != "" && o.Host == m.Drift.NewHost }); i >= 0 {
+		return append(slices.Clone(m.Drift.Findings), Find(CodeAddressTaken, m.Name, "its new address %s is that of %s", m.Drift.NewHost, p.Machines[i].Name))
+	}
+	return m.Drift.Findings
+}
+
+func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) {
+	var group errgroup.Group
+	group.SetLimit(k.r.o.Parallel)
+	for i := range s.Machines {
+		if m := &s.Machines[i]; m.Running.Reached && !slices.Contains(k.r.o.Exclude, m.Name) {
+			group.Go(func() error {
+				m.Drift = k.r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version)
+				return nil
+			})
+		}
+	}
+	_ = group.Wait() // the functions return no error
+	plan := MakePlan(k.r.o, s)
+	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
+		plan.Findings = withoutTwoMembers(plan.Findings)
+	}
+	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
+		d := p.machine.Drift
+		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
+		if r.Message = strings.Join(d.Keys, ", "); d.Live || !d.Reboot {
+			r.Disruption, r.Component, r.More = DisruptionTrial, componentLive, d.Reboot
+		}
+	})
+	for i, t := range tasks {
+		if _, proven := k.proven.Load(changeOf(t.Record)); !proven || t.Record.NewHost != "" {
+			tasks[i].Group = ""
+		}
+	}
+	return plan, tasks, ctx.Err()
+}
+
+func changeOf(r Record) string { return r.Component + " " + strings.Join(r.Keys, ", ") }
+
+// Apply tries the config, or stages it for the reboot that follows.
+func (k configChange) Apply(ctx context.Context, w *Work) error {
+	mode, verdict := talos.ApplyStaged, VerdictConfig
+	if w.Record().Disruption == DisruptionTrial {
+		mode, verdict = talos.ApplyTry, VerdictUndone
+	}
+	switch err := k.r.o.Configs.Send(ctx, w.Record(), mode, k.r.o.Timeouts.Try); {
+	case err == nil, mode == talos.ApplyTry && errors.Is(err, talos.ErrOutcomeUnknown): // a new network may have cut the answer off
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	default:
+		return Failure(verdict, "send its machine config: %w", err)
+	}
+}
+
+// Verify makes a tried config permanent, or looks whether the node has booted the staged one.
+func (k configChange) Verify(ctx context.Context, w *Work) error {
+	r := w.Record()
+	if r.Disruption == DisruptionTrial {
+		if err := k.r.o.Configs.Send(ctx, r, talos.ApplyNow, 0); err != nil {
+			return err
+		}
+	} else if d := k.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String()); d.Digest == r.Config && (d.Reboot || len(d.Findings) > 0) {
+		return Failure(VerdictConfig, "it has rebooted, but is not known to run the new config: %s%s", strings.Join(d.Keys, ", "), textOf(d.Findings))
+	}
+	k.proven.Store(changeOf(r), true)
+	return nil
+}

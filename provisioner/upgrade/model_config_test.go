@@ -1,0 +1,152 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// modelConfig is a machine config of the model: what needs no reboot, and what does.
+type modelConfig struct{ live, late string }
+
+// cutOff as modelConfig.live takes a node off its network.
+const cutOff = "cut off"
+
+func (c modelConfig) String() string { return c.live + "/" + c.late }
+
+// active returns the config that a node runs. A tried one ends with its timer.
+func (b *box) active() modelConfig {
+	if time.Now().Before(b.triedUntil) {
+		return b.tried
+	}
+	return b.config
+}
+
+// configs is the model's upgrade.Configs.
+type configs struct {
+	*world
+	wanted modelConfig
+}
+
+func configsOf(w *world, text string) configs {
+	live, late, _ := strings.Cut(text, "/")
+	return configs{w, modelConfig{live, late}}
+}
+
+func (c configs) Drift(ctx context.Context, node, host, _ string) upgrade.Drift {
+	d := upgrade.Drift{Digest: c.wanted.String()}
+	err := c.node(ctx, "Drift", host, func(b *box) error {
+		if d.Live = b.active().live != c.wanted.live; d.Live {
+			d.Keys = append(d.Keys, "live")
+		}
+		if d.Reboot = b.active().late != c.wanted.late; d.Reboot {
+			d.Keys = append(d.Keys, "late")
+		}
+		if d.Keys == nil && b.stored != c.wanted {
+			d.Keys = []string{"stored"}
+		}
+		return nil
+	})
+	if err != nil {
+		d.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeConfigUnknown, node, "%v", err)}
+	}
+	return d
+}
+
+func (c configs) Send(ctx context.Context, r upgrade.Record, mode talos.ApplyMode, undoAfter time.Duration) error {
+	return c.node(ctx, "Send", r.Host, func(b *box) error {
+		if !c.habits.guards(b.Name) {
+			c.blame("%s is changed without the hooks around it", b.Name)
+		}
+		switch pending := b.active().live != c.wanted.live; {
+		case r.Config != c.wanted.String(), mode != talos.ApplyTry && pending:
+			return errors.New("it is not the config of the record")
+		case mode == talos.ApplyTry && pending:
+			if time.Now().Before(b.triedUntil) {
+				c.blame("%s tries a config on top of another one, and would go back to that", b.Name)
+			}
+			b.tried, b.triedUntil = modelConfig{c.wanted.live, b.config.late}, time.Now().Add(undoAfter)
+			b.tries++
+		case mode == talos.ApplyNow:
+			b.config = b.active()
+			b.stored, b.triedUntil = b.config, time.Time{}
+		case mode == talos.ApplyStaged:
+			b.stored = c.wanted
+		}
+		return nil
+	})
+}
+
+func (configs) Move(string, string) {}
+
+func configRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
+	if o.Software, o.Target = upgrade.SoftwareConfig, (upgrade.Version{}); o.Configs == nil {
+		o.Configs = configsOf(w, "new/new")
+	}
+	return upgrade.New(o)
+}
+
+func changeConfigs(w *world, o upgrade.Options, wanted string) (upgrade.Result, error) {
+	o.Configs = configsOf(w, wanted)
+	return w.carryOut(func() (*upgrade.Runner, error) { return configRunner(w, o) })
+}
+
+// The bad patch comes together with one that needs a reboot, which could not be undone.
+func TestAConfigThatCutsTheNetworkReachesOneNodeAndIsNeverStored(t *testing.T) {
+	t.Parallel()
+	for killAt, killed := 0, true; killed && !t.Failed(); killAt += 7 {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 6, "v1.13.4")
+			o := w.options("v1.13.4")
+			o.MaxUnavailable, _ = lifecycle.ParseShare("3")
+			w.killAt = killAt
+			result, err := changeConfigs(w, o, cutOff+"/new")
+			if killed = killAt == 0 || w.calls >= killAt; !errors.Is(err, upgrade.ErrFailed) || w.unfinished() {
+				o.Continue, o.RunID = w.unfinished(), "run-2"
+				result, err = changeConfigs(w, o, cutOff+"/new")
+			}
+			if !errors.Is(err, upgrade.ErrFailed) || len(result.Nodes) != 1 || result.Nodes[0].Verdict != upgrade.VerdictUndone || w.unfinished() {
+				t.Fatalf("killed at %d: the run ended with %v: %+v", killAt, err, result.Nodes)
+			}
+			for name, b := range w.boxes {
+				if !b.up() || b.stored != (modelConfig{}) || b.boot > 0 || (b.tries > 0) != (name == "w-1") {
+					t.Errorf("killed at %d: %s is up: %t, has stored %q, booted %d and tried %d times", killAt, name, b.up(), b.stored, b.boot, b.tries)
+				}
+			}
+			w.sound()
+		})
+	}
+}
+
+func TestWorkersGetAConfigSideBySideOnlyAfterOneHasKeptIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 4, "v1.13.4")
+		o := w.options("v1.13.4")
+		o.MaxUnavailable, _ = lifecycle.ParseShare("3")
+		began, kept := map[string]time.Time{}, map[string]time.Time{}
+		w.onRecord = func(r upgrade.Record) {
+			if !r.Tried.IsZero() {
+				began[r.Node] = r.Tried
+			} else if r.State == upgrade.Uncordoned {
+				kept[r.Node] = time.Now()
+			}
+		}
+		_, err := changeConfigs(w, o, "new/")
+		if err != nil || began["w-2"].Before(kept["w-1"]) || !began["w-4"].Before(kept["w-2"]) || kept["w-1"].Sub(began["w-1"]) < time.Minute {
+			t.Errorf("the run ended with %v; the trials began at %v, and ended at %v", err, began, kept)
+		}
+		for name, b := range w.boxes {
+			if b.boot > 0 || b.stored.live != "new" {
+				t.Errorf("%s has stored %q after %d boots", name, b.stored, b.boot)
+			}
+		}
+	})
+}

@@ -1,0 +1,99 @@
+package web
+
+import (
+	"context"
+	"net/url"
+	"time"
+)
+
+// Comparison says how the running nodes of a cluster differ from the inventory.
+type Comparison struct {
+	Cluster string    `json:"cluster"`
+	Time    time.Time `json:"time"`
+	// Nodes is how many running nodes were compared.
+	Nodes int `json:"nodes"`
+	// Rollouts close the differences, in this order.
+	Rollouts []Rollout `json:"rollouts"`
+	// Unknown says what could not be compared, and why.
+	Unknown []string `json:"unknown,omitempty"`
+	// Running are the nodes that said what they run.
+	Running []RunningNode `json:"running,omitempty"`
+}
+
+// RunningNode is what a node ran when it was compared.
+type RunningNode struct {
+	Node         string `json:"node"`
+	Role         string `json:"role,omitempty"`
+	TalosVersion string `json:"talosVersion,omitempty"`
+	// KubernetesVersion is only known if the inventory names one.
+	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+}
+
+// Rollout is a change that running nodes need.
+type Rollout struct {
+	// Kind is talos, kubernetes or config.
+	Kind string `json:"kind"`
+	// Target is the version that the nodes will run.
+	Target string `json:"target,omitempty"`
+	// Nodes are those that differ.
+	Nodes   []RolloutNode `json:"nodes"`
+	Reboots int           `json:"reboots,omitempty"`
+	// EstimatedMinutes assumes five minutes for a reboot.
+	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
+	// Snapshot is the folder that gets a snapshot of etcd.
+	Snapshot string `json:"snapshot,omitempty"`
+	// Opens is when the next maintenance window opens, if none is open.
+	Opens time.Time `json:"opens,omitzero"`
+	// Notes name what else changes or goes, such as manifests.
+	Notes []string `json:"notes,omitempty"`
+	// Obstacles keep the rollout or a node from beginning. Each has its remedy.
+	Obstacles []string `json:"obstacles,omitempty"`
+}
+
+// RolloutNode is a node that differs from the inventory.
+type RolloutNode struct {
+	Node string `json:"node"`
+	// Change says what differs, for people.
+	Change  string `json:"change"`
+	Reboots int    `json:"reboots,omitempty"`
+}
+
+// Comparer is a Controller or a client that can compare clusters with the inventory.
+type Comparer interface {
+	// Compare asks the nodes of a cluster now. It changes nothing.
+	Compare(ctx context.Context, cluster string) (Comparison, error)
+}
+
+// comparisonKeeper is a Controller that keeps its last comparison of each cluster.
+type comparisonKeeper interface {
+	Comparisons(ctx context.Context) ([]Comparison, error)
+}
+
+func (s *Server) comparisons(c *call) ([]Comparison, error) {
+	keeper, able := s.control.(comparisonKeeper)
+	if !able {
+		return []Comparison{}, nil
+	}
+	all, err := keeper.Comparisons(c.Context())
+	return orEmpty(all), err
+}
+
+func (s *Server) compare(c *call) (Comparison, error) {
+	comparer, able := s.control.(Comparer)
+	if !able {
+		return Comparison{}, NotFound("this daemon does not compare clusters with the inventory")
+	}
+	comparison, err := comparer.Compare(c.Context(), c.PathValue("cluster"))
+	comparison.Rollouts = orEmpty(comparison.Rollouts)
+	return comparison, err
+}
+
+// Compare implements Comparer.
+func (c *Client) Compare(ctx context.Context, cluster string) (Comparison, error) {
+	return post[Comparison](ctx, c, planTimeout, "/comparisons/"+url.PathEscape(cluster), nil)
+}
+
+// Comparisons returns the daemon's last comparison of each cluster.
+func (c *Client) Comparisons(ctx context.Context) ([]Comparison, error) {
+	return get[[]Comparison](ctx, c, "/comparisons", nil)
+}

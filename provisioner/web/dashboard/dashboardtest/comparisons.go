@@ -1,0 +1,33 @@
+package dashboardtest
+
+import (
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// addComparisons compares the first cluster, and those whose runs have ended. The third one cannot take its new Kubernetes.
+func (d *Data) addComparisons(now time.Time) {
+	for _, r := range d.Runs {
+		if r.Finished.IsZero() && r.Cluster != clusterName(0) {
+			continue
+		}
+		c, rollout := web.Comparison{Cluster: r.Cluster, Time: now.Add(-6 * time.Minute)}, web.Rollout{
+			Kind: "kubernetes", Target: "v1.35.2", Obstacles: []string{"node-002: its etcd member does not answer (etcd-unreachable) -> look at `talosctl etcd status` on each control plane"},
+		}
+		version := "v1.35.2"
+		if r.Cluster == clusterName(2) {
+			version = "v1.34.6"
+		}
+		for _, n := range d.Nodes {
+			if n.Cluster == r.Cluster && n.State == "Ready" {
+				c.Running = append(c.Running, web.RunningNode{Node: n.Name, Role: n.Role, TalosVersion: n.TalosVersion, KubernetesVersion: version})
+				rollout.Nodes = append(rollout.Nodes, web.RolloutNode{Node: n.Name, Change: "Kubernetes " + version + " -> v1.35.2"})
+			}
+		}
+		if c.Nodes = len(c.Running); version != rollout.Target {
+			c.Rollouts = []web.Rollout{rollout}
+		}
+		d.Comparisons = append(d.Comparisons, c)
+	}
+}

@@ -1,0 +1,123 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// comparisonKeeper is a Controller that keeps its last comparison of each cluster with the inventory.
+type comparisonKeeper interface {
+	Comparisons(ctx context.Context) ([]web.Comparison, error)
+}
+
+// maxListed limits each list of a comparison, because a thousand nodes may differ.
+const maxListed = 20
+
+// listed is the first items of a list, and how many are left out.
+type listed[T any] struct {
+	Items []T
+	Rest  int
+}
+
+func listOf[T any](all []T) listed[T] { return firstItems(all, maxListed) }
+
+func firstItems[T any](all []T, most int) listed[T] {
+	shown := min(len(all), most)
+	return listed[T]{all[:shown], len(all) - shown}
+}
+
+// drift says how a cluster, or one node of it, differs from the inventory.
+type drift struct {
+	Cluster string
+	Node    string    // empty for the whole cluster
+	Time    time.Time // zero if the daemon has no comparison
+	// Outdated means that git has an inventory that was not compared: a newer or a refused one.
+	Outdated bool
+	// Compared is a number of the cluster's nodes, also for one node.
+	Compared, Differing int
+	Rollouts            []driftRollout
+	Unknown             listed[string]
+}
+
+// driftRollout is a change that nodes need.
+type driftRollout struct {
+	Name, Target     string
+	Opens            time.Time
+	Changes          listed[driftChange]
+	Obstacles, Notes listed[string]
+}
+
+// driftChange is a difference with the nodes that have it.
+type driftChange struct {
+	Text    string
+	Reboots int // of each node
+	Nodes   listed[string]
+}
+
+var rolloutNames = map[string]string{"talos": "Talos", "kubernetes": "Kubernetes", "config": "Machine config"}
+
+// driftOf returns the drift of a node, or of its whole cluster for "".
+func driftOf(now *snapshot, cluster, node string) drift {
+	d := drift{Cluster: cluster, Node: node}
+	c, differing := now.comparison(cluster), map[string]bool{}
+	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.Loaded))
+	for _, r := range c.Rollouts {
+		nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n web.RolloutNode) bool { return node != "" && n.Node != node })
+		if len(nodes) == 0 {
+			continue
+		}
+		for j, n := range nodes {
+			differing[n.Node] = true
+			if r.Kind == "talos" { // no reboot is planned for a held node, and it needs one all the same
+				nodes[j].Reboots = max(n.Reboots, 1)
+			}
+		}
+		d.Rollouts = append(d.Rollouts, driftRollout{
+			Name: cmp.Or(rolloutNames[r.Kind], r.Kind), Target: r.Target, Opens: r.Opens,
+			Changes: changesOf(nodes), Obstacles: listOf(r.Obstacles), Notes: listOf(r.Notes),
+		})
+	}
+	d.Time, d.Compared, d.Differing, d.Unknown = c.Time, c.Nodes, len(differing), listOf(c.Unknown)
+	return d
+}
+
+// changesOf puts the nodes with the same difference together.
+func changesOf(nodes []web.RolloutNode) listed[driftChange] {
+	var changes []driftChange
+	names := map[web.RolloutNode][]string{}
+	for _, n := range nodes {
+		alike := web.RolloutNode{Change: n.Change, Reboots: n.Reboots}
+		if names[alike] = append(names[alike], n.Node); len(names[alike]) == 1 {
+			changes = append(changes, driftChange{Text: n.Change, Reboots: n.Reboots})
+		}
+	}
+	for i, c := range changes {
+		changes[i].Nodes = listOf(names[web.RolloutNode{Change: c.Text, Reboots: c.Reboots}])
+	}
+	return listOf(changes)
+}
+
+// Outcome returns the verdict in words, with its colour and symbol. What was not compared is not equal (I14).
+func (d drift) Outcome() outcome {
+	switch {
+	case d.Differing > 0 && d.Node != "":
+		return outcome{groupHeld, "differs from git"}
+	case d.Differing == 1:
+		return outcome{groupHeld, "1 node differs from git"}
+	case d.Differing > 1:
+		return outcome{groupHeld, number(d.Differing) + " nodes differ from git"}
+	case d.Compared == 0:
+		return outcome{groupNew, "unknown: not compared with git"}
+	case len(d.Unknown.Items) > 0:
+		return outcome{groupHeld, "unknown: not fully compared with git"}
+	case d.Outdated:
+		return outcome{groupNew, "unknown: git has changed"}
+	case d.Node != "": // a comparison does not say whether this node was among those that run
+		return outcome{groupNew, "no difference from git is known"}
+	}
+	return outcome{groupOver, "equals git"}
+}

@@ -1,0 +1,96 @@
+package dashboard_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
+)
+
+func drifted() web.Comparison {
+	return web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 did not answer"}, Rollouts: []web.Rollout{
+		{Kind: "talos", Target: "v1.14.1", Obstacles: []string{"etcd would lose its quorum"}, Nodes: []web.RolloutNode{{Node: "node-01", Change: "v1.13.9 -> v1.14.1", Reboots: 1}}},
+		{Kind: "config", Nodes: []web.RolloutNode{{Node: "node-01", Change: "machine.sysctls"}, {Node: "node-02", Change: "machine.sysctls"}}},
+	}}
+}
+
+func (p *pages) says(path string, wanted ...string) string {
+	p.t.Helper()
+	said := unescaped(words(p.get(path)))
+	for _, text := range wanted {
+		if !strings.Contains(said, text) {
+			p.t.Errorf("%s does not say %q: %s", path, text, said)
+		}
+	}
+	return said
+}
+
+func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
+	t.Parallel()
+	data := ofTwelve()
+	data.Comparisons = []web.Comparison{drifted()}
+	p := serve(t, data, nil)
+	p.says("/", "2 nodes differ from git", "not compared with git")
+	p.says("/clusters/k8s-prod", "node-01 v1.13.9 -> v1.14.1 needs a reboot", "node-01 node-02 machine.sysctls no reboot", "lose its quorum", "node-06 did not answer", "compared at 2026-11-30 21:30:00")
+	if said := p.says("/nodes/k8s-prod/node-02", "differs from git", "machine.sysctls no reboot"); strings.Contains(said, "v1.13.9 ->") {
+		t.Errorf("the page of node-02 has the difference of node-01: %s", said)
+	}
+	p.says("/nodes/k8s-prod/node-06", "not fully compared", "node-06 did not answer")
+}
+
+func TestI14OnlyAClusterThatWasComparedEqualsGit(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		comparison web.Comparison
+		equal      bool
+	}{
+		"all nodes":     {web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6}, true},
+		"no node":       {web.Comparison{Cluster: "k8s-prod", Time: moment}, false},
+		"a silent node": {web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 is silent"}}, false},
+		"no comparison": {},
+	} {
+		data := ofTwelve()
+		data.Comparisons = []web.Comparison{tt.comparison}
+		p := serve(t, data, nil)
+		for _, path := range []string{"/", "/clusters/k8s-prod"} {
+			if got := strings.Contains(p.get(path), "equals git"); got != tt.equal {
+				t.Errorf("%s: %s calls it equal: %t", name, path, got)
+			}
+		}
+	}
+}
+
+func TestOpenPagesFollowANewComparison(t *testing.T) {
+	t.Parallel()
+	p := serve(t, ofTwelve(), nil)
+	streams := []*follower{p.follow("/"), p.follow("/clusters/k8s-prod"), p.follow("/nodes/k8s-prod/node-01")}
+	for _, f := range streams {
+		f.next()
+	}
+	p.control.Change(func(d *dashboardtest.Data) { d.Comparisons = []web.Comparison{drifted()} }, store.Event{})
+	for _, f := range streams {
+		for m := ""; !strings.Contains(m, "differ"); {
+			m = f.news() // it enforces the timeout
+		}
+	}
+}
+
+func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for kind, name := range map[string]string{"reboot": "reboot", "config": "change of configs"} {
+		data := ofTwelve()
+		data.Upgrades = []web.UpgradeInfo{{
+			ID: "r-1", Cluster: "k8s-prod", Software: kind, Active: true, Started: moment, Stops: []string{""},
+			Nodes: []web.UpgradeNode{{Node: "node-01", State: "Draining", From: "v1.14.1", Since: moment}},
+		}}
+		data.History = []store.Past{{ID: "r-1", Cluster: "k8s-prod", Upgrade: true, Kind: kind, Started: moment, Outcome: store.PastRunning}}
+		p := serve(t, data, nil)
+		p.says("/runs", "k8s-prod "+name+" ")
+		p.says("/clusters/k8s-prod", name+" under way", "21:30 "+name+" ")
+		if said := p.says("/runs/r-1", "Stop the "+name, "node-01"); strings.Contains(strings.ToLower(said), "upgrade") {
+			t.Errorf("the page of a %s speaks of an upgrade: %s", name, said)
+		}
+	}
+}

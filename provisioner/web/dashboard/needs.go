@@ -1,0 +1,178 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// The limits keep the first page short, whatever happens to a thousand nodes.
+const (
+	maxCauses = 12 // of one kind
+	maxPlaces = 24 // of one cause
+	maxOpen   = 2  // places that are not folded away
+	maxNamed  = 4  // nodes of one place
+)
+
+// needKind is a kind of thing that needs a person.
+type needKind struct {
+	group
+	Word string
+	URL  string // of the page that has all of this kind
+}
+
+var (
+	needUnhealthy = needKind{groupFailed, "Not healthy", ""}
+	needRefused   = needKind{groupFailed, "Refused", ""}
+	needStopped   = needKind{groupFailed, "Stopped", "/runs"}
+	needBlocked   = needKind{groupFailed, "Blocked", "/runs"}
+	needFailed    = needKind{groupFailed, "Failed", "/nodes?show=failed"}
+	needPerson    = needKind{groupHeld, "Waits for you", "/nodes"}
+	needConflict  = needKind{groupHeld, "In conflict", "/collisions"}
+	needHeld      = needKind{groupHeld, "Held", "/nodes?show=held"}
+	needLate      = needKind{groupHeld, "Takes long", "/nodes?show=late"}
+	needWarning   = needKind{groupHeld, "Warning", ""}
+	needOnHold    = needKind{group{groupNew.Key, groupNew.Name, groupHeld.Mark}, "On hold", "/nodes?show=onhold"}
+	needUnknown   = needKind{groupNew, "Unknown", ""}
+)
+
+// needKinds has the order of the page, with the most urgent kind first.
+var needKinds = []needKind{
+	needUnhealthy, needRefused, needStopped, needBlocked, needFailed, needPerson, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
+}
+
+// need is one cause for which a person is needed, with all the nodes that have it.
+type need struct {
+	Kind           needKind
+	Cause          string
+	Detail, Remedy string // of its first node
+	Link, More     string // URL and text of a link
+	Places         []place
+	// alike tells needs with the same cause apart, if they have different remedies.
+	alike string
+}
+
+// place is the nodes of a need that one command reaches.
+type place struct {
+	Cluster string
+	Nodes   []string // none if the need is one of the whole cluster
+	Command string
+	// Busy means that the command must wait for the end of the cluster's run.
+	Busy bool
+	// action is the command for the nodes. Without one, Command is used as it is.
+	action action
+}
+
+// Key returns the id of the row's element.
+func (n need) Key() string { return elementID("a", n.Kind.Word, n.Cause, n.alike) }
+
+// Outcome returns the kind in words, with its colour and symbol.
+func (n need) Outcome() outcome { return outcome{n.Kind.group, n.Kind.Word} }
+
+// Count returns the number of its nodes.
+func (n need) Count() (count int) {
+	for _, p := range n.Places {
+		count += len(p.Nodes)
+	}
+	return count
+}
+
+// Open returns the places that are shown at once.
+func (n need) Open() []place { return n.Places[:min(len(n.Places), maxOpen)] }
+
+// Folded returns the other places.
+func (n need) Folded() listed[place] { return firstItems(n.Places[len(n.Open()):], maxPlaces) }
+
+// Named returns the nodes that get a link.
+func (p place) Named() listed[string] { return firstItems(p.Nodes, maxNamed) }
+
+// needList collects needs, and puts those with the same cause together.
+type needList struct {
+	needs []need
+	at    map[[3]string]int
+}
+
+// add adds a need that has at most one place.
+func (l *needList) add(n need) {
+	key := [3]string{n.Kind.Word, n.Cause, n.alike}
+	at, known := l.at[key]
+	if !known {
+		l.at[key], l.needs = len(l.needs), append(l.needs, n)
+		return
+	}
+	same := &l.needs[at]
+	for _, p := range n.Places {
+		i := slices.IndexFunc(same.Places, func(o place) bool { return o.Cluster == p.Cluster && o.action == p.action && o.Command == p.Command })
+		if i < 0 {
+			same.Places = append(same.Places, p)
+		} else {
+			same.Places[i].Nodes = append(same.Places[i].Nodes, p.Nodes...)
+		}
+	}
+}
+
+// needsOf returns what needs a person, the most urgent first.
+func needsOf(now *snapshot, c commands) []need {
+	l := &needList{at: map[[3]string]int{}}
+	l.addDaemon(now)
+	l.addRollouts(now, c)
+	l.addRuns(now, c)
+	l.addNodes(now)
+	var all []need
+	for _, kind := range needKinds {
+		ofKind := slices.DeleteFunc(slices.Clone(l.needs), func(n need) bool { return n.Kind != kind })
+		slices.SortStableFunc(ofKind, func(a, b need) int { return cmp.Compare(b.Count(), a.Count()) })
+		shown := firstItems(ofKind, maxCauses)
+		for _, n := range shown.Items {
+			all = append(all, n.withCommands(now, c))
+		}
+		if shown.Rest > 0 {
+			all = append(all, need{Kind: kind, Cause: plural(shown.Rest, "other cause"), Link: kind.URL, More: "All of them"})
+		}
+	}
+	return all
+}
+
+// withCommands writes the commands, once all nodes of the places are known.
+func (n need) withCommands(now *snapshot, c commands) need {
+	for i, p := range n.Places {
+		if p.action != (action{}) {
+			n.Places[i].Command = c.forNodes(p.action, p.Cluster, p.Nodes)
+			n.Places[i].Busy = p.action.verb == verbInstall && now.installs(p.Cluster)
+		}
+	}
+	return n
+}
+
+// addDaemon adds what concerns no single cluster.
+func (l *needList) addDaemon(now *snapshot) {
+	for _, c := range now.health {
+		switch {
+		case !c.OK:
+			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "look at the daemon's log"})
+		case c.Warns && !strings.HasPrefix(c.Name, "upgrade of "): // addRollouts says more about those
+			l.add(need{Kind: needWarning, Cause: c.Name, Detail: c.What})
+		}
+	}
+	if now.inventory != nil && now.inventory.Refused != nil {
+		r := now.inventory.Refused
+		n := need{Kind: needRefused, Cause: "the newest inventory is not used, and the last good one stays in use", Detail: r.Error, Link: "/inventory", More: "What is wrong in it"}
+		if i := slices.IndexFunc(r.Findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error }); i >= 0 {
+			n.Detail, n.Remedy = r.Findings[i].File+": "+r.Findings[i].Message, r.Findings[i].Hint
+		}
+		l.add(n)
+	}
+	if n := len(now.unknown); n > 0 {
+		l.add(need{Kind: needUnknown, Cause: plural(n, "machine") + " asked for a boot script without being in the inventory", Link: "/unknown", More: "Their inventory files"})
+	}
+}
+
+// plural returns a number with its noun.
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return number(n) + " " + noun + "s"
+}

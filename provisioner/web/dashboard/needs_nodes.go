@@ -1,0 +1,141 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// addNodes adds what each node needs.
+func (l *needList) addNodes(now *snapshot) {
+	for _, n := range now.nodes {
+		for _, wanted := range []need{n.holdNeed(), n.stateNeed(now)} {
+			if wanted.Cause != "" {
+				wanted.alike = n.gist(wanted.Remedy)
+				l.add(wanted)
+			}
+		}
+	}
+}
+
+// gist is the same for the remedies of two nodes that differ only in their names and numbers, such as addresses.
+func (n nodeRow) gist(remedy string) string {
+	words := slices.DeleteFunc(strings.Fields(remedy), func(word string) bool {
+		word = strings.Trim(word, "`,;:.")
+		return word == n.Node || word == n.Cluster || word == n.ID() || strings.ContainsAny(word, "0123456789")
+	})
+	return strings.Join(words, " ")
+}
+
+// with returns the one place of a node's need. No command can name a node that has left the inventory.
+func (n nodeRow) with(a action) []place {
+	if n.Inventory == nil && a.verb != verbRelease {
+		a = action{}
+	}
+	return []place{{Cluster: n.Cluster, Nodes: []string{n.Node}, action: a}}
+}
+
+// holdNeed returns the need of a node that is on hold, or the zero need.
+func (n nodeRow) holdNeed() need {
+	if n.Hold == nil {
+		return need{}
+	}
+	held := need{
+		Kind: needOnHold, Cause: cmp.Or(n.Hold.Reason, "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
+		Remedy: "release it when it may be worked on again", Places: n.with(action{verb: verbRelease}),
+	}
+	if n.Hold.Removed { // a release would let the next run install it again
+		held.Remedy, held.Places = "delete its file from the inventory, or set `install: false`", n.with(action{})
+	}
+	return held
+}
+
+// stateNeed returns the need that follows from the state of a node, or the zero need.
+func (n nodeRow) stateNeed(now *snapshot) need {
+	r := n.record()
+	state := lifecycle.State(r.State)
+	switch {
+	case n.Frozen:
+		return need{
+			Kind: needConflict, Cause: "nothing distinguishes these nodes from others", Link: "/collisions", More: "The shared values",
+			Remedy: "give each one a `boardSerial`, `uuid`, `mac` or `bmc.address` that only it has", Places: n.with(action{}),
+		}
+	case n.HeldByHold(), state == lifecycle.Failed && n.Rollout != nil && stopped(*n.Rollout): // their rows name the node
+		return need{}
+	case state.GivenUp():
+		return n.failureNeed(now)
+	case state == lifecycle.Installed && provisioner.Ended(*r, provisioner.UntilReady):
+		return need{
+			Kind: needPerson, Cause: "the cluster has no network plug-in", Places: n.with(n.retry(now)),
+			Remedy: "install one, with the kubeconfig of `provision cluster kubeconfig`; the command then follows the nodes to Ready",
+		}
+	case n.leftByItsRun(now):
+		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "go on with them", Places: n.with(n.retry(now))}
+	case provisioner.AsksPerson(*r):
+		deadline, remedy, _ := strings.Cut(r.Message, ": ")
+		return need{Kind: needPerson, Cause: "no BMC can switch the machine on", Detail: deadline, Remedy: remedy, Places: n.with(action{})}
+	case n.Late():
+		return need{Kind: needLate, Cause: r.State + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "look at the console of the machine", Places: n.with(action{})}
+	}
+	return need{}
+}
+
+// failureNeed returns the need of a node that is Failed or Held. Like the summary of a run, it proposes
+// another attempt after a failure, and a plan for a node that was left alone.
+func (n nodeRow) failureNeed(now *snapshot) need {
+	r := n.record()
+	f, a := need{Kind: needFailed, Cause: cmp.Or(r.Cause, r.Message, "no cause is known"), Detail: r.Error, Remedy: r.Hint}, n.retry(now)
+	if r.State == string(lifecycle.Held) {
+		f.Kind = needHeld
+	}
+	switch cause := provisioner.Cause(r.Cause); {
+	case cause == provisioner.CauseHeld:
+		f.Cause, f.Detail, f.Remedy = "left out for a hold that has ended", "", "go on with them"
+	case cause == "": // a rollout has given it up, and no installation
+		a = action{verb: verbPlan}
+	case f.Kind == needHeld && cause != provisioner.CauseTooManyFailures:
+		a = action{verb: verbPlan, until: a.until}
+	}
+	f.Places = n.with(a)
+	return f
+}
+
+// retry returns the installation of the node with the limits of its last one (I16).
+func (n nodeRow) retry(now *snapshot) action {
+	r, run := n.record(), now.runOf(n)
+	return action{verb: verbInstall, until: cmp.Or(r.Until, run.Until), maxFailures: cmp.Or(r.MaxFailures, run.MaxFailures)} // older records have none
+}
+
+// leftByItsRun reports whether the node's run has ended while the node was on its way.
+func (n nodeRow) leftByItsRun(now *snapshot) bool {
+	return !now.runOf(n).Finished.IsZero() && !provisioner.Ended(*n.record(), provisioner.Goal(n.record().Goal))
+}
+
+// runOf returns the run that worked on a node last, or the zero run if the daemon does not list it.
+func (s *snapshot) runOf(n nodeRow) web.RunInfo {
+	if i := slices.IndexFunc(s.runs, func(r web.RunInfo) bool { return r.ID == n.record().Run && r.Cluster == n.Cluster }); i >= 0 {
+		return s.runs[i]
+	}
+	return web.RunInfo{}
+}
+
+// installs reports whether a run of the cluster is under way.
+func (s *snapshot) installs(cluster string) bool {
+	return slices.ContainsFunc(s.runs, func(r web.RunInfo) bool { return r.Cluster == cluster && r.Finished.IsZero() })
+}
+
+// addRuns adds the runs that ended for a reason of their own, such as an image that could not be fetched.
+func (l *needList) addRuns(now *snapshot, c commands) {
+	for _, r := range now.runs {
+		if r.Error != "" && !r.Stopped && !now.installs(r.Cluster) {
+			l.add(need{
+				Kind: needStopped, Cause: "the run of " + r.Cluster + " ended early", Detail: r.Error, Link: runURL(r.ID), More: "The run",
+				Places: []place{{Cluster: r.Cluster, Command: c.forNodes(action{verb: verbPlan, until: r.Until}, r.Cluster, nil)}},
+			})
+		}
+	}
+}

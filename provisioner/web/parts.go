@@ -1,0 +1,63 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/talos-provision/provision/bmc"
+)
+
+// PartsReader is a Controller or a client that can ask the BMC of a node for the parts of its machine.
+type PartsReader interface {
+	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
+}
+
+var _ PartsReader = (*Client)(nil)
+
+// ReadParts returns ErrUnavailable unless from is a PartsReader.
+func ReadParts(ctx context.Context, from any, cluster, node string) (bmc.Parts, error) {
+	reader, can := from.(PartsReader)
+	if !can {
+		return bmc.Parts{}, Unavailable(errors.New("this controller asks no BMC for the hardware"), "ask the daemon of the node's site")
+	}
+	return reader.Hardware(ctx, cluster, node)
+}
+
+func (s *Server) hardware(c *call) (bmc.Parts, error) {
+	return ReadParts(c.Context(), s.control, c.PathValue("cluster"), c.PathValue("node"))
+}
+
+// PartsTables returns what a BMC has shown, as the terminal and the dashboard show it.
+func PartsTables(h bmc.Parts) []Table {
+	machine := Table{Title: "Machine", Heading: []string{"Machine", "As the BMC shows it"}, Rows: slices.DeleteFunc([][]string{
+		{"Model", h.Model},
+		{"Health", h.Health},
+		{"Processors", onlyIf(h.Processors > 0, fmt.Sprintf("%d × %s", h.Processors, h.Processor))},
+		{"Memory", onlyIf(h.MemoryGiB > 0, fmt.Sprintf("%g GiB", h.MemoryGiB))},
+		{"Note", onlyIf(h.Partial, "the lists are not complete, because the BMC is slow or has too many parts")},
+	}, func(row []string) bool { return row[1] == "" })}
+	firmware := Table{Title: "Firmware", Heading: []string{"Firmware", "Version"}}
+	for _, f := range h.Firmware {
+		firmware.Rows = append(firmware.Rows, []string{f.Name, f.Version})
+	}
+	disks := Table{Title: "Drives", Heading: []string{"Drive", "Size", "Type", "Model", "Serial", "Health"}}
+	for _, d := range h.Disks {
+		disks.Rows = append(disks.Rows, []string{d.Name, onlyIf(d.Size > 0, humanize.Bytes(d.Size)), d.Type, d.Model, d.Serial, d.Health})
+	}
+	cards := Table{Title: "Network ports", Heading: []string{"Port", "MAC", "Link", "Speed"}}
+	for _, c := range h.Cards {
+		cards.Rows = append(cards.Rows, []string{c.Name, c.MAC, c.Link, onlyIf(c.Speed > 0, fmt.Sprintf("%d Mbit/s", c.Speed))})
+	}
+	return []Table{machine, firmware, disks, cards}
+}
+
+func onlyIf(known bool, text string) string {
+	if !known {
+		return ""
+	}
+	return text
+}
