@@ -1,4 +1,4 @@
-# The image of provision contains one static binary, the iPXE binaries, and an SBOM. `make image`
+# The image of provision contains one static binary, sops, the iPXE binaries, and an SBOM. `make image`
 # builds it; docs/install.md explains how to run it.
 #
 # GO_IMAGE and DEBIAN_IMAGE take a digest (NAME@sha256:…) where a build has to be
@@ -30,6 +30,13 @@ RUN --mount=type=cache,target=/root/.cache/go-build --mount=type=cache,target=/g
  && CGO_ENABLED=0 go build -C tools/licences -trimpath -buildvcs=false -o /tools/licences . \
  && mkdir -p /out/usr/share/doc/provision && GOOS="$TARGETOS" GOARCH="$TARGETARCH" /tools/licences -text ./cmd/provision >/tools/notices \
  && gzip -9 -n </tools/notices >/out/usr/share/doc/provision/THIRD-PARTY-NOTICES.gz
+# sops decrypts secrets. Debian has no package of it, so it is built from the module that
+# deploy/image/sops pins.
+RUN --mount=type=cache,target=/root/.cache/go-build --mount=type=cache,target=/go/pkg/mod \
+    export CGO_ENABLED=0 GOOS="$TARGETOS" GOARCH="$TARGETARCH" SOPS=github.com/getsops/sops/v3/cmd/sops \
+ && go build -C deploy/image/sops -trimpath -buildvcs=false -ldflags "-s -w" -o /out/usr/bin/sops "$SOPS" \
+ && mkdir -p /out/usr/share/doc/sops && /tools/licences -dir deploy/image/sops -text "$SOPS" >/tools/sops-notices \
+ && gzip -9 -n </tools/sops-notices >/out/usr/share/doc/sops/THIRD-PARTY-NOTICES.gz
 # File capabilities let the program run as an unprivileged user. It can open ports below 1024 and
 # raw sockets under any user, as long as its container is allowed to.
 RUN command -v setcap >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends libcap2-bin; } \
@@ -52,7 +59,7 @@ COPY deploy/image/root.sh /tmp/root.sh
 RUN sh /tmp/root.sh "$IPXE" && rm /tmp/root.sh
 COPY --from=ipxe /out/ /
 
-# This stage lists the binary's Go modules and the file system's packages in the SBOM.
+# This stage lists the programs' Go modules and the file system's packages in the SBOM.
 FROM build AS contents
 ARG VERSION=dev
 ARG IPXE=debian
@@ -63,7 +70,7 @@ COPY --from=root /var/lib/dpkg/status /tools/status
 COPY --from=root /etc/os-release /tools/os-release
 RUN cp LICENSE /out/usr/share/doc/provision/copyright \
  && /tools/sbom -binary /out/usr/bin/provision -version "$VERSION" -epoch "$SOURCE_DATE_EPOCH" \
-      -dpkg /tools/status -os-release /tools/os-release \
+      -beside /out/usr/bin/sops -dpkg /tools/status -os-release /tools/os-release \
       $([ "$IPXE" != source ] || echo "-source ipxe@$IPXE_REF=$IPXE_URL") \
       -out /out/usr/share/doc/provision/sbom.cdx.json
 
@@ -79,7 +86,7 @@ LABEL org.opencontainers.image.title="provision" \
       org.opencontainers.image.created="$CREATED" \
       org.opencontainers.image.source="https://github.com/talos-provision/provision" \
       org.opencontainers.image.documentation="https://github.com/talos-provision/provision/blob/main/docs/install.md" \
-      org.opencontainers.image.licenses="Apache-2.0 AND GPL-2.0-or-later" \
+      org.opencontainers.image.licenses="Apache-2.0 AND GPL-2.0-or-later AND MPL-2.0" \
       org.opencontainers.image.base.name="$DEBIAN_IMAGE" \
       org.talos-provision.sbom="/usr/share/doc/provision/sbom.cdx.json"
 COPY --from=contents /out/ /

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"net"
+	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,26 +20,84 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
-// demo runs one of the scripts like make, with its own folder and network.
-func demo(t *testing.T, script string, env []string, args ...string) string {
+// runs runs a demo outside of the checkout, with quick machines, and returns its output.
+func runs(t *testing.T, name string, env []string, args ...string) string {
+	t.Helper()
+	run := provision(t, append([]string{"demo", name, "--", "--post", "100ms", "--kernel-time", "100ms", "--install-time", "100ms"}, args...)...)
+	run.Env = append(run.Env, env...)
+	out, err := run.CombinedOutput()
+	if err != nil {
+		t.Fatalf("demo %s: %v\n%s", name, err, out)
+	}
+	return string(out)
+}
+
+// provision prepares a command in an empty folder, which is also its place for temporary files. The
+// folder must be empty again at the end of the test.
+func provision(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	needs.E2E(t, "runs a demo")
 	program, err := programs.Plain("provision")
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := exec.CommandContext(t.Context(), "bash", append([]string{script, "--post", "100ms", "--kernel-time", "100ms", "--install-time", "100ms"}, args...)...)
-	run.Env = append(run.Environ(), append(env, "BIN="+filepath.Dir(program), "DIR="+t.TempDir())...)
-	out, err := run.CombinedOutput()
+	dir, err := os.MkdirTemp("", "demo") //nolint:usetesting // the path of t.TempDir is too long for the daemon's socket
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
+		t.Fatal(err)
 	}
-	return string(out)
+	t.Cleanup(func() {
+		if err := os.Remove(dir); err != nil {
+			t.Errorf("the demo left files behind: %v", err)
+		}
+	})
+	run := exec.CommandContext(t.Context(), program, args...)
+	run.Dir, run.Env = dir, append(os.Environ(), "TMPDIR="+dir)
+	return run
 }
 
+func TestADemoLeavesAFolderWithFilesAlone(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "provision.yaml"), []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := runDemo(t.Context(), []string{"provision", "install", "--dir", dir})
+	if kept, _ := os.ReadFile(filepath.Join(dir, "provision.yaml")); err == nil || string(kept) != "mine" {
+		t.Errorf("error %v, and the file has %q", err, kept)
+	}
+}
+
+func TestTheDemoOfTheDashboardRunsUntilItIsInterrupted(t *testing.T) {
+	t.Parallel()
+	run := provision(t, "demo", "dashboard", "--", "--network", "127.95.0.0/16", "--nodes", "1", "--post", "100ms", "--kernel-time", "100ms")
+	out, err := run.StdoutPipe()
+	if err != nil || run.Start() != nil {
+		t.Fatal("cannot start the demo", err)
+	}
+	var link *url.URL
+	done := false
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if found := regexp.MustCompile(`http://\S+`).FindString(lines.Text()); link == nil && found != "" {
+			link, _ = url.Parse(found)
+		}
+		done = done || strings.HasPrefix(lines.Text(), "1 done, 0 failed")
+		if strings.Contains(lines.Text(), "until Ctrl-C") {
+			_ = run.Process.Signal(os.Interrupt)
+		}
+	}
+	if err := run.Wait(); run.ProcessState.ExitCode() != exitInterrupted || link == nil || !done {
+		t.Fatalf("it ended with %v, its link was %v, and its node was done: %t", err, link, done)
+	}
+	if conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", link.Host); err == nil {
+		_ = conn.Close()
+		t.Errorf("the daemon still listens on %s", link.Host)
+	}
+}
+
+// The person's own settings do not reach the demo, which would otherwise work on real machines.
 func TestTheDemoProvisionsTwelveNodes(t *testing.T) {
 	t.Parallel()
-	out := demo(t, "demo.sh", nil, "--network", "127.90.0.0/16")
+	out := runs(t, "install", []string{"PROVISION_INVENTORY=/nonexistent", "PROVISION_CONFIG=/nonexistent"}, "--network", "127.90.0.0/16")
 	if !regexp.MustCompile(`(?m)^12 done, 0 failed, 0 held, 0 skipped$`).MatchString(out) {
 		t.Errorf("not every node was provisioned:\n%s", out)
 	}
@@ -48,7 +111,7 @@ func TestTheDemoOfClustersEndsWithSixReadyNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out := demo(t, "demo-ready.sh", nil, args...)
+			out := runs(t, "ready", nil, args...)
 			rows := regexp.MustCompile(`(?m)^(k8s-\S+ +node-\S+ +\S+ +\S+) +v1.14.1`).FindAllStringSubmatch(out, -1)
 			got := make([]string, 0, len(rows))
 			for _, row := range rows {
@@ -89,7 +152,7 @@ func TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp(t *testing.T) {
 		env     []string
 		says    []string // lines, in their order
 	}{
-		"by a command, without Kubernetes": {"127.96.0.0/16", []string{"CACHE=/nonexistent"}, []string{
+		"by a command, without Kubernetes": {"127.96.0.0/16", []string{"XDG_CACHE_HOME=/nonexistent"}, []string{
 			`There is no kube-apiserver .*`, `.* node-01 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-01 +Upgraded +upgraded from v1\.13\.9 to v1\.14\.1`,
 			`6 upgraded, 0 failed, 0 held`,
 		}},
@@ -105,7 +168,7 @@ func TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp(t *testing.T) {
 			if tt.env == nil {
 				kubeapi.Need(t)
 			}
-			out := demo(t, "demo-upgrade.sh", tt.env, "--network", tt.network, "--ready-time", "100ms")
+			out := runs(t, "upgrade", tt.env, "--network", tt.network, "--ready-time", "100ms")
 			rest := out
 			for _, line := range append(tt.says, `k8s-prod +node-06 +Ready +<none> +v1\.14\.1 .*`) {
 				at := regexp.MustCompile(`(?m)^` + line + `$`).FindStringIndex(rest)

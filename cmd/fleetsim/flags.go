@@ -61,7 +61,7 @@ func checkFlags(config fleet.Config) error {
 
 // fleetFlags adds the flags for the machines of the fleet and their faults.
 func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
-	flags.StringVar(&config.Dir, "dir", ".demo", "folder for inventory, configuration, state and cache")
+	flags.StringVar(&config.Dir, "dir", ".demo", "folder for inventory, configuration, state and cache; a demo uses a temporary one unless this is given")
 	flags.StringVar(&config.Cluster, "cluster", "demo", "name of the cluster")
 	flags.IntVar(&config.Nodes, "nodes", 12, "number of machines")
 	flags.Func("clusters", "clusters in place of --cluster and --nodes, as `name:control-planes:workers,...`", func(text string) (err error) {

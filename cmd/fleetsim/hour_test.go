@@ -92,18 +92,18 @@ func TestTheFirstCommandsOfTheReadmeAreNeverSilent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Try it on this machine")
+	_, section, _ := strings.Cut(string(page), "\n## Install, try, test")
 	section, _, _ = strings.Cut(section, "\n## ")
-	shown := regexp.MustCompile("(?m)^```\n(.*)\n```$").FindAllStringSubmatch(section, -1)
+	shown := regexp.MustCompile(`make [a-z-]+`).FindAllString(section, -1)
 	if len(shown) == 0 || len(shown) > 6 {
 		t.Errorf("%d commands are shown, want at most six", len(shown))
 	}
 	for command, end := range map[string]string{"make demo": `12 done, 0 failed`, "make demo-ready": `(?s)(k8s-\S+ +node-0\d +Ready.*){6}`} {
-		if !slices.ContainsFunc(shown, func(s []string) bool { return s[1] == command }) {
+		if !slices.Contains(shown, command) {
 			t.Errorf("the README does not show %s", command)
 		}
 		late := lateness(t)
-		said, silence := terminal(t, command, "DIR="+filepath.Join(t.TempDir(), "demo"), "DEMOFLAGS=--network 127.94.0.0/16")
+		said, silence := terminal(t, command, "DEMOFLAGS=--network 127.94.0.0/16")
 		added := late()
 		t.Logf("%s: the longest silence was %v, on a machine that adds %v", command, silence, added)
 		if silence > mostSilence+added {

@@ -19,18 +19,48 @@ import (
 // gcPercent saves memory for some CPU time. A fleet has many machines, and they wait most of the time.
 const gcPercent = 50
 
+// exitInterrupted is the status after Ctrl-C, of provision and of a demo.
+const exitInterrupted = 130
+
 func main() {
 	debug.SetGCPercent(gcPercent)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	args, command := os.Args[1:], run
-	if len(args) > 0 && args[0] == "check" {
-		args, command = args[1:], func(ctx context.Context, args []string) error { return check(ctx, args, os.Stdin, os.Stdout) }
-	}
-	if err := command(ctx, args); err != nil {
+	err := dispatch(ctx, os.Args[1:])
+	switch {
+	case err == nil:
+	case errors.Is(err, context.Canceled):
+		os.Exit(exitInterrupted) //nolint:gocritic // stop has nothing left to do
+	default:
 		fmt.Fprintln(os.Stderr, "fleetsim:", err)
-		os.Exit(1) //nolint:gocritic // stop has nothing left to do
+		os.Exit(1)
 	}
+}
+
+func dispatch(ctx context.Context, args []string) error {
+	switch {
+	case len(args) > 0 && args[0] == "check":
+		return check(ctx, args[1:], os.Stdin, os.Stdout)
+	case len(args) > 0 && args[0] == "demo":
+		return runDemo(ctx, args[1:])
+	}
+	return run(ctx, args)
+}
+
+// start starts a fleet that runs until life ends or it is closed. For an installed one, it waits until
+// the clusters are ready or ctx ends.
+func start(ctx, life context.Context, o options) (*fleet.Fleet, error) {
+	o.config.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.level}))
+	f, err := fleet.Start(life, o.config)
+	if err != nil || !o.config.Installed {
+		return f, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := f.AwaitReady(ctx); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func run(ctx context.Context, args []string) (err error) {
@@ -39,17 +69,13 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	config := o.config
-	config.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.level}))
-	f, err := fleet.Start(ctx, config)
+	f, err := start(ctx, ctx, o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	state := "all off"
 	if config.Installed {
-		if err := f.AwaitReady(ctx); err != nil {
-			return err
-		}
 		state = "all on and ready"
 	}
 	// Scripts wait for this file.
@@ -58,7 +84,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	fmt.Printf("%d machines are there, %s. Run in another terminal:\n\n", len(f.Machines()), state)
 	for _, name := range names(config) {
-		fmt.Printf("  provision --config %s --cluster %s\n", f.ConfigFile(), name)
+		fmt.Printf("  provision --config %s install --cluster %s\n", f.ConfigFile(), name)
 	}
 	fmt.Printf("\nThe truth about every machine, for `fleetsim check`: %s\n", f.TruthURL())
 	fmt.Print("\nCtrl-C ends the fleet.\n")

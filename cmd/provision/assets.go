@@ -89,7 +89,7 @@ func assetsList(a *app) *cobra.Command {
 	var urls bool
 	var image imageFlags
 	c := &cobra.Command{
-		Use:   "list [--cluster NAME]",
+		Use:   "list",
 		Short: "List the boot files in the cache, or the files that a cluster needs",
 		Long: `Without --cluster, list shows every file in the cache. With --cluster, it shows the
 files for the nodes marked install: true, and whether they are in the cache. --urls

@@ -66,7 +66,7 @@ func (i *imageFlags) refs(cache *assets.Cache) ([]assets.Ref, error) {
 func assetsPull(a *app) *cobra.Command {
 	var image imageFlags
 	c := &cobra.Command{
-		Use:   "pull --cluster NAME",
+		Use:   "pull",
 		Short: "Fetch the boot files for a cluster from the Image Factory",
 		Long: `pull fetches the files for the nodes marked install: true, so that a run finds them
 in the cache. A run does the same before it touches a machine. Files in the cache are
@@ -77,8 +77,10 @@ error; 130 interrupted.`,
 		Example: `  provision assets pull --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if a.flags.cluster == "" && !image.given() {
-				return usageError("name the cluster: provision assets pull --cluster NAME")
+			if !image.given() {
+				if err := a.needCluster(cmd.Context()); err != nil {
+					return err
+				}
 			}
 			r, err := a.newAssetsRun(assets.Options{OnProgress: a.pulls.progress})
 			if err != nil {

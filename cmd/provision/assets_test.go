@@ -198,7 +198,6 @@ func TestMistakesWithAssetsAreTold(t *testing.T) {
 		status int
 		want   string
 	}{
-		"no cluster":           {[]string{"pull"}, exitUsage, "name the cluster"},
 		"no such cluster":      {[]string{"pull", "--cluster", "k9s"}, exitUsage, "k9s"},
 		"nothing to install":   {[]string{"pull", "--cluster", "k8s", "--node", "node-3"}, exitUsage, "no node of this selection is marked install"},
 		"half an image":        {[]string{"pull", "--talos-version", "v1.9.5"}, exitUsage, "go together"},

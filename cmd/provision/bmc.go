@@ -24,6 +24,8 @@ type bmcCommands struct {
 	*app
 	given   bmcFlags
 	changed func(flag string) bool // reports whether a flag was given
+	// readsOnly means that the command changes nothing, so that the only cluster needs no name.
+	readsOnly bool
 }
 
 func bmcCommand(a *app) *cobra.Command {
@@ -31,11 +33,11 @@ func bmcCommand(a *app) *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "bmc",
 		Short: "Inspect and control BMCs: identity, power, one-time boot, virtual media",
-		Long: `bmc speaks Redfish to the BMCs of nodes (--node, --cluster, --selector) or to any BMC
+		Long: `bmc speaks Redfish or IPMI to the BMCs of nodes (--node, --cluster, --selector) or to any BMC
 (--address). Before it changes a node, it checks that the BMC belongs to that node and
 to no other. A machine on hold (` + "`provision hold`" + `) is only changed after a person has
 confirmed it. With --yes, it is refused.` + exitOfBMC,
-		Example: `  provision bmc info --node node-01
+		Example: `  provision bmc info node-01
   provision bmc info --address https://10.99.0.11 --username admin --password-env BMC_PASSWORD --insecure -o json
   provision bmc power cycle --cluster k8s-prod --node 'node-[01-04]'`,
 	}, c.infoCommand(), c.powerCommand(), c.bootCommand(), c.mediaCommand())
@@ -54,6 +56,11 @@ func (c *bmcCommands) bindFlags(root *cobra.Command) {
 	f.StringVar(&b.CAFile, "ca-file", "", "with --address: PEM file of the authority that signed the certificate")
 	f.StringVar(&b.Fingerprint, "fingerprint", "", "with --address: SHA-256 of the certificate's public key, in base64 or hex; only that key is accepted")
 	f.BoolVar(&b.LegacyTLS, "legacy-tls", false, "with --address: accept TLS 1.0 and 1.1 and RSA key exchange")
+	f.Func("bmc-timeout", "with --address: `duration` that a slow BMC may take for the TLS handshake and its first answer, if 10s are too short", func(v string) error {
+		b.Timeout = v
+		_, err := time.ParseDuration(v)
+		return err
+	})
 	f.StringVar(&b.System, "system", "", "with --address: Redfish name of the system, if the BMC has several")
 	f.StringVar(&b.BootMode, "boot-mode", "", "with --address: firmware mode of a one-time boot, uefi (default) or legacy")
 	f.StringVar(&c.given.trace, "trace", "", "write every exchange with the BMCs to this file, without passwords and tokens")
@@ -71,7 +78,7 @@ func (c *bmcCommands) command(cmd *cobra.Command, job func(args []string) outofb
 		cmd.Args = cobra.NoArgs
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c.changed = cmd.Flags().Changed
+		c.changed, c.readsOnly = cmd.Flags().Changed, cmd.Flags().Lookup("yes") == nil
 		return c.run(cmd.Context(), job(args), show)
 	}
 	return cmd
@@ -79,7 +86,7 @@ func (c *bmcCommands) command(cmd *cobra.Command, job func(args []string) outofb
 
 // changeCommand completes a command that changes machines. It has the flag --yes.
 func (c *bmcCommands) changeCommand(cmd *cobra.Command, job func(args []string) outofband.Job) *cobra.Command {
-	cmd.Flags().BoolVar(&c.flags.yes, "yes", false, "change machines without asking; machines on hold are left alone")
+	c.addYes(cmd, "change machines without asking; machines on hold are left alone")
 	return c.command(cmd, job, c.printResults)
 }
 
@@ -87,7 +94,7 @@ func (c *bmcCommands) infoCommand() *cobra.Command {
 	return c.command(&cobra.Command{
 		Use:   "info",
 		Short: "Show the identity, power and boot override of machines, and where each value was read",
-		Example: `  provision bmc info --node node-01
+		Example: `  provision bmc info node-01
   provision bmc info --cluster k8s-prod -o json`,
 	}, func([]string) outofband.Job { return outofband.Info() }, c.printInfo)
 }

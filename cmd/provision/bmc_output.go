@@ -109,7 +109,7 @@ func (c *bmcCommands) printInfo(r *bmcRun) error {
 		id := m.Identity
 		rows = append(rows, []string{
 			orDash(m.Result.Node), m.Result.Address, orDash(id.Vendor), orDash(id.Model), orDash(id.Facts.Serial),
-			orDash(id.Facts.BoardSerial), orDash(id.Facts.UUID), orDash(string(id.PowerState)), orDash(bootText(m.Result.Boot)),
+			orDash(id.Facts.BoardSerial), orDash(cmp.Or(id.Facts.UUID, id.Facts.GUID)), orDash(string(id.PowerState)), orDash(bootText(m.Result.Boot)),
 		})
 	}
 	if err := table(c.out, []string{"NODE", "BMC", "VENDOR", "MODEL", "SERIAL", "BOARD SERIAL", "UUID", "POWER", "BOOT"}, rows); err != nil {
@@ -153,7 +153,7 @@ func (c *bmcCommands) printFacts(m *outofband.Machine) error {
 	for _, v := range []struct{ name, value, source string }{
 		{"vendor", id.Vendor, "vendor"}, {"model", id.Model, "model"}, {"system", id.System, ""},
 		{"serial", id.Facts.Serial, "serial"}, {"board serial", id.Facts.BoardSerial, "boardSerial"},
-		{"chassis serial", id.Facts.ChassisSerial, "chassisSerial"}, {"uuid", id.Facts.UUID, "uuid"},
+		{"chassis serial", id.Facts.ChassisSerial, "chassisSerial"}, {"uuid", cmp.Or(id.Facts.UUID, id.Facts.GUID), "uuid"},
 		{"power", string(id.PowerState), "powerState"}, {"boot", bootText(&id.Boot), "boot"},
 	} {
 		rows = append(rows, []string{v.name, orDash(v.value), orDash(id.Sources[v.source])})

@@ -26,7 +26,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err != nil {
 		return err
 	}
-	targets, nodes, err := c.targets(s.config)
+	targets, nodes, err := c.targets(ctx, s.config)
 	if err != nil {
 		return err
 	}

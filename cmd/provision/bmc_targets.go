@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -12,11 +13,11 @@ import (
 // adHocFlags are allowed only with --address, because the inventory describes the BMC of a node.
 var adHocFlags = []string{
 	"username", "password-env", "password-file", "password-command", "insecure", "ca-file", "fingerprint",
-	"legacy-tls", "system", "boot-mode",
+	"legacy-tls", "system", "boot-mode", "bmc-timeout",
 }
 
 // targets returns the BMCs that the command line names, and all nodes of the inventory. There are none with --address.
-func (c *bmcCommands) targets(conf settings.File) ([]outofband.Target, []inventory.Node, error) {
+func (c *bmcCommands) targets(ctx context.Context, conf settings.File) ([]outofband.Target, []inventory.Node, error) {
 	if len(c.given.addresses) > 0 {
 		targets, err := c.adHocTargets()
 		return targets, nil, err
@@ -24,6 +25,11 @@ func (c *bmcCommands) targets(conf settings.File) ([]outofband.Target, []invento
 	for _, flag := range adHocFlags {
 		if c.changed(flag) {
 			return nil, nil, usageError("--%s belongs to --address; the BMC of a node is described in the inventory", flag)
+		}
+	}
+	if c.readsOnly && !c.selects() {
+		if err := c.needCluster(ctx); err != nil {
+			return nil, nil, err
 		}
 	}
 	if !c.selects() { // otherwise a command could change the whole inventory by accident

@@ -171,7 +171,7 @@ func TestBMCUsage(t *testing.T) {
 		args []string
 		says string
 	}{
-		{[]string{"bmc", "info"}, "--node LIST, --cluster NAME, --selector LABELS or --address URL"},
+		{[]string{"bmc", "power", "on"}, "--node LIST, --cluster NAME, --selector LABELS or --address URL"},
 		{address, "--username"},
 		{append(address[:4:4], "--username", "x"), "--password-env NAME, --password-file FILE or --password-command"},
 		{append(address[:4:4], "--username", "x", "--password-env", "A", "--password-file", "B"), "in one way"},
@@ -180,7 +180,7 @@ func TestBMCUsage(t *testing.T) {
 		{append(adHoc(f, m, "info"), "--address", "https://root:calvin@192.0.2.1"), "give --username"},
 		{append(onFleet(f, "node-01", "info"), "--insecure"), "--insecure belongs to --address"},
 		{onFleet(f, "node-99", "info"), "no node is called node-99"},
-		{onFleet(f, "", "info", "-o", "yaml"), "table or json"},
+		{onFleet(f, "", "info", "-o", "xml"), "table, json or yaml"},
 		{onFleet(f, "", "media", "insert"), "accepts 1 arg"},
 		{onFleet(f, "", "power", "sideways"), "unknown command"},
 		{append(onFleet(f, "", "info"), "--trace", "/nowhere/at/all"), "--trace"},

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner/health"
@@ -12,13 +14,16 @@ func clusterCommand(a *app) *cobra.Command {
 		Use:   "cluster",
 		Short: "Make the configs of a cluster, get its kubeconfig, check its health",
 		Long: `The nodes of a cluster are installed with machine configs. init makes them, or you bring
-your own (docs/clusters.md).`,
+your own (docs/clusters.md). adopt takes them from a cluster that runs already.`,
 		Example: `  provision cluster init k8s-prod`,
-	}, clusterInitCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a))
+	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a))
 }
 
 // openCluster reads the inventory, and the talosconfig that it names for the cluster.
-func (a *app) openCluster(name string) (*health.Cluster, error) {
+func (a *app) openCluster(ctx context.Context) (*health.Cluster, error) {
+	if err := a.needCluster(ctx); err != nil {
+		return nil, err
+	}
 	c, err := a.loadConfig()
 	if err != nil {
 		return nil, err
@@ -27,10 +32,9 @@ func (a *app) openCluster(name string) (*health.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.flags.cluster = name
 	nodes, err := a.chosen(tree)
 	if err != nil {
 		return nil, err
 	}
-	return configured(health.Open(name, nodes, machineconfig.Source{Inventory: c.Inventory}))
+	return configured(health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory}))
 }

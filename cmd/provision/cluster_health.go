@@ -15,29 +15,24 @@ import (
 func clusterHealthCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
-		Use:   "health NAME",
+		Use:   "health",
 		Short: "Check the health of a cluster, and compare its nodes with the inventory",
 		Long: `health asks a control plane node to check its cluster, and prints what that node reports.
-It also asks each node for its version, schematic, hostname and role. A node that
-differs from the inventory has drifted.
+It also asks each node for its version, schematic, hostname, role and machine config. A
+node that differs from the inventory has drifted.
 
 Exit status: 0 healthy, and as the inventory says; 1 unhealthy or drifted; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision cluster health k8s-prod
   provision cluster health k8s-prod --timeout 10m -o json`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.clusterWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			asJSON, err := a.json()
-			if err != nil {
-				return err
-			}
-			r, err := a.openCluster(args[0])
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := a.openCluster(cmd.Context())
 			if err != nil {
 				return err
 			}
 			a.recallMachines(cmd.Context(), r)
-			return a.clusterHealth(cmd.Context(), r, timeout, asJSON)
+			return a.clusterHealth(cmd.Context(), r, timeout, a.printsData())
 		},
 	}
 	const patience = time.Minute
@@ -94,6 +89,11 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict = "unhealthy: " + report.Check.Error
 	case !report.Healthy:
 		verdict = "healthy by its own check, but not as the inventory says"
+	}
+	for _, n := range report.Nodes {
+		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
+			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
+		}
 	}
 	return tell(a.out, "\n%s is %s\n", report.Cluster, verdict)
 }

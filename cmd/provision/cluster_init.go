@@ -14,7 +14,6 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -26,28 +25,32 @@ type clusterInitFlags struct {
 func clusterInitCommand(a *app) *cobra.Command {
 	var f clusterInitFlags
 	c := &cobra.Command{
-		Use:   "init NAME",
+		Use:   "init",
 		Short: "Give the nodes of a cluster their roles, addresses, disks and machine configs",
 		Long: `init asks for the control planes, a range of addresses and a virtual IP, and proposes
 the install disk from what the nodes have reported in maintenance. Each question has
-a flag. It writes the answers into the inventory, and the secrets, the talosconfig and
-the machine configs into configs/NAME. Git ignores the files with keys.
+a flag. It writes the answers into the inventory, from which the machine configs are
+generated. The secrets, a talosconfig for talosctl and a folder for your patches go
+into configs/CLUSTER. Git ignores the files with keys, unless sops has encrypted them.
 
 Run it again to correct an answer or to add nodes. It keeps the cluster's keys, and
 changes no value of a node that is installed. It touches no machine.
 
-With --endpoint, and no flag for roles or the network, it only writes the configs and
-overwrites nothing. That form is for scripts that write the inventory themselves.
+With --endpoint, and no flag for roles or the network, it only writes whole configs and
+overwrites nothing. That form is for scripts that write the inventory themselves. A
+cluster that has whole configs keeps them.
 
 Exit status: 0 done; 1 the state or the daemon is unavailable; 2 usage, configuration
 or inventory error; 3 it would replace keys, edits or values of an installed node.`,
 		Example: `  provision cluster init k8s-prod
   provision cluster init k8s-prod --control-planes 'node-[01-03]' --addresses 10.40.0.11-10.40.0.60 --vip 10.40.0.10
   provision cluster init k8s-prod --install-disk /dev/nvme0n1`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.clusterWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			err := a.clusterInit(cmd.Context(), args[0], f, cmd.Flags())
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.needCluster(cmd.Context()); err != nil {
+				return err
+			}
+			err := a.clusterInit(cmd.Context(), a.flags.cluster, f, cmd.Flags())
 			if errors.Is(err, layout.ErrRefused) || errors.Is(err, machineconfig.ErrExists) {
 				return &statusError{exitRefused, err.Error()}
 			}
@@ -62,8 +65,8 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
 	p.StringVar(&f.pods, "pod-subnet", "", "subnet of the pods, which must not contain a machine (default: 10.244.0.0/16)")
 	p.StringVar(&f.services, "service-subnet", "", "subnet of the services, which must not contain a machine (default: 10.96.0.0/12)")
-	p.StringVar(&f.out, "out", "", "folder to write to (default: configs/NAME beside the inventory)")
-	p.StringVar(&f.secrets, "secrets", "", "use the secrets in this secrets.yaml instead of new ones")
+	p.StringVar(&f.out, "out", "", "folder to write to (default: configs/CLUSTER beside the inventory)")
+	p.StringVar(&f.secrets, "secrets", "", "use the secrets in this file or pipe instead of new ones; sops may have encrypted them")
 	_ = c.MarkFlagDirname("out") // it fails only for an unknown flag
 	return c
 }
@@ -136,8 +139,10 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	if err != nil {
 		return nil, err
 	}
+	l := layout.New(s.tree, name, records)
+	inputs := layout.OpenInputs(configs, l, s.config.Inventory)
 	c := &clusterAnswers{
-		Layout: layout.New(s.tree, name, records), site: layout.Site{Subnets: s.config.DHCP.Subnets},
+		Layout: l, inputs: inputs, site: layout.Site{Subnets: s.config.DHCP.Subnets},
 		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag),
 	}
 	c.SetImage(f.talos, f.schematic)
@@ -157,39 +162,23 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	return c, err
 }
 
-// initCluster writes the configs, and then the inventory that names them. Everything that can be
+// initCluster writes the cluster's files, and then the inventory that names them. Everything that can be
 // checked without the files is checked first.
 func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *layout.Configs) error {
-	dir := s.config.Inventory
-	changes, err := c.Changes(dir, configs.Dir)
-	if err != nil {
-		return err
-	}
-	findings, err := discovery.Check(dir, changes)
-	if err != nil {
-		return err
-	}
-	if s.printFindings(findings); findings.HasErrors() {
-		return usageError("with these answers the inventory would have the errors above: nothing was written")
-	}
 	cluster, err := f.cluster(c.Layout, s.config.Upgrade.Registry)
 	if err != nil {
 		return err
 	}
-	cluster.KubernetesVersion = cmp.Or(cluster.KubernetesVersion, c.Nodes[0].KubernetesVersion)
-	if cluster, err = configs.Complete(cluster, c.Runs()); err != nil {
-		return err
+	for _, n := range c.Nodes {
+		cluster.KubernetesVersion = cmp.Or(cluster.KubernetesVersion, n.KubernetesVersion)
 	}
-	files, err := s.generate(cluster)
+	var result initResult
+	if c.inputs != nil {
+		result, err = s.writeInputs(c, cluster, f.kubernetes != "")
+	} else {
+		result, err = s.writeWholeConfigs(c, cluster, configs)
+	}
 	if err != nil {
-		return err
-	}
-	written, err := configs.Update(cluster, files)
-	if err != nil {
-		return err
-	}
-	result := newInitResult(dir, configs, cluster, written)
-	if result.InventoryFiles, err = writeNodeFiles(dir, changes); err != nil {
 		return err
 	}
 	if err := s.reviewConfigs(c); err != nil {

@@ -15,8 +15,9 @@ import (
 // clusterAnswers has the answers to the questions of `cluster init`.
 type clusterAnswers struct {
 	*layout.Layout
-	site layout.Site
-	pool layout.Pool // zero if no addresses are given
+	inputs *layout.Inputs // nil for a cluster with whole configs
+	site   layout.Site
+	pool   layout.Pool // zero if no addresses are given
 	// hasEndpoint and hasDisk mean that a flag or the configs answer that question already.
 	hasEndpoint, hasDisk bool
 	// replacesDisks means that nodes which have an install disk get the answer too.

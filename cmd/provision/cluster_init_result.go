@@ -23,8 +23,9 @@ type initResult struct {
 	// InventoryFiles are the files that were changed, relative to the inventory.
 	InventoryFiles []string `json:"inventoryFiles,omitempty"`
 
-	from     machineconfig.Cluster
-	defaults string // the path of the cluster's _defaults.yaml
+	from      machineconfig.Cluster
+	plainKeys bool   // the keys are in a file of Dir that git ignores
+	defaults  string // the path of the cluster's _defaults.yaml
 }
 
 func newInitResult(inventoryDir string, configs *layout.Configs, from machineconfig.Cluster, written []string) initResult {
@@ -32,7 +33,7 @@ func newInitResult(inventoryDir string, configs *layout.Configs, from machinecon
 	return initResult{
 		Cluster: from.Name, Dir: configs.Dir, Files: append([]string{}, written...), TalosVersion: from.TalosVersion,
 		KubernetesVersion: configs.From.KubernetesVersion, Image: from.Image(), Endpoint: from.Endpoint,
-		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults,
+		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults, plainKeys: from.Secrets == "",
 	}
 }
 
@@ -47,7 +48,7 @@ func (r initResult) printFiles(w io.Writer) {
 		say(w, "All files are up to date.\n")
 	}
 	say(w, "\nTalos %s with Kubernetes %s, installed from %s\n", r.TalosVersion, r.KubernetesVersion, r.Image)
-	if r.from.Secrets == "" {
+	if r.plainKeys {
 		say(w, "\n%s controls the cluster: whoever has it owns every node, and without it you cannot add nodes.\nGit ignores it and the other files with keys, so keep an encrypted copy elsewhere.\n", machineconfig.SecretsFile)
 	}
 }
@@ -90,5 +91,5 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 		next.exclude = foldNames(layout.Names(open))
 		say(w, "No disk is known for %s. Run this command again after a run with --until maintenance has booted them.\n", next.exclude)
 	}
-	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("")))
+	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))
 }

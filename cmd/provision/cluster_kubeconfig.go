@@ -24,7 +24,7 @@ type kubeconfigFlags struct {
 func clusterKubeconfigCommand(a *app) *cobra.Command {
 	var f kubeconfigFlags
 	c := &cobra.Command{
-		Use:   "kubeconfig NAME",
+		Use:   "kubeconfig",
 		Short: "Get an administrator's kubeconfig from a control plane node",
 		Long: `kubeconfig asks a control plane node of the cluster for an administrator's
 kubeconfig, and writes it to a file that only you can read.
@@ -33,10 +33,9 @@ Exit status: 0 done; 1 no control plane node returned one; 2 usage, configuratio
 inventory error; 3 the file exists.`,
 		Example: `  provision cluster kubeconfig k8s-prod
   provision cluster kubeconfig k8s-prod --out ~/.kube/config --merge`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.clusterWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := a.openCluster(args[0])
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := a.openCluster(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -44,7 +43,7 @@ inventory error; 3 the file exists.`,
 		},
 	}
 	p := c.Flags()
-	p.StringVar(&f.out, "out", "", "file to write, - for standard output (default: NAME.kubeconfig)")
+	p.StringVar(&f.out, "out", "", "file to write, - for standard output (default: CLUSTER.kubeconfig)")
 	p.BoolVar(&f.merge, "merge", false, "add the cluster to the file, and replace entries with the same names")
 	p.BoolVar(&f.force, "force", false, "replace the file")
 	return c
@@ -90,7 +89,7 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 	if err := replaceFile(f.out, merged); err != nil {
 		return fmt.Errorf("write %s: %w", f.out, err)
 	}
-	if asJSON, _ := a.json(); asJSON {
+	if a.printsData() {
 		return a.printJSON(map[string]string{"cluster": r.Name, "file": f.out})
 	}
 	return tell(a.out, "wrote %s\n", f.out)

@@ -97,7 +97,7 @@ func (s bootedSite) has(endpoint string, want ...string) {
 	got := make([]string, len(tree.Nodes))
 	for i, n := range tree.Nodes {
 		got[i] = strings.Join(strings.Fields(fmt.Sprintln(n.Labels["role"], n.IP, filepath.Base(n.InstallDisk), n.VLAN, strings.Join(n.Bond.Members, "+"))), " ")
-		c, _, err := machineconfig.Source{Inventory: s.path("nodes")}.Render(n)
+		c, _, err := machineconfig.Source{Inventory: s.path("nodes"), Registry: "factory.example.net"}.Render(n)
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -147,7 +147,7 @@ func TestClusterInitWritesTheInventoryAndCanCorrectIt(t *testing.T) {
 	if textOf(t, s.path("configs/prod/secrets.yaml")) != secrets {
 		t.Error("the cluster got other keys")
 	}
-	for _, name := range []string{"secrets.yaml", "talosconfig", "controlplane.yaml", "worker.yaml"} {
+	for _, name := range []string{"secrets.yaml", "talosconfig"} {
 		if !strings.Contains(textOf(t, s.path("configs/prod/.gitignore")), "/"+name+"\n") {
 			t.Errorf("git would take %s", name)
 		}
@@ -203,10 +203,18 @@ func TestClusterInitWritesNothingForAnAnswerThatCannotWork(t *testing.T) {
 	}
 }
 
-func TestClusterInitKeepsEditsAndNeverMakesOtherKeys(t *testing.T) {
+func TestClusterInitKeepsWholeConfigsWithTheirEditsAndKeys(t *testing.T) {
 	t.Parallel()
 	s := newBootedSite(t)
+	s.init("--endpoint https://192.0.2.10:6443 --secrets "+s.path("configs/prod/secrets.yaml")).says(t, exitDone)
 	s.init(plainAnswers).says(t, exitDone)
+	s.has("192.0.2.10", "worker 192.0.2.15 boot1", "controlplane 192.0.2.11 boot2", "controlplane 192.0.2.13 boot3", "controlplane 192.0.2.14 boot4")
+	if n := s.node(0); n.MachineConfig == "" || n.SecretsBundle != "" {
+		t.Errorf("the cluster has lost its whole configs: machineConfig %q, secretsBundle %q", n.MachineConfig, n.SecretsBundle)
+	}
+	s.changesNothing("", exitDone, "up to date")
+	s.init("--secrets "+pipeOf(t, textOf(t, s.path("configs/prod/secrets.yaml")))).says(t, exitDone, "up to date")
+	s.init("").says(t, exitDone, "up to date")
 	s.put("configs/prod/worker.yaml", "# edited\n"+textOf(t, s.path("configs/prod/worker.yaml")))
 	s.changesNothing("", exitDone, "up to date")
 	s.changesNothing("--vip 192.0.2.9", exitRefused, "worker.yaml")
@@ -255,7 +263,7 @@ func TestClusterInitLeavesAValidInventoryWithPrefixesSparesAndAnotherVersion(t *
 	got := make([]string, len(tree.Nodes))
 	for i, n := range tree.Nodes {
 		w, _ := n.Network()
-		got[i] = fmt.Sprintf("%s %s %t", w.Address, n.TalosVersion, n.MachineConfig != "")
+		got[i] = fmt.Sprintf("%s %s %t", w.Address, n.TalosVersion, n.GeneratesConfig())
 	}
 	want := []string{"192.0.2.20/26 v1.13.9 true", "192.0.2.21/26 v1.13.9 true", "192.0.2.22/26 v1.13.9 true", "invalid Prefix v1.13.9 false"}
 	if diff := cmp.Diff(want, got); diff != "" {

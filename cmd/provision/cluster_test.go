@@ -172,7 +172,7 @@ func TestInitRefusesWhatWouldDoHarm(t *testing.T) {
 		"no control plane":  {[]string{"cluster", "init", "prod", "--state", t.TempDir(), "--control-planes", "cp-9"}, exitUsage, "cp-9"},
 		"no version":        {[]string{"cluster", "init", "stage", "--endpoint", "https://10.20.0.10:6443", "--secrets", s.secrets}, exitUsage, "--talos-version v1.14.1"},
 		"kubernetes":        {append(base, "--kubernetes-version", "1.30.0"), exitUsage, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-		"unknown output":    {append(base, "-o", "yaml"), exitUsage, "table or json"},
+		"unknown output":    {append(base, "-o", "xml"), exitUsage, "table, json or yaml"},
 		"secrets not there": {append(base, "--secrets", "/none"), exitUsage, "no such file"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -124,28 +124,29 @@ func pathBelow(c *cobra.Command) string {
 	return below
 }
 
-// otherOutputs has the values of --output beside table and json, by command.
-var otherOutputs = map[string][]string{
-	"plan":               {"yaml", "markdown"},
-	"upgrade":            {"markdown"},
-	"status":             {"yaml", "wide", "name"},
-	"describe":           {"yaml"},
-	"hold":               {"yaml"},
-	"inventory list":     {"yaml"},
-	"inventory show":     {"yaml"},
-	"cluster health":     {"yaml"},
-	"inventory validate": {"sarif", "github", "gitlab"},
-}
-
 func outputWords(c *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	return append([]string{"table", "json"}, otherOutputs[pathBelow(c)]...), cobra.ShellCompDirectiveNoFileComp
+	return ruleOf(pathBelow(c)).formats, cobra.ShellCompDirectiveNoFileComp
 }
 
-func formatWords(c *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+// argumentWords completes the name that a command takes as its first argument.
+func (a *app) argumentWords(kind argumentKind) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, toComplete string) (words []cobra.Completion, _ cobra.ShellCompDirective) {
+		if len(args) == 0 && a.flags.cluster == "" && (kind == aCluster || kind == clusterOrNodes) {
+			words = clustersOf(a.names())
+		}
+		if len(args) == 0 && kind != aCluster {
+			nodes, _ := a.nodeWords(c, args, toComplete)
+			words = append(words, nodes...)
+		}
+		return words, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func formatWords(c *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if c.Name() == "render" {
 		return []string{"dnsmasq", "ipxe"}, cobra.ShellCompDirectiveNoFileComp
 	}
-	return []string{"text", "json", "sarif", "github", "gitlab"}, cobra.ShellCompDirectiveNoFileComp
+	return outputWords(c, args, toComplete)
 }
 
 func oneOf(values ...string) cobra.CompletionFunc {

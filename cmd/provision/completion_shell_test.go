@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // shellLines are the command lines that a test types in each shell of the documentation, with Tab
@@ -53,8 +55,7 @@ func shellWorld(t *testing.T) (dir string, env []string) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(bin, "provision")
-	writeFile(t, program, fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", asProvision, self))
-	if err := os.Chmod(program, 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(bin, 0o750), programs.WriteScript(program, fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", asProvision, self))); err != nil {
 		t.Fatal(err)
 	}
 	home := filepath.Join(dir, "home")

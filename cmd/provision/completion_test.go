@@ -104,7 +104,9 @@ func TestTabCompletesFromTheInventory(t *testing.T) {
 		"cluster kubeconfig k8s-dev --out ?":        {nil, cobra.ShellCompDirectiveDefault},
 		"state backup ?":                            {nil, cobra.ShellCompDirectiveDefault},
 		"assets import a.iso ?":                     {nil, cobra.ShellCompDirectiveDefault},
-		"plan ?":                                    {nil, none},
+		"plan k8s-p?":                               {[]string{"k8s-prod"}, none},
+		"plan --cluster k8s-dev ?":                  {[]string{"node-01"}, none},
+		"serve ?":                                   {nil, none},
 		"upg?":                                      {[]string{"upgrade"}, none},
 		"inventory va?":                             {[]string{"validate"}, none},
 	} {

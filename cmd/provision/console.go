@@ -15,13 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
 func consoleCommand(a *app) *cobra.Command {
 	var open bool
 	c := &cobra.Command{
-		Use:   "console NODE --cluster NAME",
+		Use:   "console",
 		Short: "Show how to open a node's console through its BMC, or open it",
 		Long: `console asks the BMC of a node how to reach the machine's serial line and its screen. For
 each of them, it prints the command or the link that opens it. If one is switched off at
@@ -32,10 +33,8 @@ Exit status: 0 done; 1 a BMC failed; 2 usage, configuration or inventory error;
 130 interrupted.`,
 		Example: `  provision console node-03 --cluster k8s-prod
   provision console node-03 --cluster k8s-prod --open`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.nodeWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a.flags.nodes = args[0]
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := &bmcCommands{app: a, changed: func(string) bool { return false }}
 			show := b.printConsoles
 			if open {
@@ -99,21 +98,10 @@ func accessTo(c bmc.Console, at *url.URL, t outofband.Target) consoleAccess {
 }
 
 // quotedWords returns a command line that a shell splits into these words.
-func quotedWords(words []string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = shellWord(w)
-	}
-	return strings.Join(quoted, " ")
-}
+func quotedWords(words []string) string { return wording.Command(words...) }
 
 // shellWord returns a word, in quotes if a shell needs them.
-func shellWord(word string) string {
-	if word != "" && isPlain(word, ":=@%+,") {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+func shellWord(word string) string { return wording.Command(word) }
 
 // printConsoles prints how to open each console of each machine.
 func (c *bmcCommands) printConsoles(r *bmcRun) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/programs"
 )
 
 func TestConsoleSaysWhatOpensItAndWhatIsSwitchedOff(t *testing.T) {
@@ -57,7 +58,7 @@ func TestOpenHandsTheTerminalToSSH(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 1, Profile: redfishtest.OpenBMC()})
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\necho called with \"$@\"\nread line; echo typed \"$line\"\n"), 0o700); err != nil { //nolint:gosec // it is a program
+	if err := programs.WriteScript(filepath.Join(dir, "ssh"), "#!/bin/sh\necho called with \"$@\"\nread line; echo typed \"$line\"\n"); err != nil {
 		t.Fatal(err)
 	}
 	program, err := os.Executable()

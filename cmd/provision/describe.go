@@ -16,22 +16,27 @@ import (
 )
 
 func describeCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "describe NODE [--cluster NAME]",
+	var parts bool
+	c := &cobra.Command{
+		Use:   "describe",
 		Short: "Show one node: its identity, disks, network cards, state, and what to do",
 		Long: `describe shows what the inventory and the state know of one node. It asks no machine.
 Disks and network cards are those that Talos reported when a run last saw the node in
 maintenance. If several clusters have a node of that name, write CLUSTER/NODE. With
--o json or -o yaml, it also prints the node's events and its last boot script.` + exitOfState,
+-o json or -o yaml, it also prints the node's events and its last boot script.
+
+--hardware also asks the node's BMC for model, firmware versions, memory, disks and
+cards. That takes up to a minute, and shows what the BMC has told by then.` + exitOfState,
 		Example: `  provision describe node-01
   provision describe k8s-prod/node-01 -o json`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.nodeWords,
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.describeNode(cmd.Context(), args[0]) },
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.describeNode(cmd.Context(), a.flags.nodes, parts) },
 	}
+	c.Flags().BoolVar(&parts, "hardware", false, "also ask the BMC for model, firmware versions, memory, disks and cards")
+	return c
 }
 
-func (a *app) describeNode(ctx context.Context, name string) error {
+func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 	s, err := a.open()
 	if err != nil {
 		return err
@@ -45,7 +50,14 @@ func (a *app) describeNode(ctx context.Context, name string) error {
 		s.tree = tree
 		return nil
 	}
-	return s.withDaemon(ctx, need{duty: daemon.Reads, read: read}, func(ctx context.Context, d client) error {
+	n := need{duty: daemon.Reads, read: read}
+	if parts {
+		n = need{duty: daemon.Plans, read: func() (err error) {
+			s.tree, _, err = s.readInventory(s.config)
+			return err
+		}}
+	}
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
 		cluster, node, err := s.findNode(ctx, d, name)
 		if err != nil {
 			return err
@@ -54,6 +66,8 @@ func (a *app) describeNode(ctx context.Context, name string) error {
 		switch {
 		case err != nil:
 			return err
+		case parts:
+			return s.describeWithParts(ctx, d, detail)
 		case s.asJSON:
 			return s.printJSON(detail)
 		}
@@ -118,8 +132,14 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 		say(w, "\nDisks and network cards are known once a run has seen the node in maintenance.\n")
 	}
 	for _, t := range tables {
-		if err := printHardware(w, t); err != nil {
+		if err := printHardware(w, t, "Talos"); err != nil {
 			return err
+		}
+	}
+	if r := d.Record; r != nil && len(r.LastWords) > 0 {
+		say(w, "\nLast words of the failed boot:\n")
+		for _, line := range r.LastWords {
+			say(w, "  %s\n", line)
 		}
 	}
 	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") {
@@ -132,7 +152,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 // before what the inventory says.
 func detailRows(d web.NodeDetail) [][]string {
 	r, listed := cmp.Or(d.Record, &store.Node{}), cmp.Or(d.Inventory, &web.InventoryNode{File: "not in the inventory"})
-	state, hold := "not run yet", ""
+	state, hold := notRunYet, ""
 	if r.State != "" {
 		state = r.State + " since " + r.Since.Local().Format(time.DateTime)
 	}
@@ -153,6 +173,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"Serial:", cmp.Or(r.Facts.Serial, listed.Facts.Serial)},
 		{"Board serial:", cmp.Or(r.Facts.BoardSerial, listed.Facts.BoardSerial)},
 		{"UUID:", cmp.Or(r.Facts.UUID, listed.Facts.UUID)},
+		{"GUID of the BMC:", r.Facts.GUID},
 		{"MACs:", cmp.Or(strings.Join(r.Facts.MACs, ", "), strings.Join(listed.Facts.MACs, ", "))},
 		{"Booted from:", r.BootMAC},
 		{"Identified by:", string(r.IdentifiedBy)},
@@ -167,9 +188,9 @@ func reported(value, listed string) string {
 	return value + " (the inventory says " + listed + ")"
 }
 
-func printHardware(w io.Writer, t web.Table) error {
+func printHardware(w io.Writer, t web.Table, source string) error {
 	if len(t.Rows) == 0 {
-		return tell(w, "\n%s: Talos reported none.\n", t.Title)
+		return tell(w, "\n%s: %s reported none.\n", t.Title, source)
 	}
 	for i := range t.Heading {
 		t.Heading[i] = strings.ToUpper(t.Heading[i])

@@ -109,8 +109,4 @@ func TestShowGivesTheMergedValues(t *testing.T) {
 			t.Errorf("output lacks %s:\n%s", want, r.out)
 		}
 	}
-	plan := provision(t, "plan", "--inventory", "../../inventory/testdata/reference/nodes", "--cluster", "k8s-dev", "--state", t.TempDir())
-	if plan.status != exitFailed || !strings.Contains(plan.out, "no BMC is configured") {
-		t.Errorf("plan: status %d, output %s", plan.status, plan.out)
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/platform"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -16,14 +17,14 @@ import (
 
 func doctorCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "doctor [--cluster NAME]",
+		Use:   "doctor",
 		Short: "Check whether this host and its networks are ready; changes nothing",
 		Long: `doctor checks the configuration as serve does, and whether the DHCP ranges have room
 for the nodes. It checks the interface and its addresses, and which programs hold the
 boot ports. It asks the network whether another DHCP server answers. It checks the iPXE
 binaries, the Image Factory, the cache, the clock, and that only you can read the files
-with secrets. It connects to every BMC of the inventory, or of one cluster. It changes
-nothing. As root it can check more.
+with secrets. It checks the machine configs as a run does. It connects to every BMC of
+the inventory, or of one cluster. It changes nothing. As root it can check more.
 
 Exit status: 0 ready, perhaps with warnings; 1 something would stop a run.`,
 		Example: `  provision doctor
@@ -40,6 +41,9 @@ type doctorReport struct {
 }
 
 func (a *app) doctor(ctx context.Context) error {
+	if err := platform.CanBoot(); err != nil { // the findings would give advice that cannot help on this host
+		return err
+	}
 	s, err := a.open()
 	if err != nil {
 		return err
@@ -141,14 +145,31 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 		}
 	}
 	finding.Message = fmt.Sprintf("%d nodes, %d with a BMC address", len(nodes), len(o.BMCs))
+	var configs []doctor.Finding
 	if findings.HasErrors() {
 		finding.Result = doctor.Fail
 		finding.Message += fmt.Sprintf("; %d errors", findings.Count(inventory.Error))
 		finding.Hint = "`provision inventory validate` lists them"
 	} else {
-		o.Images = host.Images(slices.DeleteFunc(slices.Clone(nodes), func(n inventory.Node) bool { return !n.Install }))
+		o.Images = host.Images(toInstall(nodes))
+		configs = s.examineConfigs(toInstall(nodes))
 	}
-	return slices.Concat([]doctor.Finding{finding}, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets))
+	return slices.Concat([]doctor.Finding{finding}, configs, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets))
+}
+
+// examineConfigs makes the check of the machine configs with which a run begins, and shows its first error.
+func (s *session) examineConfigs(nodes []inventory.Node) []doctor.Finding {
+	findings, err := s.checkMachineConfigs(s.config, nodes)
+	first := slices.IndexFunc(findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error })
+	if err != nil || first < 0 { // the only error is an interruption, which the caller sees too
+		return nil
+	}
+	f := s.located(findings[first])
+	finding := doctor.Finding{Check: "machine configs", Subject: fmt.Sprintf("%s:%d", f.File, f.Line), Result: doctor.Fail, Message: f.Message, Hint: f.Hint}
+	if more := findings.Count(inventory.Error) - 1; more > 0 {
+		finding.Message += fmt.Sprintf(" (and %d more, which `provision inventory validate` lists)", more)
+	}
+	return []doctor.Finding{finding}
 }
 
 func (a *app) printReport(report doctorReport, asJSON bool) error {

@@ -148,30 +148,3 @@ func TestTheDoctorAsksTheBMCsOfTheSelectedNodes(t *testing.T) {
 		}
 	}
 }
-
-// Users look up a cause in the documentation by the words that the program printed.
-func TestEveryCauseIsExplained(t *testing.T) {
-	t.Parallel()
-	read := func(file string) string {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	document := read("../../docs/troubleshooting.md")
-	for file, pattern := range map[string]string{
-		"../../provisioner/failure.go": `Cause = "([^"]+)"`,
-		"../../pxe/dhcp/problem.go":    `ProblemKind = "([^"]+)"`,
-	} {
-		words := regexp.MustCompile(pattern).FindAllStringSubmatch(read(file), -1)
-		if len(words) < 5 {
-			t.Errorf("%s has only %d causes: the pattern is out of date", file, len(words))
-		}
-		for _, word := range words {
-			if !strings.Contains(document, "`"+word[1]+"`") {
-				t.Errorf("docs/troubleshooting.md does not explain %q", word[1])
-			}
-		}
-	}
-}

@@ -13,7 +13,7 @@ import (
 func eventsCommand(a *app) *cobra.Command {
 	var follow bool
 	c := &cobra.Command{
-		Use:   "events [--cluster NAME] [--follow]",
+		Use:   "events [--follow]",
 		Short: "Show the events of the nodes, oldest first",
 		Long: `events shows each change of a node's state. Finished runs are read from the state, and
 current runs from the daemon that carries them out. With -o json, each event is a line.` + exitOfState,
@@ -22,7 +22,7 @@ current runs from the daemon that carries them out. With -o json, each event is 
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.events(cmd.Context(), follow) },
 	}
-	c.Flags().BoolVar(&follow, "follow", false, "continue with new events until Ctrl-C")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "continue with new events until Ctrl-C")
 	return c
 }
 

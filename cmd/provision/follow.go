@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -91,15 +90,12 @@ func planError(ctx context.Context, err error) error {
 	return err
 }
 
-// tell shows an event: as a line of JSON with -o json, otherwise on the board or as a short line.
+// tell shows an event: as data with -o json or yaml, otherwise on the board or as a short line.
 func (s *session) tell(e store.Event) {
 	s.telling.Lock()
 	defer s.telling.Unlock()
 	if s.asJSON {
-		line, err := json.Marshal(e)
-		if err == nil {
-			say(s.out, "%s\n", line)
-		}
+		_ = s.printItem(e) // the work on machines continues without a reader
 		return
 	}
 	if s.screen.shows(e) {

@@ -53,7 +53,7 @@ func TestHealthzFailsWhereNobodyAnswers(t *testing.T) {
 	}{
 		"no daemon":        {[]string{"--state", t.TempDir()}, exitFailed, "start `provision serve`"},
 		"no daemon there":  {[]string{"--server", "http://127.0.0.1:1"}, exitFailed, "no answer from"},
-		"another output":   {[]string{"-o", "xml"}, exitUsage, "table or json"},
+		"another output":   {[]string{"-o", "xml"}, exitUsage, "table, json or yaml"},
 		"a file not there": {[]string{"--config", "/does-not-exist"}, exitUsage, "read the configuration"},
 	} {
 		if r := provision(t, append([]string{"healthz"}, c.args...)...); r.status != c.status || !strings.Contains(r.err, c.says) {

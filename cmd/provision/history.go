@@ -14,7 +14,7 @@ import (
 
 func historyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "history [--cluster NAME]",
+		Use:   "history",
 		Short: "Show the newest runs and upgrades of each cluster",
 		Long: `history shows when installations, upgrades, reboots and removals began, who asked for
 them, how they ended and how long they took. The state keeps the newest fifty of each cluster.` + exitOfState,

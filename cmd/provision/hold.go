@@ -16,24 +16,26 @@ import (
 func holdCommand(a *app) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
-		Use:   "hold NODE --cluster NAME --reason TEXT",
-		Short: "Put a node on hold until it is released; without NODE, list all holds",
+		Use:   "hold --reason TEXT",
+		Short: "Put a node on hold until it is released; without a node, list all holds",
 		Long: `hold keeps the program off the machine behind a node, even if the node is renamed.
 The plan shows the node as held. A run that is under way stops before it touches the
 machine's power again. An upgrade leaves the node out. ` + "`provision bmc`" + ` changes it only
 after a person has confirmed it. The machine itself continues to run.` + exitOfState,
 		Example: `  provision hold node-02 --cluster k8s-prod --reason "the disk is being replaced"
   provision hold --cluster k8s-prod`,
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.nodeWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.flags.nodes == "" && reason != "" {
+				return usageError("name the node to hold: %s", cmd.UseLine())
+			}
+			if a.flags.nodes == "" {
 				return a.listHolds(cmd.Context())
 			}
 			if reason == "" {
 				return usageError("say why, for whoever finds the node held: --reason TEXT")
 			}
-			return a.changeHolds(cmd.Context(), args[0], "is held", func(d client, node string) error {
+			return a.changeHolds(cmd.Context(), "is held", func(d client, node string) error {
 				_, err := d.Hold(cmd.Context(), a.flags.cluster, node, reason)
 				return err
 			})
@@ -45,27 +47,27 @@ after a person has confirmed it. The machine itself continues to run.` + exitOfS
 
 func releaseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:               "release NODE --cluster NAME",
-		Short:             "End the hold of a node",
-		Long:              `release ends a hold. Runs may work on the node again. Nothing else happens to the node.` + exitOfState,
-		Example:           `  provision release node-02 --cluster k8s-prod`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.nodeWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeHolds(cmd.Context(), args[0], "is released", func(d client, node string) error {
+		Use:     "release",
+		Short:   "End the hold of a node",
+		Long:    `release ends a hold. Runs may work on the node again. Nothing else happens to the node.` + exitOfState,
+		Example: `  provision release node-02 --cluster k8s-prod`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.changeHolds(cmd.Context(), "is released", func(d client, node string) error {
 				return d.Release(cmd.Context(), a.flags.cluster, node)
 			})
 		},
 	}
 }
 
-// changeHolds sets or ends the holds of the nodes in a hostlist. After each node, it prints the node's name
+// changeHolds sets or ends the holds of the named nodes. After each node, it prints the node's name
 // and done.
-func (a *app) changeHolds(ctx context.Context, hostlist, done string, change func(d client, node string) error) error {
-	s, err := a.openForCluster()
+func (a *app) changeHolds(ctx context.Context, done string, change func(d client, node string) error) error {
+	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
 	}
+	hostlist := a.bareNodes()
 	n := need{duty: daemon.Holds, read: func() error { return s.readNodes(hostlist) }}
 	return s.withDaemon(ctx, n, func(_ context.Context, d client) error {
 		names, err := s.namesToHold(hostlist)
@@ -87,9 +89,9 @@ func (a *app) changeHolds(ctx context.Context, hostlist, done string, change fun
 func (s *session) namesToHold(hostlist string) (names []string, err error) {
 	switch {
 	case s.tree != nil: // it was read for the command's own daemon
-	case s.config.Client.Server == "" && s.config.Serve.Git.URL == "":
+	case sharesInventory(s.config):
 		err = s.readNodes(hostlist)
-	case s.picks():
+	case s.flags.selector != "" || s.flags.exclude != "":
 		return nil, usageError("only the daemon has the inventory: name the nodes, without --selector and --exclude")
 	default:
 		return configured(inventory.ParseHostlist(hostlist))

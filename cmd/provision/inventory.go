@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -41,6 +42,14 @@ func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inven
 // printFindings prints errors and warnings, one on each line.
 func (a *app) printFindings(findings inventory.Findings) {
 	for _, f := range findings {
-		say(a.errOut, "%s\n", f)
+		say(a.errOut, "%s\n", a.located(f))
 	}
+}
+
+// located returns a finding with the path at which an editor opens its file from the current folder.
+func (a *app) located(f inventory.Finding) inventory.Finding {
+	if c := a.loaded.Load(); c != nil && !path.IsAbs(f.File) {
+		f.File = path.Join(rootForReports(c.Inventory), f.File)
+	}
+	return f
 }

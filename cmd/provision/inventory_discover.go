@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
@@ -30,7 +31,7 @@ type discoverFlags struct {
 func discoverCommand(a *app) *cobra.Command {
 	var f discoverFlags
 	c := &cobra.Command{
-		Use:   "discover --bmc CIDR|LIST|FILE --cluster NAME",
+		Use:   "discover --bmc CIDR|LIST|FILE",
 		Short: "Ask BMCs for their machines, and write node files from the answers",
 		Long: `discover logs in to each BMC once, reads serial, board serial, UUID and MACs, and
 logs out. It changes nothing on any machine. A machine that the inventory does not
@@ -53,7 +54,16 @@ and need your decision, and the others were written.`,
 		},
 	}
 	p := c.Flags()
-	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, a list with commas (host, host:port, https://host), or a file with one on each line")
+	f.addBMCFlags(p)
+	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "names of new nodes; the numbers continue after the highest one of the cluster")
+	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
+	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
+	return c
+}
+
+// addBMCFlags adds the flags that say which BMCs are asked, and how.
+func (f *discoverFlags) addBMCFlags(p *pflag.FlagSet) {
+	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, a list with commas (host, host:port, https://host), or a file with one on each line; ipmi:// before a host or a network asks by IPMI")
 	p.Uint16Var(&f.port, "port", 443, "port of addresses that have none")
 	p.StringVar(&f.username, "username", "", "user of the BMCs")
 	p.StringVar(&f.passwordEnv, "password-env", "", "environment variable that holds the password")
@@ -61,10 +71,6 @@ and need your decision, and the others were written.`,
 	p.StringVar(&f.caFile, "ca-file", "", "PEM file of the authority that signed the BMCs' certificates")
 	p.BoolVar(&f.insecure, "insecure", false, "accept any certificate")
 	p.DurationVar(&f.timeout, "timeout", 3*time.Second, "how long an address may take to accept a connection")
-	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "names of new nodes; the numbers continue after the highest one of the cluster")
-	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
-	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
-	return c
 }
 
 // clusterName matches the names that a folder of the inventory can have.
@@ -74,8 +80,6 @@ func (f discoverFlags) check(cluster string) error {
 	switch {
 	case f.bmcs == "":
 		return usageError("name the BMCs: --bmc 10.0.0.0/28, a list with commas, or a file")
-	case cluster == "":
-		return usageError("name the cluster of new nodes: --cluster NAME")
 	case !clusterName.MatchString(cluster):
 		return usageError("--cluster %q cannot be a folder of the inventory: give a name without spaces and slashes", cluster)
 	case f.passwordEnv != "" && f.passwordFile != "":
@@ -87,6 +91,9 @@ func (f discoverFlags) check(cluster string) error {
 }
 
 func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
+	if err := a.needCluster(ctx); err != nil {
+		return err
+	}
 	if err := f.check(a.flags.cluster); err != nil {
 		return err
 	}
@@ -97,27 +104,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
-	jobs, fields, err := a.discoverJobs(ctx, f, s.config, s.tree)
-	if err != nil {
-		return err
-	}
-	o, err := s.hostOptions(nil)
-	if err != nil {
-		return err
-	}
-	h := host.New(o)
-	scanner := discovery.Scanner{
-		ConnectTimeout: f.timeout,
-		OnSighting:     a.printSighting,
-		Dial: func(ctx context.Context, n inventory.Node) (discovery.BMC, error) {
-			client, err := h.Client(ctx, n)
-			if err != nil {
-				return nil, err
-			}
-			return client, nil
-		},
-	}
-	seen, stopped, err := scanner.Scan(ctx, jobs)
+	seen, fields, stopped, err := s.scanBMCs(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -129,6 +116,32 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 		return &statusError{exitUsage, err.Error()}
 	}
 	return d.conclude(f.write, s.asJSON)
+}
+
+// scanBMCs asks the BMCs of the flags. fields are the settings that a node needs for its BMC.
+func (s *session) scanBMCs(ctx context.Context, f discoverFlags) (seen []discovery.Sighting, fields []discovery.Field, stopped bool, err error) {
+	jobs, fields, err := s.discoverJobs(ctx, f, s.config, s.tree)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	o, err := s.hostOptions(nil)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	h := host.New(o)
+	scanner := discovery.Scanner{
+		ConnectTimeout: f.timeout,
+		OnSighting:     s.printSighting,
+		Dial: func(ctx context.Context, n inventory.Node) (discovery.BMC, error) {
+			client, err := h.Client(ctx, n)
+			if err != nil {
+				return nil, err
+			}
+			return client, nil
+		},
+	}
+	seen, stopped, err = scanner.Scan(ctx, jobs)
+	return seen, fields, stopped, err
 }
 
 // growingInventory reads the inventory. If there is none yet, it returns an empty one.

@@ -43,6 +43,8 @@ func (d *discoveryResult) status(answered int) error {
 	switch {
 	case d.stopped:
 		return &statusError{exitFailed, "three BMCs in a row refused the user name or password: no other was asked, so that no account is locked, and nothing was written; check --username and the password"}
+	case answered == 0 && refused+d.bmcs(func(s discovery.Status) bool { return s == discovery.Failed }) > 0:
+		return &statusError{exitFailed, "no BMC has shown its machine: the reasons are above"}
 	case answered == 0:
 		return &statusError{exitFailed, "no BMC answered: check --bmc, and the network to the BMCs"}
 	case conflicts > 0:

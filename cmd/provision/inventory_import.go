@@ -8,46 +8,79 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/sheet"
 	"github.com/talos-provision/provision/provisioner/discovery"
 )
 
 // importFlags are the flags of `inventory import`.
-type importFlags struct{ write, install bool }
+type importFlags struct {
+	write, install bool
+	columns, where []string
+}
+
+// options returns what the flags say about the table.
+func (f importFlags) options() (sheet.Options, error) {
+	o := sheet.Options{Columns: map[string]string{}, Where: map[string][]string{}}
+	for _, text := range f.columns {
+		heading, field, found := strings.Cut(text, "=")
+		if !found {
+			return o, usageError("--column %s has no =: write it like --column 'Management IP=ip'", text)
+		}
+		o.Columns[heading] = strings.TrimSpace(field)
+	}
+	for _, text := range f.where {
+		heading, value, found := strings.Cut(text, "=")
+		if !found || strings.HasSuffix(heading, "!") {
+			return o, usageError("--where %s is not HEADING=VALUE: name the rows that you want, as in --where Role=Server", text)
+		}
+		heading = strings.ToLower(strings.TrimSpace(heading))
+		o.Where[heading] = append(o.Where[heading], strings.TrimSpace(value))
+	}
+	return o, nil
+}
 
 func importCommand(a *app) *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Write node files from a table that a spreadsheet saved as CSV",
-		Long: `import makes a node file for each row of a table. Existing files are not changed.
-Without --write, it only shows what it would write. It recognises separators,
-encodings and the usual headings: name, ip, mac, serial, board serial, uuid, bmc, rack,
-role and others. It also recognises every field of the inventory by its own name. Rows
-without a cluster belong to the one of --cluster. FILE may be - for standard input.
+		Long: `import makes a node file for each row of a table, such as a spreadsheet or an export of
+NetBox's devices. Existing files are not changed. Without --write, it only shows what it
+would write. It recognises separators, encodings and the usual headings: name, ip, mac,
+serial, board serial, uuid, bmc, site, rack, role and others. It says how it has read each
+column, and which rows it has left out. Rows without a cluster belong to the one of
+--cluster. FILE may be - for standard input.
 
 Exit status: 0 done; 1 a file could not be written; 2 the table, the configuration or
 the inventory has an error, and nothing was written.`,
-		Example: "  provision inventory import racks.csv --cluster k8s-prod --write",
-		Args:    cobra.ExactArgs(1),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.inventoryImport(args[0], f) },
+		Example: `  provision inventory import racks.csv --cluster k8s-prod --write
+  provision inventory import netbox_devices.csv --cluster k8s-prod --where Role=Server --column Location=labels.room`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return a.inventoryImport(args[0], f) },
 	}
 	c.Flags().BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
 	c.Flags().BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
+	c.Flags().StringArrayVar(&f.columns, "column", nil, "read a column as this field, as `HEADING=FIELD`, or leave it out, as HEADING=; may be repeated")
+	c.Flags().StringArrayVar(&f.where, "where", nil, "only the rows with this value, as `HEADING=VALUE`; values of one column add up, and all columns must match")
 	return c
 }
 
 // importResult is the output of -o json.
 type importResult struct {
-	Files   []string `json:"files"`   // new files
-	Present []string `json:"present"` // files that existed and were not changed
-	Ignored []string `json:"ignored"` // headings that the inventory has no field for
-	Written bool     `json:"written"`
+	Files   []string        `json:"files"`   // new files
+	Present []string        `json:"present"` // files that existed and were not changed
+	Ignored []string        `json:"ignored"` // headings that the inventory has no field for
+	Written bool            `json:"written"`
+	Columns []sheet.Column  `json:"columns"`           // how the columns were read
+	Rivals  []sheet.Column  `json:"rivals,omitempty"`  // columns whose field another one gives
+	Skipped []sheet.Skipped `json:"skipped,omitempty"` // rows that are not machines
 }
 
 func (a *app) inventoryImport(file string, f importFlags) error {
@@ -55,11 +88,15 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	if err != nil {
 		return err
 	}
-	table, err := a.readTable(file)
+	options, err := f.options()
+	if err != nil {
+		return err
+	}
+	table, err := a.readTable(file, options)
 	if err != nil {
 		return usageError("read the table %s: %v", file, err)
 	}
-	changes, present, err := a.nodeFiles(table, c.Inventory, file, f.install)
+	changes, present, rows, err := a.nodeFiles(table, c.Inventory, file, f.install)
 	if err != nil {
 		return err
 	}
@@ -67,16 +104,19 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	if err != nil {
 		return &statusError{exitFailed, err.Error()}
 	}
-	a.printFindings(findings)
+	a.printTableFindings(findings, file, rows)
 	if findings.HasErrors() {
-		return usageError("with these files the inventory would have the errors above: correct the table; nothing was written")
+		return usageError("with these files the inventory would have the errors above: correct the table, or leave out rows with --where or a column with --column 'HEADING='; nothing was written")
 	}
 	if f.write {
 		if _, err := writeNodeFiles(c.Inventory, changes); err != nil {
 			return err
 		}
 	}
-	result := importResult{Files: []string{}, Present: append([]string{}, present...), Ignored: append([]string{}, table.Ignored...), Written: f.write}
+	result := importResult{
+		Files: []string{}, Present: append([]string{}, present...), Ignored: append([]string{}, table.Ignored...), Written: f.write,
+		Columns: table.Columns, Rivals: table.Rivals, Skipped: table.Skipped,
+	}
 	for _, change := range changes {
 		result.Files = append(result.Files, change.File)
 	}
@@ -87,7 +127,7 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	return nil
 }
 
-func (a *app) readTable(file string) (sheet.Table, error) {
+func (a *app) readTable(file string, options sheet.Options) (sheet.Table, error) {
 	in := a.in
 	if file != "-" {
 		f, err := os.Open(file)
@@ -101,28 +141,29 @@ func (a *app) readTable(file string) (sheet.Table, error) {
 	if err != nil {
 		return sheet.Table{}, err
 	}
-	return sheet.Read(raw)
+	return options.Read(raw)
 }
 
-// nodeFiles returns the files for the machines in a table: the new ones, and the names of those that exist.
-func (a *app) nodeFiles(table sheet.Table, inventory, file string, install bool) (changes []discovery.Change, present []string, err error) {
-	lines := map[string]int{}
+// nodeFiles returns the files for the machines in a table: the new ones, and the names of those that
+// exist. It also returns the row of each new file.
+func (a *app) nodeFiles(table sheet.Table, folder, file string, install bool) (changes []discovery.Change, present []string, rows map[string]sheet.Row, err error) {
+	rows = map[string]sheet.Row{}
 	for _, row := range table.Rows {
 		name, cluster := row.Values["name"], cmp.Or(row.Values["cluster"], a.flags.cluster)
 		switch {
 		case name == "":
-			return nil, nil, usageError("%s, line %d: the machine has no name: fill in the column name", file, row.Line)
+			return nil, nil, nil, usageError("%s, line %d: the machine has no name: fill in the column name", file, row.Line)
 		case cluster == "":
-			return nil, nil, usageError("%s, line %d: %s has no cluster: give --cluster NAME, or a column cluster", file, row.Line, name)
+			return nil, nil, nil, usageError("%s, line %d: %s has no cluster: give --cluster NAME, or a column cluster", file, row.Line, name)
 		case !clusterName.MatchString(cluster) || !clusterName.MatchString(name):
-			return nil, nil, usageError("%s, line %d: %q and %q cannot be a folder and a file: write them without spaces and slashes", file, row.Line, cluster, name)
+			return nil, nil, nil, usageError("%s, line %d: %q and %q cannot be a folder and a file: write them without spaces and slashes", file, row.Line, cluster, name)
 		}
 		node := path.Join(cluster, name+".yaml")
-		if lines[node] > 0 {
-			return nil, nil, usageError("%s, line %d: %s is in line %d too: give each machine a name of its own", file, row.Line, name, lines[node])
+		if first, twice := rows[node]; twice {
+			return nil, nil, nil, usageError("%s, line %d: %s is in line %d too: give each machine a name of its own", file, row.Line, name, first.Line)
 		}
-		lines[node] = row.Line
-		if _, err := os.Lstat(filepath.Join(inventory, filepath.FromSlash(node))); err == nil {
+		rows[node] = row
+		if _, err := os.Lstat(filepath.Join(folder, filepath.FromSlash(node))); err == nil {
 			present = append(present, node)
 			continue
 		}
@@ -132,10 +173,44 @@ func (a *app) nodeFiles(table sheet.Table, inventory, file string, install bool)
 				fields = append(fields, discovery.Field{Name: field, Values: []string{row.Values[field]}})
 			}
 		}
+		if len(row.MACs) > 0 {
+			fields = append(fields, discovery.Field{Name: "macs", Values: row.MACs})
+		}
 		from := fmt.Sprintf("From %s, line %d", filepath.Base(file), row.Line)
 		changes = append(changes, discovery.Change{File: node, After: discovery.NewFile(from, fields, install)})
 	}
-	return changes, present, nil
+	for _, node := range present {
+		delete(rows, node)
+	}
+	return changes, present, rows, nil
+}
+
+// placeInFile matches the place of a node's file in a message: harbour/silo-1.yaml:7.
+var placeInFile = regexp.MustCompile(`[^\s(]+\.yaml(:\d+)*`)
+
+// printTableFindings prints findings by line and heading of the table, because their files do not exist yet.
+func (a *app) printTableFindings(findings inventory.Findings, table string, rows map[string]sheet.Row) {
+	slices.SortStableFunc(findings, func(f, g inventory.Finding) int { return cmp.Compare(rows[f.File].Line, rows[g.File].Line) })
+	inTable := func(place string) string {
+		file, _, _ := strings.Cut(place, ":")
+		if row, isNew := rows[file]; isNew {
+			return fmt.Sprintf("line %d", row.Line)
+		}
+		return place
+	}
+	for _, f := range findings {
+		f.Message, f.Hint = placeInFile.ReplaceAllStringFunc(f.Message, inTable), placeInFile.ReplaceAllStringFunc(f.Hint, inTable)
+		row, isNew := rows[f.File]
+		if !isNew {
+			a.printFindings(inventory.Findings{f})
+			continue
+		}
+		f.File, f.Line = fmt.Sprintf("%s, line %d", table, row.Line), 0
+		if heading := row.Headings[f.Field]; heading != "" {
+			f.File += fmt.Sprintf(", column %q", heading)
+		}
+		say(a.errOut, "%s\n", f)
+	}
 }
 
 // printImport prints the result for people.
@@ -145,8 +220,19 @@ func (a *app) printImport(r importResult, changes []discovery.Change, secret []s
 			say(a.out, "%s\n", lines(c.Diff()))
 		}
 	}
+	read := make([]string, len(r.Columns))
+	for i, c := range r.Columns {
+		read[i] = c.Heading + " as " + c.Field
+	}
+	say(a.out, "These columns were read: %s\n", strings.Join(read, ", "))
+	for _, c := range r.Rivals {
+		say(a.out, "The column %s was left out, because another one gives %s. To read it, give --column '%s=FIELD'\n", c.Heading, c.Field, c.Heading)
+	}
+	for _, s := range r.Skipped {
+		say(a.out, "Line %d (%s) was left out, because %s\n", s.Line, cmp.Or(s.Name, "no name"), s.Reason)
+	}
 	if len(r.Ignored) > 0 {
-		say(a.out, "The inventory has no fields for these columns, so they were left out: %s\n", lines(strings.Join(r.Ignored, ", ")))
+		say(a.out, "These columns are not known, so they were left out: %s\n", lines(strings.Join(r.Ignored, ", ")))
 	}
 	if len(secret) > 0 {
 		say(a.out, "The columns %s were left out: an inventory holds no password. Name a variable or a file in _defaults.yaml: bmc.passwordEnv or bmc.passwordFile\n", lines(strings.Join(secret, ", ")))

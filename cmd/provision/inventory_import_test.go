@@ -60,10 +60,12 @@ func TestATableBecomesAnInventory(t *testing.T) {
 func TestAWrongTableWritesNothing(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ table, want string }{
-		"no name":          {"name,ip\na,10.20.0.12\n,10.20.0.13\n", "line 3: the machine has no name"},
-		"a name twice":     {"name,ip\na,10.20.0.12\nb,10.20.0.13\nA,10.20.0.14\n", "line 4: a is in line 2 too"},
-		"a wrong address":  {"name,ip\na,10.20.0.12\nb,10.20.0.300\n", "k8s-prod/b.yaml"},
-		"an address twice": {"name,ip\na,10.20.0.12\nb,10.20.0.11\n", "10.20.0.11"},
+		"no name":            {"name,ip\na,10.20.0.12\n,10.20.0.13\n", "line 3: the machine has no name"},
+		"a name twice":       {"name,ip\na,10.20.0.12\nb,10.20.0.13\nA,10.20.0.14\n", "line 4: a is in line 2 too"},
+		"a wrong address":    {"name,ip\na,10.20.0.12\nb,10.20.0.300\n", `racks.csv, line 3, column "ip": error`},
+		"a wrong second MAC": {"name,MAC,NIC2 MAC,NIC3 MAC\na,0cc47a000001,0cc47a000002,0cc47a\n", `racks.csv, line 2, column "NIC3 MAC": error`},
+		"a BMC twice":        {"name,iLO\na,10.99.0.12\nb,10.99.0.12\n", "(line 2)"},
+		"an address twice":   {"name,ip\na,10.20.0.12\nb,10.20.0.11\n", "10.20.0.11"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -76,4 +78,34 @@ func TestAWrongTableWritesNothing(t *testing.T) {
 	}
 	config, file, _ := importing(t, "name,ip\na,10.20.0.12\n")
 	provision(t, "inventory", "import", file, "--config", config).says(t, exitUsage, "give --cluster NAME")
+}
+
+func TestAnExportOfNetBoxBecomesAnInventory(t *testing.T) {
+	t.Parallel()
+	config, file, nodes := importing(t, `Name,Status,Site,Location,Role,IP Address,OOB IP,NIC1 MAC,NIC2 MAC
+silo-1.north.example.net,Active,North 1,Hall 2,Control Plane,10.20.0.21/24,10.99.0.21/24,0C:C4:7A:00:00:01,0C:C4:7A:00:00:02
+silo-2.north.example.net,Planned,North 1,Hall 2,Worker,10.20.0.22/24,10.99.0.22/24,,
+tor-1,Active,North 1,Hall 2,Leaf,10.20.0.2/24,10.99.0.2/24,,
+`)
+	args := []string{"inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "--write"}
+	provision(t, append(args, "--where", "Role!=Leaf")...).says(t, exitUsage, "HEADING=VALUE")
+	provision(t, append(args, "--where", "Status=active", "--where", "Role=Control Plane", "--where", "role=Worker", "--column", "Location=labels.room")...).
+		says(t, exitDone, "1 node files were written", "OOB IP as bmc.address")
+	want := `# From racks.csv, line 2
+ip: 10.20.0.21
+mac: 0c:c4:7a:00:00:01
+netmask: "24"
+macs:
+- 0c:c4:7a:00:00:02
+install: false # true has the next run of the cluster install it
+labels:
+  role: controlplane
+  room: "Hall 2"
+  site: "North 1"
+bmc:
+  address: 10.99.0.21
+`
+	if got := textOf(t, filepath.Join(nodes, "k8s-prod/silo-1.yaml")); got != want {
+		t.Errorf("the file is\n%s\nwant\n%s", got, want)
+	}
 }

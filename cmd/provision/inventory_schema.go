@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
@@ -21,6 +23,9 @@ line:
 			schema, err := inventory.Schema()
 			if err != nil {
 				return err
+			}
+			if a.flags.output == "yaml" {
+				return a.printJSON(json.RawMessage(schema))
 			}
 			_, err = a.out.Write(schema)
 			return err

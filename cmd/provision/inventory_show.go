@@ -15,13 +15,13 @@ import (
 func inventoryShowCommand(a *app) *cobra.Command {
 	var withOrigin bool
 	c := &cobra.Command{
-		Use:   "show --node NAME",
+		Use:   "show",
 		Short: "Show the values of a node, and where each of them comes from",
 		Long: `show prints the values of a node after the defaults of its folders were merged in. Each
 value has the file and line that it comes from. show also prints the kernel command
 line. An inventory contains no passwords.` + exitOfReading,
-		Example: `  provision inventory show --node node-01
-  provision inventory show --node k8s-prod/node-01 -o json --origin`,
+		Example: `  provision inventory show node-01
+  provision inventory show k8s-prod/node-01 -o json --origin`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return a.inventoryShow(withOrigin) },
 	}
@@ -33,9 +33,6 @@ func (a *app) inventoryShow(withOrigin bool) error {
 	asJSON, c, err := a.reading()
 	if err != nil {
 		return err
-	}
-	if a.flags.nodes == "" {
-		return usageError("name the node to show: provision inventory show --node NAME")
 	}
 	tree, err := a.loadInventory(c)
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 
@@ -22,8 +23,12 @@ func inventoryValidateCommand(a *app) *cobra.Command {
 		Short: "Check every file of the inventory; exits 2 on errors, 0 with warnings only",
 		Long: `validate reads the whole inventory and reports all errors in one pass, with file,
 line, column and what to do. Of a file with many errors, it shows the first hundred. It
-also checks the machine configs that the inventory names. It warns if a DHCP range in
+also checks the machine configs that the inventory names, and says which secrets it
+had to leave out. It warns if a DHCP range in
 provision.yaml contains addresses of nodes, BMCs or servers.
+
+For a pipeline, -o sarif prints SARIF 2.1.0, -o github annotations of GitHub Actions,
+and -o gitlab a code quality report.
 
 Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.`,
 		Example: `  provision inventory validate
@@ -31,25 +36,22 @@ Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return a.inventoryValidate(f) },
 	}
-	c.Flags().StringVar(&f.format, "format", "", "text, json, sarif (SARIF 2.1.0), github (annotations of GitHub Actions) or gitlab (code quality report); the default is the one of -o, which accepts the same")
+	c.Flags().StringVar(&f.format, "format", "", "the same as -o")
+	c.Flags().Lookup("format").Hidden = true
 	c.Flags().BoolVar(&f.strict, "strict", false, "treat warnings as errors")
 	return c
 }
 
 // findingsWriters has a function for each output format.
 var findingsWriters = map[string]func(*app, *inventory.Tree, inventory.Findings, inventory.Report) error{
-	"text": func(a *app, tree *inventory.Tree, findings inventory.Findings, _ inventory.Report) error {
+	"table": func(a *app, tree *inventory.Tree, findings inventory.Findings, _ inventory.Report) error {
 		for _, f := range findings {
-			say(a.out, "%s\n", f)
+			say(a.out, "%s\n", a.located(f))
 		}
 		return tell(a.out, "nodes: %d, errors: %d, warnings: %d\n", len(tree.Nodes), findings.Count(inventory.Error), findings.Count(inventory.Warning))
 	},
-	"json": func(a *app, tree *inventory.Tree, findings inventory.Findings, _ inventory.Report) error {
-		return a.printJSON(struct {
-			Nodes    int                `json:"nodes"`
-			Findings inventory.Findings `json:"findings"`
-		}{len(tree.Nodes), append(inventory.Findings{}, findings...)})
-	},
+	"json": printValidation,
+	"yaml": printValidation,
 	"sarif": func(a *app, _ *inventory.Tree, findings inventory.Findings, report inventory.Report) error {
 		return findings.WriteSARIF(a.out, report)
 	},
@@ -61,18 +63,19 @@ var findingsWriters = map[string]func(*app, *inventory.Tree, inventory.Findings,
 	},
 }
 
+func printValidation(a *app, tree *inventory.Tree, findings inventory.Findings, _ inventory.Report) error {
+	return a.printJSON(struct {
+		Nodes    int                `json:"nodes"`
+		Findings inventory.Findings `json:"findings"`
+	}{len(tree.Nodes), append(inventory.Findings{}, findings...)})
+}
+
 func (a *app) inventoryValidate(f validateFlags) error {
-	flag, format := "--format", f.format
-	if format == "" {
-		flag, format = "-o", a.flags.output
+	a.flags.output = cmp.Or(f.format, a.flags.output)
+	if err := a.checkOutput(); err != nil {
+		return err
 	}
-	if format == "table" {
-		format = "text"
-	}
-	write, known := findingsWriters[format]
-	if !known {
-		return usageError("%s %s: it can be text, json, sarif, github or gitlab", flag, format)
-	}
+	write := findingsWriters[a.flags.output]
 	c, err := a.loadConfig()
 	if err != nil {
 		return err
@@ -81,6 +84,7 @@ func (a *app) inventoryValidate(f validateFlags) error {
 	if err != nil {
 		return err
 	}
+	a.flags.validates = true
 	configFindings, err := a.checkMachineConfigs(c, tree.Nodes)
 	if err != nil {
 		return err

@@ -67,15 +67,15 @@ func refuseEmptyArguments(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// propose returns a command line for the person to run next. The command "" is a run. The line keeps
+// propose returns a command line for the person to run next. The line keeps
 // the flags of this one that limit the work or say where it is done, as far as that command takes
 // them. It never repeats a permission such as --yes or --reinstall (I15).
 func (f flags) propose(command string, args ...string) string {
 	words := slices.Concat([]string{"provision"}, strings.Fields(command), args)
-	if command == "" && f.sudo {
+	if command == "install" && f.sudo {
 		words = slices.Insert(words, 0, "sudo")
 	}
-	selects := func(flag string) bool { return slices.Contains(narrowedBy(command), flag) }
+	selects := func(flag string) bool { return slices.Contains(ruleOf(command).selects, flag) }
 	for _, kept := range []struct {
 		flag, value string
 		taken       bool
@@ -84,8 +84,8 @@ func (f flags) propose(command string, args ...string) string {
 		{"node", f.nodes, selects("node")},
 		{"selector", f.selector, selects("selector")},
 		{"exclude", f.exclude, selects("exclude")},
-		{"until", f.until, command == "" || command == "plan"},
-		{"max-failures", f.maxFailures, command == ""},
+		{"until", f.until, command == "install" || command == "plan"},
+		{"max-failures", f.maxFailures, command == "install"},
 		{"config", f.config, true},
 		{"inventory", f.inventory, true},
 		{"state", f.state, true},

@@ -62,14 +62,14 @@ func TestI16AProposedCommandKeepsTheLimitsAndNoPermission(t *testing.T) {
 	}
 	given := limits
 	given.yes, given.reinstall, given.acceptDataLoss = true, "silo-2", true
-	for _, command := range []string{"", "plan", "status", "cluster health"} {
+	for _, command := range []string{"install", "plan", "status", "cluster health"} {
 		_, line, _ := strings.Cut(strings.ReplaceAll(given.propose(command), "'", ""), "provision ")
 		a := &app{}
 		c, args, err := rootCommand(a).Find(strings.Fields(line))
-		if err != nil || c.ParseFlags(args) != nil || refuseIdle(c, nil) != nil {
+		if err != nil || c.ParseFlags(args) != nil || refuseIdle(c) != nil {
 			t.Fatalf("the program does not accept %q", line)
 		}
-		if command == "" && a.flags != limits || a.flags.nodes != limits.nodes || a.flags.state != limits.state {
+		if command == "install" && a.flags != limits || a.flags.nodes != limits.nodes || a.flags.state != limits.state {
 			t.Errorf("%q means %+v", line, a.flags)
 		}
 	}
@@ -80,5 +80,5 @@ func TestI16AFailedRunProposesItselfWithItsLimits(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	writeFile(t, filepath.Join(folderOf(f), "bmc-password"), "wrong")
 	limits := "--cluster demo --node node-02 --until maintenance --config " + f.ConfigFile()
-	provision(t, strings.Fields(limits+" --yes")...).says(t, exitFailed, "try again: provision "+limits+"\n")
+	provision(t, strings.Fields("install --yes "+limits)...).says(t, exitFailed, "try again: provision install "+limits+"\n")
 }

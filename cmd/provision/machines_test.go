@@ -259,9 +259,8 @@ func TestI11ANameDoesNotShowTheMachineThatLeftIt(t *testing.T) {
 	if r, last := install(t, f); r.status != exitDone || last["node-02"].State != "Maintenance" {
 		t.Fatalf("status %d\n%s%s", r.status, r.out, r.err)
 	}
-	status := provision(t, "status", "--config", f.ConfigFile())
-	if strings.Contains(status.out, " node-01 ") || !strings.Contains(status.out, " node-02 ") { // a message may contain the name
-		t.Errorf("the status is\n%s", status.out)
+	if diff := cmp.Diff(map[string]string{"node-02": "Maintenance"}, status(t, f)); diff != "" {
+		t.Errorf("the status (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]int{1, 0}, powerOns(f)); diff != "" {
 		t.Errorf("power-ons (-want +got):\n%s", diff)

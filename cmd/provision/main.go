@@ -71,6 +71,7 @@ type app struct {
 	errOut   io.Writer
 	terminal bool // a person can answer questions
 	flags    flags
+	rule     rule // of the command
 	screen   screen
 	pulls    pulls
 	// interrupted is closed at the first signal, for work without a context. In tests it may be nil.
@@ -94,8 +95,8 @@ type flags struct {
 	selector  string
 	exclude   string
 	output    string
-	markdown  bool // plan -o markdown
-	yaml      bool // -o yaml
+	validates bool // secrets that are not available are left out
+	compares  bool // plan also shows the rollouts
 	logLevel  string
 	noTUI     bool
 	yes       bool
@@ -155,30 +156,32 @@ func (a *app) exitStatus(err error) int {
 
 func rootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "provision --cluster NAME",
+		Use:   "provision",
 		Short: "Install Talos Linux on a fleet of bare-metal servers through their BMCs",
-		Long: `provision reads a YAML inventory and speaks Redfish to the BMCs. It boots each node of
-a cluster that is marked install: true once from the network, and confirms over the
-Talos API that the right machine is up in maintenance mode. A node with a
-machineConfig continues until it is installed and Ready. --until stops it earlier.
+		Long: `provision installs Talos Linux on the servers of a YAML inventory, and keeps their
+clusters as the inventory says. Its main job is provision install. With --cluster NAME
+and no command, it does the same.
+
+Name a cluster or nodes as the argument of a command, or with --cluster and --node. The
+only cluster needs no name, unless you give --yes.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (run the same command again to continue).`,
-		Example: `  provision plan --cluster k8s-prod
-  provision --cluster k8s-prod
-  provision --cluster k8s-prod --node 'node-[01-03]' --until maintenance --yes
-  provision --cluster k8s-prod --reinstall node-02`,
+		Example: `  provision init
+  provision plan k8s-prod
+  provision install k8s-prod
+  provision describe node-01`,
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       buildVersion(),
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
-			a.takeOutput(c)
-			return cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c, args))
+			a.rule = ruleOf(pathBelow(c))
+			return cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c), a.checkOutput())
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.flags.cluster == "" {
-				return usageError("name the cluster to provision: provision --cluster NAME (provision --help tells more)")
+				return usageError("name a command, such as `provision install --cluster NAME`: `provision --help` lists them")
 			}
 			return a.provision(cmd.Context())
 		},
@@ -191,18 +194,20 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	p.StringVar(&a.flags.server, "server", "", "use the daemon at this URL, such as https://provision.example:9090 (default the one on this host, if it runs)")
 	p.StringVar(&a.flags.tokenFile, "token-file", "", "file with the token for --server")
 	p.StringVar(&a.flags.cluster, "cluster", "", "cluster to work on")
-	p.StringVar(&a.flags.nodes, "node", "", "only these nodes: node-01, node-[01-06,09], node-0*")
+	p.StringVarP(&a.flags.nodes, "node", "n", "", "only these nodes: node-01, node-[01-06,09], node-0*")
 	p.StringVarP(&a.flags.selector, "selector", "l", "", "only nodes with these labels: role=worker, zone!=b, rack in (r1,r2)")
 	p.StringVar(&a.flags.exclude, "exclude", "", "all but these nodes, written as for --node")
-	p.StringVarP(&a.flags.output, "output", "o", "table", "output: table or json")
+	p.StringVarP(&a.flags.output, "output", "o", "table", "output: "+alternatives(sharedFormats))
 	p.StringVar(&a.flags.logLevel, "log-level", "warn", "lowest level to log to standard error: debug, info, warn or error")
 	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, also on a terminal")
 	a.runFlags(root)
-	root.AddCommand(initCommand(a), planCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
+	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
 	root.InitDefaultCompletionCmd()
+	root.SetUsageFunc(printUsage)
+	guardLimits(root)
+	a.applyRules(root)
 	a.complete(root)
 	a.suggest(root)
-	guardLimits(root)
 	return root
 }
 
@@ -212,21 +217,6 @@ func group(c *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	c.AddCommand(children...)
 	return c
-}
-
-const wipeVolumesUsage = "volumes of the user that may be LOST, by the names that the plan shows: archive,scratch"
-
-// runFlags adds the flags that only a run has.
-func (a *app) runFlags(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.BoolVar(&a.flags.yes, "yes", false, "power cycle machines without asking")
-	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
-	f.StringVar(&a.flags.maxFailures, "max-failures", "", "power on no further node when this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
-	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
-	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and installed again although they run a configured Talos")
-	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
-	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
 }
 
 func versionCommand(a *app) *cobra.Command {
@@ -239,7 +229,7 @@ Exit status: 0 done.`,
 		Example: `  provision version`,
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if a.flags.output == "json" {
+			if a.printsData() {
 				return a.printJSON(map[string]string{"version": buildVersion()})
 			}
 			return tell(a.out, "provision %s\n", buildVersion())

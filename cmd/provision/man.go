@@ -69,7 +69,7 @@ func manCommand() *cobra.Command {
 // manualPage returns the page of a command for man(1). It changes the command's long text.
 func manualPage(c *cobra.Command) ([]byte, error) {
 	c.DisableAutoGenTag = true
-	c.Long = listStatuses(c.Long, "# EXIT STATUS")
+	c.Long = listStatuses(c.Long)
 	header := doc.GenManHeader{Date: &time.Time{}, Source: "provision " + buildVersion(), Manual: "User Commands"}
 	var page bytes.Buffer
 	if err := doc.GenMan(c, &header, &page); err != nil {
@@ -99,12 +99,12 @@ var manualFixes = strings.NewReplacer(
 var statusItem = regexp.MustCompile(`(?:^|;)\s+(\d+)`)
 
 // listStatuses turns the exit statuses at the end of a long text into a Markdown list below a heading.
-func listStatuses(long, heading string) string {
+func listStatuses(long string) string {
 	text, statuses, found := strings.Cut(long, exitHeading)
 	if !found {
 		return long
 	}
-	return text + heading + "\n" + statusItem.ReplaceAllString(strings.TrimSuffix(statuses, "."), "\n- **$1**")
+	return text + "# EXIT STATUS\n" + statusItem.ReplaceAllString(strings.TrimSuffix(statuses, "."), "\n- **$1**")
 }
 
 // documented returns the commands that have a page, which are root and all commands below it that are not hidden.

@@ -83,7 +83,11 @@ func TestTheManualLosesNoWordOfTheHelp(t *testing.T) {
 			t.Fatal(err)
 		}
 		help := c.Long + " " + c.Example
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) { help += " " + f.Usage })
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden {
+				help += " " + f.Usage
+			}
+		})
 		text := asTyped.Replace(string(page))
 		for word := range strings.FieldsSeq(strings.NewReplacer("`", "", exitHeading, "").Replace(help)) {
 			if word = strings.Trim(word, "#;."); !strings.Contains(text, word) {
@@ -99,8 +103,9 @@ func TestManRendersThePages(t *testing.T) {
 	needs.Program(t, "man")
 	dir := manual(t)
 	for page, want := range map[string][]string{
-		"provision":                    {"EXIT STATUS", "130", "interrupted (run the same command again to continue)", "PROVISION_CONFIG: the configuration file, as --config", "/var/lib/provision/", "provision --cluster k8s-prod --node 'node-[01-03]' --until maintenance --yes", "provision-plan(1)"},
-		"provision-inventory-validate": {"provision-inventory-validate - Check every file", "warnings with --strict", "--format", "provision inventory validate --strict -o github"},
+		"provision":                    {"EXIT STATUS", "130", "interrupted (run the same command again to continue)", "PROVISION_CONFIG: the configuration file, as --config", "/var/lib/provision/", "provision-plan(1)"},
+		"provision-install":            {"provision install --cluster k8s-prod --node 'node-[01-03]' --until maintenance --yes"},
+		"provision-inventory-validate": {"provision-inventory-validate - Check every file", "warnings with --strict", "sarif", "provision inventory validate --strict -o github"},
 		"provision-inventory-schema":   {"# yaml-language-server: $schema=PATH-OR-URL-OF-THE-SCHEMA"},
 		"provision-bmc-power-off":      {"INHERITED", "--graceful=0s give the operating system", "--password-command"},
 		"provision-cluster-init":       {"/dev/disk/by-id/..."},

@@ -347,11 +347,19 @@ func checkAdminPlane(t *testing.T, s remoteSite, boot string) {
 // mostSeries is the largest number of series that a site with one cluster has.
 const mostSeries = 700
 
-// These constants say where the table of metrics is in the documentation.
 const (
-	metricsDocs  = "../../docs/metrics.md"
-	metricsBegin = "<!-- metrics: written by UPDATE=1 go test ./cmd/provision -run ScrapeOfTheDaemon -->\n"
-	metricsEnd   = "<!-- end of metrics -->\n"
+	metricsDocs      = "../../docs/metrics.md"
+	metricsReference = "../../docs/reference/metrics.md"
+	metricsHead      = `# Metrics
+
+<!-- Made from a scrape: UPDATE=1 go test ./cmd/provision -run ScrapeOfTheDaemon -->
+
+The daemon has these metrics, beside the standard ones of Go and of the process. [Metrics and alerts](../metrics.md) says how
+to scrape them.
+
+| metric | type | labels | what it tells |
+| --- | --- | --- | --- |
+`
 )
 
 // checkMetricsTable compares the table in the documentation with what a scrape says about its
@@ -376,25 +384,20 @@ func checkMetricsTable(t *testing.T, s scraped) {
 		}
 	}
 	var table strings.Builder
-	table.WriteString("| metric | type | labels | what it tells |\n| --- | --- | --- | --- |\n")
+	table.WriteString(metricsHead)
 	for _, name := range slices.Sorted(maps.Keys(s.help)) {
 		if strings.HasPrefix(name, "provision_") {
 			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, s.kind[name], strings.Join(slices.Sorted(maps.Keys(labels[name])), ", "), s.help[name])
 		}
 	}
-	text := textOf(t, metricsDocs)
-	head, rest, found := strings.Cut(text, metricsBegin)
-	old, tail, ends := strings.Cut(rest, metricsEnd)
-	if !found || !ends {
-		t.Fatalf("%s has no place for the table", metricsDocs)
-	}
+	old := textOf(t, metricsReference)
 	if old == table.String() {
 		return
 	}
 	if os.Getenv("UPDATE") == "" {
-		t.Fatalf("%s is not what a scrape says; run UPDATE=1 go test ./cmd/provision -run ScrapeOfTheDaemon (-docs +scrape):\n%s", metricsDocs, cmp.Diff(old, table.String()))
+		t.Fatalf("%s is not what a scrape says; run UPDATE=1 go test ./cmd/provision -run ScrapeOfTheDaemon (-docs +scrape):\n%s", metricsReference, cmp.Diff(old, table.String()))
 	}
-	if err := os.WriteFile(metricsDocs, []byte(head+metricsBegin+table.String()+metricsEnd+tail), 0o644); err != nil { //nolint:gosec // a page of the documentation
+	if err := os.WriteFile(metricsReference, []byte(table.String()), 0o644); err != nil { //nolint:gosec // a page of the documentation
 		t.Fatal(err)
 	}
 }

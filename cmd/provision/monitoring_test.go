@@ -95,7 +95,7 @@ func alertRules(t *testing.T) []alertRule {
 // which it fires and one in which it does not.
 func TestEveryAlertIsExplainedAndTested(t *testing.T) {
 	t.Parallel()
-	docs := textOf(t, metricsDocs)
+	docs := textOf(t, "../../docs/reference/alerts.md")
 	var file struct {
 		Tests []struct {
 			Alerts []struct {
@@ -129,8 +129,8 @@ func TestEveryAlertIsExplainedAndTested(t *testing.T) {
 			t.Errorf("%s lacks a severity, a time, a summary or a description: %+v", r.Alert, r)
 		}
 		page, anchor, _ := strings.Cut(r.Annotations["runbook_url"], "#")
-		if !strings.HasSuffix(page, "/docs/metrics.md") || anchor != strings.ToLower(r.Alert) || !strings.Contains(docs, "\n### "+r.Alert+"\n") {
-			t.Errorf("%s: the runbook %s is no heading of docs/metrics.md", r.Alert, r.Annotations["runbook_url"])
+		if !strings.HasSuffix(page, "/docs/reference/alerts.md") || anchor != strings.ToLower(r.Alert) || !strings.Contains(docs, "\n## "+r.Alert+"\n") {
+			t.Errorf("%s: the runbook %s is no heading of docs/reference/alerts.md", r.Alert, r.Annotations["runbook_url"])
 		}
 	}
 }

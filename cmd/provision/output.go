@@ -10,7 +10,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	"sigs.k8s.io/yaml"
 
@@ -20,15 +19,32 @@ import (
 
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// json returns true for -o json, false for -o table, and an error for other values.
-func (a *app) json() (bool, error) {
-	switch a.flags.output {
-	case "table":
-		return false, nil
-	case "json":
-		return true, nil
+// checkOutput returns an error for a value of -o that the command does not have. A command without a
+// result accepts the shared ones, so that a script can give them to every command.
+func (a *app) checkOutput() error {
+	if a.flags.output == "text" && slices.Contains(a.rule.formats, "sarif") { // the name that --format has for it
+		a.flags.output = "table"
 	}
-	return false, usageError("-o %s: it can be table or json", a.flags.output)
+	formats := a.rule.formats
+	if formats == nil {
+		formats = sharedFormats
+	}
+	if !slices.Contains(formats, a.flags.output) {
+		return usageError("-o %s: it can be %s", a.flags.output, alternatives(formats))
+	}
+	return nil
+}
+
+// printsData reports whether the output is for programs. JSON and YAML have the same content.
+func (a *app) printsData() bool { return a.flags.output == "json" || a.flags.output == "yaml" }
+
+// printsMarkdown reports whether Markdown takes the place of a table.
+func (a *app) printsMarkdown() bool { return a.flags.output == "markdown" }
+
+// alternatives returns two or more words as "a, b or c".
+func alternatives(words []string) string {
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
 // say writes text for a person. It ignores errors, because the work on machines continues without a terminal.
@@ -43,6 +59,14 @@ func tell(w io.Writer, format string, args ...any) error {
 	}
 	_, err := fmt.Fprintf(w, format, told...)
 	return err
+}
+
+// sayList writes a heading and below it one line for each item.
+func sayList(w io.Writer, heading string, items []string) {
+	say(w, "%s:\n", heading)
+	for _, item := range items {
+		say(w, "  %s\n", item)
+	}
 }
 
 // lines is a text that may have several lines.
@@ -67,12 +91,8 @@ func (v argument) Format(state fmt.State, verb rune) {
 
 // printJSON writes a value as JSON, or as YAML for -o yaml.
 func (a *app) printJSON(value any) error {
-	if a.flags.yaml {
-		text, err := yaml.Marshal(value)
-		if err == nil {
-			_, err = a.out.Write(text)
-		}
-		return err
+	if a.flags.output == "yaml" {
+		return a.printYAML("", value)
 	}
 	encoder := json.NewEncoder(a.out)
 	encoder.SetIndent("", "  ")
@@ -80,11 +100,24 @@ func (a *app) printJSON(value any) error {
 	return encoder.Encode(value)
 }
 
-// takeOutput handles -o yaml, for which commands write the same document as for -o json.
-func (a *app) takeOutput(c *cobra.Command) {
-	if a.flags.output == "yaml" && slices.Contains(otherOutputs[pathBelow(c)], "yaml") {
-		a.flags.yaml, a.flags.output = true, "json"
+// printItem writes a value of a stream: as a line of JSON, or as a document of YAML for -o yaml.
+func (a *app) printItem(value any) error {
+	if a.flags.output == "yaml" {
+		return a.printYAML("---\n", value)
 	}
+	line, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return tell(a.out, "%s\n", line)
+}
+
+func (a *app) printYAML(mark string, value any) error {
+	text, err := yaml.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return tell(a.out, "%s", lines(mark+string(text)))
 }
 
 // table writes aligned rows below a heading.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/owner"
+	"github.com/talos-provision/provision/internal/platform"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -61,6 +62,9 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 
 // openState opens the state. Only a duty that writes creates it.
 func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
+	if err := platform.CanBoot(); err != nil && n.duty == daemon.Boots { // before advice about rights, which would not help
+		return nil, usageError("%v", err)
+	}
 	options := s.config.StoreOptions(s.log)
 	options.ReadOnly = !n.duty.Writes()
 	if n.duty.Writes() {

@@ -16,25 +16,23 @@ import (
 
 func planCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "plan --cluster NAME",
-		Short: "Show what a run would do to each node, and why; touches nothing",
+		Use:   "plan",
+		Short: "Show how a cluster differs from its inventory, and what would be done; touches nothing",
 		Long: `plan finds each node through its BMC, and checks whether a configured Talos answers at
 its address. A run does the same before it touches a machine. plan shows what the run
-would do to each node, and why: install it, continue with it, or leave it alone. It
-switches no machine on or off, and writes nothing. With -o markdown, it prints a comment
+would do to each node, and why: install it, continue with it, or leave it alone. For the
+nodes that run, it shows the rollouts that they need, with their reboots and obstacles.
+It switches no machine on or off, and writes nothing. With -o markdown, it prints a comment
 for a merge request (docs/gitops.md).
 
 Exit status: 0 every node can be done; 1 a node cannot be done; 2 usage, configuration or
-inventory error; 3 a node is held for safety.`,
+inventory error; 3 a node is held for safety. Rollouts do not change the status.`,
 		Example: `  provision plan --cluster k8s-prod
   provision plan --cluster k8s-prod --node node-01 -o json
   provision plan --cluster k8s-prod -o markdown > plan.md`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			a.flags.dryRun = true
-			if a.flags.output == "markdown" { // it is printed where a table would be
-				a.flags.markdown, a.flags.output = true, "table"
-			}
+			a.flags.dryRun, a.flags.compares = true, true
 			return a.provision(cmd.Context())
 		},
 	}
@@ -47,14 +45,16 @@ inventory error; 3 a node is held for safety.`,
 }
 
 // printPlan prints a plan: as a table, in Markdown, or as one JSON document.
-func (s *session) printPlan(p provisioner.Plan) error {
+func (s *session) printPlan(p wholePlan) error {
 	switch {
 	case s.asJSON:
 		return s.printJSON(p)
-	case s.flags.markdown:
+	case s.printsMarkdown():
 		return planMarkdown(s.out, p)
 	}
-	return s.planTable(p)
+	err := s.planTable(p.Plan)
+	printRollouts(s.out, p)
+	return err
 }
 
 func (a *app) planTable(p provisioner.Plan) error {
@@ -70,10 +70,8 @@ func (a *app) planTable(p provisioner.Plan) error {
 	}
 	printNetworks(a.out, p)
 	printRisks(a.out, p)
-	for _, t := range troublesOf(p.Nodes) {
-		say(a.out, "\n%s: %s\n  -> %s\n", t.whose(), indented(t.reason), t.hint)
-	}
-	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to go on with, %d done, %d skipped, %d held for safety, %d that cannot be done\n",
+	printTroubles(a.out, troublesOf(p.Nodes))
+	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d that cannot be done\n",
 		p.Count(provisioner.ActionInstall), p.Count(provisioner.ActionResume, provisioner.ActionConfigure, provisioner.ActionFollow), p.Count(provisioner.ActionDone),
 		p.Count(provisioner.ActionSkip), p.Count(provisioner.ActionHold), p.Count(provisioner.ActionFail))
 	return err

@@ -25,7 +25,7 @@ var markdownActions = []struct {
 	{provisioner.ActionHold, "held for safety", true},
 	{provisioner.ActionInstall, "to install", true},
 	{provisioner.ActionConfigure, "to configure", false},
-	{provisioner.ActionResume, "to go on with", false},
+	{provisioner.ActionResume, "to resume", false},
 	{provisioner.ActionFollow, "to wait for", false},
 	{provisioner.ActionDone, "done", false},
 	{provisioner.ActionSkip, "skipped", false},
@@ -34,7 +34,8 @@ var markdownActions = []struct {
 // planMarkdown writes a plan as a comment for a merge request: counts, a table of the nodes that are
 // part of the run, and the problems. It leaves out kernel arguments and the identities of machines,
 // because more people read a comment than the inventory.
-func planMarkdown(w io.Writer, p provisioner.Plan) error {
+func planMarkdown(w io.Writer, whole wholePlan) error {
+	p := whole.Plan
 	var text strings.Builder
 	say(&text, "### Plan of `%s`\n\n%s\n", strings.ReplaceAll(p.Cluster, "`", ""), markdownCounts(p))
 	if p.Resumes != "" {
@@ -59,7 +60,7 @@ func planMarkdown(w io.Writer, p provisioner.Plan) error {
 		}
 		writeBounded(&text, fmt.Sprintf("\n**%s** (`provision bmc info` shows what they are)\n\n", checkThatTheyAreYours(len(doubtful))), names, maxMarkdown*3/4)
 	}
-	for _, r := range risksOf(p) {
+	for _, r := range slices.Concat(risksOf(p), rolloutLists(whole)) {
 		lines := make([]string, 0, len(r.lines))
 		for _, line := range r.lines {
 			lines = append(lines, "- "+escapeMarkdown(line)+"\n")

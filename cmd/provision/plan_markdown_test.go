@@ -15,7 +15,7 @@ import (
 func markdownOf(t *testing.T, p provisioner.Plan) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := planMarkdown(&out, p); err != nil {
+	if err := planMarkdown(&out, wholePlan{Plan: p}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()

@@ -13,8 +13,11 @@ import (
 // confirm asks the person whether the machines of the plan may be power cycled and written to.
 func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	cycled, installed := s.affected(plan)
-	if len(cycled)+len(installed) == 0 || s.flags.yes {
+	if len(cycled)+len(installed)+len(byHand(plan)) == 0 || s.flags.yes {
 		return nil
+	}
+	if !s.terminal && len(cycled)+len(installed) == 0 {
+		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and nobody is here to ask: give --yes"}
 	}
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled, and Talos be installed on the disks of %d, and nobody is here to ask: give --yes", len(cycled), len(installed))}
@@ -46,7 +49,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 func (s *session) affected(plan provisioner.Plan) (cycled, installed []string) {
 	for _, n := range plan.Nodes {
 		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > 0
-		if install {
+		if install && !n.Manual {
 			name := n.Node
 			if n.Was != "" {
 				name += " (was " + n.Was + ")"

@@ -30,7 +30,7 @@ func TestARangeThatHoldsAddressesOfSomebodyIsWarnedOfOnce(t *testing.T) {
 
 	const whose = "127.2.0.50 (a DNS server), 127.2.0.51 (harbour/silo-1), 127.2.0.52 (this host), 127.2.0.53 (the BMC of harbour/silo-1)"
 	validated := provision(t, "inventory", "validate", "--config", file)
-	if validated.status != exitDone || strings.Count(validated.out, "DHCP range") != 1 || !strings.Contains(validated.out, "../provision.yaml: warning: ") ||
+	if validated.status != exitDone || strings.Count(validated.out, "DHCP range") != 1 || !strings.Contains(validated.out, file+": warning: ") ||
 		!strings.Contains(validated.out, whose) || !strings.Contains(validated.out, "use a free part as the range: 127.2.0.54-127.2.0.60") {
 		t.Errorf("validate: status %d:\n%s", validated.status, validated.out)
 	}

@@ -120,6 +120,11 @@ func TestAClusterWithoutANetworkPluginEndsWellAndSaysWhatFollows(t *testing.T) {
 	if e := last["node-01"]; r.status != exitFailed || e.Cause != string(provisioner.CauseNotReady) || !strings.Contains(e.Hint, "install no network plug-in") {
 		t.Errorf("with --until ready: status %d, last event %+v", r.status, e)
 	}
+	writeFile(t, filepath.Join(filepath.Dir(f.ConfigFile()), "none.yaml"), "cluster: {network: {cni: {name: none}}, inlineManifests: [{name: a, contents: 'kind: Job'}]}\n")
+	r, last = provisionCluster(t, f, "prod")
+	if e := last["node-01"]; r.status != exitFailed || !strings.Contains(e.Hint, "plug-in may be missing") {
+		t.Errorf("with a manifest that may be a plug-in: status %d, last event %+v", r.status, e)
+	}
 }
 
 func TestUntilEndsARunAtEachGoalAndTheNextRunGoesOnWithoutAPowerCycle(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// rebootFlags are the flags of `provision upgrade` that a reboot has too.
+// rebootFlags are the flags of `provision upgrade` that a reboot and a change of configs have too.
 var rebootFlags = []string{
 	"max-unavailable", "canary", "order", "no-drain", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle",
 	"kubeconfig", "outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
@@ -15,7 +15,7 @@ var rebootFlags = []string{
 func rebootCommand(a *app) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Reboot: true}}
 	c := &cobra.Command{
-		Use:   "reboot --cluster NAME",
+		Use:   "reboot",
 		Short: "Reboot the nodes of a running cluster one after the other, without losing quorum",
 		Long: `reboot drains and reboots each selected node once: the workers first, and the etcd
 leader last. It has the plan and the guards of an upgrade: holds, maintenance windows,
@@ -30,16 +30,21 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd.Context(), f) },
 	}
+	f.registerRollout(c, a, "reboot")
+	return c
+}
+
+// registerRollout adds the flags of a rollout without a version. what names it.
+func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string) {
 	all := &cobra.Command{}
 	f.register(all)
 	for _, name := range rebootFlags {
 		c.Flags().AddFlag(all.Flags().Lookup(name))
 	}
-	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished reboot")
-	c.Flags().BoolVar(&f.abandon, "abandon", false, "end the unfinished reboot where it is; cordoned nodes stay cordoned")
-	c.Flags().BoolVar(&a.flags.yes, "yes", false, "do not ask before nodes are rebooted")
+	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished "+what)
+	c.Flags().BoolVar(&f.abandon, "abandon", false, "end the unfinished "+what+" where it is; cordoned nodes stay cordoned")
+	a.addYes(c, "do not ask before the "+what+" begins")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("continue", "abandon")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
-	return c
 }

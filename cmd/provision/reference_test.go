@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -11,14 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"charm.land/lipgloss/v2"
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
-	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 )
 
-// referenceDir has a page for each command. To write the pages, run:
+// referenceDir has a page for each topic of the help. To write the pages, run:
 // UPDATE=1 go test -run Reference ./cmd/provision
 const referenceDir = "../../docs/reference/cli"
 
@@ -28,7 +25,7 @@ func testRoot() *cobra.Command {
 
 func TestTheReferenceOfTheCommandLineIsThatOfTheProgram(t *testing.T) {
 	t.Parallel()
-	want := referencePages(t, testRoot())
+	want := referencePages(testRoot())
 	if os.Getenv("UPDATE") != "" {
 		if err := os.RemoveAll(referenceDir); err != nil {
 			t.Fatal(err)
@@ -49,7 +46,7 @@ func TestTheReferenceOfTheCommandLineIsThatOfTheProgram(t *testing.T) {
 	const remedy = "run UPDATE=1 go test -run Reference ./cmd/provision"
 	for _, entry := range there {
 		if _, known := want[entry.Name()]; !known {
-			t.Errorf("docs/reference/cli/%s belongs to no command: %s", entry.Name(), remedy)
+			t.Errorf("docs/reference/cli/%s belongs to no topic: %s", entry.Name(), remedy)
 		}
 	}
 	for name, text := range want {
@@ -61,20 +58,44 @@ func TestTheReferenceOfTheCommandLineIsThatOfTheProgram(t *testing.T) {
 }
 
 // referencePages returns the files of the reference by name.
-func referencePages(t *testing.T, root *cobra.Command) map[string]string {
-	t.Helper()
+func referencePages(root *cobra.Command) map[string]string {
 	pages := map[string]string{}
-	index := "# Commands\n\n`--help` and the manual page of each command have the same texts.\n\n| command | what it does |\n| --- | --- |\n"
-	for _, c := range documented(root) {
-		index += fmt.Sprintf("| [`%s`](%s.md) | %s |\n", c.CommandPath(), pageName(c), c.Short)
-		pages[pageName(c)+".md"] = referencePage(t, c)
+	var index strings.Builder
+	index.WriteString("# Commands\n\n`--help` and the manual page of each command have the same texts.\n\n| command | what it does |\n| --- | --- |\n")
+	for _, topic := range topics {
+		var page strings.Builder
+		fmt.Fprintf(&page, "# %s\n\n[Commands](index.md) explains how to name clusters and nodes, and the flags that commands share.\n", topic.title)
+		fmt.Fprintf(&index, "| **[%s](%s.md)** | |\n", topic.title, topic.page)
+		for _, top := range topic.commands(root) {
+			fmt.Fprintf(&index, "| [`%s`](%s.md#%s) | %s |\n", top.CommandPath(), topic.page, pageName(top), top.Short)
+			for _, c := range documented(top) {
+				page.WriteString(referenceSection(c))
+			}
+		}
+		pages[topic.page+".md"] = page.String()
 	}
-	pages["index.md"] = index + `
+	pages["index.md"] = index.String() + strings.ReplaceAll(`
 ## Choosing nodes
 
---cluster, --node, --selector and --exclude choose the nodes to work on. A command refuses those of them
-that would have no effect. The commands that look at the files of the inventory say so, and go on.
+A cluster or a list of nodes is the argument of a command, or the value of a flag: ´provision plan k8s-prod´ is
+´provision plan --cluster k8s-prod´. A node may be written ´CLUSTER/NODE´. A command that works on one cluster takes
+that of the named nodes, or else the only one of the inventory.
+`+flagBlock(flagsBelow(root, selectionHeading))+`
+A command refuses those of these flags that would have no effect. The commands that look at the files of the inventory
+say so, and go on. These rules keep a variable that a script has not set from selecting more machines:
 
+- An empty flag or argument is an error.
+- With ´--yes´, a cluster or a node must be named. The commands of ´provision bmc´ that change a machine always need a name.
+- A command that changes machines and asks nobody refuses an argument if the flags beside it would select more
+  machines without it. Write ´--cluster k8s-prod --node node-01 --yes´, or ´k8s-prod/node-01 --yes´.
+
+´provision --cluster NAME´ does the same as ´provision install --cluster NAME´, and takes the same flags.
+
+## Global flags
+
+Every command accepts these flags, and its section names those that have an effect on it. ´-o json´ and ´-o yaml´ have the
+same content. A command that reports events prints one line of JSON, or one document of YAML, for each.
+`, "´", "`") + flagBlock(flagsBelow(root, globalHeading)) + `
 ## Environment
 
 Flags win over the environment, which wins over [provision.yaml](../../configuration.md).
@@ -82,19 +103,44 @@ Flags win over the environment, which wins over [provision.yaml](../../configura
 	return pages
 }
 
-func referencePage(t *testing.T, c *cobra.Command) string {
-	t.Helper()
-	c.DisableAutoGenTag, c.DisableFlagsInUseLine = true, true
-	c.Long = listStatuses(c.Long, exitHeading)
-	c.Example = strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n")
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) { f.Usage = lipgloss.Wrap(f.Usage, 64, "") })
-	var page bytes.Buffer
-	link := func(file string) string { return strings.ReplaceAll(file, "_", "-") }
-	if err := doc.GenMarkdownCustom(c, &page, link); err != nil {
-		t.Fatal(err)
+// referenceSection returns the part of a page that describes one command.
+func referenceSection(c *cobra.Command) string {
+	level := strings.Repeat("#", min(len(strings.Fields(c.CommandPath())), 3))
+	text := fmt.Sprintf("\n%s %s\n\n%s.\n", level, c.CommandPath(), c.Short)
+	if c.DisableFlagsInUseLine = true; !c.HasSubCommands() {
+		text += "\n```\n" + c.UseLine() + "\n```\n"
 	}
-	// The site takes the title of a page from a heading of the first level.
-	return strings.TrimSpace(strings.ReplaceAll("\n"+page.String(), "\n##", "\n#")) + "\n"
+	if long := strings.TrimSpace(strings.TrimPrefix(c.Long, c.Short+".")); long != "" {
+		text += "\n" + long + "\n"
+	}
+	if c.Example != "" && !c.HasSubCommands() {
+		text += "\n```\n" + strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n") + "\n```\n"
+	}
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	var shared []string
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case f.Hidden:
+		case c.Root().PersistentFlags().Lookup(f.Name) == nil:
+			own.AddFlag(f)
+		case f.Name == "output":
+			shared = append(shared, "`-o "+strings.Join(ruleOf(pathBelow(c)).formats, "|")+"`")
+		default:
+			shared = append(shared, "`--"+f.Name+"`")
+		}
+	})
+	if own.HasFlags() {
+		text += flagBlock(own)
+	}
+	if len(shared) > 0 {
+		text += "\nShared flags: " + strings.Join(shared, ", ") + ".\n"
+	}
+	return text
+}
+
+func flagBlock(flags *pflag.FlagSet) string {
+	const width = 100
+	return "\n```\n" + flags.FlagUsagesWrapped(width) + "```\n"
 }
 
 // The help of a command is enough to learn it.

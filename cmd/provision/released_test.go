@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -36,30 +35,27 @@ func releasedLines(t *testing.T, name string) []string {
 
 func TestReleasedCommandsAndFlagsAreThere(t *testing.T) {
 	t.Parallel()
-	flag := regexp.MustCompile(`(?:^|[^\w-])(--?[a-z][\w-]*)`)
-	helps := map[string][]string{} // by command
+	root := testRoot()
 	for _, line := range releasedLines(t, "flags.txt") {
 		words := strings.Fields(line)
-		command, wanted := words[:len(words)-1], words[len(words)-1]
-		name := strings.Join(command, " ")
-		if _, known := helps[name]; !known {
-			help := provision(t, append(command, "--help")...).out
-			if !strings.Contains(help, strings.TrimSpace("provision "+name)) {
-				t.Errorf("there is no command %q", name)
-			}
-			for _, found := range flag.FindAllStringSubmatch(help, -1) {
-				helps[name] = append(helps[name], found[1])
-			}
+		command, flag := words[:len(words)-1], words[len(words)-1]
+		c, rest, err := root.Find(command)
+		if err != nil || len(rest) > 0 {
+			t.Errorf("there is no command %q", command)
+			continue
 		}
-		if !slices.Contains(helps[name], wanted) {
-			t.Errorf("provision %s has no flag %s", name, wanted)
+		c.InitDefaultHelpFlag()
+		c.InitDefaultVersionFlag()
+		// The help may hide the flag.
+		if name, long := strings.CutPrefix(flag, "--"); long && c.Flags().Lookup(name) == nil || !long && c.Flags().ShorthandLookup(flag[1:]) == nil {
+			t.Errorf("%s has no flag %s", c.CommandPath(), flag)
 		}
 	}
 }
 
 func TestReleasedKeysAndRoutesAreThere(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

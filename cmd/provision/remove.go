@@ -20,7 +20,7 @@ type removeFlags struct {
 func removeCommand(a *app) *cobra.Command {
 	var f removeFlags
 	c := &cobra.Command{
-		Use:   "remove NODE --cluster NAME",
+		Use:   "remove",
 		Short: "Take a node out of its cluster for good: drained, out of etcd, wiped and switched off",
 		Long: `remove takes one node out of its cluster. It shows what it will do and every reason
 not to, and asks. Then it cordons and drains the node, and takes it out of etcd if it is a
@@ -32,17 +32,15 @@ If it was interrupted, run it again to continue.
 
 Use --dead for a node that does not come back. remove then checks that the node does not
 answer, and switches its machine off through the BMC. To install a node again under its
-own name, use ` + "`provision --reinstall`" + ` instead.
+own name, use ` + "`provision install --reinstall`" + ` instead.
 
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted (run it again to go on).`,
 		Example: `  provision remove node-03 --cluster k8s-prod --dry-run
   provision remove node-03 --cluster k8s-prod
   provision remove node-03 --cluster k8s-prod --dead`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.nodeWords,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f.Node = args[0]
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.remove(cmd.Context(), f)
 		},
 	}
@@ -54,18 +52,18 @@ safety; 130 interrupted (run it again to go on).`,
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "begin although no maintenance window is open")
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "how long the node may take to be drained (default that of provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
-	p.BoolVar(&a.flags.yes, "yes", false, "do not ask before the node is drained and wiped")
+	a.addYes(c, "do not ask before the node is drained and wiped")
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c
 }
 
 // remove plans the removal and, unless --dry-run is given, carries it out.
 func (a *app) remove(ctx context.Context, f removeFlags) error {
-	s, err := a.openForCluster()
+	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
 	}
-	f.Cluster = a.flags.cluster
+	f.Cluster, f.Node = a.flags.cluster, a.bareNodes()
 	read := func() error {
 		if err := s.readNodes(f.Node); err != nil {
 			return err
@@ -104,6 +102,7 @@ func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest
 	if err := s.confirmRemoval(ctx, plan, r.Dead); err != nil {
 		return err
 	}
+	r.Digest = answer.Digest
 	info, err := d.StartRemoval(ctx, r)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ type risk struct {
 func risksOf(p provisioner.Plan) []risk {
 	all := []risk{
 		{"These machines are switched on, no Talos answers, and they MAY BE IN USE", maybeInUse(p)},
+		{"These machines have NO BMC, so A PERSON MUST SWITCH THEM ON", byHand(p)},
 		{"This is LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
 	}
@@ -46,6 +47,24 @@ func maybeInUse(p provisioner.Plan) []string {
 		lines = append(lines, order)
 	}
 	return lines
+}
+
+// byHand returns what to know about the machines without a BMC that are to boot from the network.
+func byHand(p provisioner.Plan) []string {
+	var names []string
+	for _, n := range p.Nodes {
+		if n.Manual && n.Action == provisioner.ActionInstall {
+			names = append(names, n.Node)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{
+		foldNames(names),
+		"Nothing shows whether they are in use. Each is installed when it next boots from the network during the run.",
+		"If one has a BMC, give it its bmc.address.",
+	}
 }
 
 // byNodes returns each text once, with the nodes that have it.

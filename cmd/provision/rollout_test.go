@@ -79,6 +79,20 @@ func TestTheCommentOfAMergeRequestHasEveryUpgradeThatTheMergeStarts(t *testing.T
 	if plans := strings.Count(r.out, "### Upgrade"); plans != 2 {
 		t.Errorf("the comment has %d plans:\n%s", plans, r.out)
 	}
+	// The plan holds node-01, which is configured although the inventory has no config for it.
+	s.provision("plan", "-o", "markdown").says(t, exitRefused, "node-02: Talos v1.13.4 -&gt; v1.13.9", "reboots: 1, in about 5m", "-&gt; v1.36.3")
+	startDaemon(t, s.Fleet)
+	var whole wholePlan
+	if r := provision(t, "plan", "--config", s.ConfigFile(), "--cluster", "prod", "-o", "json"); json.Unmarshal([]byte(r.out), &whole) != nil || len(whole.Nodes) != 2 || whole.Uncompared != nil {
+		t.Fatalf("%s%s", r.out, r.err)
+	}
+	got := map[string][2]int{}
+	for _, r := range whole.Rollouts {
+		got[r.Kind+" "+r.Target] = [2]int{len(r.Nodes), r.Reboots}
+	}
+	if diff := cmp.Diff(map[string][2]int{"talos v1.13.9": {1, 1}, "kubernetes v1.36.3": {2, 0}}, got); diff != "" {
+		t.Errorf("nodes and reboots of the daemon's rollouts (-want +got):\n%s", diff)
+	}
 }
 
 // I17: a commit is reverted while the hook before the second node runs.
@@ -145,8 +159,27 @@ func TestI17ARemovalPassesWindowsChecksAndHooksAndAnUpgradeCanFollow(t *testing.
 	}
 }
 
-// budgetUntilCordon gives a node a pod that may not go until the node is cordoned. Then its budget is deleted, as Longhorn
-// does (longhorn-manager, syncInstanceManagerPDB).
+// I15: a person confirms the removal of one installation, and not of whatever runs there later.
+func TestI15ARemovalDestroysOnlyWhatItsConfirmedPlanNamed(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true})
+	d, request := startDaemon(t, s.Fleet), web.RemovalRequest{Cluster: "prod", Node: "node-02"}
+	other, err := d.PlanRemoval(t.Context(), web.RemovalRequest{Cluster: "prod", Node: "node-01"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Digest = other.Digest
+	info, err := d.StartRemoval(t.Context(), request)
+	if err == nil {
+		info, err = d.WaitRemoval(t.Context(), info.ID)
+	}
+	if err != nil || info.Outcome != web.UpgradeRefused || len(s.cordoned()) > 0 {
+		t.Errorf("the removal ended as %+v, %v; %q are cordoned", info, err, s.cordoned())
+	}
+	s.wantHarmed()
+}
+
+// budgetUntilCordon gives a node a pod that may not go until the node is cordoned.
 func (s upgradeSite) budgetUntilCordon(node string) {
 	s.t.Helper()
 	api, labels := s.Kubernetes("prod"), map[string]string{"app": "storage"}
@@ -157,11 +190,17 @@ func (s upgradeSite) budgetUntilCordon(node string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.deleteAtCordon(node, "storage")
+}
+
+// deleteAtCordon deletes a budget when a node is cordoned, as Longhorn does (longhorn-manager, syncInstanceManagerPDB).
+func (s upgradeSite) deleteAtCordon(node, budget string) {
+	api := s.Kubernetes("prod")
 	var operator sync.WaitGroup
 	s.t.Cleanup(operator.Wait)
 	see := func(obj any) {
-		if n, ok := obj.(*corev1.Node); ok && n.Spec.Unschedulable {
-			_ = api.Client.PolicyV1().PodDisruptionBudgets("default").Delete(s.t.Context(), "storage", metav1.DeleteOptions{}) // otherwise the drain fails
+		if n, ok := obj.(*corev1.Node); ok && n.Name == node && n.Spec.Unschedulable {
+			_ = api.Client.PolicyV1().PodDisruptionBudgets("default").Delete(s.t.Context(), budget, metav1.DeleteOptions{}) // otherwise the drain fails
 		}
 	}
 	api.Watch(s.t.Context(), &operator, "nodes", &corev1.Node{}, cache.ResourceEventHandlerFuncs{AddFunc: see, UpdateFunc: func(_, obj any) { see(obj) }})

@@ -62,14 +62,18 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				{Label: p.Software.String(), Value: n.Version.String()}, {Label: "image", Value: n.Image}, {Label: "reasons", Value: cluster.Codes(n.Findings)},
 			},
 		}
-		if p.Software == upgrade.SoftwareReboot {
-			row.Message = "waits for its reboot"
+		words, unversioned := rolloutWords[p.Software]
+		if unversioned {
+			row.Message = "waits for its " + words.verb
 		}
 		switch n.Action {
 		case upgrade.ActionExclude:
 			continue
 		case upgrade.ActionDone:
 			row.State, row.Message = string(upgrade.Upgraded), "runs "+p.Software.String()+" "+n.Version.String()+" already"
+			if unversioned {
+				row.Message = "needs no " + words.verb
+			}
 		case upgrade.ActionHold:
 			row.State, row.Message = string(upgrade.Held), cluster.Codes(n.Findings)
 			if i := slices.IndexFunc(n.Findings, func(f upgrade.Finding) bool { return f.Blocks == upgrade.ScopeNode }); i >= 0 {

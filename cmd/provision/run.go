@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/spf13/cobra"
+
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -13,9 +15,45 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+func installCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "install",
+		Short: "Install Talos on the nodes of a cluster that are marked install: true",
+		Long: `install finds each node that is marked install: true through its BMC, shows the plan,
+and asks. Then it boots each machine once from the network, and confirms over the
+Talos API that the right machine is up in maintenance mode. A node with a machine
+config continues until it is installed and Ready. --until stops it earlier.
+
+Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
+3 refused for safety; 130 interrupted (run the same command again to continue).`,
+		Example: `  provision install --cluster k8s-prod
+  provision install --cluster k8s-prod --node 'node-[01-03]' --until maintenance --yes
+  provision install --cluster k8s-prod --reinstall node-02`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.provision(cmd.Context()) },
+	}
+	a.runFlags(c)
+	return c
+}
+
+const wipeVolumesUsage = "volumes of the user that may be LOST, by the names that the plan shows: archive,scratch"
+
+// runFlags adds the flags that only a run has.
+func (a *app) runFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	a.addYes(cmd, "power cycle machines without asking")
+	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
+	f.StringVar(&a.flags.maxFailures, "max-failures", "", "power on no further node when this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
+	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
+	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and installed again although they run a configured Talos")
+	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
+	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
+	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
+}
+
 // provision plans a run and, unless --dry-run is given, carries it out.
 func (a *app) provision(ctx context.Context) error {
-	s, err := a.openForCluster()
+	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -35,8 +73,14 @@ func (a *app) provision(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
+		case f.compares:
+			whole, err := s.compare(ctx, d, answer.Plan)
+			if err != nil {
+				return err
+			}
+			return cmp.Or(s.printPlan(whole), planStatus(answer.Plan))
 		case f.dryRun:
-			return cmp.Or(s.printPlan(answer.Plan), planStatus(answer.Plan))
+			return cmp.Or(s.printPlan(wholePlan{Plan: answer.Plan}), planStatus(answer.Plan))
 		}
 		return s.runPlan(ctx, d, request, answer)
 	})

@@ -101,7 +101,7 @@ func TestAWrongPasswordIsTriedOnceAndTheRestGoesOn(t *testing.T) {
 	}
 	wrong := f.Machines()[1]
 	e := last["node-02"]
-	if e.State != "Failed" || e.Message != "BMC authentication" || !strings.Contains(e.Error, wrong.BMC().URL()) || !strings.Contains(e.Hint, "passwordFile") {
+	if e.State != "Failed" || e.Message != "BMC authentication" || !strings.Contains(e.Error, wrong.BMC().URL()) || !strings.Contains(e.Hint, "bmc.username") {
 		t.Errorf("node-02 ended %+v", e)
 	}
 	if n := wrong.BMC().RefusedLogins(); n != 1 {
@@ -129,7 +129,7 @@ func TestI4AnOverrideThatIsNotKeptIsFollowedByNoPowerCycle(t *testing.T) {
 		t.Errorf("status %d, want %d", r.status, exitFailed)
 	}
 	e := last["node-01"]
-	if e.State != "Failed" || e.Message != "override not kept" || !strings.Contains(e.Hint, "no power cycle followed") {
+	if e.State != "Failed" || e.Message != "override not kept" || !strings.Contains(e.Hint, "bmc.bootMode") {
 		t.Errorf("node-01 ended %+v", e)
 	}
 	untouched(t, liar)
@@ -358,7 +358,7 @@ func TestDryRunAndPlanTouchNothingAndWriteNothing(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 4})
 	for _, args := range [][]string{{"plan"}, {"--dry-run"}} {
 		r := provision(t, append(args, "--config", f.ConfigFile(), "--cluster", "demo")...)
-		if r.status != exitDone || !strings.Contains(r.out, "4 to install") || strings.Count(r.out, "identified by serial,") != 4 {
+		if r.status != exitDone || !strings.Contains(r.out, "4 to install") || strings.Count(r.out, "identified by board serial,") != 4 {
 			t.Errorf("%v: status %d\n%s%s", args, r.status, r.out, r.err)
 		}
 	}

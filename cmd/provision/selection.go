@@ -10,37 +10,12 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// selectionFlags are the flags of the root command that select nodes. A command must not ignore them, because it would
-// then work on too many nodes.
-var selectionFlags = []string{"cluster", "node", "selector", "exclude"}
-
-// acceptedFlags has the selection flags that each command and its subcommands accept. Other commands accept none.
-var acceptedFlags = map[string][]string{
-	"": selectionFlags, "plan": selectionFlags, "upgrade": selectionFlags, "reboot": selectionFlags, "bmc": selectionFlags, "doctor": selectionFlags, "status": selectionFlags, "events": selectionFlags, "watch": selectionFlags,
-	"inventory list": selectionFlags, "inventory show": selectionFlags, "inventory render": selectionFlags, "assets list": selectionFlags, "assets pull": selectionFlags,
-	"hold": {"cluster", "selector", "exclude"}, "release": {"cluster", "selector", "exclude"},
-	"console": {"cluster", "selector", "exclude"},
-	"stop":    {"cluster"}, "history": {"cluster"}, "describe": {"cluster"}, "remove": {"cluster"}, "inventory discover": {"cluster"}, "inventory import": {"cluster"},
-	"cluster health": {"node", "selector", "exclude"}, "cluster kubeconfig": {"node", "selector", "exclude"},
-}
-
-// narrowedBy returns the selection flags that a command accepts. A subcommand accepts those of its parent, unless it
-// has its own.
-func narrowedBy(path string) []string {
-	for {
-		above := strings.LastIndex(path, " ")
-		if flags := acceptedFlags[path]; flags != nil || above < 0 {
-			return flags
-		}
-		path = path[:above]
-	}
-}
-
-// refuseIdle returns an error for a selection flag that has no effect on the command. The commands below `provision
-// inventory` only print a note and go on, because they change nothing and pipelines give them such flags.
-func refuseIdle(c *cobra.Command, _ []string) error {
+// refuseIdle returns an error for a selection flag that has no effect on the command, which would work on too
+// many nodes. The commands below `provision inventory` only print a note and go on, because they change nothing
+// and pipelines give them such flags.
+func refuseIdle(c *cobra.Command) error {
 	path := pathBelow(c)
-	effective := narrowedBy(path)
+	effective := ruleOf(path).selects
 	for _, name := range selectionFlags {
 		switch {
 		case !c.Flags().Changed(name) || slices.Contains(effective, name):
@@ -52,6 +27,9 @@ func refuseIdle(c *cobra.Command, _ []string) error {
 	}
 	return nil
 }
+
+// sharesInventory reports whether a daemon, if one answers, has the inventory that this command reads.
+func sharesInventory(c settings.File) bool { return c.Client.Server == "" && c.Serve.Git.URL == "" }
 
 // narrows reports whether a selection flag is given.
 func (a *app) narrows() bool { return a.flags.cluster != "" || a.picks() }

@@ -20,15 +20,15 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	// These are the arguments that a command needs before it looks at nodes.
 	needs := map[string][]string{
-		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "describe": {"node-01"}, "remove": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"--node", "node-01"},
+		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "describe": {"node-01"}, "remove": {"node-01"}, "config render": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"node-01"},
 		"inventory discover": {"--bmc", "127.0.0.1:1"}, "bmc boot http": {"http://127.0.0.1/x"}, "bmc boot media": {"http://127.0.0.1/x"}, "bmc media insert": {"http://127.0.0.1/x"},
 		"cluster health": {"demo"}, "cluster kubeconfig": {"demo"}, "cluster init": {"demo"}, "upgrade": {"--to", "v1.14.0"},
 		"state backup": {filepath.Join(t.TempDir(), "b")}, "state restore": {"none"}, "assets import": {"none"}, "inventory import": {"none"}, "man": {t.TempDir()},
 	}
-	ofCluster := []string{"", "plan", "upgrade", "reboot", "hold", "release", "remove", "assets pull"} // these need the name of a cluster
+	ofCluster := []string{"", "install", "plan", "upgrade", "reboot", "hold", "release", "remove", "assets pull", "config diff", "config apply", "config render"} // these need the name of a cluster
 	// These commands accept a cluster that the inventory does not have. It may be new, or known
 	// only to the daemon.
-	anyCluster := []string{"inventory discover", "inventory import", "stop", "watch"}
+	anyCluster := []string{"init", "cluster adopt", "inventory discover", "inventory import", "stop", "watch"}
 	eachCommand(testRoot(), func(c *cobra.Command) {
 		path := pathBelow(c)
 		if !c.Runnable() || c.HasSubCommands() && path != "" || c.Name() == guardCommandName {
@@ -39,6 +39,9 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 				continue
 			}
 			args := slices.Concat(strings.Fields(path), needs[path], []string{"--config", f.ConfigFile()})
+			if ruleOf(path).argument == aNode && flag == "node" { // it takes no second node
+				args = slices.DeleteFunc(args, func(arg string) bool { return arg == "node-01" })
+			}
 			if (slices.Contains(ofCluster, path) || strings.HasPrefix(path, "bmc ")) && flag != "cluster" {
 				args = append(args, "--cluster", "demo")
 			}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"reflect"
 	"syscall"
 
@@ -31,7 +32,7 @@ func serveCommand(a *app) *cobra.Command {
 		Short: "Run as a service: boot services, controller and admin API",
 		Long: `serve leads its site. It answers machines that boot, and follows the inventory in a
 folder or in a branch of a git remote. It carries out the runs that people start with
-provision --cluster NAME, on this host or with --server URL, and continues interrupted
+provision install, on this host or with --server URL, and continues interrupted
 runs. With serve.autoInstall, it installs a node when a change of the inventory marks
 it install: true.
 
@@ -186,6 +187,7 @@ func (s *session) reload(d *daemon.Daemon, admin *web.Server) error {
 func fixedDiffers(before, after settings.File) string {
 	for _, c := range []*settings.File{&before, &after} {
 		c.Power, c.Budgets, c.Serve.AutoInstall, c.Serve.AutoUpgrade = settings.Power{}, settings.Budgets{}, false, false
+		c.Serve.AutoConfigure = false
 		c.Serve.InstallPoweredOn = false
 	}
 	a, b := reflect.ValueOf(before), reflect.ValueOf(after)
@@ -204,9 +206,22 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 		return daemon.Settings{}, usageError("budgets.maxFailures: %v", err)
 	}
 	return daemon.Settings{
-		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade,
+		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade, AutoConfigure: c.Serve.AutoConfigure,
 		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
 	}, nil
+}
+
+// placeFlags returns the flags with which a command in any folder of this host reaches this daemon.
+func (s *session) placeFlags() (flags []string) {
+	for _, f := range [][2]string{{"--config", s.configFile()}, {"--inventory", s.flags.inventory}, {"--state", s.flags.state}} {
+		if _, err := os.Stat(f[1]); err != nil { // it is not given, or it is a URL, which may have a password
+			continue
+		}
+		if path, err := filepath.Abs(f[1]); err == nil && path != settings.PackageFile {
+			flags = append(flags, f[0], path)
+		}
+	}
+	return flags
 }
 
 // adminServer makes the server of the admin API. It listens on a socket, and on TCP if that is
@@ -216,7 +231,7 @@ func (s *session) adminServer(d *daemon.Daemon, count *metrics.Set) (*web.Server
 	listen, optional := admin.Address()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(d.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), count)
-	pages, err := dashboard.New(dashboard.Options{Control: d, Version: buildVersion(), Log: s.log})
+	pages, err := dashboard.New(dashboard.Options{Control: d, Version: buildVersion(), Log: s.log, Flags: s.placeFlags()})
 	if err != nil {
 		return nil, err
 	}

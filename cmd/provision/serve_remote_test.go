@@ -92,6 +92,9 @@ func TestTheDaemonIsUsedFromAnotherHost(t *testing.T) {
 	as := func(config string, args ...string) result { return provision(t, append(args, "--config", config)...) }
 
 	as(s.admin, "plan", "--cluster", "demo").says(t, exitDone, "2 to install")
+	as(s.admin, "plan").says(t, exitDone, "2 to install") // only the daemon knows the cluster and its nodes
+	as(s.admin, "plan", "node-02").says(t, exitDone, "1 to install")
+	as(s.reader, "status", "demo").says(t, exitDone, notRunYet)
 	as(s.admin, "plan", "--cluster", "nobody").says(t, exitUsage, "nobody")
 	as(s.admin, "hold", "node-[02]", "--cluster", "demo", "--reason", "a disk is changed").says(t, exitDone, "node-02 is held")
 	as(s.admin, "hold", "node-09", "--cluster", "demo", "--reason", "none").says(t, exitUsage, "no node node-09 in cluster demo")
@@ -103,7 +106,7 @@ func TestTheDaemonIsUsedFromAnotherHost(t *testing.T) {
 	if diff := cmp.Diff(want, states(lastEvents(t, r.out))); diff != "" || r.status != exitRefused {
 		t.Errorf("status %d, states (-want +got):\n%s%s", r.status, diff, r.err)
 	}
-	as(s.admin, "release", "node-02", "--cluster", "demo").says(t, exitDone, "node-02 is released")
+	as(s.admin, "release", "demo/node-02").says(t, exitDone, "node-02 is released")
 
 	r = as(s.reader, "status", "--cluster", "demo", "-o", "json")
 	var nodes []store.Node

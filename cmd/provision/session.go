@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -24,11 +26,8 @@ type session struct {
 
 // open reads the configuration and the flags that every session has.
 func (a *app) open() (*session, error) {
-	s := &session{app: a}
+	s := &session{app: a, asJSON: a.printsData()}
 	var err error
-	if s.asJSON, err = a.json(); err != nil {
-		return nil, err
-	}
 	if s.log, err = a.logger(); err != nil {
 		return nil, err
 	}
@@ -41,11 +40,11 @@ func (a *app) open() (*session, error) {
 	return s, nil
 }
 
-// openForCluster is like open, for a command that needs --cluster.
-func (a *app) openForCluster() (*session, error) {
+// openForCluster is like open, for a command that works on one cluster.
+func (a *app) openForCluster(ctx context.Context) (*session, error) {
 	s, err := a.open()
-	if err == nil && a.flags.cluster == "" {
-		err = usageError("name the cluster: --cluster NAME")
+	if err == nil {
+		err = a.needCluster(ctx)
 	}
 	return s, err
 }
@@ -78,32 +77,25 @@ func (s *session) checkConfigs() error {
 	if s.flags.until == string(provisioner.UntilMaintenance) {
 		return nil
 	}
-	var installs []inventory.Node
-	for _, n := range s.selected {
-		if n.Install {
-			installs = append(installs, n)
-		}
-	}
-	findings, err := s.checkMachineConfigs(s.config, installs)
+	findings, err := s.checkMachineConfigs(s.config, toInstall(s.selected))
 	if err != nil {
 		return err
 	}
-	for _, f := range findings {
-		say(s.errOut, "%s\n", f)
-	}
-	if findings.HasErrors() {
+	if s.printFindings(findings); findings.HasErrors() {
 		return usageError("the machine configs have errors: nothing was done")
 	}
 	return nil
 }
 
+// toInstall returns the nodes that are marked install: true.
+func toInstall(nodes []inventory.Node) []inventory.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n inventory.Node) bool { return !n.Install })
+}
+
 // reading returns what a command needs that only reads: whether its output is JSON, and the configuration.
 func (a *app) reading() (asJSON bool, c settings.File, err error) {
-	if asJSON, err = a.json(); err != nil {
-		return false, settings.File{}, err
-	}
 	c, err = a.loadConfig()
-	return asJSON, c, err
+	return a.printsData(), c, err
 }
 
 // loadConfig reads provision.yaml. Flags have priority over it.

@@ -89,6 +89,7 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 		},
 	}
 	addQuestionFlags(c.Flags(), questions)
+	acceptAs(c, "name", "cluster")
 	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "do not check the host and the network afterwards")
 	return c
 }

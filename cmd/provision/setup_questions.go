@@ -31,7 +31,7 @@ var questions = []question[setup]{
 		ask: "Which DNS servers do the servers use? (one or two, with a comma; none for the public ones that Talos knows)", propose: likelyDNS, set: setDNS,
 	},
 	{
-		flag: "name", help: "name of the first cluster",
+		flag: "cluster", help: "name of the first cluster",
 		ask:     "What is the first cluster called?",
 		propose: func(*setup) string { return "k8s-prod" },
 		set: func(s *setup, answer string) error {

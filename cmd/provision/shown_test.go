@@ -128,7 +128,7 @@ func TestNoCommandSendsATerminalWhatOthersSay(t *testing.T) {
 			return
 		}
 		args := slices.Concat(strings.Fields(path), asked[path].args)
-		if slices.Contains(narrowedBy(path), "cluster") {
+		if slices.Contains(ruleOf(path).selects, "cluster") {
 			args = append(args, "--cluster", "demo")
 		}
 		r := run(args)

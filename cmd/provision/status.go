@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -23,12 +24,13 @@ type statusFlags struct {
 func statusCommand(a *app) *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
-		Use:   "status [--cluster NAME]",
+		Use:   "status",
 		Short: "Show the last known state of every node",
 		Long: `status shows what the state, or the daemon that uses it, knows of every node: its state,
-since when, and after how many attempts. It asks no machine. With -o wide, it also shows
-the machine, and how long machines of that model usually stay in the state. With --unknown,
-it shows the machines that asked for a boot script and are not in the inventory.` + exitOfState,
+since when, and after how many attempts. Below the table, it says what to do about each
+failure. It asks no machine. With -o wide, it also shows the machine, and how long
+machines of that model usually stay in the state. With --unknown, it shows
+the machines that asked for a boot script and are not in the inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -83,7 +85,7 @@ func bootRequest(m store.Unknown) httpboot.Request {
 func (a *app) status(ctx context.Context, f statusFlags) error {
 	format := statusTable
 	if other, known := statusTables[a.flags.output]; known {
-		format, a.flags.output = other, "table"
+		format = other
 	}
 	s, err := a.open()
 	if err != nil {
@@ -108,10 +110,40 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	case s.asJSON: // only nodes with a state have something to tell a program
 		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
 	}
-	if err := format.print(a.out, nodes, !f.noHeaders && format.heading != nil); err != nil || !f.watch {
+	forPeople := format.heading != nil // -o name has the nodes of -o json, and those on hold
+	if forPeople {
+		nodes = s.withNodesNotRun(ctx, nodes, picked)
+	}
+	if err := format.print(a.out, nodes, forPeople && !f.noHeaders); err != nil {
 		return err
 	}
+	if !f.watch {
+		if forPeople && !f.noHeaders {
+			printRemedies(a.out, nodes)
+		}
+		return nil
+	}
 	return s.watchStatus(ctx, format, picked, nodes)
+}
+
+// withNodesNotRun adds the picked nodes of the inventory that the state does not have.
+func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked func(cluster, node string) bool) []heldNode {
+	known, err := s.knownNames(ctx)
+	if err != nil {
+		s.log.Info("only the nodes of the state are shown", "error", err)
+		return nodes
+	}
+	recorded := make(map[inventory.Name]bool, len(nodes))
+	for _, n := range nodes {
+		recorded[inventory.Name{Cluster: n.Cluster, Node: n.Name}] = true
+	}
+	for _, n := range known.Nodes {
+		if picked(n.Cluster, n.Name) && !recorded[inventory.Name{Cluster: n.Cluster, Node: n.Name}] {
+			nodes = append(nodes, heldNode{Node: store.Node{Cluster: n.Cluster, Name: n.Name}})
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b heldNode) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name)) })
+	return nodes
 }
 
 // statusNodes returns the picked nodes, with their holds.

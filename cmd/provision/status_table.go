@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 )
+
+// notRunYet stands for the state of a node on which no run has worked.
+const notRunYet = "not run yet"
 
 // statusFormat is a table of nodes.
 type statusFormat struct {
@@ -27,7 +31,7 @@ var statusTable = statusFormat{
 		if !n.Since.IsZero() {
 			since, age = n.Since.Local().Format(time.DateTime), board.Span(now.Sub(n.Since))
 		}
-		return []string{n.Cluster, n.Name, orDash(n.State), since, age, strconv.Itoa(n.Attempts), orDash(n.Address), n.text()}
+		return []string{n.Cluster, n.Name, cmp.Or(n.State, notRunYet), since, age, strconv.Itoa(n.Attempts), orDash(n.Address), n.text()}
 	},
 }
 
@@ -73,6 +77,22 @@ func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) err
 		}
 	}
 	return nil
+}
+
+// printRemedies prints each remedy once, with its cause and the nodes that need it.
+func printRemedies(w io.Writer, nodes []heldNode) {
+	severalClusters := slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Cluster != nodes[0].Cluster })
+	var all []trouble
+	for _, n := range nodes {
+		name := n.Name
+		if severalClusters {
+			name = n.Cluster + "/" + n.Name
+		}
+		if n.Hint != "" {
+			all = append(all, trouble{[]string{name}, cmp.Or(n.Cause, strings.ToLower(n.State)), n.Hint})
+		}
+	}
+	printTroubles(w, gather(all))
 }
 
 // statusPoll is how often `status --watch` looks for changes.

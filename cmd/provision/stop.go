@@ -11,7 +11,7 @@ import (
 
 func stopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "stop --cluster NAME",
+		Use:   "stop",
 		Short: "Stop a run, an upgrade or a removal at a point where it can be continued",
 		Long: `stop ends the work on a cluster, whether a service or a command in another terminal carries
 it out. Each machine is first brought to a state from which the same command can continue
@@ -19,7 +19,7 @@ later.` + exitOfState,
 		Example: `  provision stop --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := a.openForCluster()
+			s, err := a.openForCluster(cmd.Context())
 			if err != nil {
 				return err
 			}

@@ -29,9 +29,9 @@ func (a *app) suggest(root *cobra.Command) {
 			case len(args) > 0 && c.HasAvailableSubCommands():
 				return a.unknownCommand(c, args[0])
 			case len(args) > 0 && check(c, nil) == nil && check(c, args[:1]) != nil:
-				return a.unwantedArgument(c, args[0])
+				return usageError("%q takes no arguments, but was given %q: see `%s --help`", c.CommandPath(), args[0], c.CommandPath())
 			}
-			return usageError("%s: %v; write it like: provision %s", c.CommandPath(), err, strings.TrimPrefix(c.UseLine(), "provision "))
+			return usageError("%s %v; write it like: %s", pathBelow(c), err, c.UseLine())
 		}
 	})
 }
@@ -42,8 +42,8 @@ func (a *app) unknownCommand(c *cobra.Command, word string) error {
 	if near := nearestCommand(c, word); near != "" {
 		return usageError("%s: did you mean `%s`?", message, near)
 	}
-	if flag := a.selectingFlag(word); flag != "" {
-		return usageError("%s: did you mean `%s %s`?", message, c.CommandPath(), flag)
+	if flag := a.selectingFlag(word); flag != "" && !c.HasParent() {
+		return usageError("%s: did you mean `provision install %s`?", message, flag)
 	}
 	return usageError("%s: `%s --help` lists the commands", message, c.CommandPath())
 }
@@ -67,15 +67,6 @@ func nearestCommand(c *cobra.Command, word string) string {
 		}
 	}
 	return ""
-}
-
-// unwantedArgument returns the error for an argument of a command that takes none.
-func (a *app) unwantedArgument(c *cobra.Command, word string) error {
-	message := fmt.Sprintf("%q takes no arguments, but was given %q", c.CommandPath(), word)
-	if flag := a.selectingFlag(word); flag != "" {
-		return usageError("%s: did you mean %s?", message, flag)
-	}
-	return usageError("%s: see `%s --help`", message, c.CommandPath())
 }
 
 // selectingFlag returns the flag that selects the cluster or node with this name, or "" if there is none.
@@ -115,7 +106,7 @@ func flagError(c *cobra.Command, err error) error {
 	}
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden {
+		if !f.Hidden || !c.HasParent() { // root hides the flags of install
 			names = append(names, f.Name)
 		}
 	})
@@ -133,8 +124,7 @@ func commandsWith(root *cobra.Command, flag string) []string {
 	const shown = 3
 	var paths []string
 	for _, c := range documented(root) {
-		own := c.LocalNonPersistentFlags().Lookup(flag) != nil || c != root && c.PersistentFlags().Lookup(flag) != nil
-		if own && len(paths) < shown {
+		if f := c.LocalFlags().Lookup(flag); f != nil && !f.Hidden && len(paths) < shown {
 			paths = append(paths, c.CommandPath())
 		}
 	}

@@ -43,13 +43,13 @@ func (o outcome) print(w io.Writer) {
 func (o outcome) next() string {
 	switch ready := string(provisioner.Ready); {
 	case len(o.Unfinished) > 0:
-		return "To go on with it: " + o.flags.propose("")
+		return "To resume: " + o.flags.propose("install")
 	case len(o.Failed) > 0:
-		return "When that is fixed, try again: " + o.flags.propose("")
+		return "When that is fixed, try again: " + o.flags.propose("install")
 	case len(o.Held) > 0:
 		return "What would be done now: " + o.flags.propose("plan")
 	case len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != ready }):
-		return "See how the cluster is: " + o.flags.propose("cluster health", o.flags.cluster)
+		return "See how the cluster is: " + o.flags.propose("cluster health")
 	}
 	return "See the nodes: " + o.flags.propose("status")
 }
@@ -58,16 +58,18 @@ func (o outcome) next() string {
 // addresses and names of their nodes, it leaves these out, so that the endings are equal.
 func endingsOf(nodes []store.Node) func(store.Node) ending {
 	exact, common := map[ending]map[ending]bool{}, make(map[string]ending, len(nodes))
+	hints := map[ending]string{}
 	for _, n := range nodes {
 		e := endingOf(n)
 		c := e.common(n.Name)
 		if exact[c] == nil {
-			exact[c] = map[ending]bool{}
+			exact[c], hints[c] = map[ending]bool{}, sharedHint(n.Hint, n.Name)
 		}
 		exact[c][e], common[n.Name] = true, c
 	}
 	return func(n store.Node) ending {
 		if c := common[n.Name]; len(exact[c]) > 1 {
+			c.hint = hints[c]
 			return c
 		}
 		return endingOf(n)
@@ -93,9 +95,13 @@ func printEnding(w io.Writer, g alike[ending]) {
 	if len(g.names) > 1 {
 		say(w, " (%d nodes)", len(g.names))
 	}
-	say(w, " %s", g.key.state)
-	if g.key.cause != "" {
-		say(w, ", %s", g.key.cause)
+	switch e := g.key; {
+	case e.cause == "":
+		say(w, " %s", e.state)
+	case strings.HasPrefix(e.cause, e.state):
+		say(w, " %s", e.cause)
+	default:
+		say(w, " %s, %s", e.state, e.cause)
 	}
 	say(w, ": %s\n", indented(cmp.Or(g.key.err, g.key.message)))
 	if g.key.hint != "" {

@@ -51,7 +51,7 @@ node-193 held, already configured: a configured Talos answers
   -> leave it alone
 
 1 done, 3 failed, 1 held, 189 skipped, 3 not finished
-It took 1m21s. To go on with it: provision --cluster demo
+It took 1m21s. To resume: provision install --cluster demo
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("the summary (-want +got):\n%s", diff)
@@ -63,11 +63,11 @@ func TestTheSummaryEndsWithTheNextCommand(t *testing.T) {
 	t.Parallel()
 	in := func(state string) []store.Node { return []store.Node{{Name: "a", State: state}} }
 	for want, s := range map[string]provisioner.Summary{
-		"See the nodes: provision status --cluster demo":          {Done: in("Maintenance")},
-		"See how the cluster is: provision cluster health demo":   {Done: in("Ready")},
-		"When that is fixed, try again: provision --cluster demo": {Done: in("Ready"), Failed: in("Failed"), Held: in("Held")},
-		"What would be done now: provision plan --cluster demo":   {Held: in("Held")},
-		"To go on with it: provision --cluster demo":              {Failed: in("Failed"), Unfinished: in("Armed")},
+		"See the nodes: provision status --cluster demo":                  {Done: in("Maintenance")},
+		"See how the cluster is: provision cluster health --cluster demo": {Done: in("Ready")},
+		"When that is fixed, try again: provision install --cluster demo": {Done: in("Ready"), Failed: in("Failed"), Held: in("Held")},
+		"What would be done now: provision plan --cluster demo":           {Held: in("Held")},
+		"To resume: provision install --cluster demo":                     {Failed: in("Failed"), Unfinished: in("Armed")},
 	} {
 		var out bytes.Buffer
 		outcome{s, flags{cluster: "demo"}, 3 * time.Minute}.print(&out)

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"path"
 	"regexp"
 )
 
@@ -19,25 +21,44 @@ func (t trouble) whose() string {
 	return fmt.Sprintf("%d nodes, %s", len(t.nodes), foldNames(t.nodes))
 }
 
+func printTroubles(w io.Writer, troubles []trouble) {
+	for _, t := range troubles {
+		say(w, "\n%s: %s\n  -> %s\n", t.whose(), indented(t.reason), t.hint)
+	}
+}
+
 // gather puts the same troubles of several nodes together, such as a variable that is not set. If the
 // texts differ only in the addresses and names of the nodes, it leaves these out.
 func gather(all []trouble) []trouble {
-	var gathered []trouble
+	var gathered, first []trouble
 	at := map[[2]string]int{}
 	for _, t := range all {
 		common := [2]string{withoutOwn(t.reason, t.nodes[0]), withoutOwn(t.hint, t.nodes[0])}
 		i, known := at[common]
 		if !known {
 			at[common] = len(gathered)
-			gathered = append(gathered, t)
+			gathered, first = append(gathered, t), append(first, t)
 			continue
 		}
-		if g := &gathered[i]; g.reason != t.reason || g.hint != t.hint {
-			g.reason, g.hint = common[0], common[1]
+		g := &gathered[i]
+		if t.reason != first[i].reason {
+			g.reason = common[0]
 		}
-		gathered[i].nodes = append(gathered[i].nodes, t.nodes...)
+		if t.hint != first[i].hint {
+			g.hint = sharedHint(first[i].hint, g.nodes[0])
+		}
+		g.nodes = append(g.nodes, t.nodes...)
 	}
 	return gathered
+}
+
+// sharedHint returns the hint of one node as that of several. A hint with an address stays as it is, as an
+// example, because a person cannot copy a command without its address.
+func sharedHint(hint, name string) string {
+	if ownFacts.MatchString(hint) {
+		return "for " + name + ", and likewise for the others: " + hint
+	}
+	return withoutOwn(hint, name)
 }
 
 // ownFacts matches what differs between machines with the same trouble: addresses and durations.
@@ -45,6 +66,6 @@ var ownFacts = regexp.MustCompile(`https?://[^\s,;"']*[^\s,;"':.]|\b\d{1,3}(\.\d
 
 // withoutOwn returns the text without what only the named node has.
 func withoutOwn(text, name string) string {
-	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(name) + `\b`)
+	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(path.Base(name)) + `\b`) // the name may be CLUSTER/NODE
 	return ownFacts.ReplaceAllLiteralString(named.ReplaceAllLiteralString(text, "NODE"), "…")
 }

@@ -48,7 +48,7 @@ func (f timeFlag) Type() string { return "duration" }
 func upgradeCommand(a *app) *cobra.Command {
 	var f upgradeFlags
 	c := &cobra.Command{
-		Use:   "upgrade --cluster NAME [--to vX.Y.Z]",
+		Use:   "upgrade [--to vX.Y.Z | --kubernetes vX.Y.Z]",
 		Short: "Take a running cluster to another version of Talos, node by node, without losing quorum",
 		Long: `upgrade takes the nodes of a cluster to a version of Talos, and to the schematic that
 the inventory names. It takes one node after the other: the workers first, and the etcd
@@ -67,14 +67,14 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
   provision upgrade --cluster k8s-prod --continue --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if a.flags.output == "markdown" && a.flags.dryRun { // it is printed where a table would be
-				a.flags.markdown, a.flags.output = true, "table"
+			if a.printsMarkdown() && !a.flags.dryRun {
+				return usageError("-o markdown shows a plan: give --dry-run")
 			}
 			return a.upgrade(cmd.Context(), f)
 		},
 	}
 	f.register(c)
-	c.Flags().BoolVar(&a.flags.yes, "yes", false, "do not ask before nodes are rebooted")
+	a.addYes(c, "do not ask before nodes are rebooted")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
 	return c
@@ -82,7 +82,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 
 func (f *upgradeFlags) register(c *cobra.Command) {
 	p := c.Flags()
-	p.StringVar(&f.To, "to", "", "version to upgrade to (default the inventory's talosVersion)")
+	p.StringVar(&f.To, "to", "", "version of Talos to upgrade to (default the inventory's talosVersion)")
 	p.StringVar(&f.ToKubernetes, "kubernetes", "", "version of Kubernetes to upgrade to, instead of Talos and without a reboot; inventory takes the kubernetesVersion of the inventory")
 	p.StringVar(&f.Method, "method", cluster.MethodDisk, "disk: the node writes the new version and reboots; pxe: the node boots the new version from the network once, and that writes itself over the installation, for nodes whose old version cannot do it")
 	p.BoolVar(&f.Stops, "stops", false, "take the newest patch of each minor version on the way, one after the other")
@@ -100,7 +100,8 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 	p.BoolVar(&f.PowerCycle, "powercycle", false, "reboot through the firmware instead of by kexec")
 	p.StringVar(&f.API, "api", "", "API to upgrade with: lifecycle or legacy (default the right one for each node)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
-	p.StringVar(&f.KubernetesVersion, "kubernetes-version", "", "version of Kubernetes that the cluster runs, if no Kubernetes API can tell it")
+	p.StringVar(&f.KubernetesVersion, "running-kubernetes", "", "version of Kubernetes that the cluster runs, if no Kubernetes API can tell it")
+	acceptAs(c, "kubernetes-version", "running-kubernetes")
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "begin although no maintenance window is open")
 	p.BoolVar(&f.Continue, "continue", false, "continue the unfinished upgrade")
 	p.BoolVar(&f.abandon, "abandon", false, "end the unfinished upgrade where it is; cordoned nodes stay cordoned")
@@ -124,7 +125,7 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 
 // upgrade plans an upgrade and, unless --dry-run is given, carries it out.
 func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
-	s, err := a.openForCluster()
+	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 		if f.abandon {
 			return s.abandonUpgrade(ctx, d)
 		}
-		if r := f.UpgradeRequest; s.flags.markdown && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
+		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
 		}
 		return s.runUpgrade(ctx, d, f.UpgradeRequest)
@@ -159,6 +160,8 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 		return err
 	case r.Reboot && plan.Software != upgrade.SoftwareReboot: // an older daemon would upgrade instead
 		return usageError("the daemon of this host cannot reboot a cluster: restart it with this version of the program")
+	case r.Config && plan.Software != upgrade.SoftwareConfig:
+		return usageError("the daemon of this host cannot change configs: restart it with this version of the program")
 	case s.flags.dryRun:
 		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
 	case !plan.Opens.IsZero():

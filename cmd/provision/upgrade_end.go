@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -68,18 +69,21 @@ func (s *session) abandonUpgrade(ctx context.Context, d client) error {
 	return nil
 }
 
+// rolloutWords are the words for the rollouts that have no version.
+var rolloutWords = map[upgrade.Software]struct{ noun, verb, done string }{
+	upgrade.SoftwareReboot: {"reboot", "reboot", "rebooted"},
+	upgrade.SoftwareConfig: {"change of the configs", "change", "changed"},
+}
+
 // titleOf names a rollout, such as "upgrade of k8s-prod to Talos v1.14.1".
 func titleOf(cluster string, software upgrade.Software, target upgrade.Version) string {
-	if software == upgrade.SoftwareReboot {
-		return "reboot of " + cluster
+	if words, found := rolloutWords[software]; found {
+		return words.noun + " of " + cluster
 	}
 	return "upgrade of " + cluster + " to " + software.At(target)
 }
 
 // pastTense says what a rollout has done to a node.
 func pastTense(software upgrade.Software) string {
-	if software == upgrade.SoftwareReboot {
-		return "rebooted"
-	}
-	return "upgraded"
+	return cmp.Or(rolloutWords[software].done, "upgraded")
 }

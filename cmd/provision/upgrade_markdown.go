@@ -24,7 +24,7 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 	for _, wanted := range requests {
 		r := flags
 		r.Nodes, r.Stops, r.ToKubernetes, r.Manifests = wanted.Nodes, wanted.Stops, wanted.ToKubernetes, cmp.Or(flags.Manifests, wanted.Manifests)
-		if r.ToKubernetes != "" && r.NoDrain {
+		if wanted.Config || r.ToKubernetes != "" && r.NoDrain {
 			continue
 		}
 		answer, err := d.PlanUpgrade(ctx, r)
@@ -60,10 +60,10 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 func upgradeMarkdown(w io.Writer, plan upgrade.Plan) error {
 	var text strings.Builder
 	say(&text, "\n### Upgrade of `%s` to %s %s\n\n", strings.ReplaceAll(plan.Cluster, "`", ""), plan.Software, plan.Target)
-	say(&text, "**%d to upgrade**, %d to go on with, %d done, %d held, %d left out\n", count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume),
+	say(&text, "**%d to upgrade**, %d to resume, %d done, %d held, %d left out\n", count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume),
 		count(plan, upgrade.ActionDone), count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	if !plan.Opens.IsZero() {
-		say(&text, "\nThe next maintenance window opens at %s.\n", whenOpens(plan))
+		say(&text, "\nThe next maintenance window opens at %s.\n", whenOpens(plan.Opens))
 	}
 	for _, note := range planNotes(plan) {
 		say(&text, "\n%s\n", escapeMarkdown(note))

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -22,7 +21,7 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	switch {
 	case s.asJSON && s.flags.dryRun:
 		return s.printJSON(plan)
-	case s.flags.markdown:
+	case s.printsMarkdown():
 		return upgradeMarkdown(s.out, plan)
 	case s.asJSON:
 		for _, f := range plan.Blocked() {
@@ -36,6 +35,12 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	if err := upgradeTable(s.out, plan); err != nil {
 		return err
 	}
+	for _, g := range grouped(plan.Nodes, func(n upgrade.PlanNode) string { return strings.Join(n.Keys, "\n") }, func(n upgrade.PlanNode) string { return n.Node }) {
+		if g.key != "" {
+			say(s.out, "\n")
+			sayList(s.out, foldNames(g.names), strings.Split(g.key, "\n"))
+		}
+	}
 	for _, f := range plan.All() {
 		say(s.out, "\n%s\n", f)
 	}
@@ -43,13 +48,13 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 		say(s.out, "\n%s\n", note)
 	}
 	if !plan.Opens.IsZero() {
-		say(s.out, "\nNo maintenance window is open: the next one opens at %s.\n", whenOpens(plan))
+		say(s.out, "\nNo maintenance window is open: the next one opens at %s.\n", whenOpens(plan.Opens))
 	}
 	what, verb := plan.Cluster+" to "+plan.Software.At(plan.Target), "upgrade"
-	if plan.Software == upgrade.SoftwareReboot {
-		what, verb = plan.Cluster, "reboot"
+	if words, found := rolloutWords[plan.Software]; found {
+		what, verb = plan.Cluster, words.verb
 	}
-	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to go on with, %d done, %d held, %d left out\n", what,
+	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to resume, %d done, %d held, %d left out\n", what,
 		count(plan, upgrade.ActionUpgrade), verb, count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
 		count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	return err
@@ -63,7 +68,7 @@ func planNotes(plan upgrade.Plan) []string {
 	}
 	if plan.Reboots > 0 {
 		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, they take about %s; --max-unavailable lets several workers go at the same time.",
-			plan.Reboots, board.Span(time.Duration(plan.EstimatedMinutes)*time.Minute)))
+			plan.Reboots, minutesText(plan.EstimatedMinutes)))
 	}
 	switch {
 	case plan.Snapshot != "":
@@ -84,6 +89,8 @@ func upgradeTable(w io.Writer, plan upgrade.Plan) error {
 		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "FROM", "TO", "COMPONENTS", "REASONS"}
 	case upgrade.SoftwareReboot:
 		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "TALOS", "REASONS"}
+	case upgrade.SoftwareConfig:
+		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "REBOOT", "REASONS"}
 	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
 	}
 	rows := make([][]string, 0, len(plan.Nodes))
@@ -96,8 +103,8 @@ func upgradeTable(w io.Writer, plan upgrade.Plan) error {
 			"ORDER": order, "NODE": n.Node, "ROLE": n.Role, "ACTION": string(n.Action), "FROM": n.Version.String(), "TALOS": n.Version.String(),
 			"TO": stopsText(n.Stops), "IMAGE": shortImage(n.Image), "API": string(n.API), "COMPONENTS": strings.Join(n.Components, " "), "REASONS": reasonsOf(n),
 		}
-		if plan.Software == upgrade.SoftwareReboot && n.Action == upgrade.ActionUpgrade {
-			cells["ACTION"] = "reboot"
+		if words, found := rolloutWords[plan.Software]; found && n.Action == upgrade.ActionUpgrade {
+			cells["ACTION"], cells["REBOOT"] = words.verb, map[bool]string{true: "yes", false: "no"}[len(n.Stops) > 0]
 		}
 		row := make([]string, 0, len(header))
 		for _, column := range header {
@@ -184,15 +191,13 @@ func (s *session) confirmUpgrade(ctx context.Context, plan upgrade.Plan, continu
 // confirmOutsideWindow asks the person whether to begin although no maintenance window is open.
 func (s *session) confirmOutsideWindow(ctx context.Context, plan upgrade.Plan) error {
 	if s.flags.yes || !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("no maintenance window of %s is open, and nothing was touched: the next one opens at %s; --outside-window begins at once", plan.Cluster, whenOpens(plan))}
+		return &statusError{exitRefused, fmt.Sprintf("no maintenance window of %s is open, and nothing was touched: the next one opens at %s; --outside-window begins at once", plan.Cluster, whenOpens(plan.Opens))}
 	}
-	say(s.errOut, "No maintenance window of %s is open: the next one opens at %s.\nPlan the upgrade for now all the same? Type yes: ", plan.Cluster, whenOpens(plan))
+	say(s.errOut, "No maintenance window of %s is open: the next one opens at %s.\nPlan the upgrade for now all the same? Type yes: ", plan.Cluster, whenOpens(plan.Opens))
 	return s.askYes(ctx)
 }
 
-func whenOpens(plan upgrade.Plan) string {
-	return plan.Opens.Local().Format("Mon 2006-01-02 15:04 MST")
-}
+func whenOpens(t time.Time) string { return t.Local().Format("Mon 2006-01-02 15:04 MST") }
 
 // confirmPlan names the nodes in their order, and asks the person whether to upgrade them.
 func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
@@ -209,6 +214,8 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 		does, how = "upgraded", upgraded+" without a reboot. Each component goes through them in this order"
 	case upgrade.SoftwareReboot:
 		does, how = "rebooted", "REBOOTED, in this order"
+	case upgrade.SoftwareConfig:
+		does, how = "changed", fmt.Sprintf("given a NEW MACHINE CONFIG, with %d REBOOTS, in this order", plan.Reboots)
 	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
 	}
 	if !s.terminal {

@@ -21,7 +21,7 @@ func TestUpgradeDryRunTouchesNothing(t *testing.T) {
 	args := slices.Concat(withoutKubernetes, []string{"--dry-run", "--to", after})
 	s.command(append(args, "-o", "markdown")...).says(t, exitDone, "### Upgrade of `prod` to Talos "+after, "**4 to upgrade**", "| 1 | node-04 | worker | upgrade | "+before+" | "+after+" |")
 	s.command(args...).says(t, exitDone, "ORDER", "node-04", "worker", "v1.13.4", after, "metal-installer/37656798…:"+after, "lifecycle", "leads etcd",
-		"prod to Talos "+after+": 4 to upgrade, 0 to go on with, 0 done, 0 held, 0 left out")
+		"prod to Talos "+after+": 4 to upgrade, 0 to resume, 0 done, 0 held, 0 left out")
 	r := s.command(slices.Concat(args, []string{"-o", "json"})...)
 	var plan upgrade.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {

@@ -16,7 +16,7 @@ import (
 
 func watchCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "watch [--cluster NAME] [--node NODES]",
+		Use:   "watch",
 		Short: "Watch the nodes on a live board",
 		Long: `watch shows every node on a board. It uses the daemon of this host or of --server, or a
 run that is under way here. Any number of people may watch. q or Ctrl-C ends the

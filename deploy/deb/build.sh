@@ -13,9 +13,9 @@ ARCH=${ARCH:-$(go env GOHOSTARCH)}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
 export LC_ALL=C TZ=UTC
 
-# program ARCH FILE builds the binary in the same way as the Makefile, the image and the release.
+# program ARCH FILE [NAME] builds a binary in the same way as the Makefile, the image and the release.
 program() {
-	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$VERSION" -o "$2" ./cmd/provision
+	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$VERSION" -o "$2" "./cmd/${3:-provision}"
 }
 
 changelog() {
@@ -35,6 +35,7 @@ DEB_VERSION=$(sh deploy/deb/version.sh "$VERSION")
 DEB_MTIME=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
 
 program "$ARCH" "$DEB_BUILD/provision"
+program "$ARCH" "$DEB_BUILD/fleetsim" fleetsim
 # Generating the man pages and completions needs a binary that runs on this machine.
 run=$DEB_BUILD/provision
 if [ "$ARCH" != "$(go env GOHOSTARCH)" ]; then
@@ -47,10 +48,10 @@ gzip -9 -n "$DEB_BUILD"/man/*.1
 "$run" completion bash >"$DEB_BUILD/completions/provision.bash"
 "$run" completion zsh >"$DEB_BUILD/completions/_provision"
 "$run" completion fish >"$DEB_BUILD/completions/provision.fish"
-go run ./deploy/image/sbom -binary "$DEB_BUILD/provision" -version "$VERSION" -epoch "$SOURCE_DATE_EPOCH" -out "$DEB_BUILD/sbom.cdx.json"
+go run ./deploy/image/sbom -binary "$DEB_BUILD/provision" -beside "$DEB_BUILD/fleetsim" -version "$VERSION" -epoch "$SOURCE_DATE_EPOCH" -out "$DEB_BUILD/sbom.cdx.json"
 # The tool runs on this machine, but lists the modules that are linked for the target.
 CGO_ENABLED=0 go build -C tools/licences -trimpath -buildvcs=false -o "$DEB_BUILD/licences" .
-GOOS=linux GOARCH=$ARCH "$DEB_BUILD/licences" -text ./cmd/provision | gzip -9 -n >"$DEB_BUILD/THIRD-PARTY-NOTICES.gz"
+GOOS=linux GOARCH=$ARCH "$DEB_BUILD/licences" -text ./cmd/... | gzip -9 -n >"$DEB_BUILD/THIRD-PARTY-NOTICES.gz"
 changelog >"$DEB_BUILD/changelog.yaml"
 
 # Where its mtime setting does not apply, nfpm uses the file times in the build folder.

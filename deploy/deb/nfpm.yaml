@@ -16,7 +16,8 @@ description: |
   served by the same program.
   .
   The service is installed, and neither enabled nor started. The command
-  "provision assets ipxe" fetches the iPXE binaries.
+  "provision assets ipxe" fetches the iPXE binaries, and "provision demo" shows
+  a run with emulated servers.
 homepage: https://github.com/talos-provision/provision
 license: Apache-2.0
 mtime: ${DEB_MTIME}
@@ -27,6 +28,7 @@ recommends:
 - ipxe (>= 1.21.1+git20220113)
 suggests:
 - bash-completion
+- sops
 changelog: ${DEB_BUILD}/changelog.yaml
 scripts:
   postinstall: deploy/deb/postinst
@@ -34,6 +36,7 @@ scripts:
   postremove: deploy/deb/postrm
 contents:
 - {src: "${DEB_BUILD}/provision", dst: /usr/bin/provision, file_info: {mode: 0755}}
+- {src: "${DEB_BUILD}/fleetsim", dst: /usr/bin/fleetsim, file_info: {mode: 0755}}
 - {src: deploy/systemd/provision.service, dst: /lib/systemd/system/provision.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/provision.sysusers, dst: /usr/lib/sysusers.d/provision.conf, file_info: {mode: 0644}}
 - {src: docs/examples/provision.yaml, dst: /etc/provision/provision.yaml, type: config, file_info: {mode: 0644}}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds all files of a release except the image: dist.sh DIR
 #
-#   provision_VERSION_linux_ARCH.tar.gz   program, unit, manual, completions, licences, SBOM
+#   provision_VERSION_linux_ARCH.tar.gz   program, emulator, unit, manual, completions, licences, SBOM
 #   provision_VERSION_ARCH.deb            the Debian package
 #   provision_VERSION_linux_ARCH.cdx.json the SBOM by itself
 #   SHA256SUMS                            the checksums of these files
@@ -28,7 +28,7 @@ archive() {
 	mkdir -p "$work/$name"
 	(
 		cd "$work/deb"
-		cp usr/bin/provision usr/share/doc/provision/sbom.cdx.json usr/share/doc/provision/THIRD-PARTY-NOTICES.gz "$work/$name/"
+		cp usr/bin/provision usr/bin/fleetsim usr/share/doc/provision/sbom.cdx.json usr/share/doc/provision/THIRD-PARTY-NOTICES.gz "$work/$name/"
 		cp lib/systemd/system/provision.service usr/lib/sysusers.d/provision.conf etc/provision/provision.yaml "$work/$name/"
 		cp -r usr/share/doc/provision/examples usr/share/man/man1 "$work/$name/"
 		mkdir "$work/$name/completions"

@@ -8,14 +8,17 @@ import (
 
 // Client says how the command line reaches a daemon on another host.
 type Client struct {
-	// Server is the URL of the daemon's admin API. If it is empty, the daemon on this host is used, if one runs.
+	// Server is the URL of the daemon that commands use. Empty means the one on this host, if one runs. `--server` and
+	// `PROVISION_SERVER` replace it.
 	Server string `yaml:"server"`
-	// TokenFile has the token, CAFile the authority of the daemon's certificate, and CertFile and KeyFile
-	// the client's own certificate.
+	// TokenFile is the file with the token for that daemon. `--token-file` and `PROVISION_TOKEN_FILE` replace it.
 	TokenFile string `yaml:"tokenFile"`
-	CAFile    string `yaml:"caFile"`
-	CertFile  string `yaml:"certFile"`
-	KeyFile   string `yaml:"keyFile"`
+	// CAFile is the authority of the daemon's certificate.
+	CAFile string `yaml:"caFile"`
+	// CertFile is the client certificate.
+	CertFile string `yaml:"certFile"`
+	// KeyFile is the key of the client certificate.
+	KeyFile string `yaml:"keyFile"`
 }
 
 // Remote returns a client of the daemon that --server names, or nil if none is named.

@@ -26,38 +26,46 @@ func (d *DHCP) Admission() dhcp.Admission { return admissions[d.Unknown] }
 
 // DHCP has the settings of the DHCP server.
 type DHCP struct {
-	// Mode is server, proxy (beside another DHCP server) or off.
-	Mode    string   `yaml:"mode"`
+	// Mode is `server`, `proxy` (beside another DHCP server) or `off`.
+	Mode string `yaml:"mode"`
+	// Listen is the address for DHCP. Machines broadcast, so a real network needs all addresses.
 	Listen  string   `yaml:"listen"`
 	Subnets []Subnet `yaml:"subnets"`
-	// Assertive wins against a second DHCP server. Authoritative refuses clients that ask for an address
-	// that this server does not know.
+	// Assertive marks offers so that they win against a second DHCP server. In mode `proxy`, it lets UEFI boot without
+	// asking at UDP port 4011.
 	Assertive bool `yaml:"assertive"`
-	// Unknown says how machines are answered whose MAC belongs to no node. With boot they get iPXE, report
-	// their identity and boot their own disk. With lease they get only an address, and with silent no
-	// answer. For lease and silent, the MAC of every node must be known, from the inventory or its BMC.
-	Unknown       string `yaml:"unknown"`
-	Authoritative bool   `yaml:"authoritative"`
-	// Unicast answers clients that have no address yet by unicast frames.
+	// Unknown is how machines are answered whose MAC belongs to no node. With `boot` they get iPXE, report their
+	// identity and boot their own disk. With `lease` they get only an address, and with `silent` no answer. For these
+	// two, the MAC of every node must be known, from the inventory or its BMC.
+	Unknown string `yaml:"unknown"`
+	// Authoritative refuses machines that ask for an unknown address. Leave it off if another server may know that
+	// address.
+	Authoritative bool `yaml:"authoritative"`
+	// Unicast answers a machine that has no address by a frame to its own MAC, unless it asks for a broadcast. It
+	// needs root or CAP_NET_RAW.
 	Unicast bool `yaml:"unicast"`
-	// ReplyDelay delays answers to boot ROMs, by the first three bytes of their MAC.
+	// ReplyDelay delays answers to boot ROMs that miss an instant one, by the first three bytes of their MAC:
+	// `{"00:25:90": 1s}`. The most is 3 seconds.
 	ReplyDelay map[string]time.Duration `yaml:"replyDelay"`
-	// RelayPort is the port of DHCP relays. Only tests without root use another one than 67.
+	// RelayPort is the UDP port at which relays receive replies. Other values are for tests without root.
 	RelayPort int `yaml:"relayPort"`
-	// BootListen is the address for ProxyDHCP. The default is port 4011 if DHCP uses port 67.
+	// BootListen is the address for ProxyDHCP. Empty means UDP port 4011 at the address of `dhcp.listen` if that has
+	// port 67, and none otherwise.
 	BootListen string `yaml:"bootListen"`
 }
 
 // TFTP has the settings of the TFTP server.
 type TFTP struct {
+	// Listen is the address for TFTP.
 	Listen string `yaml:"listen"`
-	// MaxTransfers and MaxPerClient limit the simultaneous transfers, in total and for one address. 0 means
-	// 1,000 and 8. Raise the second one if many machines share an address.
+	// MaxTransfers limits the transfers at the same time. 0 means 1,000.
 	MaxTransfers int `yaml:"maxTransfers"`
+	// MaxPerClient limits the transfers of one address. 0 means 8. Raise it if many machines share an address.
 	MaxPerClient int `yaml:"maxPerClient"`
-	// SinglePort answers from the port of Listen, which passes firewalls and NAT.
+	// SinglePort answers from the UDP port of `tftp.listen`, which passes firewalls and NAT.
 	SinglePort bool `yaml:"singlePort"`
-	// BlockSize limits the blocks, for a path with a small MTU. 0 means what fits into a frame.
+	// BlockSize is the largest block, from 512 to 1468 bytes, for a path with a small MTU. 0 means what fits into a
+	// frame of the interface.
 	BlockSize int `yaml:"blockSize"`
 }
 
@@ -70,11 +78,17 @@ func (t TFTP) check() error {
 
 // Subnet is a network in which DHCP gives addresses.
 type Subnet struct {
-	CIDR    netip.Prefix  `yaml:"cidr"`
-	Range   Range         `yaml:"range"`
-	Gateway netip.Addr    `yaml:"gateway"`
-	DNS     []netip.Addr  `yaml:"dns"`
-	Lease   time.Duration `yaml:"lease"`
+	// CIDR is a network that is served: the interface's own, or one behind a relay.
+	CIDR netip.Prefix `yaml:"cidr"`
+	// Range is the addresses that are leased, as `FIRST-LAST`. Without it, only nodes whose `mac` and `ip` are in the
+	// inventory get an address.
+	Range Range `yaml:"range"`
+	// Gateway is the router for the machines.
+	Gateway netip.Addr `yaml:"gateway"`
+	// DNS is a list of DNS servers for the machines.
+	DNS []netip.Addr `yaml:"dns"`
+	// Lease is how long a lease lasts, one minute or more. Without it, a lease lasts an hour.
+	Lease time.Duration `yaml:"lease"`
 }
 
 // Range is a range of addresses, written FIRST-LAST.

@@ -13,27 +13,32 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
-// DefaultFile is read if no flag names a file. If it does not exist, the file of the package is read.
+// DefaultFile is read if no flag names a file. If it does not exist, PackageFile is read.
 const (
 	DefaultFile = "provision.yaml"
-	packageFile = "/etc/provision/provision.yaml"
+	PackageFile = "/etc/provision/provision.yaml"
 )
 
 // File is the content of provision.yaml. Every field has a default. Flags win over the environment
-// (PROVISION_*), which wins over the file.
+// (PROVISION_*), which wins over the file. The comments of its fields, and of the fields below them, are
+// the meanings in docs/reference/configuration.md.
 type File struct {
+	// Inventory is the folder of the inventory. `--inventory` and `PROVISION_INVENTORY` replace it.
 	Inventory string `yaml:"inventory"`
-	// State is the folder with the state file and the DHCP leases, or etcd://host:2379,….
+	// State is the folder of the state, the DHCP leases and the socket. For several controllers it is
+	// `etcd://host:2379,host:2379/prefix`, or `etcd+tls://…` with TLS. `--state` and `PROVISION_STATE` replace it.
 	State string `yaml:"state"`
 	Etcd  Etcd   `yaml:"etcd"`
-	// Local is the folder for the files of this host if the state is in etcd.
+	// Local is the folder for the leases, the socket and the checkouts of this host if the state is in etcd.
 	Local string `yaml:"local"`
-	// Site is the value of the label `site` of the nodes that this controller works on. Empty means all nodes.
-	Site    string         `yaml:"site"`
-	Network Network        `yaml:"network"`
-	DHCP    DHCP           `yaml:"dhcp"`
-	TFTP    TFTP           `yaml:"tftp"`
-	HTTP    HTTP           `yaml:"http"`
+	// Site limits the controller to the nodes with this value of the label `site`. Empty means all nodes.
+	Site    string  `yaml:"site"`
+	Network Network `yaml:"network"`
+	DHCP    DHCP    `yaml:"dhcp"`
+	TFTP    TFTP    `yaml:"tftp"`
+	HTTP    HTTP    `yaml:"http"`
+	// IPXEDir is the folder of the iPXE binaries. If it is not set, those in `ipxe` beside this file come first.
+	// `PROVISION_IPXE_DIR` replaces it.
 	IPXEDir string         `yaml:"ipxeDir"`
 	Assets  Assets         `yaml:"assets"`
 	Power   Power          `yaml:"power"`
@@ -49,24 +54,31 @@ type File struct {
 
 // Network says where this host is in the provisioning network.
 type Network struct {
-	// Interface is the port in the provisioning network. Interfaces names several ports, each in its own
-	// network.
-	Interface  string   `yaml:"interface"`
+	// Interface is this host's interface in the provisioning network. DHCP listens only there, and machines are told
+	// its IPv4 address.
+	Interface string `yaml:"interface"`
+	// Interfaces are several interfaces, each in its own provisioning network, instead of `interface`. Machines are
+	// told the address of the one in their network.
 	Interfaces []string `yaml:"interfaces"`
-	// Address is this host's address in that network. Machines are told to load their files from it.
+	// Address is this host's address, or a virtual one that several controllers share. It is needed if the interface
+	// has several addresses, and with `interfaces` if BMCs are told a URI (`bmc.boot`).
 	Address netip.Addr `yaml:"address"`
 }
 
 // Power limits how many machines are powered on at the same time.
 type Power struct {
-	Parallel int           `yaml:"parallel"`
-	Window   time.Duration `yaml:"window"`
-	Jitter   time.Duration `yaml:"jitter"`
-	// PerChassis and PerRack limit the power-ons in one window, for a chassis and for nodes with the same
-	// value of the label RackLabel. 0 means no limit.
-	PerChassis int    `yaml:"perChassis"`
-	PerRack    int    `yaml:"perRack"`
-	RackLabel  string `yaml:"rackLabel"`
+	// Parallel is the number of machines that are switched on in one window.
+	Parallel int `yaml:"parallel"`
+	// Window is the length of a window.
+	Window time.Duration `yaml:"window"`
+	// Jitter is the time over which the machines of a window are spread at random. It does not lengthen the window.
+	Jitter time.Duration `yaml:"jitter"`
+	// PerChassis limits the power-ons in one window for boards that report the same system serial. 0 means no limit.
+	PerChassis int `yaml:"perChassis"`
+	// PerRack limits the power-ons in one window for the nodes of a rack. 0 means no limit.
+	PerRack int `yaml:"perRack"`
+	// RackLabel is the label that names a node's rack.
+	RackLabel string `yaml:"rackLabel"`
 }
 
 // Limits returns the limits for the controller.
@@ -90,12 +102,18 @@ func (p Power) check() error {
 
 // Budgets limit what a run does to one node.
 type Budgets struct {
-	Attempts          int           `yaml:"attempts"`
+	// Attempts is the most power cycles that one node gets in a run.
+	Attempts int `yaml:"attempts"`
+	// MinRebootInterval is the least time between two power cycles of a node, over all runs.
 	MinRebootInterval time.Duration `yaml:"minRebootInterval"`
-	BootTimeout       time.Duration `yaml:"bootTimeout"`
-	InstallTimeout    time.Duration `yaml:"installTimeout"`
-	ReadyTimeout      time.Duration `yaml:"readyTimeout"`
-	// MaxFailures is a number or a share of nodes, such as 3 or 10%. A run ends when so many have failed.
+	// BootTimeout is how long each stage of a boot may take. `bootTimeout` in the inventory replaces it for a node.
+	BootTimeout time.Duration `yaml:"bootTimeout"`
+	// InstallTimeout is how long a node may take from its machine config to an answer from its own disk.
+	InstallTimeout time.Duration `yaml:"installTimeout"`
+	// ReadyTimeout is how long an installed node may take to be Ready.
+	ReadyTimeout time.Duration `yaml:"readyTimeout"`
+	// MaxFailures is the number of failed nodes, such as `3` or `10%`, at which a run powers on no further node. Empty
+	// means no limit. `--max-failures` replaces it.
 	MaxFailures string `yaml:"maxFailures"`
 }
 
@@ -109,7 +127,8 @@ func (b Budgets) Limits() provisioner.Budgets {
 
 // Talos has the settings for the installation of Talos.
 type Talos struct {
-	// Delivery says how machine configs reach their nodes: api or url.
+	// Delivery is how machine configs reach their nodes. With `api` they are applied in maintenance mode, and with
+	// `url` Talos fetches them with a one-time token.
 	Delivery string `yaml:"delivery"`
 }
 
@@ -167,7 +186,7 @@ func Find() string {
 	if file := os.Getenv("PROVISION_CONFIG"); file != "" {
 		return file
 	}
-	for _, file := range []string{DefaultFile, packageFile} {
+	for _, file := range []string{DefaultFile, PackageFile} {
 		if exists(file) {
 			return file
 		}

@@ -15,9 +15,10 @@ const defaultMaxTransfers = 256
 
 // HTTP has the settings of the HTTP server for boot files.
 type HTTP struct {
+	// Listen is the address for HTTP.
 	Listen string `yaml:"listen"`
-	// MaxTransfers limits how many kernels and initramfs files are sent at the same time. Further machines
-	// are told to ask again after some seconds. 0 means no limit.
+	// MaxTransfers limits how many kernels and initramfs files are sent at the same time. Further machines are told to
+	// ask again after some seconds. 0 means no limit.
 	MaxTransfers int `yaml:"maxTransfers"`
 }
 
@@ -30,16 +31,20 @@ func (c HTTP) check() error {
 
 // Assets describes the Image Factory, and the cache of its files.
 type Assets struct {
+	// Factory is the URL of the Image Factory. `PROVISION_FACTORY` replaces it.
 	Factory string `yaml:"factory"`
-	Cache   string `yaml:"cache"`
-	// Quota limits the size of the cache. 0 means the whole disk.
+	// Cache is the folder for the files of the factory. `PROVISION_CACHE` replaces it.
+	Cache string `yaml:"cache"`
+	// Quota limits the size of the cache, such as `50GiB` or `800MB`. 0 means the whole disk.
 	Quota byteSize `yaml:"quota"`
-	// CAFile has the authority of a private factory. Its credentials are Username with PasswordFile, or
-	// TokenFile.
-	CAFile       string `yaml:"caFile"`
-	Username     string `yaml:"username"`
+	// CAFile is the authority of a private factory, which is trusted beside those of the system.
+	CAFile string `yaml:"caFile"`
+	// Username is the account at that factory, for Basic authentication.
+	Username string `yaml:"username"`
+	// PasswordFile is the file with the password of that account.
 	PasswordFile string `yaml:"passwordFile"`
-	TokenFile    string `yaml:"tokenFile"`
+	// TokenFile is the file with a bearer token, instead of an account.
+	TokenFile string `yaml:"tokenFile"`
 }
 
 func (a Assets) check() error {

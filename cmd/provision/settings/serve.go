@@ -15,20 +15,24 @@ import (
 
 // Admin describes the admin API of a daemon.
 type Admin struct {
-	// Listen is an address in the admin network. If it is empty, defaultAdminListen is used if it is free.
-	// With adminOff, the daemon answers only at its socket.
+	// Listen is the address for the dashboard and the admin API of `provision serve`, beside its socket. Without it,
+	// `127.0.0.1:9090` is used if it is free. `none` means only the socket. Other addresses than loopback need a
+	// certificate, and a token or client certificates. `PROVISION_ADMIN_LISTEN` replaces it.
 	Listen string `yaml:"listen"`
-	// TokenFile has the token that permits everything, and ReadTokenFile the one that permits reading.
-	TokenFile     string `yaml:"tokenFile"`
+	// TokenFile is the file with the token that may do everything.
+	TokenFile string `yaml:"tokenFile"`
+	// ReadTokenFile is the file with the token that may only read.
 	ReadTokenFile string `yaml:"readTokenFile"`
-	// With CertFile and KeyFile the API uses HTTPS. With ClientCAFile it accepts client certificates of that
-	// authority.
-	CertFile     string `yaml:"certFile"`
-	KeyFile      string `yaml:"keyFile"`
+	// CertFile is the certificate with which the admin API uses HTTPS.
+	CertFile string `yaml:"certFile"`
+	// KeyFile is the key of that certificate.
+	KeyFile string `yaml:"keyFile"`
+	// ClientCAFile is the authority whose client certificates are accepted.
 	ClientCAFile string `yaml:"clientCAFile"`
-	// Admins and Readers name the client certificates that permit everything, and reading. An entry is a common
-	// name, or OU= with a unit. Without Admins, every certificate that is not in Readers permits everything.
-	Admins  []string `yaml:"admins"`
+	// Admins is a list of the client certificates that may do everything: common names, or `OU=` and a unit. Without
+	// it, every certificate may that is not in `admin.readers`.
+	Admins []string `yaml:"admins"`
+	// Readers is a list of the client certificates that may only read. A certificate in both lists may only read.
 	Readers []string `yaml:"readers"`
 }
 
@@ -49,63 +53,87 @@ func (c *Admin) Address() (listen string, optional bool) {
 	return c.Listen, false
 }
 
-// Etcd describes the connection to an etcd with the state. The user and the password come from
-// PROVISION_ETCD_USERNAME and PROVISION_ETCD_PASSWORD.
+// Etcd describes the connection to an etcd with the state.
 type Etcd struct {
-	CAFile   string `yaml:"caFile"`
+	// CAFile is the authority that signed etcd's certificate. The user and the password come from
+	// `PROVISION_ETCD_USERNAME` and `PROVISION_ETCD_PASSWORD`.
+	CAFile string `yaml:"caFile"`
+	// CertFile is the client certificate for etcd.
 	CertFile string `yaml:"certFile"`
-	KeyFile  string `yaml:"keyFile"`
+	// KeyFile is the key of that certificate.
+	KeyFile string `yaml:"keyFile"`
 }
 
 // Serve has the settings of `provision serve`.
 type Serve struct {
-	// AutoInstall starts a run if a change of the inventory marks nodes with install: true.
+	// AutoInstall starts a run for a node when a change of the inventory marks it `install: true`.
 	AutoInstall bool `yaml:"autoInstall"`
-	// InstallPoweredOn lets such a run also power cycle machines that are on, silent and unknown.
+	// InstallPoweredOn lets such a run also power cycle machines that are on, silent and unknown, one of them first.
 	InstallPoweredOn bool `yaml:"installPoweredOn"`
-	// AutoUpgrade upgrades a cluster if its nodes run other versions than the inventory names.
+	// AutoUpgrade upgrades a cluster when its nodes run another `talosVersion`, schematic or `kubernetesVersion` than
+	// the inventory names.
 	AutoUpgrade bool `yaml:"autoUpgrade"`
+	// AutoConfigure changes the machine configs of running nodes when they differ from the inventory's.
+	AutoConfigure bool `yaml:"autoConfigure"`
 	// Git is used instead of the inventory's folder if it has a URL.
 	Git Git `yaml:"git"`
-	// KeepEvents is the number of events that are kept.
+	// KeepEvents is how many of the newest events are kept. 0 means 200,000.
 	KeepEvents int `yaml:"keepEvents"`
 }
 
-// Webhook describes a receiver of events. webhook.Receiver explains the fields.
+// Webhook describes a receiver of events.
 type Webhook struct {
-	Name       string        `yaml:"name"`
-	URL        string        `yaml:"url"`
-	URLFile    string        `yaml:"urlFile"`
-	Format     string        `yaml:"format"`
-	SecretFile string        `yaml:"secretFile"`
-	SecretEnv  string        `yaml:"secretEnv"`
-	Clusters   []string      `yaml:"clusters"`
-	States     []string      `yaml:"states"`
-	Causes     []string      `yaml:"causes"`
-	CAFile     string        `yaml:"caFile"`
-	Timeout    time.Duration `yaml:"timeout"`
+	// Name is the receiver's name in the log and in the state. Without it, the host of the URL is the name.
+	Name string `yaml:"name"`
+	// URL is where messages are sent: `https://…`, or `http://…` on loopback.
+	URL string `yaml:"url"`
+	// URLFile is a file with the URL, instead of `url`, because the URL of a chat is a secret.
+	URLFile string `yaml:"urlFile"`
+	// Format is `events` (the default) for a signed JSON document for each event, or `slack` for text to a chat.
+	Format string `yaml:"format"`
+	// SecretFile is the file with the key for the signatures, `whsec_…`. The format `events` needs it, or `secretEnv`.
+	SecretFile string `yaml:"secretFile"`
+	// SecretEnv is the environment variable with that key.
+	SecretEnv string `yaml:"secretEnv"`
+	// Clusters limits the messages to these clusters. Without it, all count.
+	Clusters []string `yaml:"clusters"`
+	// States limits the messages to these states, among which `RunFinished` may be. Without it, `Failed`, `Held`,
+	// `Maintenance`, `Ready`, `Upgraded` and `RunFinished` are sent.
+	States []string `yaml:"states"`
+	// Causes limits the failures that are sent to those with these causes. Without it, all count.
+	Causes []string `yaml:"causes"`
+	// CAFile is the authority of the receiver's certificate. Without it, those of this host count.
+	CAFile string `yaml:"caFile"`
+	// Timeout is how long one attempt may take. Without it, the limit is 10 seconds.
+	Timeout time.Duration `yaml:"timeout"`
 }
 
 // Git describes a branch of a git remote with the inventory.
 type Git struct {
-	URL    string `yaml:"url"`
+	// URL is a git remote whose inventory is used instead of a folder: `https://…`, `ssh://…` or `file:///…`.
+	URL string `yaml:"url"`
+	// Branch is the branch that is followed. Empty means `main`.
 	Branch string `yaml:"branch"`
-	// Path is the inventory's folder in the repository.
-	Path string        `yaml:"path"`
+	// Path is the inventory's folder in the repository. Empty means its root.
+	Path string `yaml:"path"`
+	// Poll is how often the remote is asked. Without it, it is asked every minute.
 	Poll time.Duration `yaml:"poll"`
-	// TokenEnv or TokenFile is for https, KeyFile and KnownHosts are for ssh.
-	TokenEnv   string `yaml:"tokenEnv"`
-	TokenFile  string `yaml:"tokenFile"`
-	KeyFile    string `yaml:"keyFile"`
+	// TokenEnv is the environment variable with the token for https.
+	TokenEnv string `yaml:"tokenEnv"`
+	// TokenFile is the file with that token.
+	TokenFile string `yaml:"tokenFile"`
+	// KeyFile is the private key for ssh.
+	KeyFile string `yaml:"keyFile"`
+	// KnownHosts is the file with the keys of ssh hosts. A remote with ssh needs it.
 	KnownHosts string `yaml:"knownHosts"`
-	// CAFile has certificates that are trusted in addition to the system's.
+	// CAFile is a file with certificates that are trusted for https beside those of the system.
 	CAFile string `yaml:"caFile"`
-	// VerifyKeys are files with public keys. One of them must have signed the commit.
+	// VerifyKeys are files with OpenPGP keys or SSH allowed signers. One of them must have signed the commit.
 	VerifyKeys []string `yaml:"verifyKeys"`
-	// Allow lists, by field of the inventory, the programs, Jobs, variables and files of this host that commits
-	// may name without VerifyKeys.
+	// Allow lists, by field of the inventory, the programs, Jobs, variables and files of this host that commits may
+	// name without `verifyKeys`.
 	Allow map[string][]string `yaml:"allow"`
-	// AllowRewind accepts a branch with a rewritten history.
+	// AllowRewind accepts a branch whose history was rewritten.
 	AllowRewind bool `yaml:"allowRewind"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/platform"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe"
@@ -18,6 +19,9 @@ import (
 // and `doctor` use it, so they give the same reason. Problems that may pass, such as a port in use, are
 // found when the services start.
 func (c *File) Works() error {
+	if err := platform.CanBoot(); err != nil {
+		return err
+	}
 	if err := pxe.CheckIPXEDir(c.IPXEDir); err != nil {
 		return err
 	}

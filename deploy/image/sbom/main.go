@@ -24,6 +24,7 @@ func main() {
 // options has the flags.
 type options struct {
 	binary, version string
+	beside          string
 	epoch           int64 // seconds since 1970
 	dpkg, osRelease string
 	sources         []string
@@ -36,6 +37,7 @@ func run(args []string, errOut io.Writer) error {
 	f.SetOutput(errOut)
 	f.StringVar(&o.binary, "binary", "", "a program that Go built")
 	f.StringVar(&o.version, "version", "", "its version")
+	f.StringVar(&o.beside, "beside", "", "another program that Go built")
 	f.Int64Var(&o.epoch, "epoch", 0, "when it was made, in seconds since 1970")
 	f.StringVar(&o.dpkg, "dpkg", "", "dpkg's status file, where there is one")
 	f.StringVar(&o.osRelease, "os-release", "", "os-release of the same system")
@@ -66,6 +68,16 @@ func (o *options) document() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.beside != "" {
+		other, linked, err := modules(o.beside, "")
+		if err != nil {
+			return nil, err
+		}
+		components = append(components, linked...)
+		if other.Name != program.Name { // the emulator is of the program's own module
+			components = append(components, other)
+		}
+	}
 	for _, s := range o.sources {
 		c, err := fromSource(s)
 		if err != nil {
@@ -81,6 +93,7 @@ func (o *options) document() ([]byte, error) {
 		components = append(components, packages...)
 	}
 	slices.SortFunc(components, func(a, b component) int { return strings.Compare(a.Ref, b.Ref) })
+	components = slices.CompactFunc(components, func(a, b component) bool { return a.Ref == b.Ref }) // both programs may link a module
 	return encode(program, components, time.Unix(o.epoch, 0).UTC())
 }
 

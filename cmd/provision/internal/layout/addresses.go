@@ -100,7 +100,7 @@ func (l *Layout) free(p Pool, site Site, count int) []netip.Addr {
 		}
 	}
 	for _, n := range l.tree.Nodes {
-		bmc, _, _ := strings.Cut(strings.TrimPrefix(n.BMC.Address, "https://"), ":")
+		bmc, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(n.BMC.Address, "ipmi://"), "https://"), ":")
 		take(n.IP, n.VIP, n.Gateway, n.DNS0, n.DNS1, n.NTP, strings.TrimSuffix(bmc, "/"))
 	}
 	for _, n := range l.Nodes {

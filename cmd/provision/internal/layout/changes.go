@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -37,6 +38,9 @@ var keys = []key{
 	{"vip", true, func(n inventory.Node) string { return n.VIP }},
 	{"talosVersion", true, func(n inventory.Node) string { return n.TalosVersion }},
 	{"schematicID", true, func(n inventory.Node) string { return n.SchematicID }},
+	{"kubernetesVersion", true, func(n inventory.Node) string { return n.KubernetesVersion }},
+	{"clusterEndpoint", true, func(n inventory.Node) string { return n.ClusterEndpoint }},
+	{"versionContract", true, func(n inventory.Node) string { return n.VersionContract }},
 }
 
 // hasPrefix reports whether the node's ip is written with a prefix length, which overrules netmask.
@@ -70,13 +74,23 @@ type editor struct {
 // Changes returns what must change in the inventory in dir, so that it describes the layout and uses
 // the machine configs in the folder configs.
 func (l *Layout) Changes(dir, configs string) ([]discovery.Change, error) {
+	return l.changes(dir, func(e *editor) error { return e.useConfigs(configs) })
+}
+
+// Changes returns what must change in the inventory, so that it describes the layout and generates the
+// machine configs.
+func (in *Inputs) Changes() ([]discovery.Change, error) {
+	return in.layout.changes(in.source.Inventory, in.use)
+}
+
+func (l *Layout) changes(dir string, use func(*editor) error) ([]discovery.Change, error) {
 	e := editor{Layout: l, dir: dir, defaults: l.defaultsFile(dir), fields: map[string][]discovery.Field{}}
 	for _, k := range keys {
 		if err := e.setKey(k); err != nil {
 			return nil, err
 		}
 	}
-	if err := e.useConfigs(configs); err != nil {
+	if err := use(&e); err != nil {
 		return nil, err
 	}
 	changes := make([]discovery.Change, 0, len(e.fields))
@@ -138,15 +152,24 @@ type References struct {
 	MachineConfig string   `json:"machineConfig"`
 	ConfigPatches []string `json:"configPatches"`
 	Talosconfig   string   `json:"talosconfig"`
+	// SecretsBundle takes the place of MachineConfig if the configs are generated in memory.
+	SecretsBundle string `json:"secretsBundle,omitempty"`
 }
 
 // ReferencesIn returns the references for a file, to the configs in a folder.
 func ReferencesIn(file, configs string) References {
-	if relative, err := RelativePath(filepath.Dir(file), configs); err == nil {
-		configs = relative
+	in := func(name string) string { return writtenIn(file, filepath.Join(configs, name)) }
+	return References{
+		MachineConfig: in("{{ .labels." + RoleLabel + " }}.yaml"), ConfigPatches: []string{in(machineconfig.NodePatchFile)}, Talosconfig: in(machineconfig.TalosconfigFile),
 	}
-	in := func(name string) string { return filepath.ToSlash(filepath.Join(configs, name)) }
-	return References{in("{{ .labels." + RoleLabel + " }}.yaml"), []string{in(machineconfig.NodePatchFile)}, in(machineconfig.TalosconfigFile)}
+}
+
+// writtenIn returns how a file of the inventory names a path.
+func writtenIn(file, target string) string {
+	if relative, err := RelativePath(filepath.Dir(file), target); err == nil {
+		target = relative
+	}
+	return filepath.ToSlash(target)
 }
 
 // RelativePath returns how a path is written in a file of the folder.
@@ -159,8 +182,7 @@ func RelativePath(folder, target string) (string, error) {
 	return filepath.Rel(folder, target)
 }
 
-// useConfigs lets the nodes use the generated configs. The generated patch goes before those that a
-// node has, so that these have the last word. A spare gets none, because they would lack its disk.
+// useConfigs lets the nodes use the generated configs. A spare gets none, because they would lack its disk.
 func (e *editor) useConfigs(configs string) error {
 	if slices.ContainsFunc(e.Nodes, (*Node).isSpare) {
 		e.defaults = ""
@@ -180,18 +202,43 @@ func (e *editor) useConfigs(configs string) error {
 		e.set(file, "machineConfig", in(file).MachineConfig)
 		file = e.fileFor(n, "talosconfig")
 		e.set(file, "talosconfig", in(file).Talosconfig)
-		file = e.fileFor(n, "configPatches")
-		patches := in(file).ConfigPatches
-		for _, patch := range n.ConfigPatches {
-			moved, err := filepath.Rel(path.Dir(file), path.Join(path.Dir(n.Origin("configPatches").File), patch))
-			if err != nil || path.IsAbs(patch) {
-				moved = patch
-			}
-			if !slices.Contains(patches, moved) {
-				patches = append(patches, moved)
-			}
-		}
-		e.set(file, "configPatches", patches...)
+		e.addPatches(n, in)
 	}
 	return nil
+}
+
+// use lets the nodes name the bundle and the folders of patches.
+func (in *Inputs) use(e *editor) error {
+	if slices.ContainsFunc(e.Nodes, func(n *Node) bool { return !n.takesInputs() }) {
+		e.defaults = ""
+	}
+	references := func(file string) References { return in.References(filepath.Join(e.dir, file)) }
+	for _, n := range e.Where((*Node).takesInputs) {
+		if l, err := in.locate(n.Node); !n.GeneratesConfig() || err == nil && in.bundle.command == "" && !samePath(l.Path, in.bundle.path) {
+			file := e.fileFor(n, "secretsBundle")
+			e.set(file, "secretsBundle", references(file).SecretsBundle)
+		}
+		if !n.GeneratesConfig() {
+			e.addPatches(n, references)
+		}
+	}
+	return nil
+}
+
+// addPatches puts the cluster's patches before those that a node has, so that these have the last word.
+func (e *editor) addPatches(n *Node, in func(file string) References) {
+	file := e.fileFor(n, "configPatches")
+	patches := in(file).ConfigPatches
+	for _, patch := range n.ConfigPatches {
+		moved, err := filepath.Rel(path.Dir(file), path.Join(path.Dir(n.Origin("configPatches").File), patch))
+		if err != nil || path.IsAbs(patch) || secret.IsCommand(patch) {
+			moved = patch
+		} else if strings.HasSuffix(patch, "/") {
+			moved += "/"
+		}
+		if !slices.Contains(patches, moved) {
+			patches = append(patches, moved)
+		}
+	}
+	e.set(file, "configPatches", patches...)
 }

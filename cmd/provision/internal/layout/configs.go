@@ -55,10 +55,7 @@ func OpenConfigs(dir string) (*Configs, error) {
 
 func (c *Configs) path(name string) string { return filepath.Join(c.Dir, name) }
 
-func (c *Configs) has(name string) bool {
-	_, err := os.Lstat(c.path(name))
-	return !errors.Is(err, fs.ErrNotExist)
-}
+func (c *Configs) has(name string) bool { return exists(c.path(name)) }
 
 // sum returns "" for a file that cannot be read.
 func sum(file string) string {
@@ -77,19 +74,28 @@ func (c *Configs) Complete(want machineconfig.Cluster, runs bool) (machineconfig
 	want.PodSubnet, want.ServiceSubnet = cmp.Or(want.PodSubnet, was.PodSubnet), cmp.Or(want.ServiceSubnet, was.ServiceSubnet)
 	if c.has(machineconfig.SecretsFile) {
 		was.Secrets = c.path(machineconfig.SecretsFile)
+	} else if !isFile(was.Secrets) {
+		was.Secrets = ""
 	}
 	want.Secrets = cmp.Or(want.Secrets, was.Secrets)
 	switch known := was.Name != ""; {
 	case known && was.Name != want.Name:
 		return want, fmt.Errorf("%w: %s has the configs of the cluster %s: name another folder with --out", ErrRefused, c.Dir, was.Name)
 	case want.Secrets == "" && (known || runs || slices.ContainsFunc(secretFiles, c.has)):
-		return want, fmt.Errorf("%w: the cluster has keys already, and %s is missing: put it there, or name it with --secrets", ErrRefused, c.path(machineconfig.SecretsFile))
-	case sum(was.Secrets) != "" && sum(was.Secrets) != sum(want.Secrets):
-		return want, fmt.Errorf("%w: the cluster has the keys in %s, and %s differs: leave out --secrets", ErrRefused, was.Secrets, want.Secrets)
+		return want, errNoKeys(c.path(machineconfig.SecretsFile))
 	case known && runs && (want.Endpoint != was.Endpoint || want.PodSubnet != was.PodSubnet || want.ServiceSubnet != was.ServiceSubnet):
-		return want, fmt.Errorf("%w: nodes are installed, so the cluster must keep its endpoint %s and its subnets", ErrRefused, was.Endpoint)
+		return want, errRuns(was)
+	case was.Secrets == "" || was.Secrets == want.Secrets:
+		return want, nil
 	}
-	return want, nil
+	has, err := readSecrets(was.Secrets)
+	if err != nil {
+		return want, err
+	}
+	if want.Loaded, err = readSecrets(want.Secrets); err == nil && !has.Equal(want.Loaded) {
+		err = errOtherKeys(was.Secrets, want.Secrets)
+	}
+	return want, err
 }
 
 // protect makes the folder, and keeps its secrets out of git.
@@ -155,7 +161,7 @@ func (c *Configs) outdated(name string, want machineconfig.Cluster) bool {
 	if name == machineconfig.TalosconfigFile {
 		return !slices.Equal(want.Endpoints, c.From.Endpoints) || !slices.Equal(want.Nodes, c.From.Nodes)
 	}
-	want.Endpoints, want.Nodes, want.Secrets = c.From.Endpoints, c.From.Nodes, c.From.Secrets
+	want.Endpoints, want.Nodes, want.Secrets, want.Loaded = c.From.Endpoints, c.From.Nodes, c.From.Secrets, c.From.Loaded
 	return !reflect.DeepEqual(want, c.From)
 }
 

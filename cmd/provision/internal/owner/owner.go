@@ -18,6 +18,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/platform"
 )
 
 // account is a user with a group. The zero value is root.
@@ -114,7 +116,7 @@ func (a account) takeMatches(dir *os.File, patterns ...string) error {
 // entries at any time, so take works on descriptors and follows no symbolic link. It leaves a file
 // with several names alone, because that may be a hard link to a file of the system.
 func (a account) take(dir *os.File, name string) error {
-	entry, err := unix.Openat(int(dir.Fd()), name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	entry, err := unix.Openat(int(dir.Fd()), name, platform.OpenEntry|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
@@ -125,7 +127,7 @@ func (a account) take(dir *os.File, name string) error {
 	}
 	isFolder := stat.Mode&unix.S_IFMT == unix.S_IFDIR
 	if stat.Uid == 0 && (isFolder || stat.Nlink == 1) {
-		err = unix.Fchownat(entry, "", a.uid, a.gid, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW)
+		err = platform.ChownEntry(entry, a.uid, a.gid)
 	}
 	if err != nil || !isFolder {
 		return err

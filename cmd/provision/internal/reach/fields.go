@@ -1,9 +1,12 @@
 package reach
 
 import (
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -24,9 +27,14 @@ var fields = []field{
 	{"bmc.passwordCommand", program, func(n node) []value { return command(n.BMC.PasswordCommand) }},
 	{"bmc.passwordEnv", variable, func(n node) []value { return plain(n.BMC.PasswordEnv) }},
 	{"bmc.passwordFile", file, func(n node) []value { return plain(n.BMC.PasswordFile) }},
-	{"configPatches", file, func(n node) []value { return n.configFiles("configPatches", n.ConfigPatches...) }},
-	{"machineConfig", file, func(n node) []value { return n.configFiles("machineConfig", n.MachineConfig) }},
-	{"talosconfig", file, func(n node) []value { return n.configFiles("talosconfig", n.Talosconfig) }},
+	{"configPatches", file, located(false, inventory.Node.Patches)},
+	{"configPatches.exec", program, located(true, inventory.Node.Patches)},
+	{"machineConfig", file, located(false, machineConfig)},
+	{"machineConfig.exec", program, located(true, machineConfig)},
+	{"secretsBundle", file, located(false, secretsBundle)},
+	{"secretsBundle.exec", program, located(true, secretsBundle)},
+	{"talosconfig", file, located(false, talosconfig)},
+	{"talosconfig.exec", program, located(true, talosconfig)},
 	{"upgrade.checks.program", program, checks(func(_ node, c maintenance.Check) []value { return command(c.Program) })},
 	{"upgrade.checks.prometheus.caFile", file, checks(func(n node, c maintenance.Check) []value { return n.policyFile(c.Prometheus.CAFile) })},
 	{"upgrade.checks.prometheus.tokenEnv", variable, checks(func(_ node, c maintenance.Check) []value { return plain(c.Prometheus.TokenEnv) })},
@@ -35,6 +43,7 @@ var fields = []field{
 	{"upgrade.hooks.after.program", program, hooks(func(_ node, h maintenance.Hook) []value { return command(h.After.Program) })},
 	{"upgrade.hooks.before.jobFile", job, hooks(func(n node, h maintenance.Hook) []value { return n.policyFile(h.Before.JobFile) })},
 	{"upgrade.hooks.before.program", program, hooks(func(_ node, h maintenance.Hook) []value { return command(h.Before.Program) })},
+	{"sops", key, node.encryptedFiles},
 }
 
 // origin returns the place of a field. The section upgrade is one value, and has one place.
@@ -48,7 +57,8 @@ func (f field) origin(n node) inventory.Origin {
 // node is a node with the folder of its inventory.
 type node struct {
 	*inventory.Node
-	folder string
+	folder, repository string
+	encrypted          map[string]bool // by path, for all nodes
 }
 
 // value is one thing that a field names.
@@ -58,6 +68,8 @@ type value struct {
 	// relative means that the path begins in the folder of an inventory file, so that it may be a
 	// file of the repository.
 	relative bool
+	// origin is its place, if that is not the place of its field.
+	origin inventory.Origin
 	// err says why a path is not known. It is refused, because a template that ran out of time here
 	// may be filled in later.
 	err error
@@ -77,14 +89,69 @@ func command(argv []string) []value {
 	return []value{{written: argv[0], words: argv}}
 }
 
-func (n node) configFiles(field string, paths ...string) (values []value) {
-	for _, written := range paths {
-		if written != "" {
-			path, err := machineconfig.Source{Inventory: n.folder}.Path(*n.Node, field, written)
-			values = append(values, value{written: written, words: []string{path}, relative: !filepath.IsAbs(written), err: err})
+// references returns what a node names in a field.
+type references func(inventory.Node) []inventory.Reference
+
+var (
+	machineConfig = single("machineConfig", func(n inventory.Node) string { return n.MachineConfig })
+	secretsBundle = single("secretsBundle", func(n inventory.Node) string { return n.SecretsBundle })
+	talosconfig   = single("talosconfig", func(n inventory.Node) string { return n.Talosconfig })
+)
+
+func single(field string, of func(inventory.Node) string) references {
+	return func(n inventory.Node) []inventory.Reference {
+		if of(n) == "" {
+			return nil
+		}
+		return []inventory.Reference{{Field: field, Written: of(n), Origin: n.Origin(field)}}
+	}
+}
+
+// located returns the commands among some references, or else the paths.
+func located(commands bool, of references) func(node) []value {
+	return func(n node) (values []value) {
+		for _, r := range of(*n.Node) {
+			if secret.IsCommand(r.Written) != commands {
+				continue
+			}
+			l, err := machineconfig.Source{Inventory: n.folder}.Locate(*n.Node, r)
+			v := value{written: r.Written, words: []string{l.Path}, relative: !filepath.IsAbs(r.Written), origin: r.Origin, err: err}
+			if l.Command != nil {
+				v.written, v.words = l.Command[0], l.Command
+			}
+			values = append(values, v)
+		}
+		return values
+	}
+}
+
+// encryptedFiles returns the repository's own files that sops would decrypt. Files of the host were
+// allowed by their paths, and are not read here.
+func (n node) encryptedFiles() (values []value) {
+	source := machineconfig.Source{Inventory: n.folder}
+	for _, r := range slices.Concat(n.Patches(), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
+		if l, err := source.Locate(*n.Node, r); err != nil || l.Command != nil || !within(n.repository, l.Path) {
+			continue
+		}
+		files, _ := source.Expand(*n.Node, r) // after an error, the check of the config reads none of them
+		for _, l := range files {
+			if _, known := n.encrypted[l.Path]; !known {
+				n.encrypted[l.Path] = isEncrypted(l.Path)
+			}
+			if n.encrypted[l.Path] {
+				values = append(values, value{written: filepath.Base(l.Path), words: []string{anything}, origin: r.Origin})
+			}
 		}
 	}
 	return values
+}
+
+func isEncrypted(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	data, err := os.ReadFile(path)
+	return err == nil && secret.Encrypted(data)
 }
 
 func (n node) policyFile(written string) []value {

@@ -4,6 +4,7 @@
 package reach
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -33,6 +34,8 @@ var (
 	program  = kind{name: "the program", example: "PROGRAM ARGUMENTS"}
 	variable = kind{name: "the host's variable", example: "NAME"}
 	file     = kind{name: "the host's file", example: "/PATH/OF/FILE/OR/FOLDER", path: true, harmlessInside: true}
+	// A file of sops says itself which server has its key, and this host's keys open the files of others too.
+	key = kind{name: "the host's keys for", example: `"*"`}
 	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
 	job = kind{name: "the Job", example: "/PATH/OF/A/COPY/ON/THE/HOST", path: true}
 )
@@ -58,13 +61,14 @@ func (a Allowed) Check() error {
 }
 
 // Refusals returns an error for everything that the nodes name and that is not allowed. It reads no
-// file. The inventory is in folder, which is in the checkout repository. A checkout has no symbolic
+// file of the host. The inventory is in folder, which is in the checkout repository. A checkout has no symbolic
 // link that leads out of it, so paths can be compared as text.
 func (a Allowed) Refusals(repository, folder string, nodes []inventory.Node) inventory.Findings {
 	var findings inventory.Findings
 	reported := map[inventory.Finding]bool{} // many nodes share one default
+	encrypted := map[string]bool{}
 	for i := range nodes {
-		n := node{&nodes[i], folder}
+		n := node{&nodes[i], folder, repository, encrypted}
 		for _, f := range fields {
 			for _, v := range f.values(n) {
 				if f.kind.permits(v, repository, a[f.path]) {
@@ -110,7 +114,7 @@ func (f field) refusal(n node, v value) inventory.Finding {
 	if problem, ok := errors.AsType[*machineconfig.Problem](v.err); ok {
 		return problem.Finding
 	}
-	o := f.origin(n)
+	o := cmp.Or(v.origin, f.origin(n))
 	return inventory.Finding{
 		Severity: inventory.Error, Rule: inventory.RuleNotAllowed, File: o.File, Line: o.Line, Column: o.Column, Field: f.path,
 		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,9 +18,10 @@ import (
 // into the table fields.
 var harmless = strings.Fields(`
 	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
-	schematicID secureBoot serial talosVersion uuid
+	clusterEndpoint networkFrom versionContract schematicID secureBoot serial talosVersion uuid
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
 	bmc.address bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
+	bmc.neverOff bmc.timeout
 	schematic.owner schematic.overlay.image schematic.overlay.name schematic.overlay.options
 	schematic.customization.bootloader schematic.customization.diskImage.sectorSize
 	schematic.customization.embeddedMachineConfiguration schematic.customization.extraKernelArgs
@@ -66,8 +68,11 @@ func TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless(t *testing.T) {
 		t.Fatal(err)
 	}
 	judged := slices.Clone(harmless)
+	judged = append(judged, "extraConfigPatches") // it counts as configPatches
 	for _, f := range fields {
-		judged = append(judged, f.path)
+		if f.kind != key && !strings.HasSuffix(f.path, ".exec") { // these are forms of other fields
+			judged = append(judged, f.path)
+		}
 	}
 	if diff := cmp.Diff(slices.Sorted(slices.Values(root.leaves(""))), slices.Sorted(slices.Values(judged))); diff != "" {
 		t.Errorf("a field that names a program, a Job, a variable or a file belongs into fields, any other into harmless (-inventory +judged):\n%s", diff)
@@ -76,8 +81,11 @@ func TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless(t *testing.T) {
 
 // defaults returns an inventory file in which a field has a value.
 func defaults(field, value string) string {
+	if named, isCommand := strings.CutSuffix(field, ".exec"); isCommand {
+		field, value = named, "exec:"+value
+	}
 	key := field[strings.LastIndex(field, ".")+1:]
-	if value = "'" + value + "'"; key == "program" || key == "configPatches" {
+	if value = "'" + value + "'"; key == "program" || strings.HasSuffix(key, "onfigPatches") {
 		value = "[" + strings.ReplaceAll(value, ",", "','") + "]"
 	}
 	entry := key + ": " + value
@@ -101,7 +109,7 @@ func refusals(t *testing.T, a Allowed, field, value string) inventory.Findings {
 	if err := os.Mkdir(filepath.Join(dir, "prod"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"_defaults": "labels: {dir: ../../..}\n" + defaults(field, value), "n1": "serial: A1", "n2": "serial: A2"} {
+	for name, text := range map[string]string{"_defaults": "labels: {dir: ../../..}\n" + defaults(field, value) + wholeConfig(field), "n1": "serial: A1", "n2": "serial: A2"} {
 		if err := os.WriteFile(filepath.Join(dir, "prod", name+".yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -116,6 +124,9 @@ func refusals(t *testing.T, a Allowed, field, value string) inventory.Findings {
 func TestEachFieldNeedsAPermissionOfItsOwn(t *testing.T) {
 	t.Parallel()
 	for _, f := range fields {
+		if f.kind == key {
+			continue // it needs files
+		}
 		value := "SECRET"
 		if f.kind.path {
 			value = "/host/secret"
@@ -157,7 +168,10 @@ func TestAValueIsJudgedByWhatItLeadsTo(t *testing.T) {
 		{"machineConfig", "/host/configs-old/a.yaml", "/host/configs", true},
 		{"machineConfig", "{{ .labels.unknown }}", anything, true},
 		{"configPatches", "../../a.yaml,../../../repository-2/a.yaml", "", true},
+		{"extraConfigPatches", "../../../all/", "", true},
 		{"talosconfig", "../../configs/talosconfig", "", false},
+		{"secretsBundle.exec", `op read "op://a b/{{ .cluster }}"`, "op read", true},
+		{"secretsBundle.exec", "op read op://a/{{ .cluster }}", "op read op://a/prod", false},
 		{token, "../../token", "", false},
 		{token, "../../../token", "", true},
 		{token, "/host/tokens/link/../a", "/host/tokens", true},
@@ -180,5 +194,37 @@ func TestARefusalDoesNotShowTheArgumentsOfAProgram(t *testing.T) {
 	t.Parallel()
 	if found := refusals(t, nil, "bmc.passwordCommand", "vault --token hunter2"); len(found) != 1 || strings.Contains(found.String(), "hunter2") {
 		t.Errorf("found %v", found)
+	}
+}
+
+// wholeConfig keeps a secrets bundle from needing the other values of a generated config.
+func wholeConfig(field string) string {
+	if strings.HasPrefix(field, "secretsBundle") {
+		return "\nmachineConfig: a.yaml"
+	}
+	return ""
+}
+
+func TestAFileOfSopsNeedsAPermissionWhereverItIsNamed(t *testing.T) {
+	t.Parallel()
+	repository := t.TempDir()
+	for name, text := range map[string]string{
+		"nodes/prod/n1.yaml": "extraConfigPatches: [../../all/]", "all/10.yaml": "machine: {}", "all/20.yaml": "a: ENC[AES256_GCM,data:]\nsops: {}",
+	} {
+		file := filepath.Join(repository, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	folder := filepath.Join(repository, "nodes")
+	tree, _, err := inventory.Load(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found := (Allowed{}).Refusals(repository, folder, tree.Nodes); len(found) != 1 || found[0].Field != "sops" || found[0].File != "prod/n1.yaml" {
+		t.Errorf("without a permission: %v", found)
+	}
+	if found := (Allowed{"sops": {anything}}).Refusals(repository, folder, tree.Nodes); len(found) > 0 {
+		t.Errorf("with a permission: %v", found)
 	}
 }

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+type adoptFlags struct {
+	talosconfig, out string
+	members, skip    []string
+	dryRun           bool
+	bmc              discoverFlags
+}
+
+func clusterAdoptCommand(a *app) *cobra.Command {
+	var f adoptFlags
+	c := &cobra.Command{
+		Use:   "adopt --talosconfig FILE",
+		Short: "Write the inventory, the secrets and the patches of a cluster that runs already",
+		Long: `adopt reads every member of a running cluster, and changes nothing on it. It writes a
+node file for each, and into configs/CLUSTER the secrets and the differences from Talos'
+defaults as patches. First it checks that these files give each node the config that
+it runs. CLUSTER is by default the name in the machine configs.
+
+Files with secrets are encrypted where a .sops.yaml has a rule for them. Otherwise git
+ignores them. The nodes get install: false. With --bmc, each node also gets the BMC
+that has its machine. See docs/migration.md.
+
+Exit status: 0 done; 1 no control plane can be read, or a file cannot be written;
+2 usage, configuration or inventory error; 3 a member cannot be read or described, or
+files are in the way. It writes all files or none.`,
+		Example: `  provision cluster adopt --talosconfig ~/.talos/config --dry-run
+  provision cluster adopt k8s-prod --talosconfig talosconfig --bmc 10.99.0.0/28`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.bmc.changed = cmd.Flags().Changed
+			err := a.clusterAdopt(cmd.Context(), a.flags.cluster, f)
+			if errors.Is(err, adopt.ErrRefused) {
+				return &statusError{exitRefused, err.Error()}
+			}
+			return err
+		},
+	}
+	p := c.Flags()
+	p.StringVar(&f.talosconfig, "talosconfig", "", "talosconfig whose current context has the role os:admin in the cluster")
+	p.StringVar(&f.out, "out", "", "folder for the secrets and patches (default: configs/CLUSTER beside the inventory)")
+	p.StringSliceVar(&f.members, "members", nil, "IP addresses of members that neither the talosconfig nor the cluster lists")
+	p.StringSliceVar(&f.skip, "skip", nil, "names of members to leave out, such as one that is dead")
+	p.BoolVar(&f.dryRun, "dry-run", false, "show what would be written, and write nothing")
+	f.bmc.addBMCFlags(p)
+	_ = c.MarkFlagDirname("out") // it fails only for an unknown flag
+	return c
+}
+
+// reader returns what reads the cluster of the talosconfig.
+func (f adoptFlags) reader(ctx context.Context, progress io.Writer) (adopt.Reader, error) {
+	r := adopt.Reader{More: f.members, Skip: f.skip, Progress: func(line string) { say(progress, "%s\n", line) }}
+	if f.talosconfig == "" {
+		return r, usageError("give the cluster's credentials: --talosconfig FILE")
+	}
+	for _, address := range f.members {
+		if _, err := netip.ParseAddr(address); err != nil {
+			return r, usageError("--members: %q is no IP address", address)
+		}
+	}
+	data, err := os.ReadFile(f.talosconfig)
+	if err == nil {
+		data, err = secret.Decrypt(ctx, f.talosconfig, data)
+	}
+	if err != nil {
+		return r, usageError("--talosconfig: %v", err)
+	}
+	access, err := talos.ReadAccess(f.talosconfig, data, "")
+	if err != nil {
+		return r, usageError("%v", err)
+	}
+	r.Admin = talos.Admin{Access: access}
+	return r, nil
+}
+
+func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error {
+	reader, err := f.reader(ctx, a.errOut)
+	if err != nil {
+		return err
+	}
+	s, err := a.open()
+	if err != nil {
+		return err
+	}
+	if s.tree, err = a.growingInventory(s.config); err != nil {
+		return err
+	}
+	cluster, err := reader.Read(ctx)
+	if err != nil {
+		return err
+	}
+	o, err := s.adoptOptions(ctx, cmp.Or(name, cluster.Name), f)
+	if err != nil {
+		return err
+	}
+	var plan *adopt.Plan
+	s.meanwhile(func() string { return "making and trying the patches of " + o.Name }, func() { plan, err = cluster.Plan(ctx, o) })
+	if s.printFindings(plan.Findings); err == nil && !f.dryRun {
+		err = plan.Write()
+	}
+	switch {
+	case err != nil:
+		return err
+	case s.asJSON:
+		return s.printJSON(struct {
+			*adopt.Plan
+			Written bool `json:"written"`
+		}{plan, !f.dryRun})
+	}
+	return printAdoption(s.out, plan, f.dryRun)
+}
+
+// adoptOptions says where the files go, and asks the BMCs.
+func (s *session) adoptOptions(ctx context.Context, name string, f adoptFlags) (o adopt.Options, err error) {
+	o = adopt.Options{Name: name, Inventory: s.config.Inventory, Registry: s.config.Upgrade.Registry}
+	if !clusterName.MatchString(name) {
+		return o, usageError("%q cannot be a folder of the inventory: give a name without spaces and slashes", name)
+	}
+	o.Configs = cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(o.Inventory)), "configs", name))
+	if err := checkOutside(o.Inventory, o.Configs); err != nil || f.bmc.bmcs == "" {
+		return o, err
+	}
+	if err := f.bmc.check(name); err != nil {
+		return o, err
+	}
+	s.flags.cluster = name // its defaults have the account of the BMCs
+	o.BMCs, o.BMCFields, _, err = s.scanBMCs(ctx, f.bmc)
+	return o, err
+}
+
+func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
+	err := tableOf(w, []string{"NODE", "ROLE", "ADDRESS", "TALOS", "KUBERNETES", "SCHEMATIC", "BMC"}, p.Nodes, func(n adopt.Node) []string {
+		return []string{n.Name, n.Role, n.IP, n.TalosVersion, n.KubernetesVersion, orDash(health.ShortSchematic(n.SchematicID)), orDash(n.BMC)}
+	})
+	verb, next := "wrote", "Next: provision config diff --cluster "+p.Cluster
+	if dryRun {
+		verb, next = "would write", "Nothing was written."
+	}
+	say(w, "\n")
+	for _, f := range p.Files {
+		say(w, "%s %s%s\n", verb, f.Path, map[string]string{adopt.Encrypted: " (encrypted with sops)", adopt.Ignored: " (secret, ignored by git)"}[f.Protection])
+	}
+	say(w, "\nThe files give each node the machine config that it runs, with the version contract %s.\n", p.VersionContract)
+	for _, note := range p.Notes {
+		say(w, "%s\n", note)
+	}
+	return cmp.Or(err, tell(w, "%s\n", next))
+}

@@ -1,0 +1,211 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func configCommand(a *app) *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "config",
+		Short: "Compare the machine configs of running nodes with the inventory, and change them",
+		Long: `A node's machine config is made from the inventory, the cluster's secrets and your
+patches (docs/configs.md). diff shows where a running node differs, apply changes it,
+and render writes the config for talosctl.`,
+		Example: `  provision config diff --cluster k8s-prod`,
+	}, configDiffCommand(a), configApplyCommand(a), configRenderCommand(a))
+}
+
+func configDiffCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff",
+		Short: "Show which keys differ between the running nodes and the inventory; touches nothing",
+		Long: `diff reads the machine config that each node runs, and names the keys that differ from
+the inventory's, and those that need a reboot. It shows no values, because any of them
+may be secret. The installer and the versions of Kubernetes are left to upgrades.
+
+Exit status: 0 nothing differs; 1 a node differs, or cannot be compared; 2 usage,
+configuration or inventory error.`,
+		Example: `  provision config diff --cluster k8s-prod
+  provision config diff --cluster k8s-prod --node node-04 -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.configDiff(cmd.Context()) },
+	}
+}
+
+func (a *app) configDiff(ctx context.Context) error {
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	var r *health.Cluster
+	a.meanwhile(func() string { return "making the machine configs" }, func() { r, err = a.openCluster(ctx) })
+	if err != nil {
+		return err
+	}
+	a.recallMachines(ctx, r)
+	var done atomic.Int64
+	var diffs []health.ConfigDiff
+	a.meanwhile(func() string { return fmt.Sprintf("%d nodes compared", done.Load()) }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })
+	switch {
+	case err != nil:
+		return err
+	case len(diffs) == 0:
+		return usageError("no selected member of %s has a machine config in the inventory: set secretsBundle or machineConfig, or use `provision cluster adopt`", r.Name)
+	case s.asJSON:
+		err = a.printJSON(diffs)
+	default:
+		printDiffs(a.out, diffs)
+	}
+	if err == nil && slices.ContainsFunc(diffs, func(d health.ConfigDiff) bool { return len(d.Keys) > 0 || d.Unknown != "" }) {
+		return &statusError{status: exitFailed}
+	}
+	return err
+}
+
+// printDiffs prints the nodes with the same differences together.
+func printDiffs(w io.Writer, diffs []health.ConfigDiff) {
+	var differ, reboots, unknown int
+	text := func(d health.ConfigDiff) string {
+		lines := machineconfig.Describe(d.Keys)
+		if d.Refusal != "" {
+			lines = append(lines, "REFUSED: "+d.Refusal)
+		}
+		if d.Unknown != "" {
+			lines = append(lines, "not compared: "+d.Unknown)
+		}
+		return strings.Join(lines, "\n")
+	}
+	for _, g := range grouped(diffs, text, func(d health.ConfigDiff) string { return d.Node }) {
+		if g.key != "" {
+			sayList(w, foldNames(g.names), strings.Split(g.key, "\n"))
+			say(w, "\n")
+		}
+	}
+	for _, d := range diffs {
+		switch {
+		case d.Unknown != "":
+			unknown++
+		case d.Reboot:
+			differ, reboots = differ+1, reboots+1
+		case len(d.Keys) > 0:
+			differ++
+		}
+	}
+	say(w, "%d as the inventory says, %d to change, %d of them with a reboot, %d not compared\n", len(diffs)-differ-unknown, differ, reboots, unknown)
+}
+
+func configApplyCommand(a *app) *cobra.Command {
+	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true}}
+	c := &cobra.Command{
+		Use:   "apply",
+		Short: "Give the running nodes the inventory's machine configs, one after the other",
+		Long: `apply changes each node whose machine config differs from the inventory's. It has the
+plan and the guards of an upgrade, and one node goes first.
+
+What needs no reboot is only tried at first. It is kept if the node still answers on a
+new connection and stays healthy. Otherwise the node undoes it by itself, and the
+rollout stops. What needs a reboot is staged after a drain. apply never changes a
+node's role, its cluster's secrets or a version.
+
+Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
+3 refused for safety; 130 interrupted (--continue carries the run on).`,
+		Example: `  provision config apply --cluster k8s-prod --dry-run
+  provision config apply --cluster k8s-prod --canary node-04`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd.Context(), f) },
+	}
+	f.registerRollout(c, a, "change")
+	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "how long a node tries a config before it undoes it (default that of provision.yaml)")
+	c.Flags().BoolVar(&f.Retry, "retry", false, "send a config again that a node has undone before")
+	return c
+}
+
+func configRenderCommand(a *app) *cobra.Command {
+	var out string
+	c := &cobra.Command{
+		Use:   "render",
+		Short: "Write the machine config of a node, with its secrets, for talosctl",
+		Long: `render makes the machine config that an installation would send to a node. It contains
+the keys of the cluster. So it goes to a file that only you can read and that git
+ignores, or into a pipe, and never to a terminal.
+
+Exit status: 0 done; 1 the file cannot be written; 2 usage, configuration or inventory
+error.`,
+		Example: `  provision config render node-04 --cluster k8s-prod --out node-04.yaml`,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.configRender(cmd.Context(), out) },
+	}
+	c.Flags().StringVar(&out, "out", "", "file to write, with mode 0600 (default standard output)")
+	return c
+}
+
+func (a *app) configRender(ctx context.Context, out string) error {
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.readNodes(a.flags.nodes); err != nil {
+		return err
+	}
+	if len(s.selected) != 1 {
+		return usageError("name one node")
+	}
+	if out == "" && terminalOf(a.out) != nil {
+		return usageError("a machine config contains the keys of the cluster: write it to a file with --out, or into a pipe")
+	}
+	config, err := s.render(ctx, s.selected[0])
+	if err != nil {
+		return err
+	}
+	if out == "" || out == "-" {
+		_, err := a.out.Write(config.Data())
+		return err
+	}
+	if err := gitignore.AddInProject(out); err != nil {
+		say(a.errOut, "warning: %v\n", err)
+	}
+	if err := replaceFile(out, config.Data()); err != nil {
+		return &statusError{exitFailed, fmt.Sprintf("write %s: %v", out, err)}
+	}
+	if s.asJSON {
+		return a.printJSON(map[string]string{"cluster": a.flags.cluster, "node": s.selected[0].Name, "file": out})
+	}
+	return tell(a.out, "wrote %s\n", out)
+}
+
+// render returns the config of a node. If that depends on the card that has booted, it asks the state.
+func (s *session) render(ctx context.Context, n inventory.Node) (machineconfig.Config, error) {
+	config, ok, err := machineconfig.Source{Inventory: s.config.Inventory, Registry: s.config.Upgrade.Registry}.Render(n)
+	switch {
+	case err != nil:
+		return configured(config, err)
+	case !ok:
+		return config, usageError("%s has no machine config in the inventory: set secretsBundle or machineConfig", n.ID())
+	}
+	if certain, err := config.ForCard(n, ""); err == nil {
+		return certain, nil
+	}
+	records, err := askDaemon(ctx, s, func(d client) ([]store.Node, error) { return d.Nodes(ctx, n.Cluster) })
+	if err != nil {
+		return config, err
+	}
+	mac := ""
+	if i := slices.IndexFunc(records, func(r store.Node) bool { return r.Name == n.Name }); i >= 0 {
+		mac = records[i].BootMAC
+	}
+	return configured(config.ForCard(n, mac))
+}

@@ -1,0 +1,147 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// Options say where the files of a cluster go.
+type Options struct {
+	Name string
+	// Inventory and Configs are folders, which need not exist.
+	Inventory, Configs string
+	// Registry is where installers come from.
+	Registry string
+	// BMCs are the answers of a scan, and BMCFields the settings that a node needs for its BMC.
+	BMCs      []discovery.Sighting
+	BMCFields []discovery.Field
+}
+
+// Plan has all files of an adoption. They were tried, and give each node the config that it runs.
+type Plan struct {
+	Cluster         string `json:"cluster"`
+	Endpoint        string `json:"endpoint"`
+	VersionContract string `json:"versionContract"`
+	Nodes           []Node `json:"nodes"`
+	Files           []File `json:"files"`
+	// Notes are sentences about what a person should know or do.
+	Notes []string `json:"notes,omitempty"`
+	// Findings are those of validation. They are also set if the plan is refused because of them.
+	Findings inventory.Findings `json:"-"`
+
+	options Options
+	changes []discovery.Change
+}
+
+// Node is a member as the inventory is going to have it.
+type Node struct {
+	Name              string `json:"node"`
+	Role              string `json:"role"`
+	IP                string `json:"ip"`
+	TalosVersion      string `json:"talosVersion"`
+	KubernetesVersion string `json:"kubernetesVersion"`
+	SchematicID       string `json:"schematicID,omitempty"`
+	BMC               string `json:"bmc,omitempty"`
+}
+
+// File is a file to write.
+type File struct {
+	Path string `json:"path"`
+	// Protection is Encrypted or Ignored for a file with secrets.
+	Protection string `json:"protection,omitempty"`
+	data       []byte // nil for a file of the inventory
+}
+
+// The protections.
+const (
+	Encrypted = "sops"
+	Ignored   = "gitignore"
+)
+
+func (p *Plan) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+// Plan makes the files in memory. The result is never nil.
+func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
+	p := &Plan{Cluster: o.Name, Notes: slices.Clone(c.notes), options: o}
+	if err := checkUnused(o.Configs); err != nil {
+		return p, err
+	}
+	running := make([]machineconfig.RunningNode, len(c.members))
+	for i, m := range c.members {
+		p.noteOddities(m)
+		running[i] = machineconfig.RunningNode{Config: m.config, Node: inventory.Node{
+			Cluster: o.Name, Name: m.Hostname, IP: m.Host, TalosVersion: m.Version, KubernetesVersion: m.kubernetes, SchematicID: m.Schematic, SecureBoot: m.secureBoot,
+		}}
+	}
+	derived, err := machineconfig.Derive(running)
+	if err != nil {
+		return p, refuse("%w", err)
+	}
+	p.Endpoint, p.VersionContract = derived.Nodes[0].Node.ClusterEndpoint, derived.Nodes[0].Node.VersionContract
+	if err := p.protect(ctx, derived.Files); err != nil {
+		return p, err
+	}
+	nodes, err := p.describe(c.members, derived.Nodes)
+	if err != nil {
+		return p, err
+	}
+	if err := p.try(nodes, derived.Nodes); err != nil {
+		return p, err
+	}
+	for _, change := range p.changes {
+		p.Files = append(p.Files, File{Path: filepath.Join(o.Inventory, change.File)})
+	}
+	return p, nil
+}
+
+func (p *Plan) noteOddities(m *member) {
+	if m.pending {
+		p.note("%s has stored another config for its next boot. The files describe the one that it runs.", m.Hostname)
+	}
+	if m.config.MachineType() == "init" {
+		p.note("%s has the machine type init, with which an installation would begin a new cluster. The files install it as a controlplane, and leave its running type alone.", m.Hostname)
+	}
+	if m.Schematic == "" {
+		p.note("%s runs an image that no Image Factory has made. Give it a schematic with its extensions before you upgrade or reinstall it.", m.Hostname)
+	}
+}
+
+// try generates each node's config from the files as they are going to be, encrypted or not.
+func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) error {
+	dir, err := filepath.Abs(p.options.Inventory)
+	if err != nil {
+		return err
+	}
+	files := make(map[string][]byte, len(p.Files))
+	for _, f := range p.Files {
+		path, err := filepath.Abs(f.Path)
+		if err != nil {
+			return err
+		}
+		files[path] = f.data
+	}
+	for i, n := range nodes {
+		config, findings, err := machineconfig.Source{Inventory: dir, Registry: p.options.Registry}.Preview(n, files)
+		if err == nil {
+			err = running[i].Matches(config)
+		}
+		if err != nil {
+			return refuse("%w", err)
+		}
+		p.Findings = append(p.Findings, findings...)
+		w, _ := n.Network() // the inventory has no errors
+		p.Nodes = append(p.Nodes, Node{n.Name, n.MachineType(), w.Address.String(), n.TalosVersion, n.KubernetesVersion, n.SchematicID, n.BMC.Address})
+	}
+	if p.Findings.HasErrors() {
+		return refuse("the running configs have the errors above, with which no node could be installed again: correct them with talosctl")
+	}
+	return nil
+}

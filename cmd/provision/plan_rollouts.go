@@ -1,0 +1,91 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// wholePlan is what `provision plan` shows: the installations, and how the running nodes differ.
+type wholePlan struct {
+	provisioner.Plan
+	Rollouts   []web.Rollout `json:"rollouts,omitempty"`
+	Uncompared []string      `json:"uncompared,omitempty"`
+}
+
+// compare adds the differences of the running nodes to a plan. A failure does not spoil the plan, and
+// stands in it.
+func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wholePlan, error) {
+	whole := wholePlan{Plan: p}
+	comparer, able := d.Client.(web.Comparer)
+	if !able || p.Count(provisioner.ActionInstall, provisioner.ActionFail) == len(p.Nodes) {
+		return whole, nil
+	}
+	var c web.Comparison
+	var err error
+	s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = comparer.Compare(ctx, p.Cluster) })
+	if err != nil {
+		c.Unknown = []string{err.Error()}
+	}
+	whole.Uncompared = c.Unknown
+	for _, r := range c.Rollouts {
+		if slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool {
+			return slices.ContainsFunc(p.Nodes, func(selected provisioner.PlanNode) bool { return selected.Node == n.Node })
+		}) {
+			whole.Rollouts = append(whole.Rollouts, r)
+		}
+	}
+	return whole, ctx.Err()
+}
+
+// rolloutCommands carry out each kind of rollout by hand.
+var rolloutCommands = map[string]string{"talos": "upgrade --stops", "kubernetes": "upgrade --stops --kubernetes inventory", "config": "config apply"}
+
+// rolloutLists describes each rollout of a plan by a heading and some lines.
+func rolloutLists(p wholePlan) []risk {
+	lists := make([]risk, 0, len(p.Rollouts)+1)
+	for _, r := range p.Rollouts {
+		var lines []string
+		for _, g := range grouped(r.Nodes, func(n web.RolloutNode) string { return n.Change }, func(n web.RolloutNode) string { return n.Node }) {
+			lines = append(lines, foldNames(g.names)+": "+g.key)
+		}
+		lines = append(lines, r.Notes...)
+		if r.Reboots > 0 {
+			lines = append(lines, fmt.Sprintf("reboots: %d, in about %s", r.Reboots, minutesText(r.EstimatedMinutes)))
+		}
+		if r.Snapshot != "" {
+			lines = append(lines, "a snapshot of etcd goes to "+r.Snapshot)
+		}
+		if !r.Opens.IsZero() {
+			lines = append(lines, "the next maintenance window opens at "+whenOpens(r.Opens))
+		}
+		for _, o := range r.Obstacles {
+			lines = append(lines, "BLOCKED: "+o)
+		}
+		command := cmp.Or(rolloutCommands[r.Kind], "upgrade")
+		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes differ from the inventory (provision %s --cluster %s)", command, p.Cluster), lines: lines})
+	}
+	if len(p.Uncompared) > 0 {
+		lists = append(lists, risk{heading: "This could not be compared with the inventory", lines: p.Uncompared})
+	}
+	return lists
+}
+
+func printRollouts(w io.Writer, p wholePlan) {
+	for _, list := range rolloutLists(p) {
+		say(w, "\n")
+		sayList(w, list.heading, list.lines)
+	}
+}
+
+// minutesText writes an estimate, which has no seconds.
+func minutesText(minutes int) string {
+	return strings.TrimSuffix((time.Duration(minutes) * time.Minute).String(), "0s")
+}
