@@ -63,6 +63,7 @@ nav:
 - Start:
   - index.md
   - Quickstart: quickstart.md
+  - Bare metal basics: basics.md
   - The first rack: first-rack.md
   - Concepts: concepts.md
   - Comparison: comparison.md
@@ -73,9 +74,10 @@ nav:
   - The network: network.md
   - BMCs: bmc.md
   - Boot files and images: assets.md
-  - From dnsmasq and iPXE: migration.md
+  - From other tools: migration.md
 - Run:
   - Clusters: clusters.md
+  - Machine configs: configs.md
   - Upgrades: upgrades.md
   - As a service: operations.md
   - The dashboard: dashboard.md
@@ -101,10 +103,26 @@ nav:
   - Move the controller: howto/restore-the-controller.md
   - Two controllers: howto/two-controllers.md
 - Reference:
-  - Commands: reference/cli/index.md
+  - Commands:
+    - reference/cli/index.md
+    - Get started: reference/cli/start.md
+    - Inventory and boot files: reference/cli/inventory.md
+    - Clusters: reference/cli/clusters.md
+    - Status: reference/cli/status.md
+    - Machines: reference/cli/machines.md
+    - The service: reference/cli/service.md
+    - This program: reference/cli/program.md
   - provision.yaml: configuration.md
+  - Keys of provision.yaml: reference/configuration.md
   - Events, states, causes: reference/events.md
+  - Reasons and verdicts of rollouts: reference/rollouts.md
+  - Checks of the doctor: reference/doctor.md
+  - Metrics: reference/metrics.md
+  - Alerts: reference/alerts.md
+  - Moves between states: reference/moves.md
   - Admin API: reference/api.md
+  - Inventory fields and rules: reference/inventory.md
+  - BMC vendors and errors: reference/bmc.md
   - Limits: limits.md
 - Background:
   - Architecture: architecture.md

@@ -131,7 +131,7 @@ func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 		needs.Program(t, program)
 	}
 	proven := &tally{count: map[string]int{}}
-	unproven := unprovenPage(t)
+	unproven := strings.Join(strings.Fields(textOf(t, "docs/unproven.md")), " ")
 	tests := testNames(t)
 	t.Cleanup(func() {
 		t.Logf("executed: %d (of them by stand-ins: %d), by other tests: %d, excused: %d",
@@ -236,15 +236,6 @@ func hasPrefix(tests map[string]bool, name string) bool {
 		}
 	}
 	return false
-}
-
-func unprovenPage(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "docs/unproven.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)

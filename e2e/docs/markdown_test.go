@@ -45,11 +45,17 @@ func pages(t *testing.T) []string {
 // snippets returns the snippets of a page in their order.
 func snippets(t *testing.T, page string) []snippet {
 	t.Helper()
+	return parse(page, []byte(textOf(t, page)), 0)
+}
+
+// textOf returns the text of a page.
+func textOf(t *testing.T, page string) string {
+	t.Helper()
 	source, err := os.ReadFile(filepath.Join(root, page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return parse(page, source, 0)
+	return string(source)
 }
 
 // parse finds the snippets of a Markdown text. before is the number of lines before the text.

@@ -72,8 +72,8 @@ var places = []place{
 // arguments.
 var standIns = map[string]string{
 	"apt-get": `install (ipxe|\./(dist/)?provision_\S+\.deb)|(remove|purge) provision`,
-	"install": `(bin|provision_VERSION_linux_amd64)/provision /usr/local/bin/|-D -m 644 \S+ /etc/(systemd/system/provision\.service|sysusers\.d/provision\.conf)|` +
-		`-m 644 docs/examples/provision\.yaml \S+/etc/|-d \S+/etc/nodes|-m 600 /dev/null \S+/etc/secrets\.env`,
+	"install": `(\S*(bin|provision_VERSION_linux_amd64)/(provision|fleetsim) )+/usr/local/bin/|-D -m 644 \S+ /etc/(systemd/system/provision\.service|sysusers\.d/provision\.conf)|` +
+		`-m 600 /dev/null \S+/etc/secrets\.env`,
 	"setcap":           `cap_net_bind_service,cap_net_raw\+ep /usr/local/bin/provision`,
 	"sudoedit":         `\S+/(provision\.yaml|secrets\.env)`,
 	"systemctl":        `daemon-reload|enable --now provision|restart provision`,

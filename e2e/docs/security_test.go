@@ -1,50 +1,148 @@
 package docs
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
-var (
-	claimed    = regexp.MustCompile("`((?:Test|Fuzz)\\w+)`")
-	positions  = regexp.MustCompile(`(?m)^### (.+)$`)
-	claimTable = regexp.MustCompile(`(?m)^\| (.+) \| (.+) \| (.+) \| (.+) \|$`)
-)
+// proofs has the tests behind each claim of docs/security.md, by the bold words that begin the claim.
+var proofs = map[string][]string{
+	"Install scripts": {
+		"TestI3EverythingElseBootsItsOwnDisk",
+		"TestUnknownMachinesAreServedAsConfigured",
+		"TestI3OnlyAnArmedNodeGetsAnInstall",
+		"TestP12AnArmedNodeGetsItsOwnScriptAndOnlyIt",
+	},
+	"A node without a BMC": {"TestI3AMachineWithoutABMCGetsItsScriptOnceAndAlone"},
+	"A machine config":     {"TestI5AWrongMachineAtTheNodesAddressIsNotConfirmed", "TestI5AMachineThatTakesTheAddressMeanwhileGetsNoConfig"},
+	"A config's URL": {
+		"TestI3AConfigIsHandedToItsArmedNodeAlone",
+		"TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript",
+		"TestEachBootHasATokenOfItsOwn",
+		"TestATokenIsUsedUpByAWholeDownloadAndGivenBackByABrokenOne",
+	},
+	"A second DHCP server": {"TestRivalIsNoticedOnAWire"},
+	"Kernel and initramfs": {"TestSecureBootStartsWhatIsSignedAndNothingElse"},
+	"Addresses and transfers": {
+		"TestFloodKeepsNoReservedMachineOut",
+		"TestOneAbuserDoesNotTakeAllTransfers",
+		"TestCaps",
+		"TestSlowReadersLoseTheirPlace",
+	},
+	"Broken requests": {"FuzzDecide", "FuzzWire", "FuzzParseRequest", "FuzzPath", "FuzzPackets", "TestResolve", "FuzzResolve"},
+	"Markup in a serial": {
+		"TestWhatMachinesSendIsHarmless",
+		"TestNoPageHasAnythingInline",
+		"TestAnUnknownMachineIsAFileThatTheInventoryTakes",
+		"FuzzInventoryYAML",
+	},
+	"The password":                 {"TestUntrustedCertificateIsRefusedUnlessSaidOtherwise", "TestAnotherKeyThanThePinnedIsRefused"},
+	"Redirects and links":          {"TestRedirects", "TestAbsoluteReferencesStayOnTheBMC"},
+	"A false identity":             {"TestI1ABMCOfAnotherMachineIsNotTouched", "TestI1TwoBMCsWithOneBoardSerialFreezeBothNodes"},
+	"A claimed network boot":       {"TestLyingPatchIsFoundOutForEveryVendor", "TestI4RequestsOfTheNodeTellItsBootStage"},
+	"An endless answer":            {"TestEndlessBodyIsCutOff", "TestSilentBMCIsBounded", "TestMoreMembersThanAServerHasAreRefusedAtOnce", "FuzzDocuments"},
+	"Errors and traces":            {"TestSecretsStayOutOfLogTraceAndErrors", "TestTraceHidesSecretsWhereverTheyAre", "TestBMCSecretsAreNeverShown"},
+	"A wrong password":             {"TestWrongPasswordIsTriedOnce", "TestI10AWrongPasswordIsTriedOnceByIPMI"},
+	"The serial console":           {"TestATapeIsBoundedPlainText", "TestI9LastWordsHaveNoTokenNorAPieceOfOne"},
+	"Without credentials":          {"TestWhoMayDoWhat", "TestHealthTellsAliveFromReadyAndStrangersLittle"},
+	"An open listener":             {"TestWhatWouldBeOpenToStrangersIsRefusedAtTheStart"},
+	"The read-only token":          {"TestWhoMayDoWhat", "TestWhatACertificateMayDoIsInTheLists"},
+	"The socket":                   {"TestTheSocketIsForItsOwnerWhateverItsMode"},
+	"Guessing":                     {"TestASourceHasTenLoginsAtOnceAndThenOneInSixSeconds", "TestWrongTokensHaveTheLimitOfTheLoginForm"},
+	"Other sites":                  {"TestAForeignPageCannotActThroughTheBrowser", "TestAPageOfAnotherSiteCannotAsk", "TestALoginLeadsToAPathOfThisServer"},
+	"A stolen session":             {"TestASessionEndsAfterItsLifeAndWhenItIsIdle", "TestWhatATokenLetInEndsWithIt"},
+	"A login link":                 {"TestATicketWorksOnceAndForAMinute"},
+	"Every action":                 {"TestAnAuditLineForEveryPostAndNoTokenAnywhere"},
+	"Slow clients":                 {"TestASlowReaderIsCutOffAndKeepsNobodyWaiting", "TestOneStreamTooManyIsRefusedAndCanComeLater"},
+	"A forged or repeated message": {"TestAMessageIsSignedAndTellsOfTheEvent"},
+	"Messages":                     {"TestAReceiverThatCannotBeMeantIsRefusedAndNoSecretIsTold"},
+	"The inventory is obeyed":      {"TestOnlyCommitsSignedByAKeyToVerifyAreUsed", "TestTheDaemonFollowsSignedCommits"},
+	"A running node": {
+		"TestI2AConfiguredNodeIsNotTouched",
+		"TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName",
+		"TestI11ADaemonLeavesAClusterAloneThatWasRenamedAndRenumbered",
+	},
+	"A broken inventory": {
+		"TestAnInvalidCommitIsRefusedAndTheLastGoodOneGoesOn",
+		"TestARestartGoesOnWithTheLastGoodGenerationOfAFolder",
+		"TestADamagedCheckoutIsNotUsed",
+	},
+	"Names and labels": {"TestTabOffersNothingThatAShellWouldRun", "TestNoCommandSendsATerminalWhatOthersSay"},
+	"Templates and files": {
+		"TestATemplateThatNeverEndsIsRefusedWithItsLine",
+		"TestATemplateThatNeverEndsIsTriedOnce",
+		"TestMoreFilesThanAnInventoryMayHaveAreRefused",
+		"FuzzTemplate",
+	},
+	"Programs, Jobs, variables and files": {
+		"TestTheDaemonRefusesACommitThatReachesForItsHost",
+		"TestEachFieldNeedsAPermissionOfItsOwn",
+		"TestAValueIsJudgedByWhatItLeadsTo",
+		"TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless",
+	},
+	"An error about a file":    {"TestI9NoFindingQuotesAFileThatWasNamedByMistake"},
+	"A check":                  {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
+	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},
+	"State, backups, logs, events and metrics": {
+		"TestI9TheStateHoldsNoMachineConfigAndNoToken",
+		"TestI9NoSecretOfAClusterIsLoggedOrStored",
+		"TestI9TheDaemonTellsNoSecret",
+		"TestNothingOfAMachineConfigIsReturned",
+		"TestI9NoTokenAndNoSecretIsLoggedWhenAConfigIsFetched",
+	},
+	"A controller that lost its claim": {"TestAControllerThatLostItsSessionIsFencedOff"},
+	"Links in the state's folder":      {"TestOnlyTheProgramsOwnFilesGoToTheOwnerOfTheirFolder"},
+	"Dependencies":                     {"TestOnlyModulesWithAnAllowedLicencePass"},
+	"A published vulnerability":        {"TestACalledVulnerabilityFails", "TestTheStandardLibraryIsToldOfAndFailsARelease"},
+	"Images of Talos":                  {"TestARedirectFromHTTPSToHTTPIsRefused", "TestADamagedFileIsNeverServed"},
+}
 
-// Every claim about what an attacker can do must name existing tests. A claim without a test must
-// say what remains.
-func TestEveryClaimAboutSecurityNamesATestThatIsThere(t *testing.T) {
+// A claim about what an attacker can do needs a test, and a test that was renamed or taken away proves nothing.
+func TestEveryClaimAboutSecurityHasATestThatIsThere(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join(root, "docs/security.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "## Attackers by position")
+	needs.NoRace(t)
+	_, section, _ := strings.Cut(textOf(t, "docs/security.md"), "## Attackers by position")
 	section, _, _ = strings.Cut(section, "\n## ")
-	if found := positions.FindAllString(section, -1); len(found) < 6 {
-		t.Errorf("only these positions are there: %v", found)
+	claimed := map[string]bool{}
+	for _, claim := range regexp.MustCompile(`(?m)^- (?:\*\*)?([^*\n]+)`).FindAllStringSubmatch(section, -1) {
+		if claimed[claim[1]] = true; len(proofs[claim[1]]) == 0 {
+			t.Errorf("the claim %q has no test: add it to proofs", claim[1])
+		}
 	}
-	tests, names := testNames(t), 0
-	for _, row := range claimTable.FindAllStringSubmatch(section, -1) {
-		attempt, proof, rest := row[1], row[3], row[4]
-		if strings.HasPrefix(attempt, "---") || proof == "proven by" {
-			continue
+	tests := testNames(t)
+	for claim, names := range proofs {
+		if !claimed[claim] {
+			t.Errorf("docs/security.md has no claim that begins with %q", claim)
 		}
-		found := claimed.FindAllStringSubmatch(proof, -1)
-		if len(found) == 0 && (proof != "-" || rest == "-") {
-			t.Errorf("%q has neither a test nor words on what remains", attempt)
-		}
-		for _, name := range found {
-			names++
-			if !tests[name[1]] {
-				t.Errorf("%q: there is no %s", attempt, name[1])
+		for _, name := range names {
+			if !tests[name] {
+				t.Errorf("%q: there is no %s", claim, name)
 			}
 		}
 	}
-	if names < 40 {
-		t.Errorf("only %d tests are named", names)
+}
+
+// The architecture says that the tests of an invariant are found by its code.
+func TestEveryInvariantHasATestWithItsCode(t *testing.T) {
+	t.Parallel()
+	needs.NoRace(t)
+	tested := map[string]bool{}
+	code := regexp.MustCompile(`^Test(I\d+)[A-Z]`)
+	for name := range testNames(t) {
+		if found := code.FindStringSubmatch(name); found != nil {
+			tested[found[1]] = true
+		}
+	}
+	rows := regexp.MustCompile(`(?m)^\| (I\d+) \|`).FindAllStringSubmatch(textOf(t, "docs/architecture.md"), -1)
+	if len(rows) == 0 || len(rows) != len(tested) {
+		t.Errorf("docs/architecture.md has %d invariants, and tests name %d", len(rows), len(tested))
+	}
+	for _, row := range rows {
+		if !tested[row[1]] {
+			t.Errorf("no test has %s in its name", row[1])
+		}
 	}
 }

@@ -9,7 +9,7 @@ type setting struct {
 }
 
 const (
-	install = "provision --cluster k8s-prod"
+	install = "provision install --cluster k8s-prod"
 	backup  = install + " && provision state backup provision.backup && mkdir -p etc"
 )
 

@@ -90,7 +90,7 @@ func topKeys(t *testing.T) map[string]map[string]bool {
 		return text
 	}
 	keys := map[string]map[string]bool{"configuration": {}, "inventory": {}}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-zA-Z]+)[^`]*` \\|").FindAllStringSubmatch(string(read("docs/configuration.md")), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-zA-Z]+)[^`]*` \\|").FindAllStringSubmatch(string(read("docs/reference/configuration.md")), -1) {
 		keys["configuration"][row[1]] = true
 	}
 	var schema struct {

@@ -10,45 +10,41 @@ var rules = []rule{
 
 	// Replaced programs stand for those that would change the host during the installation.
 	{page: "docs/install.md", match: re(`sha256sum --check .*|tar -xzf provision_VERSION_linux_amd64\.tar\.gz`), way: excused, by: "a downloaded release"},
-	{page: "docs/install.md", match: re(`(IPXE=source IPXE_REF=COMMIT )?make (deb|image)`), way: executed},
+	{page: "docs/install.md", match: re(`make (deb|image)`), way: executed},
 	{page: "docs/install.md", match: re(`sudo install (-D )?-m 644 (\S+) (\S+)`), way: executed, as: `test -s ${2} && ${0}`},
 	{page: "docs/install.md", match: re(`sudo (install|setcap|systemd-sysusers|systemctl|sudoedit|apt-get)\b.*|sudoedit .*`), way: executed},
 	{page: "docs/install.md", match: re(`docker .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
 	{page: "docs/install.md", match: re(`cd deploy/compose`), way: executed},
 	{page: "docs/install.md", match: re(`mkdir config|cp (-r )?\.\./\.\./docs/\S+ config/|cp secrets\.env\.example .*`), way: executed, as: `cd deploy/compose && ${0}`},
-	{page: "docs/install.md", match: re(`sudo provision doctor --config \S+ --inventory /etc/provision/nodes`), way: executed, before: `mkdir -p etc && cp -r nodes etc`, as: `${0}; [ $$? -le 1 ]`, says: `(?s)ports.*TFTP`},
-	{page: "docs/install.md", match: re(`sudo provision healthz --ready --config \S+`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
 	{page: "docs/install.md", match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
 
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
 
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
+	{page: "docs/configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
 	{match: re(`git mv nodes/.*`), way: elsewhere, by: "TestI11ARenamedClusterIsDoneAndNotTouched"},
-	{match: re(`make demo`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
-	{match: re(`make demo-ready`), way: elsewhere, by: "TestTheDemoOfClustersEndsWithSixReadyNodes"},
-	{match: re(`make demo-upgrade`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
-	{match: re(`make (deps|e2e)`), way: elsewhere, by: "TestAMachineInstallsItselfAndRunsFromItsDisk"},
-	{page: "docs/dashboard.md", match: re(`make demo-dashboard`), way: executed, says: `12 done, 0 failed`,
-		as: `DEMO_END=1 BIN={{dir}}/bin DIR={{dir}}/.demo LISTEN={{secondprefix}}0.9:9090 bash {{repository}}/cmd/fleetsim/demo-dashboard.sh --network {{second}} --post 100ms --kernel-time 100ms`},
-	{match: re(`make demo-dashboard`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
+	{match: re(`(make|provision) demo`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
+	{match: re(`(make demo-|provision demo )ready`), way: elsewhere, by: "TestTheDemoOfClustersEndsWithSixReadyNodes"},
+	{match: re(`(make demo-|provision demo )upgrade`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
+	{match: re(`(make demo-|provision demo )dashboard`), way: elsewhere, by: "TestTheDemoOfTheDashboardRunsUntilItIsInterrupted"},
+	{match: re(`go install \./cmd/\.\.\.`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
 	{match: re(`provision dashboard( --read-only)?`), way: elsewhere, by: "TestTheDashboardIsOpenedByALink"},
 	{match: re(`(?:E2E=required )?go test (?:-count=1 -v )?-run (Test\w+)(?:\[A-Z\])? .*`), way: elsewhere, by: "$1"},
 	{match: re(`make test`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
 	{match: re(`(sudo )?make bench-(boot|fleet)`), way: excused, by: "`make bench-boot` and `make bench-fleet`"},
-	{match: re(`go test \./bmc/redfishtest \./bmc`), way: elsewhere, by: "TestTheSupportMatrixNamesWhatExists"},
 
 	// The host.
-	{match: re(`sudo (install|apt-get install) \S+( \S+)?`), way: executed},
+	{match: re(`sudo (install|apt-get install) \S+( \S+){0,2}`), way: executed},
 	{match: re(`export BMC_PASSWORD=(…|\.\.\.)`), way: executed, after: `test -n "$BMC_PASSWORD"`},
 
 	// The commands of bmc.md are executed line by line in the tests of their package.
 	{page: "docs/bmc.md", match: re(`provision (bmc|console) .*`), way: elsewhere, by: "TestTheCommandsOfTheBMCPageRun"},
 
 	// Installing.
-	{match: re(`(sudo (?:-E )?)?provision --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
-	{match: re(`(sudo (?:-E )?)?provision --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
-	{match: re(`sudo (?:-E )?provision --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
+	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
+	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
+	{match: re(`sudo (?:-E )?provision install --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
 	{match: re(`provision plan --cluster k8s-prod --node node-03 --reinstall node-03`), way: executed, says: `will be wiped`},
 	{match: re(`provision plan --cluster k8s-prod --node node-01 --reinstall node-01 --accept-data-loss`), way: executed, says: `will be wiped`},
 	{page: "docs/howto/take-a-node-out.md", match: re(`provision plan --cluster k8s-prod`), way: executed, status: 3, says: `node-03: .* holds it`},
@@ -67,8 +63,7 @@ var rules = []rule{
 
 	// These programs of others act on real clusters.
 	{match: re(`(talosctl|kubectl|ssh) .*|git clone .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
-	{page: "docs/metrics.md", match: re(`curl --cacert .*/metrics`), way: elsewhere, by: "TestWhoMayDoWhat"},
-	{page: "docs/metrics.md", match: re(`promtool (check|test) rules \S+`), way: elsewhere, by: "TestTheAlertRulesDoAsTheirTestsSay"},
+	{page: "docs/metrics.md", match: re(`promtool test rules \S+`), way: elsewhere, by: "TestTheAlertRulesDoAsTheirTestsSay"},
 	{page: "docs/metrics.md", match: re(`(curl --unix-socket .*|go tool) pprof.*|curl --unix-socket .*/debug/pprof/.*`), way: elsewhere, by: "TestProfilesAreForTheAdmin"},
 	{match: re(`openssl rand -hex 32 > /etc/provision/read\.token`), way: executed, before: `mkdir -p etc`, after: `grep -Eq '^[0-9a-f]{64}$' etc/read.token`},
 	{match: re(`echo "whsec_\$\(openssl rand -base64 32\)" > /etc/provision/webhook\.secret`), way: executed, before: `mkdir -p etc`, after: `grep -q '^whsec_.' etc/webhook.secret`},
@@ -78,12 +73,10 @@ var rules = []rule{
 	{match: re(`provision init`), way: elsewhere, by: "TestInitWritesFilesThatTheProgramTakes"},
 
 	// The quickstart has its own fleet in its own network.
-	{page: "docs/quickstart.md", match: re(`bin/provision --config \.demo/provision\.yaml (status|plan --cluster demo|events)`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
-	{page: "docs/quickstart.md", match: re(`bin/fleetsim --dir \.demo --cluster k8s-prod --nodes 4`), way: executed, as: `mkdir -p .demo; ${0} -network {{second}} & echo $$! > fleetsim.pid
+	{page: "docs/quickstart.md", match: re(`fleetsim --dir \.demo --cluster k8s-prod --nodes 4`), way: executed, as: `mkdir -p .demo; ${0} -network {{second}} & echo $$! > fleetsim.pid
 for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .demo/ready ]`},
-	{page: "docs/quickstart.md", match: re(`bin/provision --config \.demo/provision\.yaml doctor`), way: executed, as: `${0}; [ $$? -le 1 ]`, says: `(?s)ports.*TFTP`},
-	{page: "docs/quickstart.md", match: re(`bin/provision --config \.demo/provision\.yaml (inventory (validate|list)|plan --cluster k8s-prod)`), way: executed},
-	{page: "docs/quickstart.md", match: re(`bin/provision --config \.demo/provision\.yaml --cluster k8s-prod`), way: executed, says: `4 done, 0 failed`},
+	{page: "docs/quickstart.md", match: re(`provision --config \.demo/provision\.yaml (inventory validate|plan --cluster k8s-prod)`), way: executed},
+	{page: "docs/quickstart.md", match: re(`provision --config \.demo/provision\.yaml install --cluster k8s-prod`), way: executed, says: `4 done, 0 failed`},
 
 	// The inventory.
 	{page: "docs/gitops.md", match: re(`provision inventory validate -o (gitlab|github)`), way: executed},
@@ -100,29 +93,21 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{page: "docs/first-rack.md", match: re(`provision cluster init k8s-prod`), way: executed, says: `node-04 +worker .*/dev/vda`,
 		as: `${0} --control-planes 'node-[01-03]' --endpoint https://k8s.example.com:6443 --install-disk auto`},
 	{match: re(`provision cluster init k8s-prod`), way: elsewhere, by: "TestClusterInitProposesEveryAnswer"},
+	{page: "docs/migration.md", match: re(`provision (cluster adopt|cluster health|config diff --cluster) k8s-prod.*`), way: elsewhere, by: "TestARunningClusterIsAdoptedWithItsBMCsAndNotTouched"},
 	{match: re(`provision cluster kubeconfig k8s-prod --out ~/\.kube/config --merge`), way: executed, before: `mkdir -p ~/.kube`},
-	{match: re(`provision cluster kubeconfig k8s-prod( --out -)?`), way: executed},
+	{match: re(`provision cluster kubeconfig k8s-prod`), way: executed},
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},
 	{match: re(`provision cluster health k8s-prod`), way: executed, says: `is healthy`},
 
 	// Boot files.
 	{match: re(`provision assets (list|pull|verify|prune)( --cluster k8s-prod| --dry-run| --unused-for \w+| --all)*( --urls > urls\.txt)?`), way: executed},
-	{match: re(`cd /var/cache/provision/\S+ && sha256sum -c \*\.sha256`), way: executed, says: `kernel-amd64: OK`},
 	{match: re(`mkdir carry && cd carry && wget .*`), way: executed},
 	{match: re(`provision assets import carry/?`), way: executed, says: `skipped: 0, failed: 0`},
-	{match: re(`provision assets import --schematic .* release/`), way: executed, before: `mkdir release && cp "$(find carry -name kernel-amd64)" release/`},
-	{match: re(`cat schematic\.yaml`), way: executed, before: `printf '%s' "$DOC_OUTPUT" > schematic.yaml`},
-	{match: re(`provision assets (list|pull) --schematic schematic\.yaml --talos-version v1\.14\.1`), way: executed},
 
-	// The emulated fleet of this page is another one, in its own network.
+	// Writing the inventory.
 	{match: re(`provision inventory import racks.csv --cluster k8s-prod( --write)?`), way: executed, says: `1 node files `,
 		before: `printf 'Hostname,Service Tag\nsilo-77,S77\n' >racks.csv`, after: `find . -name silo-77.yaml -delete`},
-	{match: re(`provision inventory discover --bmc CIDR.*`), way: executed, as: `provision inventory discover --bmc {{bmcs}} --port 8443 --cluster k8s-prod --username provisioner --password-file bmc-password --insecure`},
 	{match: re(`provision inventory discover --bmc 10\.99\.0\.\S+ (.*)`), way: executed, as: `provision inventory discover --bmc {{bmcs}} --port 8443 ${1}`, says: `node-01`},
-	{match: re(`bin/fleetsim -dir demo -nodes 4 &`), way: executed, as: `mkdir -p demo; bin/fleetsim -dir demo -nodes 4 -network {{second}} & echo $$! > fleetsim.pid
-for i in $$(seq 300); do [ -e demo/ready ] && break; sleep 0.1; done; [ -e demo/ready ]`},
-	{match: re(`rm demo/nodes/demo/\S+`), way: executed},
-	{match: re(`(bin/provision --config demo/provision.yaml inventory discover --bmc) 127\.80\.(\S+) (.*)`), way: executed, as: `${1} {{secondprefix}}${2} ${3}`, says: `node-04`},
 
 	// The user's own dnsmasq.
 	{match: re(`provision inventory render --format (dnsmasq > dnsmasq\.conf|ipxe --cluster \S+ > boot\.ipxe)`), way: executed},
@@ -143,7 +128,6 @@ for i in $$(seq 300); do [ -e demo/ready ] && break; sleep 0.1; done; [ -e demo/
 
 	// Upgrades.
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes v1\.36\.3( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
-	{match: re(`provision upgrade --cluster k8s-prod --state \.no-state --dry-run -o markdown`), way: elsewhere, by: "TestTheCommentOfAMergeRequestHasEveryUpgradeThatTheMergeStarts"},
 	{match: re(`provision reboot --cluster k8s-prod --dry-run`), way: elsewhere, by: "TestARebootTakesEachNodeOnceAndKeepsABoundedNumberOfSnapshots"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
 		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `take the stops one after the other`},
@@ -151,5 +135,5 @@ for i in $$(seq 300); do [ -e demo/ready ] && break; sleep 0.1; done; [ -e demo/
 	{match: re(`provision upgrade --cluster k8s-prod --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `take the stops one after the other`},
 	{match: re(`provision upgrade --cluster k8s-prod --canary node-02`), way: executed, as: `provision upgrade --cluster k8s-prod --canary node-04 --stops --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
 	{match: re(`provision upgrade --cluster k8s-prod( --to v1\.14\.1 --stops)? --continue`), way: elsewhere, by: "TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice"},
-	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --kubernetes-version v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},
+	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --running-kubernetes v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},
 }

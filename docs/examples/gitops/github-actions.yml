@@ -66,8 +66,6 @@ jobs:
           status=0
           provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
           [ -s plan.md ] || exit "$status"
-          # Where the runner has the talosconfig: what an upgrade to the versions of this request would do.
-          provision upgrade --cluster "$CLUSTER" --state .no-state --dry-run -o markdown >> plan.md || true
           if [ "$status" -ne 0 ]; then echo "::warning::The plan of $CLUSTER has nodes that cannot be done or are held"; fi
           cat plan.md >> "$GITHUB_STEP_SUMMARY"
       - name: Comment
@@ -129,4 +127,4 @@ jobs:
           trap 'rm -f "$PROVISION_TOKEN_FILE"' EXIT
           printf '%s\n' "$PROVISION_TOKEN" > "$PROVISION_TOKEN_FILE"
           provision reload --commit "$GITHUB_SHA" --timeout 5m
-          provision --cluster "$CLUSTER" --yes
+          provision install --cluster "$CLUSTER" --yes

@@ -57,8 +57,6 @@ plan:
       status=0
       provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
       [ -s plan.md ] || exit "$status"
-      # Where the runner has the talosconfig: what an upgrade to the versions of this request would do.
-      provision upgrade --cluster "$CLUSTER" --state .no-state --dry-run -o markdown >> plan.md || true
     - |
       ask() {
         printf 'header = "PRIVATE-TOKEN: %s"\n' "$PLAN_COMMENT_TOKEN" |
@@ -103,4 +101,4 @@ deploy:
   script:
     # The daemon follows this branch by itself: wait until it uses this commit.
     - provision reload --commit "$CI_COMMIT_SHA" --timeout 5m
-    - provision --cluster "$CLUSTER" --yes
+    - provision install --cluster "$CLUSTER" --yes

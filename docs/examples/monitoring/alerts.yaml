@@ -1,6 +1,6 @@
 # These are the Prometheus alert rules for provision. They assume that the scrape job is called
-# provision, as in prometheus.yml beside this file. docs/metrics.md says what to do about each
-# alert.
+# provision, as in prometheus.yml beside this file. docs/reference/alerts.md is made from this
+# file.
 groups:
 - name: provision-daemon
   rules:
@@ -11,8 +11,8 @@ groups:
       severity: critical
     annotations:
       summary: 'The daemon on {{ $labels.instance }} cannot be scraped'
-      description: 'The daemon is down, or its admin listener refuses the token. While it is down, it does not answer machines that boot.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondown
+      description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no answer unless another controller leads the site. Look at `systemctl status provision` and its log. If it runs, ask its /healthz from the host of Prometheus: the cause can be a firewall, a certificate or a changed read token.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown
   - alert: ProvisionNoLeader
     expr: max by (site) (provision_site_leader) == 0
     for: 2m
@@ -20,8 +20,8 @@ groups:
       severity: critical
     annotations:
       summary: 'No controller leads the site {{ $labels.site }}'
-      description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. /readyz of each controller says why it does not lead.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnoleader
+      description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another program has a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at the start.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader
   - alert: ProvisionTwoLeaders
     expr: sum by (site) (provision_site_leader) > 1
     for: 1m
@@ -29,8 +29,8 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $value }} controllers lead the site {{ $labels.site }}'
-      description: 'The controllers use different states, or the same state under two names. Give all controllers of a site the same state.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiontwoleaders
+      description: 'The controllers use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiontwoleaders
   - alert: ProvisionStateUnreachable
     expr: provision_state_reachable == 0
     for: 1m
@@ -38,8 +38,8 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} does not reach its state'
-      description: 'No new work starts until etcd answers again. Check etcd and the network connection to it.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionstateunreachable
+      description: 'The controller begins nothing new, and continues by itself when etcd answers again. Look at `etcdctl endpoint status` and at the network to etcd.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable
 - name: provision-inventory
   rules:
   - alert: ProvisionInventoryRefused
@@ -49,8 +49,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} refuses the newest inventory'
-      description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused
+      description: 'The newest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioninventoryrefused
   - alert: ProvisionUpgradeBlocked
     expr: max by (cluster) (provision_upgrade_blocked) == 1
     for: 30m
@@ -58,8 +58,8 @@ groups:
       severity: warning
     annotations:
       summary: 'The upgrade of {{ $labels.cluster }} cannot go on'
-      description: '`provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionupgradeblocked
+      description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked
 - name: provision-nodes
   rules:
   - alert: ProvisionNodesFailed
@@ -69,8 +69,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} have failed'
-      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodesfailed
+      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do. The alert ends when the nodes have been run again successfully, or have left the inventory.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed
   - alert: ProvisionNodeStuck
     expr: max by (cluster, state) (provision_node_longest_in_state_seconds{state=~"PowerCycled|Booting|Maintenance|Configured|Installed"}) > 3600
     for: 5m
@@ -78,8 +78,8 @@ groups:
       severity: warning
     annotations:
       summary: 'A node of {{ $labels.cluster }} has been {{ $labels.state }} for {{ $value | humanizeDuration }}'
-      description: 'A timeout should have moved the node out of this state. `provision status --cluster {{ $labels.cluster }}` names the node.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodestuck
+      description: 'A timeout of `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the limit of this alert; otherwise this is a bug. `provision status --cluster {{ $labels.cluster }}` names the node, and `provision events` shows its history.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodestuck
   - alert: ProvisionUnknownMachines
     expr: increase(provision_boot_scripts_total{kind="unknown"}[30m]) > 0
     for: 10m
@@ -87,8 +87,8 @@ groups:
       severity: info
     annotations:
       summary: 'Machines that are not in the inventory boot from {{ $labels.instance }}'
-      description: 'They are sent to their own disks. `provision inventory discover` lists them as files for the inventory.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionunknownmachines
+      description: 'Machines that are not in the inventory ask for a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines
 - name: provision-bmc
   rules:
   - alert: ProvisionBMCErrors
@@ -101,8 +101,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value | humanizePercentage }} of the requests to BMCs fail'
-      description: 'The cause is the BMC network, the passwords or the firmware. The outcome label of provision_bmc_requests_total shows which.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionbmcerrors
+      description: 'The label `outcome` shows why requests to BMCs fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a reset of the BMC often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbmcerrors
 - name: provision-boot
   rules:
   - alert: ProvisionDHCPPoolNearlyFull
@@ -112,8 +112,8 @@ groups:
       severity: warning
     annotations:
       summary: 'The DHCP range of {{ $labels.subnet }} is {{ $value | humanizePercentage }} full'
-      description: 'Widen its range, or shorten the lease. Machines without an address do not boot.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondhcppoolnearlyfull
+      description: 'Machines without an address do not boot. Widen the range in `dhcp.subnets`, shorten its lease, or give nodes a `mac` and an `ip`, because a reservation uses no address of the range.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcppoolnearlyfull
   - alert: ProvisionDHCPNoAddress
     expr: increase(provision_dhcp_ignored_total{reason="no address"}[10m]) > 0
     for: 0m
@@ -121,8 +121,8 @@ groups:
       severity: critical
     annotations:
       summary: 'Machines get no address from {{ $labels.instance }}'
-      description: 'The range is used up, or a reserved address is in use by another machine: the log names it.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondhcpnoaddress
+      description: 'A machine got no address, because the range is used up or another machine uses its reserved address. The log has the MAC and the address.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcpnoaddress
   - alert: ProvisionLeasesNotWritten
     expr: increase(provision_dhcp_ignored_total{reason="not durable"}[10m]) > 0
     for: 0m
@@ -130,8 +130,8 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} cannot write DHCP leases'
-      description: 'The daemon confirms no lease until it can write again. Check the disk that holds its folder.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionleasesnotwritten
+      description: 'The daemon confirms no lease that it cannot write, because a restart would forget it. Make room in the folder of the state, or find out why it cannot be written.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionleasesnotwritten
 - name: provision-assets
   rules:
   - alert: ProvisionAssetCacheNearlyFull
@@ -143,8 +143,8 @@ groups:
       severity: warning
     annotations:
       summary: 'The cache of boot files on {{ $labels.instance }} is nearly full'
-      description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull
+      description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull
   - alert: ProvisionAssetDownloadsFail
     expr: increase(provision_assets_downloads_total{outcome="failed"}[30m]) > 0
     for: 5m
@@ -152,8 +152,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} cannot download boot files'
-      description: 'Runs that need them do not begin. The log says why: the Image Factory, the uplink or the disk.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetdownloadsfail
+      description: 'Runs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetdownloadsfail
 - name: provision-webhooks
   rules:
   - alert: ProvisionWebhooksFail
@@ -165,5 +165,5 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} cannot deliver webhooks'
-      description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
-      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail
+      description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail

@@ -20,8 +20,8 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'The daemon on 10.0.0.10:9090 cannot be scraped'
-        description: 'The daemon is down, or its admin listener refuses the token. While it is down, it does not answer machines that boot.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondown'
+        description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no answer unless another controller leads the site. Look at `systemctl status provision` and its log. If it runs, ask its /healthz from the host of Prometheus: the cause can be a firewall, a certificate or a changed read token.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown'
 - name: a daemon that is started anew
   interval: 1m
   input_series:
@@ -47,8 +47,8 @@ tests:
         site: 'paris'
       exp_annotations:
         summary: 'No controller leads the site paris'
-        description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. /readyz of each controller says why it does not lead.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnoleader'
+        description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another program has a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at the start.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader'
 - name: a standby that takes over
   interval: 1m
   input_series:
@@ -76,8 +76,8 @@ tests:
         site: 'paris'
       exp_annotations:
         summary: '2 controllers lead the site paris'
-        description: 'The controllers use different states, or the same state under two names. Give all controllers of a site the same state.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiontwoleaders'
+        description: 'The controllers use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiontwoleaders'
 - name: leaders of two sites
   interval: 1m
   input_series:
@@ -104,8 +104,8 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 does not reach its state'
-        description: 'No new work starts until etcd answers again. Check etcd and the network connection to it.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionstateunreachable'
+        description: 'The controller begins nothing new, and continues by itself when etcd answers again. Look at `etcdctl endpoint status` and at the network to etcd.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable'
 - name: a state that is reached
   interval: 1m
   input_series:
@@ -130,8 +130,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 refuses the newest inventory'
-        description: 'The last valid inventory stays in use. `provision inventory validate` and the log say what is wrong, by file and line.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisioninventoryrefused'
+        description: 'The newest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioninventoryrefused'
 - name: an upgrade that is blocked
   interval: 1m
   input_series:
@@ -149,8 +149,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The upgrade of prod cannot go on'
-        description: '`provision status --cluster prod` names the nodes, the cause and the remedy.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionupgradeblocked'
+        description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster prod` names the nodes, the cause and the remedy.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked'
 - name: an inventory that was mended
   interval: 1m
   input_series:
@@ -176,8 +176,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '3 nodes of prod have failed'
-        description: '`provision status --cluster prod` shows why each node failed and what to do.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodesfailed'
+        description: '`provision status --cluster prod` shows why each node failed and what to do. The alert ends when the nodes have been run again successfully, or have left the inventory.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed'
 - name: nodes that came up
   interval: 1m
   input_series:
@@ -202,8 +202,8 @@ tests:
         state: 'Booting'
       exp_annotations:
         summary: 'A node of prod has been Booting for 1h 10m 0s'
-        description: 'A timeout should have moved the node out of this state. `provision status --cluster prod` names the node.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionnodestuck'
+        description: 'A timeout of `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the limit of this alert; otherwise this is a bug. `provision status --cluster prod` names the node, and `provision events` shows its history.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodestuck'
 - name: a node that boots for half an hour
   interval: 1m
   input_series:
@@ -238,8 +238,8 @@ tests:
         severity: 'info'
       exp_annotations:
         summary: 'Machines that are not in the inventory boot from 10.0.0.10:9090'
-        description: 'They are sent to their own disks. `provision inventory discover` lists them as files for the inventory.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionunknownmachines'
+        description: 'Machines that are not in the inventory ask for a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines'
 - name: nodes that are known
   interval: 1m
   input_series:
@@ -267,8 +267,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '40% of the requests to BMCs fail'
-        description: 'The cause is the BMC network, the passwords or the firmware. The outcome label of provision_bmc_requests_total shows which.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionbmcerrors'
+        description: 'The label `outcome` shows why requests to BMCs fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a reset of the BMC often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbmcerrors'
 - name: BMCs of which few time out
   interval: 1m
   input_series:
@@ -320,8 +320,8 @@ tests:
         subnet: '10.0.0.0/24'
       exp_annotations:
         summary: 'The DHCP range of 10.0.0.0/24 is 95% full'
-        description: 'Widen its range, or shorten the lease. Machines without an address do not boot.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondhcppoolnearlyfull'
+        description: 'Machines without an address do not boot. Widen the range in `dhcp.subnets`, shorten its lease, or give nodes a `mac` and an `ip`, because a reservation uses no address of the range.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcppoolnearlyfull'
 - name: a range with room
   interval: 1m
   input_series:
@@ -360,8 +360,8 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'Machines get no address from 10.0.0.10:9090'
-        description: 'The range is used up, or a reserved address is in use by another machine: the log names it.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisiondhcpnoaddress'
+        description: 'A machine got no address, because the range is used up or another machine uses its reserved address. The log has the MAC and the address.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcpnoaddress'
 - name: machines of another DHCP server
   interval: 1m
   input_series:
@@ -389,8 +389,8 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot write DHCP leases'
-        description: 'The daemon confirms no lease until it can write again. Check the disk that holds its folder.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionleasesnotwritten'
+        description: 'The daemon confirms no lease that it cannot write, because a restart would forget it. Make room in the folder of the state, or find out why it cannot be written.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionleasesnotwritten'
 - name: a disk that takes leases
   interval: 1m
   input_series:
@@ -419,8 +419,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a disk that is nearly full
   interval: 1m
   input_series:
@@ -440,8 +440,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. Run `provision assets prune --unused-for 720h`, or raise assets.quota.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetcachenearlyfull'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a cache without a quota and a disk with room
   interval: 1m
   input_series:
@@ -471,8 +471,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot download boot files'
-        description: 'Runs that need them do not begin. The log says why: the Image Factory, the uplink or the disk.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionassetdownloadsfail'
+        description: 'Runs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetdownloadsfail'
 - name: downloads that nobody waits for
   interval: 1m
   input_series:
@@ -499,8 +499,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail'
+        description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail'
 - name: a receiver that is asked again and again
   interval: 1m
   input_series:
@@ -518,8 +518,8 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver does not accept events, so deliveries are being retried or were abandoned. The log shows the receiver and its response.'
-        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/metrics.md#provisionwebhooksfail'
+        description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail'
 - name: a receiver that took it at the second try
   interval: 1m
   input_series:

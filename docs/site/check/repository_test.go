@@ -24,16 +24,12 @@ func TestTestsThatPagesNameExist(t *testing.T) {
 		t.Fatalf("only %d tests were found", len(declared))
 	}
 	named := regexp.MustCompile("`(Test[A-Z0-9]\\w+)`")
-	count := 0
-	for _, file := range filesEndingIn(t, root+"/docs", ".md") {
+	for _, file := range append(filesEndingIn(t, root+"/docs", ".md"), root+"/CONTRIBUTING.md") {
 		for _, match := range named.FindAllStringSubmatch(read(t, file), -1) {
-			if count++; !declared[match[1]] {
+			if !declared[match[1]] {
 				t.Errorf("%s names %s, and there is no such test", file, match[1])
 			}
 		}
-	}
-	if count < 100 {
-		t.Errorf("only %d names of tests were found in the pages", count)
 	}
 }
 

@@ -88,7 +88,7 @@ func API(string) ([]byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(document.Components.Schemas)) {
 		writeSchema(&b, name, document.Components.Schemas[name])
 	}
-	return []byte(b.String()), nil
+	return []byte(withoutInvariants(b.String())), nil
 }
 
 func writeOperation(b *strings.Builder, method, path string, o operation) {

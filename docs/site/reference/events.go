@@ -1,13 +1,10 @@
 package reference
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
-	"text/template"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -23,7 +20,7 @@ Every step of a node is an event. The state keeps the events in order. The outpu
 ` + "```sh" + `
 provision events
 provision events --cluster k8s-prod -o json
-provision --cluster k8s-prod --yes -o json
+provision install --cluster k8s-prod --yes -o json
 ` + "```" + `
 
 The second and the third command print one event a line. The keys and the words below are the
@@ -47,7 +44,7 @@ The admin API adds ` + "`seq`" + `, the number of the event. Use it to [resume a
 ## States of an installation
 
 The states are in the order of a node's life. ` + "`Failed`, `Held`" + ` and the goal of the run are final.
-[The table of moves](../architecture.md#the-state-machine) shows what leads from one state to the next.
+[The table of moves](moves.md) shows what leads from one state to the next.
 
 | state | the node |
 | --- | --- |
@@ -59,61 +56,65 @@ The states are in the order of a node's life. ` + "`Failed`, `Held`" + ` and the
 | --- | --- |
 {{ range .Upgrade }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
-[Upgrades](../upgrades.md#verdicts) lists the verdicts of nodes that failed.
+A node whose upgrade has failed has a [verdict](rollouts.md#verdicts).
 
 ## Causes
 
-A node that is ` + "`Failed` or `Held`" + ` has a ` + "`cause`" + `. The table shows the hint for each cause. Some errors
-have a more precise one. [Troubleshooting](../troubleshooting.md#what-a-run-says) explains the causes.
+A node that is ` + "`Failed` or `Held`" + ` has a ` + "`cause`" + `. The table shows the usual hint for each cause. Some errors
+have a more precise one.
 
-| cause | hint |
+| cause | it means | hint |
+| --- | --- | --- |
+{{ range .Causes }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ index .Cells 0 }} |
+{{ end }}
+## Problems of DHCP
+
+The log has these words after ` + "`kind=`" + `. A problem of a machine that is being booted is also an event of its node.
+
+| kind | it means |
 | --- | --- |
-{{ range .Causes }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
+{{ range .DHCP }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} |
 {{ end }}`
 
 // meanings explains the keys of an event and of a download, because the code has no comments about them.
 func meanings() map[string]string {
 	return map[string]string{
-		"time":     "when it happened",
-		"run":      "the run that it belongs to",
-		"cluster":  "the node's cluster",
-		"node":     "its name in the inventory",
-		"state":    "the state after it",
-		"previous": "the state before it; the same state if there is only a new message",
-		"message":  "what was done or seen",
-		"error":    "what went wrong; otherwise empty",
-		"hint":     "what a person can do next; empty without an error",
-		"cause":    "the class of the error, one of the causes below",
-		"progress": "the progress of a download",
-		"file":     "its name",
-		"bytes":    "handed to the network so far, in bytes",
-		"total":    "its size, in bytes",
+		"time":        "when it happened",
+		"run":         "the run that it belongs to",
+		"cluster":     "the node's cluster",
+		"node":        "its name in the inventory",
+		"state":       "the state after it",
+		"previous":    "the state before it; the same state if there is only a new message",
+		"message":     "what was done or seen",
+		"error":       "what went wrong; otherwise empty",
+		"hint":        "what a person can do next; empty without an error",
+		"cause":       "the class of the error, one of the causes below",
+		"needsPerson": "the node has no BMC, and waits until a person switches it on",
+		"progress":    "the progress of a download",
+		"file":        "its name",
+		"bytes":       "handed to the network so far, in bytes",
+		"total":       "its size, in bytes",
 	}
 }
 
 // Events returns the page about events, from the sources below root.
 func Events(root string) ([]byte, error) {
 	var page struct {
-		Event, Progress         []Field
-		States, Upgrade, Causes []Constant
+		Event, Progress []Field
+		States, Upgrade []Constant
+		Causes, DHCP    []term
 	}
 	record, failure := filepath.Join(root, "provisioner/store/record.go"), filepath.Join(root, "provisioner/failure.go")
-	var errEvent, errProgress, errCauses error
+	var errEvent, errProgress, errCauses, errDHCP error
 	page.Event, errEvent = Fields(record, "Event")
 	page.Progress, errProgress = Fields(record, "Progress")
-	page.Causes, errCauses = Constants(failure, "Cause")
-	hints, errHints := Texts(failure, "hints")
+	page.Causes, errCauses = terms(failure, "Cause", "hints")
+	page.DHCP, errDHCP = terms(filepath.Join(root, "pxe/dhcp/problem.go"), "ProblemKind", "")
 	states, errStates := Constants(filepath.Join(root, "provisioner/lifecycle/states.go"), "State")
-	if err := errors.Join(errEvent, errProgress, errCauses, errHints, errStates); err != nil {
+	if err := errors.Join(errEvent, errProgress, errCauses, errDHCP, errStates); err != nil {
 		return nil, err
 	}
 	page.States, page.Upgrade = among(states, lifecycle.Installation()), among(states, lifecycle.Upgrade())
-	for i, cause := range page.Causes {
-		page.Causes[i].Comment = oneLine(hints[cause.Name])
-		if hints[cause.Name] == "" {
-			return nil, fmt.Errorf("the cause %q has no hint in provisioner/failure.go: give it one", cause.Value)
-		}
-	}
 	if err := explain(page.Event, page.Progress); err != nil {
 		return nil, err
 	}
@@ -122,11 +123,7 @@ func Events(root string) ([]byte, error) {
 			states[i].Comment = withoutInvariants(oneLine(states[i].Comment))
 		}
 	}
-	var b bytes.Buffer
-	if err := template.Must(template.New("events").Parse(eventsPage)).Execute(&b, page); err != nil {
-		return nil, fmt.Errorf("write the page about events: %w", err)
-	}
-	return b.Bytes(), nil
+	return fill("events", eventsPage, page)
 }
 
 // explain adds the meaning of every key.
@@ -140,16 +137,6 @@ func explain(groups ...[]Field) error {
 		}
 	}
 	return nil
-}
-
-// withoutInvariants removes the numbers of invariants, which only another page explains.
-func withoutInvariants(text string) string {
-	before, after, found := strings.Cut(text, " (I")
-	if !found {
-		return text
-	}
-	_, rest, _ := strings.Cut(after, ")")
-	return before + rest
 }
 
 // among returns the constants of the wanted states, and of those in which a node is given up.

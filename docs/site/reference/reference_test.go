@@ -13,8 +13,15 @@ func TestTheReferenceIsWhatTheCodeSays(t *testing.T) {
 	t.Parallel()
 	const root = "../../.."
 	for page, write := range map[string]func(string) ([]byte, error){
+		"configuration.md": Configuration,
+		"moves.md":         Moves,
+
 		"events.md": Events,
 		"api.md":    API,
+
+		"rollouts.md": rollouts,
+		"doctor.md":   doctorChecks,
+		"alerts.md":   alerts,
 	} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()

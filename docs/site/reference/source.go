@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -56,11 +57,24 @@ func Constants(file, typeName string) ([]Constant, error) {
 
 // Texts returns a map of a Go file that has constants as keys and texts as values.
 func Texts(file, variable string) (map[string]string, error) {
+	rows, err := rowsOf(file, variable)
+	if err != nil {
+		return nil, err
+	}
+	all := make(map[string]string, len(rows))
+	for name, cells := range rows {
+		all[name] = cells[0]
+	}
+	return all, nil
+}
+
+// rowsOf returns a map of a Go file that has constants as keys. A value is a text, or a struct of texts and constants.
+func rowsOf(file, variable string) (map[string][]string, error) {
 	specs, err := declarations[*ast.ValueSpec](file)
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]string{}
+	all := map[string][]string{}
 	for _, spec := range specs {
 		if spec.Names[0].Name != variable {
 			continue
@@ -71,8 +85,8 @@ func Texts(file, variable string) (map[string]string, error) {
 				continue
 			}
 			key, isName := pair.Key.(*ast.Ident)
-			if value, isText := textOf(pair.Value); isName && isText {
-				all[key.Name] = value
+			if cells := cellsOf(pair.Value); isName && cells != nil {
+				all[key.Name] = cells
 			}
 		}
 	}
@@ -80,6 +94,21 @@ func Texts(file, variable string) (map[string]string, error) {
 		return nil, fmt.Errorf("%s declares no map %s: has it moved?", file, variable)
 	}
 	return all, nil
+}
+
+// cellsOf returns the texts and the names in an expression, in order.
+func cellsOf(expr ast.Expr) (cells []string) {
+	for node := range ast.Preorder(expr) {
+		switch node := node.(type) {
+		case *ast.Ident:
+			cells = append(cells, node.Name)
+		case *ast.BasicLit:
+			if text, isText := textOf(node); isText {
+				cells = append(cells, text)
+			}
+		}
+	}
+	return cells
 }
 
 // textOf returns the value of a string literal, or false for any other expression.
@@ -159,3 +188,8 @@ func jsonType(expr ast.Expr) string {
 func oneLine(text string) string {
 	return strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "|", `\|`)
 }
+
+var invariants = regexp.MustCompile(` \(I\d+(, I\d+)*\)`)
+
+// withoutInvariants removes the codes of invariants, which mean nothing to users.
+func withoutInvariants(text string) string { return invariants.ReplaceAllString(text, "") }
