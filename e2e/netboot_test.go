@@ -33,6 +33,7 @@ func (s *site) bootsInto(node string) *provision {
 // HTTPClient, and it never uses TFTP (P6, P13).
 func TestUEFIHTTPBoot(t *testing.T) {
 	t.Parallel()
+	needs.Full(t, "boots by HTTP, as the test of Secure Boot does")
 	s := newSite(t)
 	machine := board("node-01", 1, qemu.UEFI)
 	machine.HTTPBoot = true
@@ -53,6 +54,7 @@ const slowDHCP = "dhcp:\n  subnets:\n  - {cidr: 10.90.0.0/24, range: 10.90.0.100
 // the faster one to a file that does not exist.
 func TestWithoutAssertiveTheQuickerServerWins(t *testing.T) {
 	t.Parallel()
+	needs.Full(t, "shows what the firmware does without assertive")
 	s := newSite(t)
 	s.write("provision.yaml", s.withDHCP(slowDHCP))
 	s.rival("--dhcp-boot=bogus.efi")
@@ -144,6 +146,7 @@ func (s *site) rival(options ...string) string {
 // A 64-bit ARM machine gets the binary and the image for its architecture.
 func TestARM64(t *testing.T) {
 	t.Parallel()
+	needs.Full(t, "boots a second architecture")
 	s := newSite(t)
 	s.needsGuest("they are of amd64")
 	if err := qemu.MissingARM64(); err != nil {

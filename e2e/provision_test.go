@@ -80,6 +80,7 @@ func TestBoardsOfOneChassisGetTheirOwnArguments(t *testing.T) {
 // I8: the controller is killed after the power cycle and started again. It finishes the run, and
 // the machine was power-cycled only once.
 func TestI8AKilledControllerFinishesWithOnePowerCycle(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	s.add(board("node-01", 1, qemu.UEFI), "ip: 10.90.0.11\ngateway: 10.90.0.1\ninstall: true\n")
 

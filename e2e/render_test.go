@@ -20,6 +20,7 @@ import (
 // chassis is installed with its own arguments, although its board serial contains special
 // characters of iPXE. Another one is not marked for installation and boots its disk.
 func TestRenderedFilesBootNodesByDNSMasq(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	program := needs.Program(t, "dnsmasq")
 	first, second := board("node-01", 1, qemu.UEFI), board("node-02", 2, qemu.BIOS)

@@ -115,18 +115,24 @@ func (s *site) startFactory() {
 // add creates a machine that is off, with a BMC and an inventory file.
 func (s *site) add(config qemu.Config, nodeYAML string) {
 	s.t.Helper()
+	var bmc *redfishtest.Service // it is created before the machine runs
+	config.WarmReset = func() redfishtest.Boot { return bmc.WarmReset() }
+	machine := s.newBoard(&config)
+	bmc = s.addBMC(config, machine, nodeYAML)
+	s.servers[config.Name] = server{machine, bmc}
+}
+
+// newBoard completes the configuration of the next machine, and creates that.
+func (s *site) newBoard(config *qemu.Config) *qemu.Machine {
+	s.t.Helper()
 	config.Dir = filepath.Join(s.dir, "machines", config.Name)
 	config.MAC = fmt.Sprintf("52:54:00:00:00:%02x", len(s.servers)+1)
 	config.Manufacturer, config.Product = "Supermicro", "SYS-E2E"
-	s.fitTalos(&config)
+	s.fitTalos(config)
 	if err := os.MkdirAll(config.Dir, 0o750); err != nil {
 		s.t.Fatal(err)
 	}
-	var bmc *redfishtest.Service // it is created before the machine runs
-	config.WarmReset = func() redfishtest.Boot { return bmc.WarmReset() }
-	machine := newMachine(s.t, s.network, config)
-	bmc = s.addBMC(config, machine, nodeYAML)
-	s.servers[config.Name] = server{machine, bmc}
+	return newMachine(s.t, s.network, *config)
 }
 
 // addSilent adds a node whose machine never does anything, so a run waits for it.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/ipmisim"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
@@ -49,8 +50,10 @@ const dense = "bmc-auth=0.04,bmc-down=0.04,lying-override=0.04,silent-power=0.04
 // - No BMC session stays open.
 func TestChaos(t *testing.T) {
 	needs.E2E(t, "takes a minute")
+	needs.Program(t, ipmisim.Name, ipmisim.Folder())
 	hard := storm{nodes: 30, kills: 6, attempts: 4, bootTimeout: 14 * time.Second, patience: 5 * time.Second, faults: dense}
-	seeds := []uint64{uint64(time.Now().UnixNano())} //nolint:gosec // the seed is printed if the test fails
+	// In this fleet, a board without a BMC shares its chassis with one that is installed.
+	seeds := []uint64{1798258294984715884}
 	if text := os.Getenv("CHAOS_SEEDS"); text != "" {
 		// With make chaos, the whole fleet is tested with the given seeds.
 		hard = storm{nodes: 300, kills: 20, attempts: 8, bootTimeout: 25 * time.Second, patience: 12 * time.Second, faults: realistic}
@@ -140,8 +143,9 @@ func (s storm) fleet(t *testing.T, seed uint64) *fleet.Fleet {
 		t.Fatal(err)
 	}
 	f, err := fleet.Start(t.Context(), fleet.Config{
-		Dir: t.TempDir(), Network: loopback.Reserve(t, 20, 49), Nodes: s.nodes, Seed: seed, Vendors: vendors, Faults: faults,
+		Dir: t.TempDir(), Network: loopback.Reserve(t, 100, 249), Nodes: s.nodes, Seed: seed, Vendors: vendors, Faults: faults,
 		Attempts: s.attempts, BootTimeout: s.bootTimeout, SessionTimeout: 20 * time.Second,
+		Adjust: mixDrivers(),
 		Delays: fleet.Delays{
 			PowerLag: fleet.Uniform(50*time.Millisecond, 500*time.Millisecond), POST: fleet.Uniform(100*time.Millisecond, time.Second),
 			KernelTime: fleet.Uniform(200*time.Millisecond, 2*time.Second),
@@ -155,7 +159,23 @@ func (s storm) fleet(t *testing.T, seed uint64) *fleet.Fleet {
 			t.Error(err)
 		}
 	})
+	for _, m := range f.Machines() {
+		if m.NoBMC {
+			m.Attend()
+		}
+	}
 	return f
+}
+
+// mixDrivers gives IPMI to one in five of the machines without a fault, and takes the BMC from another.
+func mixDrivers() func(*fleet.Machine) {
+	sound := 0
+	return func(m *fleet.Machine) {
+		if len(m.Wrong) == 0 {
+			m.IPMI, m.NoBMC = sound%5 == 0, sound%5 == 1
+			sound++
+		}
+	}
 }
 
 // tally logs the faults of the storm, and fails if there were none.

@@ -37,7 +37,7 @@ func newSite(t *testing.T, p program, s story) *site {
 	}
 	number := 0
 	f, err := fleet.Start(t.Context(), fleet.Config{
-		Dir: t.TempDir(), Network: loopback.Reserve(t, 20, 39), PerChassis: s.perChassis, TalosVersion: s.version,
+		Dir: t.TempDir(), Network: loopback.Reserve(t, 100, 249), PerChassis: s.perChassis, TalosVersion: s.version,
 		Clusters:       []fleet.Cluster{{Name: cluster, ControlPlanes: s.controlPlanes, Workers: s.workers + len(s.spares)}},
 		MachineConfigs: true, Installed: true, Kubernetes: s.removes(),
 		BootTimeout: 5 * time.Second, TimeScale: 0.01, ImageSize: 32 << 10, InstallTime: 50 * time.Millisecond,

@@ -102,9 +102,9 @@ func findProgram(t *testing.T) program {
 			t.Fatal(err)
 		}
 	}
-	help, err := exec.CommandContext(t.Context(), path, "--help").Output()
+	help, err := exec.CommandContext(t.Context(), path, "plan", "--help").Output()
 	if err != nil {
-		t.Fatalf("%s --help: %v", path, err)
+		t.Fatalf("%s plan --help: %v", path, err)
 	}
 	return program{path: path, asksFirst: strings.Contains(string(help), "--wipe-volumes")}
 }

@@ -39,7 +39,7 @@ type daemon struct {
 // startDaemon starts a fleet and its daemon, and waits until the daemon leads.
 func startDaemon(t *testing.T, config fleet.Config) *daemon {
 	t.Helper()
-	config.Dir, config.Network = t.TempDir(), loopback.Reserve(t, 70, 79)
+	config.Dir, config.Network = t.TempDir(), loopback.Reserve(t, 100, 249)
 	f, err := fleet.Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

@@ -106,14 +106,22 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 		return fmt.Sprintf(`document.querySelector('tr[data-node="demo/%s"]').innerText`, node)
 	}
 	p.until("a node to boot", row("node-01")+`.includes("Booting") || `+row("node-01")+`.includes("PowerCycled")`)
-	overview.until("the overview to show the run", `document.getElementById("running").innerText.includes("demo")`)
+	overview.until("the overview to show the run", `document.querySelector("td.work").innerText.includes("installation")`)
 	resume()
 	p.until("a node to fail", row("node-02")+`.includes("Failed")`)
 	for _, node := range []string{"node-01", "node-03", "node-04", "node-05", "node-06"} {
 		p.until(node+" to be up", row(node)+`.includes("Maintenance")`)
 	}
-	overview.until("the overview to say that one failed", `document.getElementById("alerts").innerText.includes("demo/node-02")`)
-	overview.until("the run to be over", `document.getElementById("running").hidden`)
+	overview.until("the overview to say that one failed", `document.getElementById("needs").innerText.includes("provision install --cluster demo --node node-02 --config /")`)
+	overview.until("the run to be over", `!document.querySelector("td.work").innerText`)
+	overview.until("one node to be left", `document.querySelector("td.install").innerText === "1"`)
+	overview.do(chromedp.Click(chromedp.CSS("#needs .copy")))
+	overview.until("the command to be copied, or selected", `["Copied", "Selected"].includes(document.querySelector("#needs .copy").textContent)`)
+	for node, want := range map[string]string{"node-01": "on", "node-02": "unknown"} {
+		if got := p.text(`tr[data-node="demo/` + node + `"] td[data-is=Power]`); !strings.HasPrefix(got, want) {
+			t.Errorf("the power of %s is %q, want %s", node, got, want)
+		}
+	}
 	if !value[bool](p, `window.mark === true`) {
 		t.Error("the page was loaded anew")
 	}

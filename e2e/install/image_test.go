@@ -86,10 +86,10 @@ func TestTheImageRunsAsNobodyAndSaysSo(t *testing.T) {
 
 // Two builds in different ways and folders must give identical files.
 func TestTheImageHoldsTheProgramThatIsBuiltHere(t *testing.T) {
+	t.Parallel()
 	i := builtImage(t)
 	here := filepath.Join(t.TempDir(), "provision")
-	t.Setenv("CGO_ENABLED", "0")
-	output(t, repository(t), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+os.Getenv("VERSION"), "-o", here, "./cmd/provision")
+	output(t, repository(t), "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+os.Getenv("VERSION"), "-o", here, "./cmd/provision")
 	packaged := t.TempDir()
 	output(t, "", "dpkg-deb", "-x", built(t), packaged)
 	want := sum(t, here)
@@ -110,35 +110,49 @@ func TestTheImageListsWhatIsInIt(t *testing.T) {
 	if list.Format != "CycloneDX" {
 		t.Errorf("its format is %q", list.Format)
 	}
-	listed := map[string]string{}
+	listed := map[string]bool{}
 	for _, c := range list.Components {
-		listed[c.Name] = c.Version
+		listed[c.Name+"="+c.Version] = true
 	}
-	lines := regexp.MustCompile(`(?m)^\s+(?:dep|=>)\s+(\S+)\s+(\S+)`).FindAllStringSubmatch(output(t, "", "go", "version", "-m", filepath.Join(i.root, "usr/bin/provision")), -1)
-	modules := map[string]string{}
-	for _, m := range lines { // "=>" is what was taken in place of the line before
-		modules[m[1]] = m[2]
+	modules := map[string]bool{}
+	for program, pattern := range map[string]string{"provision": "dep|=>", "sops": "mod|dep|=>"} {
+		linked := map[string]string{}
+		for _, m := range regexp.MustCompile(`(?m)^\s+(?:`+pattern+`)\s+(\S+)\s+(\S+)`).FindAllStringSubmatch(output(t, "", "go", "version", "-m", filepath.Join(i.root, "usr/bin", program)), -1) {
+			linked[m[1]] = m[2] // "=>" is what was taken in place of the line before
+		}
+		for name, version := range linked {
+			modules[name+"="+version] = true
+		}
 	}
 	packages := strings.Fields(output(t, "", "dpkg-query", "--admindir="+filepath.Join(i.root, "var/lib/dpkg"), "-W", "-f", "${Package}=${Version}\n"))
 	if len(modules) < 50 || len(packages) < 20 {
 		t.Fatalf("only %d modules and %d packages: is this the image?", len(modules), len(packages))
 	}
-	for name, version := range modules {
-		if listed[name] != version {
-			t.Errorf("module %s %s is listed as %q", name, version, listed[name])
+	for _, part := range slices.AppendSeq(slices.Clone(packages), maps.Keys(modules)) {
+		if !listed[part] {
+			t.Errorf("%s is not listed", part)
 		}
 	}
-	for _, p := range packages {
-		name, version, _ := strings.Cut(p, "=")
-		if listed[name] != version {
-			t.Errorf("package %s %s is listed as %q", name, version, listed[name])
-		}
-	}
-	if listed["ipxe"] == "" {
+	if !slices.ContainsFunc(packages, func(p string) bool { return strings.HasPrefix(p, "ipxe=") }) {
 		t.Error("iPXE is not listed")
 	}
 	if got, want := len(list.Components), len(modules)+len(packages)+1; got != want {
 		t.Errorf("it lists %d parts, want %d: modules, packages and Go's own library", got, want)
+	}
+}
+
+func TestTheImageHasASopsThatDecryptsAndItsLicence(t *testing.T) {
+	i := builtImage(t)
+	needs.Program(t, "age-keygen")
+	dir, sops := t.TempDir(), filepath.Join(i.root, "usr/bin/sops")
+	output(t, dir, "age-keygen", "-o", "key")
+	write(t, filepath.Join(dir, "secrets.yaml"), "token: hunter2\n")
+	output(t, dir, sops, "encrypt", "--in-place", "--age", strings.TrimSpace(output(t, dir, "age-keygen", "-y", "key")), "secrets.yaml")
+	if got := output(t, dir, "env", "SOPS_AGE_KEY_FILE=key", sops, "decrypt", "secrets.yaml"); got != "token: hunter2\n" || strings.Contains(read(t, dir, "secrets.yaml"), "hunter2") {
+		t.Errorf("sops gives %q for %s", got, read(t, dir, "secrets.yaml"))
+	}
+	if notices := output(t, i.root, "zcat", "usr/share/doc/sops/THIRD-PARTY-NOTICES.gz"); !strings.Contains(notices, "github.com/getsops/sops/v3 v") {
+		t.Error("the licence of sops is missing")
 	}
 }
 

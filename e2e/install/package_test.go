@@ -43,6 +43,7 @@ func script(t testing.TB, name string) string {
 }
 
 func TestThePackageInstallsUpdatesAndGoes(t *testing.T) {
+	t.Parallel()
 	installs(t)
 	needs.Program(t, "unshare")
 	folder := share(t, map[string]string{"provision.deb": built(t)})
@@ -56,6 +57,7 @@ func TestThePackageInstallsUpdatesAndGoes(t *testing.T) {
 		// raw sockets.
 		"caps":   "",
 		"manual": "2", "completion": "yes", "unit": "0", "notices": "1",
+		"demo":   "12 done, 0 failed, 0 held, 0 skipped",
 		"update": "0", "kept": "yes", "sameuser": "yes",
 		"remove": "0", "gone": "yes", "confkept": "yes", "statekept": "yes",
 		"purge": "0", "stategone": "yes", "confgone": "yes", "secretkept": "yes", "userkept": "yes", "left": "0",
@@ -66,6 +68,7 @@ func TestThePackageInstallsUpdatesAndGoes(t *testing.T) {
 }
 
 func TestLintianHasNothingToSayAgainstThePackage(t *testing.T) {
+	t.Parallel()
 	installs(t)
 	needs.Program(t, "lintian")
 	if got := try(t, "", "lintian", "--allow-root", "--tag-display-limit", "0", built(t)); strings.TrimSpace(got.out) != "" || got.err != nil {

@@ -9,11 +9,14 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
-const workflow = ".github/workflows/release.yml"
+const (
+	workflow      = ".github/workflows/release.yml"
+	checkWorkflow = ".github/workflows/check.yml"
+)
 
 func TestTheReleaseRunsOnlyWhatIsPinnedAndThere(t *testing.T) {
 	t.Parallel()
-	text, makefile := read(t, repository(t), workflow), read(t, repository(t), "Makefile")
+	text, makefile := read(t, repository(t), workflow)+read(t, repository(t), checkWorkflow), read(t, repository(t), "Makefile")
 	uses := regexp.MustCompile(`uses: (\S+)`).FindAllStringSubmatch(text, -1)
 	if len(uses) == 0 {
 		t.Error("the workflow uses no action: is this test looking at it?")
@@ -44,8 +47,10 @@ func TestActionlintHasNothingToSayAgainstTheRelease(t *testing.T) {
 	lint := func(file string) ran {
 		return try(t, repository(t), "go", "tool", "-modfile=tools/actionlint/go.mod", "actionlint", "-no-color", file)
 	}
-	if r := lint(workflow); r.err != nil || r.out != "" {
-		t.Errorf("actionlint: %v\n%s%s", r.err, r.out, r.errOut)
+	for _, file := range []string{workflow, checkWorkflow} {
+		if r := lint(file); r.err != nil || r.out != "" {
+			t.Errorf("actionlint: %v\n%s%s", r.err, r.out, r.errOut)
+		}
 	}
 	wrong := filepath.Join(t.TempDir(), "wrong.yml")
 	write(t, wrong, strings.Replace(read(t, repository(t), workflow), "needs: check", "needs: checks", 1))

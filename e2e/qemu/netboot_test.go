@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu/disk"
 	"github.com/talos-provision/provision/e2e/qemu/image"
 )
@@ -18,6 +19,7 @@ import (
 // boot from the network, the machine boots its disk again. With UEFI, the README's test in package
 // e2e takes this way.
 func bootFromTheNetwork(t *testing.T, built image.Image) {
+	needs.Full(t, "boots a BIOS from the network, as the test of a chassis in package e2e does")
 	ctx := testContext(t)
 	dir := t.TempDir()
 	ipxe := image.FromEnvironment(os.Getenv).IPXEDir()

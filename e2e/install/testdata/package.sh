@@ -24,6 +24,10 @@ echo "unit=$(systemd-analyze verify /lib/systemd/system/provision.service 2>&1 |
 is configuration provision healthz --config /etc/provision/provision.yaml --timeout 1s
 echo "notices=$(zgrep -c 'github.com/stmcginnis/gofish' /usr/share/doc/provision/THIRD-PARTY-NOTICES.gz)"
 
+# The demo works for a user without rights, a checkout, or a folder to write in.
+ip link set lo up
+echo "demo=$(cd / && setpriv --reuid nobody --regid nogroup --clear-groups env -i /usr/bin/provision demo -- --post 100ms --kernel-time 100ms | grep -x '[0-9]* done, .*')"
+
 # What the administrator wrote stays when it is updated.
 echo "# mine" >>/etc/provision/provision.yaml
 echo "secret" >/etc/provision/secrets.env
