@@ -16,6 +16,7 @@ linters:
     - funlen
     - gochecknoinits
     - gocritic
+    - gosec
     - misspell
     - nilerr
     - noctx
@@ -43,6 +44,16 @@ linters:
     funlen:
       lines: 80
       statements: 50
+    gosec:
+      excludes:
+        - G101 # It takes the names of variables and files that hold secrets for the secrets themselves.
+        - G304 # The program's job is to read the files that its user names.
+        - G602 # It does not see that a loop or a caller has checked the length.
+      config:
+        # Boot files and inventories are readable for all. Tests check the modes of files with secrets.
+        G301: "0755"
+        G302: "0644"
+        G306: "0644"
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -71,6 +82,29 @@ linters:
       # The emulated node takes what older versions of Talos take.
       - path: ^e2e/talosnode/
         text: SA1019
+      # Tests, emulators and the generators of the manual are not shipped.
+      - path: _test\.go$|^(e2e|docs)/
+        linters: [gosec]
+      # A path from a flag or the environment is the user's own choice. The servers keep this rule.
+      - path: ^cmd/
+        text: G703
+      # A comment that explains a finding may stay where the rule is off.
+      - linters: [nolintlint]
+        text: unused for linter "gosec"
+      # gosec checks only code that is newer than commit ad17045. These are its findings in that commit. Unlike
+      # new-from-rev, a list works in a shallow clone and leaves all code to the other linters. Do not add to it.
+      - text: G115
+        path: ^(cmd/provision/board/board|provisioner/(doctor/storage|store/bolt_whole|upgrade/version)|pxe/(assets/list|dhcp/(boot|rival|route)))(_linux)?\.go$
+      - text: G124
+        path: ^provisioner/web/login\.go$
+      - text: G204
+        path: ^(cmd/provision/(console|guard)|inventory/program/program|provisioner/store/storetest/etcd)(_linux)?\.go$
+      - text: G402
+        path: ^(bmc/tls|provisioner/talos/handshake)\.go$
+      - text: G404
+        path: ^(bmc/rest|inventory/source/git|provisioner/(web/pace|webhook/deliver)|pxe/httpboot/handler)\.go$
+      - text: G703|G704
+        path: ^(provisioner/(discovery/overlay|web/dashboard/(files|live))|pxe/httpboot/binary)\.go$
 formatters:
   enable:
     - gofmt

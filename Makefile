@@ -16,22 +16,29 @@ GOTEST    := -count=1 -vet=off -timeout 60m
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
-RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 2 -parallel 5)
+RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
 # The packages that boot machines in QEMU run one after the other, when all others have ended.
 QEMU      := ./e2e ./e2e/qemu
+# These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
+# spend much of its time in them, so they are compiled without it.
+UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
+export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
 # By default, each process with the race detector sleeps for a second before it exits. The tools that
 # tests build need no cgo, and so they share their compiled packages with the other targets.
 RACE      := CGO_ENABLED=1 GOFLAGS=-trimpath GORACE=atexit_sleep_ms=0 E2E=required
-RACETEST  := -race -exec 'env CGO_ENABLED=0' $(GOTEST)
+RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build test unit e2e e2e-talos chaos lint fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-check deps clean
+.PHONY: help build cross test unit e2e e2e-talos chaos lint fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## Build bin/provision and bin/fleetsim, static
 	@$(STATIC) bash tools/build.sh -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
+
+cross: ## Build bin/darwin-arm64/provision for macOS, which has every command but those that boot machines
+	$(STATIC) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
 
 test: ## Run the tests that need only Go, whole installations of emulated fleets among them
 	$(STATIC) go test -short $(GOTEST) $(SHARED) $(TESTFLAGS) ./...
@@ -41,17 +48,17 @@ test: ## Run the tests that need only Go, whole installations of emulated fleets
 unit: ## The same with the race detector, which needs a C compiler
 	$(RACE) go test -short $(RACETEST) $(RACESHARED) $(TESTFLAGS) ./...
 
-e2e: deps ## Run all tests with the race detector, also those that need root, QEMU or other programs
+e2e: deps ## Run all tests with the race detector, also those that need root, QEMU or other programs; FULL=1 adds rare boots
 	@mkdir -p bin/tests
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/e2e.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list $(QEMU))")
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
 
-chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); five minutes a seed. Then judge WORLDS ("1-100") that the program did not make
-	CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
-	CHAOS_SEEDS=all go test -count=1 -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
-	PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/internal/preflight
-	MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner
-	WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
+chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make
+	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
+	$(STATIC) CHAOS_SEEDS=all go test -count=1 -timeout 60m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
+	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/internal/preflight
+	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner
+	$(STATIC) WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
 
 # Needs root. Under TCG each boot takes minutes: E2E_ACCEL=kvm where KVM works.
 e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_INITRAMFS=... [TALOS_VERSION=v1.13.9] [E2E_ACCEL=kvm]
@@ -62,8 +69,9 @@ e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_I
 	$(MAKE) deps
 	$(RACE) TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) -timeout 120m $(TESTFLAGS) -v ./e2e
 
-lint: ## Run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
-	$(STATIC) $(GOTOOL) golangci-lint run ./...
+lint: ## Compare the Go API with the last release, run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
+	$(STATIC) go test -C tools/api ./... && $(STATIC) go run -C tools/api . -dir '$(CURDIR)' bmc inventory pxe provisioner
+	$(STATIC) $(GOTOOL) golangci-lint run $(LINTFLAGS) ./...
 	$(STATIC) go test -C tools/licences ./... && $(STATIC) go run -C tools/licences . -dir '$(CURDIR)' ./cmd/...
 	$(STATIC) go test -C tools/vuln ./... && $(STATIC) go run -C tools/vuln . -dir '$(CURDIR)' ./...
 
@@ -71,16 +79,16 @@ fmt: ## Format the code
 	$(GOTOOL) golangci-lint fmt ./...
 
 demo: build ## Provision 12 emulated nodes in three chassis on this machine, without root
-	@bash cmd/fleetsim/demo.sh $(DEMOFLAGS)
+	@bin/provision demo -- $(DEMOFLAGS)
 
 demo-dashboard: build ## The same through a daemon, with its dashboard to watch, until Ctrl-C
-	@bash cmd/fleetsim/demo-dashboard.sh $(DEMOFLAGS)
+	@bin/provision demo dashboard -- $(DEMOFLAGS)
 
 demo-ready: build ## Take six emulated nodes of two clusters from powered off to Ready, without root
-	@bash cmd/fleetsim/demo-ready.sh $(DEMOFLAGS)
+	@bin/provision demo ready -- $(DEMOFLAGS)
 
 demo-upgrade: build ## Take a running emulated cluster of 3+3 nodes two minor versions up, by a commit, without root
-	@bash cmd/fleetsim/demo-upgrade.sh $(DEMOFLAGS)
+	@bin/provision demo upgrade -- $(DEMOFLAGS)
 
 docs: ## Build the documentation into site/, and check every link of it (mkdocs and lychee; root the first time)
 	sh docs/site/deps.sh '$(CACHE)/lychee'
@@ -115,10 +123,18 @@ image: ## Build the container image with buildah, podman or docker; without a re
 deb: ## Build the Debian package into dist/
 	$(STATIC) VERSION='$(VERSION)' bash deploy/deb/build.sh dist
 
-release-check: ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
+release-check: release-build ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
+	$(MAKE) release-test
+
+# These are the steps of release-check. .ci/run builds the release while other tests run.
+release-deps:
 	sh deploy/image/deps.sh
+
+release-build: release-deps
 	$(STATIC) VERSION='$(VERSION)' bash deploy/release/dist.sh dist
 	$(MAKE) image
+
+release-test:
 	$(STATIC) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
 
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel); quick when it is all here

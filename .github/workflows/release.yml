@@ -39,7 +39,8 @@ jobs:
         run: sh deploy/release/notes.sh "$VERSION"
       - run: make lint
       - run: make test
-      - run: make e2e
+      - run: make e2e FULL=1
+      - run: make cross
       - run: make release-check VERSION="$VERSION"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

@@ -1,0 +1,3 @@
+module github.com/talos-provision/provision/tools/api
+
+go 1.26.6
