@@ -17,7 +17,7 @@ type port struct {
 	boot    bool   // this is the ProxyDHCP port
 
 	mu    sync.Mutex
-	conn  *ipv4.PacketConn // nil after close
+	conn  *ipv4.PacketConn // nil after close, and while it is reopened
 	bound netip.AddrPort   // when it was first opened
 }
 
@@ -61,7 +61,7 @@ const (
 
 // reopen replaces the socket. It returns false if ctx ended.
 func (p *port) reopen(ctx context.Context, log *slog.Logger) bool {
-	_ = p.socket().Close()
+	_ = p.close()
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
 		select {
 		case <-ctx.Done():

@@ -1,6 +1,9 @@
 package dhcp
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -138,27 +141,56 @@ func TestServeWithoutListenFails(t *testing.T) {
 }
 
 // Reading fails as when the interface goes down. The server must open the same port again.
+// logHook lets a test act at the moment at which the server writes a line of its log.
+type logHook func(line string)
+
+func (h logHook) Write(line []byte) (int, error) {
+	h(string(line))
+	return len(line), nil
+}
+
 func TestSocketIsReopenedAfterAReadError(t *testing.T) {
 	t.Parallel()
-	r, s, _ := serveRelay(t)
+	back := make(chan struct{}, 1)
+	r, s, _ := serveRelay(t, func(o *Options) {
+		o.Log = slog.New(slog.NewTextHandler(logHook(func(line string) {
+			if strings.Contains(line, "socket is back") {
+				back <- struct{}{}
+			}
+		}), nil))
+	})
 	before := r.lease(testMAC)
 	s.ports[0].interrupt()
-	deadline := time.Now().Add(10 * time.Second)
-	for { // packets are lost while the socket is closed, as on a real network
-		_, _ = r.conn.WriteToUDPAddrPort(packet{giaddr: relayAddress, options: with(discover, uefi())}.bytes(), r.to)
-		_ = r.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-		buffer := make([]byte, 2048)
-		n, err := r.conn.Read(buffer)
-		if err == nil {
-			p, err := dhcpv4.FromBytes(buffer[:n])
-			if err != nil || p.YourIPAddr.String() != before {
-				t.Errorf("after the reopening %v (%v), want an offer of %s", p, err, before)
-			}
-			return
+	select {
+	case <-back:
+	case <-time.After(30 * time.Second):
+		t.Fatal("the socket did not come back")
+	}
+	if offer := r.ask(packet{options: with(discover, uefi())}); offer.YourIPAddr.String() != before {
+		t.Errorf("the offer after the reopening is %s, want %s", offer.YourIPAddr, before)
+	}
+}
+
+func TestServeEndsWithoutAnErrorWhileItsSocketIsGone(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	o := loopbackOptions()
+	o.Log = slog.New(slog.NewTextHandler(logHook(func(line string) {
+		if strings.Contains(line, "socket failed") {
+			cancel()
 		}
-		if time.Now().After(deadline) {
-			t.Fatal("the socket did not come back")
-		}
+	}), nil))
+	s, err := New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	s.ports[0].interrupt()
+	if err := s.Serve(ctx); err != nil || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Errorf("Serve ended with %v after %v, want nil after the failure of the socket", err, ctx.Err())
 	}
 }
 
