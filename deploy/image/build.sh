@@ -58,6 +58,15 @@ bases() {
 
 pull() { timeout 120 "$TOOL" pull -q "$1" >/dev/null 2>&1; }
 
+# download_modules fills this machine's module cache with all that the Dockerfile builds. The build stage
+# lacks this machine's certificates and credentials, so a company's module proxy would be out of its reach.
+download_modules() {
+	local -x CGO_ENABLED=0 GOOS=linux
+	{
+		go list -deps ./cmd/provision ./deploy/image/sbom && go list -C tools/licences -deps . && go list -C deploy/image/sops -deps tool
+	} >/dev/null || fail "the Go modules of the image cannot be downloaded: check GOPROXY with \`go env\`"
+}
+
 # host_args adds the options that only buildah and podman support. They mount this machine's Go and
 # its caches in the build stage, and give all files the same timestamp.
 host_args() {
@@ -67,6 +76,7 @@ host_args() {
 	local cache modules
 	cache=$(go env GOCACHE) modules=$(go env GOMODCACHE)
 	mkdir -p "$cache" "$modules"
+	download_modules
 	ARGS+=(-v "$cache:/host/go-build" -v "$modules:/host/go-mod" --build-arg GOCACHE=/host/go-build --build-arg GOMODCACHE=/host/go-mod)
 }
 
