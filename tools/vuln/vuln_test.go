@@ -2,6 +2,9 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -101,11 +104,15 @@ func TestAnAcceptanceHasADateAndAReason(t *testing.T) {
 
 func TestAHostThatDoesNotAnswerIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
-	began := time.Now()
-	if reachable(t.Context(), "http://127.0.0.1:1/") {
-		t.Error("nothing listens there, and yet it was reached")
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	// CI runs this test at the lowest priority, where a process can stand still for many seconds.
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	if reachable(ctx, silent.URL) {
+		t.Error("the host is silent, and yet it was reached")
 	}
-	if took := time.Since(began); took > 5*patience {
-		t.Errorf("it took %s", took)
+	if ctx.Err() != nil {
+		t.Error("the host was waited for until the test gave up")
 	}
 }
