@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -19,14 +20,14 @@ type comparer interface {
 }
 
 // difference returns the plan that shows whether a request has work to do.
-func (d *Daemon) difference(ctx context.Context, r web.UpgradeRequest) (upgrade.Plan, error) {
+func (d *Daemon) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
 	l, err := d.leader()
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
+	u, err := d.opts.Host.Upgrade(ctx, r, g, l.controller, d.published)
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
@@ -45,7 +46,7 @@ func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, erro
 	if !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
 		return web.Comparison{}, web.NotFound("the inventory has no cluster %s", name)
 	}
-	c, _ := d.differences(ctx, g.Tree, name)
+	c, _ := d.differences(ctx, g, name)
 	return c, ctx.Err()
 }
 
@@ -57,12 +58,14 @@ type candidate struct {
 }
 
 // differences makes the plans that people are shown, and from which the daemon chooses its next rollout.
-func (d *Daemon) differences(ctx context.Context, tree *inventory.Tree, name string) (web.Comparison, []candidate) {
+// All are of one generation, because a commit between two of them could change which one goes first.
+func (d *Daemon) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
+	defer g.Pin()()
 	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
-	requests := cluster.Requests(tree, name)
+	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
 	for _, r := range requests {
-		plan, err := d.difference(ctx, r)
+		plan, err := d.difference(ctx, g, r)
 		candidates, c.Nodes = append(candidates, candidate{r, plan, err}), max(c.Nodes, len(plan.Nodes))
 		unknown := cluster.Uncompared(plan)
 		switch {

@@ -106,7 +106,7 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	d.mu.Lock()
 	old := d.requested[name]
 	d.mu.Unlock()
-	_, candidates := d.differences(ctx, g.Tree, name)
+	_, candidates := d.differences(ctx, g, name)
 	if !settings.AutoUpgrade && !settings.AutoConfigure {
 		return nil
 	}

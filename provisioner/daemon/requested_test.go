@@ -204,14 +204,41 @@ func TestACommitWithAnotherVersionUpgradesTheCluster(t *testing.T) {
 	})
 }
 
+// kubernetes gives all nodes of an inventory a version of Kubernetes.
+func kubernetes(g source.Generation, version string) source.Generation {
+	for i := range g.Tree.Nodes {
+		g.Tree.Nodes[i].KubernetesVersion = version
+	}
+	return g
+}
+
+// committing is a host at which a commit arrives while the first plan of a comparison is made.
+type committing struct {
+	*upgrading
+	commit func()
+}
+
+func (h committing) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, emit func(store.Event)) (Upgrade, error) {
+	if r.Stops { // the daemon also asks for the hooks that a removal owes
+		h.commit()
+	}
+	return h.upgrading.Upgrade(ctx, r, g, c, emit)
+}
+
+func TestACommitDuringAComparisonDoesNotChangeTheOrderOfUpgrades(t *testing.T) {
+	t.Parallel()
+	h, d := newUpgrading(t, openState(t), done)
+	h.kubernetes = "v1.35.0"
+	d.opts.Host = committing{h, sync.OnceFunc(func() { d.Apply(kubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })}
+	start(t, d, kubernetes(versions("g1", "v1.13.9"), "v1.35.0"))
+	until(t, "both upgrades", func() bool { return strings.Contains(h.executed(), ";") && ended(d)() })
+	if got, want := h.executed(), "demo[] continue=false; demo[] continue=false kubernetes"; got != want {
+		t.Errorf("the upgrades were %q, want %q", got, want)
+	}
+}
+
 func TestACommitWithBothVersionsUpgradesTheOneThatCanGoFirst(t *testing.T) {
 	t.Parallel()
-	kubernetes := func(g source.Generation, version string) source.Generation {
-		for i := range g.Tree.Nodes {
-			g.Tree.Nodes[i].KubernetesVersion = version
-		}
-		return g
-	}
 	for _, tt := range []struct{ from, to, want string }{
 		{"v1.35.0", "v1.36.3", "demo[] continue=false; demo[] continue=false kubernetes"},
 		{"v1.29.0", "v1.33.1", "demo[] continue=false kubernetes; demo[] continue=false"}, // Talos 1.14 does not support Kubernetes 1.29
