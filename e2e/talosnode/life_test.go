@@ -74,10 +74,11 @@ func TestNodeInstallsItselfAndBootsItsDisk(t *testing.T) {
 	}
 }
 
+// From 1.13 on, the API answers during the installation.
 func TestPortIsClosedDuringTheInstallation(t *testing.T) {
 	t.Parallel()
 	disk := new(talosnode.Disk)
-	node := booted(t, talosnode.Config{Disk: disk, InstallTime: time.Hour})
+	node := booted(t, talosnode.Config{Version: "v1.12.11", Disk: disk, InstallTime: time.Hour})
 	apply(t, node, newPKI(t).config(t, controlPlane))
 	eventuallyRefused(t, node.Addr().String())
 	node.Stop() // the power fails during the installation

@@ -250,9 +250,12 @@ func TestARemoteThatIsGoneAndComesBack(t *testing.T) {
 	away := u.dir + ".away"
 	must(t, os.Rename(u.dir, away))
 	w.refusal(t, source.Unreachable, u.dir)
-	eventually(t, "more failures", func() bool { return s.Status().Failures >= 4 })
-	if st := s.Status(); st.Good.ID != first.ID || st.Refusal == nil || st.Next.Sub(st.Looked) < 100*time.Millisecond {
-		t.Errorf("status %+v: want the last good one and a longer wait", st)
+	eventually(t, "more failures and a longer wait", func() bool {
+		st := s.Status()
+		return st.Failures >= 4 && st.Next.Sub(st.Looked) >= 100*time.Millisecond
+	})
+	if st := s.Status(); st.Good.ID != first.ID || st.Refusal == nil {
+		t.Errorf("status %+v: want the last good one", st)
 	}
 	w.nothing(t) // it is reported only once
 	must(t, os.Rename(away, u.dir))

@@ -276,8 +276,12 @@ func TestOnlyTheLeaderSendsAndTheNextOneGoesOn(t *testing.T) {
 			t.Errorf("it is told of %s; want %s", got, node)
 		}
 		kept(t, s, "r", uint64(n)+1, "")
-		one.leads.Store(n%2 == 1)
-		two.leads.Store(n%2 == 0)
+		// A leader that never noticed its loss would repeat a message when it leads again, which is allowed.
+		seen := one.refused.Load()
+		one.leads.Store(false)
+		two.leads.Store(true)
+		until(t, "the leader to see its loss", func() bool { return one.refused.Load() > seen })
+		one, two = two, one
 	}
 	if n := len(to.requests); n != count {
 		t.Errorf("%d requests for %d messages", n, count)
