@@ -6,6 +6,10 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // Firewall stands between a node's API and all clients. It is passed from one Node of a machine to
@@ -44,7 +48,7 @@ func (f *Firewall) Open(ctx context.Context) error {
 func (f *Firewall) listen(ctx context.Context, address string, hosts []string) (*port, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	socket, err := openSocket(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +64,18 @@ func (f *Firewall) listen(ctx context.Context, address string, hosts []string) (
 	}
 	p.wires, f.port = newWires(p), p
 	return p, nil
+}
+
+// openSocket waits some seconds for an address that is in use. If this process has just started a program,
+// that program holds the closed socket of the previous boot until it is executed.
+func openSocket(ctx context.Context, address string) (net.Listener, error) {
+	deadline := time.Now().Add(2 * time.Second)
+	for {
+		socket, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) || clock.Sleep(ctx, 10*time.Millisecond) != nil {
+			return socket, err
+		}
+	}
 }
 
 // port is a listener with a socket for each of its hosts. It has none while its firewall blocks.
@@ -102,7 +118,7 @@ func (p *port) bind(ctx context.Context) error {
 		if p.sockets[host] != nil {
 			continue
 		}
-		socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, number))
+		socket, err := openSocket(ctx, net.JoinHostPort(host, number))
 		if err != nil {
 			return err
 		}

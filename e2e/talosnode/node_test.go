@@ -230,6 +230,19 @@ func TestStopCutsOpenConnections(t *testing.T) {
 	eventuallyRefused(t, node.Addr().String())
 }
 
+func TestNodeWaitsForAnAddressThatIsAboutToBeFree(t *testing.T) {
+	t.Parallel()
+	held, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(200*time.Millisecond, func() { _ = held.Close() })
+	node := start(t, talosnode.Config{Version: "v1.13.9", Address: held.Addr().String()})
+	if got, want := node.Addr().String(), held.Addr().String(); got != want {
+		t.Errorf("the node listens on %s, want %s", got, want)
+	}
+}
+
 func TestNodeStopsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
