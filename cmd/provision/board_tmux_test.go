@@ -280,7 +280,8 @@ func TestAKilledBoardLeavesASaneTerminal(t *testing.T) {
 		})
 		w.isSane()
 	}
-	if history := w.must("capture-pane", "-p", "-S", "-"); !strings.Contains(history, "SIGABRT: abort") {
+	// A frame that was under way may overwrite the first line of the crash.
+	if history := w.must("capture-pane", "-p", "-S", "-"); !strings.Contains(history, "goroutine ") {
 		t.Errorf("the terminal does not show the message of the crash:\n%s", history)
 	}
 }

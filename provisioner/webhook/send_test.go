@@ -60,17 +60,18 @@ func TestAMessageThatIsNotTakenComesAgainWithItsID(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := openStore(t)
+			failures, timeout := 3, patience
+			if name == "no answer" { // the timeout also limits the attempts that succeed
+				failures, timeout = 1, 3*time.Second
+			}
 			to := receive(t, func(n int, w http.ResponseWriter, r *http.Request) int {
-				if n <= 3 {
+				if n <= failures {
 					return fail(w, r)
 				}
 				return 204
 			})
 			r := signed(t, "r", to.URL)
-			r.Timeout = 50 * time.Millisecond
-			if name != "no answer" {
-				r.Timeout = patience
-			}
+			r.Timeout = timeout
 			send(t, webhook.Options{Store: s, Receivers: []webhook.Receiver{r}})
 			placed(t, s, "r")
 			happen(t, s, "prod", "node-01", "Ready")
@@ -79,9 +80,9 @@ func TestAMessageThatIsNotTakenComesAgainWithItsID(t *testing.T) {
 			if first.data.Node != "node-01" || second.data.Node != "node-02" {
 				t.Errorf("the messages are of %s and %s; want them in order", first.data.Node, second.data.Node)
 			}
-			for n := range 5 {
+			for n := range failures + 2 {
 				want := first.id
-				if n == 4 {
+				if n > failures {
 					want = second.id
 				}
 				if id := to.asked(t); id != want {

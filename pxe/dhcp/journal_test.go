@@ -65,6 +65,7 @@ func startProcess(t *testing.T, file string, relayPort int) serverProcess {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the tests must not end before the context has killed it
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		t.Fatalf("the server process said nothing: %v", err)

@@ -77,7 +77,7 @@ func TestTheImageFactorysListIsKept(t *testing.T) {
 	if got, kept := u.releases(t.Context()); cmp.Diff(want, got) != "" || !kept.IsZero() {
 		t.Errorf("asked: %v, kept %v", got, kept)
 	}
-	server.Close()
+	u.Factory = "http://127.0.0.1:1" // another test could get the port of a closed server
 	if got, kept := u.releases(t.Context()); cmp.Diff(want, got) != "" || kept.Sub(asked).Abs() > time.Minute {
 		t.Errorf("out of reach: %v, kept at %v, asked at %v", got, kept, asked)
 	}
