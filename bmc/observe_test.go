@@ -95,8 +95,6 @@ func TestARequestWithoutAnAnswerIsToldByItsKind(t *testing.T) {
 	})
 	plain := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(plain.Close)
-	gone := httptest.NewServer(http.NotFoundHandler())
-	gone.Close()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	brief := Timeouts{Dial: time.Second, Request: 100 * time.Millisecond, Operation: 150 * time.Millisecond}
@@ -109,7 +107,7 @@ func TestARequestWithoutAnAnswerIsToldByItsKind(t *testing.T) {
 		{"slow", t.Context(), Config{Address: stuck.URL, Insecure: true, Timeouts: brief}, OutcomeTimeout},
 		{"not trusted", t.Context(), Config{Address: stuck.URL, Timeouts: quick()}, OutcomeTLS},
 		{"no TLS there", t.Context(), Config{Address: strings.Replace(plain.URL, "http:", "https:", 1), Insecure: true, Timeouts: quick()}, OutcomeTLS},
-		{"nobody there", t.Context(), Config{Address: gone.URL, Timeouts: quick()}, OutcomeUnreachable},
+		{"nobody there", t.Context(), Config{Address: "http://127.0.0.1:1", Timeouts: quick()}, OutcomeUnreachable},
 		{"given up by us", ended, Config{Address: stuck.URL, Insecure: true, Timeouts: quick()}, OutcomeCancelled},
 	} {
 		t.Run(test.name, func(t *testing.T) {

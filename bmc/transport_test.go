@@ -27,9 +27,7 @@ func listen(t *testing.T) net.Listener {
 
 func TestUnreachableBMCIsTypedAndQuick(t *testing.T) {
 	t.Parallel()
-	l := listen(t)
-	address := l.Addr().String()
-	_ = l.Close()
+	const address = "127.0.0.1:1"
 	_, err := Dial(t.Context(), Config{Address: address, Username: testUser, Password: testPassword, Timeouts: quick()})
 	if !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "log in at BMC https://"+address) || !strings.Contains(err.Error(), "check bmc.address") {
 		t.Errorf("error is %v", err)

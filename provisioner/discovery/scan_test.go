@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -204,13 +203,7 @@ func TestOneWrongPasswordAmongRightOnesDoesNotStopTheScan(t *testing.T) {
 
 func TestSilentAddressesAndOtherServersAreTold(t *testing.T) {
 	t.Parallel()
-	var listen net.ListenConfig
-	silent, err := listen.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed := silent.Addr().String()
-	_ = silent.Close()
+	const closed = "127.0.0.1:1" // a port that a test has freed could go to the next listener
 	good := start(t, server(redfishtest.Dell(), 1))
 	untrusted := jobs(t, &inventory.Tree{}, good.URL(), closed)
 	untrusted = append(untrusted, untrusted[0])

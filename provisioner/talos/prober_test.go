@@ -126,7 +126,7 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 		start func(*testing.T) int // returns the port
 		want  string
 	}{
-		{"closed port", closedPort, "refused: the node is still booting or installing"},
+		{"closed port", func(*testing.T) int { return closedPort }, "refused: the node is still booting or installing"},
 		{"listener that never answers", silentListener, "accepts connections but says nothing"},
 		{"listener that hangs up", hangUp, "hung up during the TLS handshake"},
 		{"server without TLS", plainHTTP, "speaks no TLS: this is not Talos"},
@@ -154,7 +154,7 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 
 func TestProbeOfAClosedPortKeepsTheCause(t *testing.T) {
 	t.Parallel()
-	got := talos.Prober{Port: closedPort(t)}.Probe(t.Context(), "127.0.0.1")
+	got := talos.Prober{Port: closedPort}.Probe(t.Context(), "127.0.0.1")
 	if !errors.Is(got.Err, syscall.ECONNREFUSED) {
 		t.Errorf("error = %v, want it to wrap ECONNREFUSED", got.Err)
 	}
@@ -218,13 +218,8 @@ func TestProbeOfAMaintenanceServiceThatHangs(t *testing.T) {
 	}
 }
 
-func closedPort(t *testing.T) int {
-	t.Helper()
-	l := listen(t)
-	port := portOf(l.Addr())
-	_ = l.Close()
-	return port
-}
+// closedPort has no listener. A port that a test has freed could go to the next one.
+const closedPort = 1
 
 func silentListener(t *testing.T) int { return portOf(listen(t).Addr()) } // the kernel accepts connections
 

@@ -118,10 +118,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 
 func TestAFactoryThatIsNotThereIsNamedInTheError(t *testing.T) {
 	t.Parallel()
-	l := listen(t, "127.0.0.1:0")
-	base := "http://" + l.Addr().String()
-	_ = l.Close()
-	c := newCache(t, t.TempDir(), base)
+	c := newCache(t, t.TempDir(), "http://127.0.0.1:1")
 	_, err := c.Ensure(t.Context(), kernel)
 	if err == nil || !strings.Contains(err.Error(), "connection refused; check assets.factory, the uplink") {
 		t.Errorf("error is %v", err)

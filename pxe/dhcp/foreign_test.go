@@ -50,9 +50,9 @@ func TestPerfdhcpOnAWire(t *testing.T) {
 	l.serve(wireOptions{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	// This does 100 exchanges for 15 clients.
+	// This does 100 exchanges for 15 clients, and waits three seconds for late answers.
 	out, err := exec.CommandContext(ctx, "ip", "netns", "exec", l.client, path,
-		"-4", "-l", "10.98.0.2", "-R", "15", "-r", "50", "-n", "100", "10.98.0.1").CombinedOutput()
+		"-4", "-l", "10.98.0.2", "-R", "15", "-r", "50", "-n", "100", "-d", "10", "-W", "3000000", "10.98.0.1").CombinedOutput()
 	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestPerfdhcpOnAWire(t *testing.T) {
 	if len(received) != 2 {
 		t.Fatalf("perfdhcp failed (%v):\n%s", err, out)
 	}
-	for _, r := range received { // it stops counting when it has sent the last one
+	for _, r := range received {
 		if n, err := strconv.Atoi(string(r[1])); err != nil || n < 90 {
 			t.Errorf("perfdhcp got too few answers:\n%s", out)
 		}

@@ -249,15 +249,14 @@ func TestUdhcpcOnAWire(t *testing.T) {
 				"ip": "10.98.0.100", "boot_file": "http://10.98.0.1:8080/autoexec.ipxe", "siaddr": "10.98.0.1",
 			})
 			// Each class has an offer and an acknowledgement, and more if a busy host made the client ask again.
-			var classes []Class
-			for count := map[Class]int{}; count[ClassIPXE] < 2; {
-				class := (<-leases).Class
-				if count[class]++; count[class] <= 2 {
-					classes = append(classes, class)
+			// They are reported after the answer is sent, so their order can change.
+			for count := map[Class]int{}; min(count[ClassPlain], count[ClassPXE], count[ClassIPXE]) < 2; {
+				select {
+				case lease := <-leases:
+					count[lease.Class]++
+				case <-time.After(30 * time.Second):
+					t.Fatalf("the leases by class are %v, want two of each", count)
 				}
-			}
-			if got := fmt.Sprint(classes); got != "[plain plain pxe pxe ipxe ipxe]" {
-				t.Errorf("classes %s", got)
 			}
 		})
 	}
