@@ -244,7 +244,7 @@ func TestMachineThatFallsBackIsSwitchedOnAgain(t *testing.T) {
 // pbnj#75: the BMC answers with 204, but nothing happens.
 func TestMachineThatNeverReactsIsATimeout(t *testing.T) {
 	t.Parallel()
-	s := service(t, redfishtest.Config{Profile: redfishtest.Generic()})
+	s := start(t, redfishtest.Config{Profile: redfishtest.Generic()})
 	s.Inject(redfishtest.Fault{Method: "POST", Path: "/redfish/v1/Systems/**", Action: redfishtest.IgnorePower()})
 	cfg := configFor(t, s)
 	cfg.Timeouts.Power = 2 * time.Second
