@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -316,13 +315,4 @@ func TestNewRemovesOldInterruptedDownloadsOnly(t *testing.T) {
 func ExampleRef_String() {
 	fmt.Println(Initramfs("376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", "v1.13.9", "arm64"))
 	// Output: 376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/v1.13.9/initramfs-arm64.xz
-}
-
-func listen(t testing.TB, addr string) net.Listener {
-	t.Helper()
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }
