@@ -7,7 +7,11 @@ VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo de
 LDFLAGS   := -s -w -X main.version=$(VERSION)
 GOTOOL    := go tool -modfile=tools/go.mod
 # Targets without the race detector use the same flags, so that each package is compiled once.
-STATIC    := CGO_ENABLED=0 GOFLAGS=-trimpath
+# With the tag, the emulators and tests do without client-go's clientset: see e2e/kubeapi/client_slim.go.
+BUILD     := GOFLAGS='-trimpath -tags=slimclient'
+STATIC    := CGO_ENABLED=0 $(BUILD)
+# A release has no tag, like the Dockerfile and `go install`. So its check also tests that variant.
+RELEASE   := CGO_ENABLED=0 GOFLAGS=-trimpath
 FUZZTIME  ?= 30s
 CACHE     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/talos-provision
 LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragments --no-progress
@@ -25,7 +29,7 @@ UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem 
 export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
 # By default, each process with the race detector sleeps for a second before it exits. The tools that
 # tests build need no cgo, and so they share their compiled packages with the other targets.
-RACE      := CGO_ENABLED=1 GOFLAGS=-trimpath GORACE=atexit_sleep_ms=0 E2E=required
+RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
@@ -38,7 +42,7 @@ build: ## Build bin/provision and bin/fleetsim, static
 	@$(STATIC) bash tools/build.sh -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
 cross: ## Build bin/darwin-arm64/provision for macOS, which has every command but those that boot machines
-	$(STATIC) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
+	$(RELEASE) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
 
 test: ## Run the tests that need only Go, whole installations of emulated fleets among them
 	$(STATIC) go test -short $(GOTEST) $(SHARED) $(TESTFLAGS) ./...
@@ -72,8 +76,8 @@ e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_I
 lint: ## Compare the Go API with the last release, run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
 	$(STATIC) go test -C tools/api ./... && $(STATIC) go run -C tools/api . -dir '$(CURDIR)' bmc inventory pxe provisioner
 	$(STATIC) $(GOTOOL) golangci-lint run $(LINTFLAGS) ./...
-	$(STATIC) go test -C tools/licences ./... && $(STATIC) go run -C tools/licences . -dir '$(CURDIR)' ./cmd/...
-	$(STATIC) go test -C tools/vuln ./... && $(STATIC) go run -C tools/vuln . -dir '$(CURDIR)' ./...
+	$(STATIC) go test -C tools/licences ./... && $(RELEASE) go run -C tools/licences . -dir '$(CURDIR)' ./cmd/...
+	$(STATIC) go test -C tools/vuln ./... && $(RELEASE) go run -C tools/vuln . -dir '$(CURDIR)' ./...
 
 fmt: ## Format the code
 	$(GOTOOL) golangci-lint fmt ./...
@@ -121,7 +125,7 @@ image: ## Build the container image with buildah, podman or docker; without a re
 	VERSION='$(VERSION)' bash deploy/image/build.sh talos-provision:$(VERSION) talos-provision:latest
 
 deb: ## Build the Debian package into dist/
-	$(STATIC) VERSION='$(VERSION)' bash deploy/deb/build.sh dist
+	$(RELEASE) VERSION='$(VERSION)' bash deploy/deb/build.sh dist
 
 release-check: release-build ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
 	$(MAKE) release-test
@@ -131,11 +135,11 @@ release-deps:
 	sh deploy/image/deps.sh
 
 release-build: release-deps
-	$(STATIC) VERSION='$(VERSION)' bash deploy/release/dist.sh dist
+	$(RELEASE) VERSION='$(VERSION)' bash deploy/release/dist.sh dist
 	$(MAKE) image
 
 release-test:
-	$(STATIC) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
+	$(RELEASE) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
 
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel); quick when it is all here
 	bash e2e/deps.sh

@@ -15,7 +15,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
@@ -36,20 +35,15 @@ type cordons struct {
 func (s upgradeSite) watchCordons() *cordons {
 	s.t.Helper()
 	c := &cordons{on: map[string]bool{}, reasons: map[string]string{}}
-	factory := informers.NewSharedInformerFactory(s.Kubernetes("prod").Client, 0)
 	see := func(obj any) {
 		if node, ok := obj.(*corev1.Node); ok {
 			c.see(node)
 		}
 	}
 	handler := cache.ResourceEventHandlerFuncs{AddFunc: see, UpdateFunc: func(_, obj any) { see(obj) }}
-	if _, err := factory.Core().V1().Nodes().Informer().AddEventHandler(handler); err != nil {
-		s.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(s.t.Context())
-	factory.Start(ctx.Done())
-	factory.WaitForCacheSync(ctx.Done())
-	s.t.Cleanup(func() { cancel(); factory.Shutdown() })
+	var watching sync.WaitGroup
+	s.Kubernetes("prod").Watch(s.t.Context(), &watching, "nodes", &corev1.Node{}, handler)
+	s.t.Cleanup(watching.Wait)
 	return c
 }
 

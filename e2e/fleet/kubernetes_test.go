@@ -8,10 +8,10 @@ import (
 	"github.com/cosi-project/runtime/pkg/safe"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	kube "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/internal/slimclient"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 )
 
@@ -36,7 +36,7 @@ func kubernetesFleet(t *testing.T, config Config) *Fleet {
 }
 
 // talosKubernetes returns a client with the kubeconfig from Talos.
-func (f *Fleet) talosKubernetes(t *testing.T, m *Machine) kube.Interface {
+func (f *Fleet) talosKubernetes(t *testing.T, m *Machine) *slimclient.Clientset {
 	t.Helper()
 	kubeconfig, err := f.admin(t, m).Kubeconfig(t.Context())
 	if err != nil {
@@ -46,7 +46,7 @@ func (f *Fleet) talosKubernetes(t *testing.T, m *Machine) kube.Interface {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := kube.NewForConfig(config)
+	client, err := slimclient.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func TestOnlyClientsOfTheClusterReachItsKubernetesAPI(t *testing.T) {
 	}
 	config.Host = "https://" + f.kubernetesAddress("b").String() + ":6443"
 	config.CAData, config.Insecure = nil, true
-	client, err := kube.NewForConfig(config)
+	client, err := slimclient.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)
 	}

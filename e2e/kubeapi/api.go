@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 )
@@ -35,10 +34,9 @@ type Options struct {
 	Programs string
 }
 
-// API is a running Kubernetes API.
+// API is a running Kubernetes API. Its field Client has the administrator's permissions.
 type API struct {
-	// Client has the administrator's permissions.
-	Client kubernetes.Interface
+	admin
 	// Endpoint is the URL, such as https://127.0.0.1:6443.
 	Endpoint string
 
@@ -92,7 +90,7 @@ func Start(ctx context.Context, o Options) (api *API, err error) {
 	if err != nil {
 		return api, err
 	}
-	if api.Client, err = kubernetes.NewForConfig(config); err != nil {
+	if err := api.connect(config); err != nil {
 		return api, fmt.Errorf("connect to the Kubernetes API: %w", err)
 	}
 	if err := api.await(ctx); err != nil {

@@ -8,14 +8,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 )
 
 // kubelet replaces the kubelets of all nodes: it ends the pods that are deleted. A pod on a node
 // without a kubelet stays Terminating, as on a node that is down.
 type kubelet struct {
-	client  kubernetes.Interface
+	admin
 	pods    cache.Store
 	running sync.WaitGroup
 
@@ -28,8 +27,8 @@ type kubelet struct {
 func (a *API) startKubelet() {
 	ctx := a.stopping
 	k := &kubelet{
-		client: a.Client,
-		down:   map[string]bool{}, ending: map[types.UID]bool{},
+		admin: a.admin,
+		down:  map[string]bool{}, ending: map[types.UID]bool{},
 	}
 	a.kubelet = k
 	k.pods = a.Watch(ctx, &k.running, "pods", &corev1.Pod{}, cache.ResourceEventHandlerFuncs{
@@ -69,7 +68,7 @@ func (k *kubelet) end(ctx context.Context, pod *corev1.Pod) {
 	options := metav1.NewDeleteOptions(0)
 	options.Preconditions = metav1.NewUIDPreconditions(string(pod.UID))
 	// The pod may be gone already, and a finalizer may keep it. Both are fine.
-	_ = k.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *options)
+	_ = k.Client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *options)
 }
 
 // StopKubelet stops the kubelet of a node. Pods that are deleted afterwards stay.

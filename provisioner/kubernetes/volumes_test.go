@@ -1,14 +1,17 @@
 package kubernetes
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic/fake"
-	"k8s.io/client-go/kubernetes/scheme"
 )
 
 func attachment(name, node string, attached bool) *storagev1.VolumeAttachment {
@@ -36,7 +39,11 @@ func TestVolumesOfPodsThatStayAreNotWaitedFor(t *testing.T) {
 			{Name: "lost", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "lost"}}},
 		}},
 	}
-	c := &Cluster{objects: fake.NewSimpleDynamicClient(scheme.Scheme,
+	scheme := runtime.NewScheme()
+	if err := errors.Join(corev1.AddToScheme(scheme), policyv1.AddToScheme(scheme), appsv1.AddToScheme(scheme), storagev1.AddToScheme(scheme)); err != nil {
+		t.Fatal(err)
+	}
+	c := &Cluster{objects: fake.NewSimpleDynamicClient(scheme,
 		stays, pvc("data", "pv-data"), pvc("proxy-scratch", "pv-scratch"), pvc("db-0", "pv-17"),
 		attachment("pv-data", "silo-1", true), attachment("pv-scratch", "silo-1", true), attachment("pv-17", "silo-1", true),
 		attachment("pv-16", "silo-1", false), attachment("pv-elsewhere", "silo-2", true),
