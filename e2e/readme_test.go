@@ -25,28 +25,9 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
-// readmeCommands returns the README's commands for a rack. With bond, its `cluster init` for a bond
-// replaces the plain one.
 func readmeCommands(t *testing.T, bond bool) []string {
 	t.Helper()
-	readme, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(strings.ReplaceAll(string(readme), "\\\n", ""), "\n## Install a rack\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	block := regexp.MustCompile("(?s)```\\w*\n(provision init.*?)\n```").FindStringSubmatch(section)
-	forBond := regexp.MustCompile(`(?m)^provision cluster init .*--bond.*`).FindString(section)
-	if block == nil || forBond == "" {
-		t.Fatal(`the README's section "Install a rack" lacks the block that begins with "provision init", or the one with --bond`)
-	}
-	commands := strings.Split(block[1], "\n")
-	for i, command := range commands {
-		if bond && strings.HasPrefix(command, "provision cluster init") {
-			commands[i] = forBond
-		}
-	}
-	return commands
+	return lab.ReadmeCommands(t, "../README.md", bond)
 }
 
 func TestTheReadmeNeedsSixCommandsAndNoEdit(t *testing.T) {
@@ -60,16 +41,7 @@ func TestTheReadmeNeedsSixCommandsAndNoEdit(t *testing.T) {
 	}
 }
 
-// newUser knows only the password of the BMCs. They accept every proposal and confirm every plan.
-func newUser(question string) string {
-	switch {
-	case strings.Contains(question, "Type yes"):
-		return "yes"
-	case strings.Contains(question, "password"):
-		return bmcPassword
-	}
-	return ""
-}
+func newUser(question string) string { return lab.NewUser(bmcPassword)(question) }
 
 // commandTime limits a command that waits for no machine in QEMU.
 const commandTime = 3 * time.Minute

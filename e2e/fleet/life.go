@@ -121,6 +121,9 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 		m.runsOther.Store(true) // it answers nobody
 		return false
 	}
+	if m.OS != nil {
+		return m.runOS(ctx, booted)
+	}
 	return m.runTalos(ctx, booted)
 }
 

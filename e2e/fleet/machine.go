@@ -64,6 +64,8 @@ type Machine struct {
 	// Faults are the faults of Talos, such as an installation that hangs or installs another
 	// version, or a node that never becomes ready.
 	Faults talosnode.Faults
+	// OS, if set, replaces the emulated Talos.
+	OS OS
 	// Wrong are the machine's other faults, which Config.Faults decides.
 	Wrong []Fault
 

@@ -9,6 +9,7 @@ package lab
 import (
 	"context"
 	_ "embed"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,6 +33,8 @@ const (
 	Nameserver = "10.53.0.53"
 	// Folder is the user's working folder, which is empty at first.
 	Folder = home + "/site"
+	// Bin is the first folder of the user's PATH.
+	Bin = "/run/lab/bin"
 
 	home     = "/run/lab/home"
 	internet = "203.0.113.1"
@@ -52,7 +55,7 @@ type Lab struct {
 	// Files is the folder that the function prepare of Run has filled.
 	Files string
 
-	t *testing.T
+	t testing.TB
 }
 
 // Run runs test in a new lab. Namespaces belong to threads, and goroutines change their thread, so
@@ -60,6 +63,12 @@ type Lab struct {
 // nil, for work that needs the real host, such as compiling. E2E_PROVISION names a program to test
 // instead of this checkout's, such as a release.
 func Run(t *testing.T, prepare func(files string), test func(*Lab)) {
+	t.Helper()
+	RunFor(t, timeLimit, prepare, test)
+}
+
+// RunFor is Run with a timeout of its own. A benchmark runs once, and prints its results in the lab.
+func RunFor(t testing.TB, limit time.Duration, prepare func(files string), test func(*Lab)) {
 	t.Helper()
 	if files := os.Getenv(filesVariable); files != "" && os.Getpid() == 1 {
 		l := &Lab{Files: files, t: t}
@@ -77,24 +86,55 @@ func Run(t *testing.T, prepare func(files string), test func(*Lab)) {
 	if prepare != nil {
 		prepare(files)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), timeLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	again := exec.CommandContext(ctx, "/proc/self/exe", "-test.v", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	args, passed := selectAgain(t)
+	again := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	again.Env = append(os.Environ(), filesVariable+"="+files, "E2E=required", "NO_PROXY=*")
 	// With Unshareflags, Go also keeps mounts from propagating to the real host.
 	again.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL,
 	}
+	out := &transcript{to: t.Output()}
+	again.Stdout, again.Stderr = out, out
 	runtime.LockOSThread() // the signal comes when this thread ends
 	defer runtime.UnlockOSThread()
-	out, err := again.CombinedOutput()
-	t.Log(strings.ReplaceAll("\n"+string(out), "\n", "\n| "))
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+	if err := again.Run(); err != nil || !strings.Contains(out.all.String(), passed) {
 		t.Fatalf("the test did not pass in its lab: %v", err)
 	}
 }
 
-func linkPrograms(t *testing.T, files string) {
+// selectAgain returns the flags that select only this test or benchmark, and what it prints if it passes.
+func selectAgain(t testing.TB) (args []string, passed string) {
+	name := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	if _, is := t.(*testing.B); is {
+		return []string{"-test.v", "-test.run=^$", "-test.benchtime=1x", "-test.bench=" + name}, "\nPASS\n"
+	}
+	return []string{"-test.v", "-test.run=" + name}, "--- PASS: " + t.Name()
+}
+
+// transcript passes the lab's output on as it comes. A mark at each line keeps `go test -json` from
+// taking it for the output of the outer test binary.
+type transcript struct {
+	to  io.Writer
+	all strings.Builder
+}
+
+func (o *transcript) Write(p []byte) (int, error) {
+	for line := range strings.Lines(string(p)) {
+		mark := ""
+		if o.all.Len() == 0 || strings.HasSuffix(o.all.String(), "\n") {
+			mark = "| "
+		}
+		o.all.WriteString(line)
+		if _, err := io.WriteString(o.to, mark+line); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+func linkPrograms(t testing.TB, files string) {
 	t.Helper()
 	ipxe := image.FromEnvironment(os.Getenv).IPXEDir()
 	if _, err := os.Stat(ipxe); err != nil {
@@ -119,6 +159,17 @@ func (l *Lab) Shell(script string) {
 	l.t.Helper()
 	if out, err := exec.CommandContext(l.t.Context(), "sh", "-euxc", script).CombinedOutput(); err != nil {
 		l.t.Fatalf("setting up the lab: %v\n%s", err, out)
+	}
+}
+
+// WriteFile saves a file in the user's working folder, as their editor would.
+func (l *Lab) WriteFile(name, content string) {
+	l.t.Helper()
+	edit := exec.CommandContext(l.t.Context(), "sh", "-c", `mkdir -p "$(dirname "$1")" && cat >"$1"`, "sh", name)
+	edit.Dir, edit.Stdin = Folder, strings.NewReader(content)
+	edit.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: userID, Gid: userID}}
+	if out, err := edit.CombinedOutput(); err != nil {
+		l.t.Fatalf("writing %s: %v\n%s", name, err, out)
 	}
 }
 

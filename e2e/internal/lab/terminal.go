@@ -27,7 +27,7 @@ func (l *Lab) Type(line string, limit time.Duration, answer func(question string
 	cmd := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", "host",
 		"setpriv", "--reuid=ada", "--regid=ada", "--init-groups", "bash", "-c", line)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = Folder, terminal, terminal, terminal
-	cmd.Env = []string{"HOME=" + home, "USER=ada", "PATH=/run/lab/bin:/usr/local/bin:/usr/bin:/bin", "TERM=xterm", "LANG=C.UTF-8", "PROVISION_IPXE_FROM=/run/lab/ipxe"}
+	cmd.Env = []string{"HOME=" + home, "USER=ada", "PATH=" + Bin + ":/usr/local/bin:/usr/bin:/bin", "TERM=xterm", "LANG=C.UTF-8", "PROVISION_IPXE_FROM=/run/lab/ipxe"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	start := time.Now()
 	l.check(cmd.Start())

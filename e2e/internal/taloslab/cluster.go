@@ -1,0 +1,169 @@
+package taloslab
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/lab"
+)
+
+// Patch is the config patch that every node of the lab needs.
+//
+//go:embed patch.yaml
+var Patch string
+
+// StartTimeout limits each step of starting a cluster, on a busy host.
+const StartTimeout = 8 * time.Minute
+
+// Spec describes a cluster that talosctl configures.
+type Spec struct {
+	// Name is also the folder, in the user's, with the cluster's talosconfig, kubeconfig and machine configs.
+	Name                   string
+	ControlPlanes, Workers int
+	// Containers are nodes as `talosctl cluster create` makes them: without the proxy, a BMC or a VIP,
+	// and with hostname and address from outside. Otherwise the nodes are the machines of the lab's rack.
+	Containers bool
+	// Patch is a further config patch for all nodes.
+	Patch string
+}
+
+// Cluster is a cluster that has been Ready. It runs OldKubernetes.
+type Cluster struct {
+	Spec
+	// Nodes has the control planes first.
+	Nodes []*Node
+	// Endpoint is the address of the Kubernetes API: the VIP, or the first container.
+	Endpoint netip.Addr
+	// Rack is nil for containers.
+	Rack *Rack
+	// Talosconfig and Kubeconfig are the paths of the administrator's credentials.
+	Talosconfig, Kubeconfig string
+	// Stop cuts the power of all nodes. The end of the test calls it too.
+	Stop func()
+
+	lab *Lab
+}
+
+// StartCluster follows Talos' guide: talosctl generates the configs, applies them and bootstraps etcd.
+func (l *Lab) StartCluster(spec Spec) *Cluster {
+	l.t.Helper()
+	folder := filepath.Join(lab.Folder, spec.Name)
+	c := &Cluster{Spec: spec, lab: l, Talosconfig: folder + "/talosconfig", Kubeconfig: folder + "/kubeconfig"}
+	if spec.Containers {
+		c.startContainers()
+	} else {
+		c.startMachines()
+	}
+	first := c.Nodes[0].Address.String()
+	c.retry("talosctl -n " + first + " bootstrap")
+	c.retry("talosctl -n " + first + " kubeconfig --merge=false kubeconfig")
+	l.AwaitReady(c.Kubeconfig, spec.ControlPlanes, spec.Workers)
+	return c
+}
+
+func (c *Cluster) startMachines() {
+	c.Rack = c.lab.StartRack(c.ControlPlanes + c.Workers)
+	c.Nodes, c.Endpoint = c.Rack.Nodes, netip.MustParseAddr("10.40.0.10")
+	c.Stop = c.Rack.stop
+	for _, m := range c.Rack.Machines() {
+		c.lab.check(writeImage(m, fleet.VanillaSchematic))
+		c.lab.check(m.PowerOn(c.lab.t.Context(), redfishtest.Boot{}))
+	}
+	c.generate()
+	for i, n := range c.Nodes {
+		role, vip := c.role(i), ""
+		if role == "controlplane" {
+			vip = fmt.Sprintf("vip: {ip: %s}", c.Endpoint)
+		}
+		c.lab.WriteFile(c.Name+"/"+n.Name+".patch.yaml", fmt.Sprintf(machinePatch, NIC, n.Address, router, vip, n.Name))
+		c.retry(fmt.Sprintf("talosctl apply-config --insecure -n %s -f %s.yaml -p @%s.patch.yaml", n.Address, role, n.Name))
+	}
+}
+
+const machinePatch = `machine:
+  network:
+    interfaces:
+    - interface: %s
+      addresses: [%s/24]
+      routes: [{network: 0.0.0.0/0, gateway: %s}]
+      %s
+---
+apiVersion: v1alpha1
+kind: HostnameConfig
+auto: "off"
+hostname: %s
+`
+
+func (c *Cluster) startContainers() {
+	l := c.lab
+	for i := range c.ControlPlanes + c.Workers {
+		name := fmt.Sprintf("%s-%s-%d", c.Name, c.role(i), i+1)
+		c.Nodes = append(c.Nodes, l.newNode(name, net.HardwareAddr{2, 0, 10, 40, 0, byte(len(l.nodes) + 1)}))
+	}
+	c.Endpoint = c.Nodes[0].Address
+	c.generate()
+	power, cut := context.WithCancel(l.t.Context())
+	var running sync.WaitGroup
+	c.Stop = func() {
+		cut()
+		running.Wait()
+	}
+	l.t.Cleanup(c.Stop)
+	for i, n := range c.Nodes {
+		config, err := os.ReadFile(filepath.Join(lab.Folder, c.Name, c.role(i)+".yaml"))
+		l.check(err)
+		running.Go(func() {
+			for again := true; again && power.Err() == nil; {
+				var err error
+				if again, err = n.run(power, boot{hostname: n.Name, address: n.Address, config: config}); err != nil {
+					l.t.Errorf("running Talos on %s: %v", n.Name, err)
+				}
+			}
+		})
+	}
+}
+
+func (c *Cluster) role(i int) string {
+	if i < c.ControlPlanes {
+		return "controlplane"
+	}
+	return "worker"
+}
+
+// generate writes controlplane.yaml, worker.yaml and the talosconfig.
+func (c *Cluster) generate() {
+	c.lab.WriteFile(c.Name+"/lab.patch.yaml", Patch)
+	flags := "--config-patch @lab.patch.yaml"
+	if c.Patch != "" {
+		c.lab.WriteFile(c.Name+"/test.patch.yaml", c.Patch)
+		flags += " --config-patch @test.patch.yaml"
+	}
+	var endpoints []string
+	for _, n := range c.Nodes[:c.ControlPlanes] {
+		endpoints = append(endpoints, n.Address.String())
+	}
+	c.Type(fmt.Sprintf("talosctl gen config %s https://%s:6443 --talos-version %s --kubernetes-version %s --install-disk %s --install-image %s %s && talosctl config endpoint %s",
+		c.Name, c.Endpoint, TalosVersion, OldKubernetes, Disk, "factory.talos.dev/metal-installer/"+fleet.VanillaSchematic+":"+TalosVersion, flags, strings.Join(endpoints, " ")), StartTimeout)
+}
+
+// Type enters a line in the cluster's folder, with its talosconfig, and returns what the terminal showed.
+func (c *Cluster) Type(line string, limit time.Duration) string {
+	c.lab.t.Helper()
+	return c.lab.Type(fmt.Sprintf("cd %s && export TALOSCONFIG=talosconfig && %s", c.Name, line), limit, func(string) string { return "" })
+}
+
+// retry repeats a command until the node is ready for it.
+func (c *Cluster) retry(line string) {
+	c.lab.t.Helper()
+	c.Type("until "+line+"; do sleep 2; done", StartTimeout)
+}

@@ -1,0 +1,108 @@
+// Package taloslab runs real Talos in its container mode, with real etcd, kubelets and API servers.
+// The nodes stand on the bridge of a lab.Lab, beside a registry, and have no route out.
+//
+// Each boot of a node has its own user, PID, mount, network, IPC, UTS and cgroup namespaces. Its root
+// is an unprivileged user of the host, so it cannot set the clock, open a disk or write a sysctl of
+// the host. All files are on a tmpfs that ends with the lab. deps.sh provides the programs.
+package taloslab
+
+import (
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/e2e/needs"
+)
+
+// The versions that deps.sh provides.
+const (
+	TalosVersion  = "v1.13.9"
+	OldKubernetes = "v1.33.4"
+	NewKubernetes = "v1.34.3"
+)
+
+const (
+	// router is the test process on the bridge. It is the nodes' gateway and their registry.
+	router = "10.40.0.1"
+	// scratch is the tmpfs with the root file system and the disks.
+	scratch = "/run/lab/talos"
+	// nodeRoot is the host's ID of root in a node. A node has nodeIDs users and groups from there.
+	nodeRoot = 1 << 30
+	nodeIDs  = 1 << 17
+)
+
+// Lab is a lab with the means to run Talos. The user has talosctl in the PATH.
+type Lab struct {
+	*lab.Lab
+
+	t testing.TB
+	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.
+	programs, cgroup string
+
+	// factory is the Image Factory of the newest rack.
+	factory atomic.Pointer[url.URL]
+
+	mu    sync.Mutex
+	nodes []*Node
+	// authorities are the Talos CAs that the nodes' configs have had.
+	authorities []authority
+}
+
+// Run runs test in a new lab, and removes all that the lab has made, also if the test is killed.
+func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	lab.RunFor(t, limit, func(files string) { prepare(t, files) }, func(inner *lab.Lab) {
+		l := &Lab{Lab: inner, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
+		l.Shell("install " + l.Files + "/talosctl " + lab.Bin)
+		l.makeRoot()
+		l.serveRegistry()
+		t.Cleanup(l.showConsoles)
+		test(l)
+	})
+}
+
+// prepare links what the lab needs of the real host into files.
+func prepare(t testing.TB, files string) {
+	t.Helper()
+	needs.Program(t, "nft")
+	cache, _ := os.UserCacheDir() // without one, the programs are missing
+	programs := filepath.Join(cache, "talos-provision", "taloslab")
+	if _, err := os.Stat(programs + "/etcd.stamp"); err != nil {
+		needs.Lacking(t, "the programs of the Talos lab are missing: run `make deps`")
+	}
+	for name, target := range map[string]string{"programs": programs, "talosctl": needs.Cached(t, "talosctl"), "cgroup": makeCgroup(t, files)} {
+		if err := os.Symlink(target, filepath.Join(files, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", files, "github.com/talos-provision/provision/e2e/internal/taloslab/guest")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building the first process of the nodes: %v\n%s", err, out)
+	}
+}
+
+// showConsoles logs the end of each node's console if the test has failed.
+func (l *Lab) showConsoles() {
+	if !l.t.Failed() {
+		return
+	}
+	const shown = 5000
+	for _, n := range l.nodes {
+		text, _ := os.ReadFile(n.console()) // a node that never booted has none
+		l.t.Logf("console of %s:\n%s", n.Name, text[max(0, len(text)-shown):])
+	}
+}
+
+func (l *Lab) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}

@@ -1,0 +1,97 @@
+package taloslab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http/httputil"
+	"net/netip"
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/e2e/talosnode"
+)
+
+// BMCPassword opens the BMCs. Those of the first rack are in 10.99.0.0/28.
+const BMCPassword = "lab-bmc-password" //nolint:gosec // opens only emulated BMCs in the lab
+
+// Rack is a fleet of emulated machines whose kernel is real Talos, behind the proxy.
+type Rack struct {
+	*fleet.Fleet
+	// Nodes are in the order of the machines.
+	Nodes []*Node
+
+	stop func()
+}
+
+// StartRack starts the BMCs of machines that are off and empty, and the Image Factory. A further rack
+// has the same MACs and VIP, so the earlier one must be closed.
+func (l *Lab) StartRack(machines int) *Rack {
+	l.t.Helper()
+	var r Rack
+	var err error
+	r.Fleet, err = fleet.Start(l.t.Context(), fleet.Config{
+		Dir: scratch + "/fleet", Nodes: machines, Network: netip.MustParsePrefix(router + "/24").Masked(), Releases: []string{TalosVersion},
+		Rack: &fleet.Rack{Bridge: lab.Bridge, BMCs: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 99, byte(len(l.nodes))}), 28)},
+		Log:  slog.New(slog.NewTextHandler(l.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Adjust: func(m *fleet.Machine) {
+			mac, err := net.ParseMAC(m.Hardware.MACs[0])
+			l.check(err)
+			n := l.newNode(m.Name, mac)
+			r.Nodes = append(r.Nodes, n)
+			m.Password = BMCPassword
+			m.OS = func(ctx context.Context, booted fleet.Booted) bool {
+				reboot, err := n.runOn(ctx, m, booted)
+				if err != nil {
+					l.t.Errorf("running Talos on %s: %v", n.Name, err)
+				}
+				return reboot && err == nil
+			}
+		},
+	})
+	l.check(err)
+	r.stop = sync.OnceFunc(func() { _ = r.Close() })
+	l.t.Cleanup(r.stop)
+	factory, err := url.Parse(r.FactoryURL())
+	l.check(err)
+	if l.factory.Swap(factory) == nil {
+		l.ServeInternet(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(l.factory.Load()) }})
+	}
+	return &r
+}
+
+// runOn is one boot of a machine.
+func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted) (reboot bool, err error) {
+	h := &hardware{Hardware: m.Hardware, fromDisk: booted.Source == "disk", config: n.Config}
+	// Only a config may give the node its name.
+	b := boot{hostname: fmt.Sprintf("talos-%d", n.number), cmdline: booted.Cmdline, schematic: booted.Schematic(), hardware: h}
+	switch {
+	case h.fromDisk:
+		b.schematic = m.Disk.State().Schematic
+		if n.Config() == nil {
+			b.address = n.Address // as if DHCP had a reservation
+		}
+	case booted.Version != TalosVersion:
+		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, TalosVersion)
+	case !strings.Contains(" "+booted.Cmdline, " ip="):
+		b.address = booted.Leased
+	}
+	reboot, err = n.run(ctx, b)
+	switch {
+	case h.wipe.Load():
+		err = errors.Join(err, n.wipe(), m.Disk.Wipe())
+	case h.installed.Load():
+		err = errors.Join(err, writeImage(m, b.schematic))
+	}
+	return reboot || h.reboot.Load(), err
+}
+
+// writeImage makes the machine's firmware find Talos on the disk.
+func writeImage(m *fleet.Machine, schematic string) error {
+	return m.Disk.Update(func(d *talosnode.DiskState) { d.Device, d.Version, d.Schematic = Disk, TalosVersion, schematic })
+}

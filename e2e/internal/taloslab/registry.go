@@ -1,0 +1,147 @@
+package taloslab
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+)
+
+const registryAddress = router + ":5000"
+
+// WorkloadImage runs until it is stopped.
+const WorkloadImage = "registry.k8s.io/pause:3.10.1"
+
+const idle = "trap exit TERM; sleep 2147483647 & wait"
+
+// programOf returns the program of an image, which is /usr/local/bin/NAME there.
+func (r *registry) programOf(name, tag string) ([]byte, error) {
+	switch _, err := os.Stat(filepath.Join(r.programs, "kubernetes", tag)); {
+	case name == "etcd":
+		return os.ReadFile(r.programs + "/etcd/server")
+	case name == "pause", name == "kube-proxy" && err == nil: // the lab has no Services
+		return []byte("#!/bin/sh\n" + idle + "\n"), nil
+	}
+	return os.ReadFile(filepath.Join(r.programs, "kubernetes", tag, name))
+}
+
+// registry mirrors every registry. It makes an image from the programs of deps.sh at its first pull,
+// and goes by the last part of its name.
+type registry struct {
+	programs string
+
+	mu sync.Mutex
+	// blobs has manifests, configs and layers by their digest, and tags the manifests by NAME:TAG.
+	blobs map[string][]byte
+	tags  map[string]string
+	base  v1.Descriptor
+}
+
+func (l *Lab) serveRegistry() {
+	l.t.Helper()
+	r := &registry{programs: l.programs, blobs: map[string][]byte{}, tags: map[string]string{}}
+	var err error
+	r.base, err = r.addLayer(func(w *tar.Writer) error {
+		// Talos mounts the node's /run on the kubelet's /var/run.
+		return errors.Join(w.AddFS(os.DirFS(r.programs+"/base")),
+			w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "var/run/", Mode: 0o755}),
+			w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "run", Linkname: "var/run"}))
+	})
+	l.check(err)
+	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", registryAddress)
+	l.check(err)
+	server := &http.Server{Handler: r, ReadHeaderTimeout: time.Minute}
+	l.t.Cleanup(func() { _ = server.Close() })
+	go func() { _ = server.Serve(listener) }() // ends with Close
+}
+
+// ServeHTTP answers GET and HEAD of /v2/NAME/manifests/REFERENCE and /v2/NAME/blobs/DIGEST.
+func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	folder, reference := path.Split(request.URL.Path)
+	name, isManifest := strings.CutSuffix(folder, "/manifests/")
+	digest, blob, err := r.find(path.Base(name), reference)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+	w.Header().Set("Docker-Content-Digest", digest)
+	if isManifest {
+		w.Header().Set("Content-Type", string(types.OCIManifestSchema1))
+	}
+	http.ServeContent(w, request, "", time.Time{}, bytes.NewReader(blob))
+}
+
+func (r *registry) find(name, reference string) (digest string, blob []byte, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if blob, isDigest := r.blobs[reference]; isDigest {
+		return reference, blob, nil
+	}
+	image := name + ":" + reference
+	if r.tags[image] == "" {
+		if r.tags[image], err = r.addImage(name, reference); err != nil {
+			return "", nil, err
+		}
+	}
+	return r.tags[image], r.blobs[r.tags[image]], nil
+}
+
+func (r *registry) addImage(name, tag string) (digest string, err error) {
+	program, err := r.programOf(name, tag)
+	if err != nil {
+		return "", err
+	}
+	file := "usr/local/bin/" + name
+	layer, err := r.addLayer(func(w *tar.Writer) error {
+		err := w.WriteHeader(&tar.Header{Name: file, Mode: 0o755, Size: int64(len(program))})
+		if err == nil {
+			_, err = w.Write(program)
+		}
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	config, err := json.Marshal(v1.ConfigFile{
+		OS: "linux", Architecture: "amd64",
+		Config: v1.Config{Entrypoint: []string{"/" + file}, Env: []string{"PATH=/usr/local/bin:/usr/bin"}},
+		RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{r.base.Digest, layer.Digest}},
+	})
+	if err != nil {
+		return "", err
+	}
+	manifest, err := json.Marshal(v1.Manifest{
+		SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
+		Config: r.add(types.OCIConfigJSON, config), Layers: []v1.Descriptor{r.base, layer},
+	})
+	return r.add(types.OCIManifestSchema1, manifest).Digest.String(), err
+}
+
+func (r *registry) addLayer(fill func(*tar.Writer) error) (v1.Descriptor, error) {
+	var layer bytes.Buffer
+	w := tar.NewWriter(&layer)
+	if err := errors.Join(fill(w), w.Close()); err != nil {
+		return v1.Descriptor{}, err
+	}
+	return r.add(types.OCIUncompressedLayer, layer.Bytes()), nil
+}
+
+func (r *registry) add(kind types.MediaType, blob []byte) v1.Descriptor {
+	sum := sha256.Sum256(blob)
+	digest := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}
+	r.blobs[digest.String()] = blob
+	return v1.Descriptor{MediaType: kind, Size: int64(len(blob)), Digest: digest}
+}

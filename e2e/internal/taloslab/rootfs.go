@@ -1,0 +1,60 @@
+package taloslab
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/talos-provision/provision/e2e/internal/lab"
+)
+
+//go:embed rootfs.sh
+var rootfsScript string
+
+const rootfs = scratch + "/rootfs"
+
+func (l *Lab) makeRoot() {
+	l.t.Helper()
+	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NAMESERVER=%s OWNER=%d\n%s", l.Files, scratch, TalosVersion, lab.Nameserver, nodeRoot, rootfsScript))
+}
+
+// bootFiles returns what differs between boots. The folder upper lies over the shared root.
+func (n *Node) bootFiles(b boot) map[string]string {
+	files := map[string]string{
+		"root/": "", "work/": "", "cmdline": b.cmdline + "\n",
+		"upper/etc/hostname":        b.hostname,
+		"upper/etc/extensions.yaml": "",
+		// This stands in for a CNI. Pods get addresses, and reach only their own node.
+		"upper/etc/cni/net.d/10-lab.conflist": fmt.Sprintf(
+			`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, n.number),
+	}
+	if b.schematic != "" { // the Image Factory adds this entry to its images
+		files["upper/etc/extensions.yaml"] = fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q}}]\n", b.schematic)
+	}
+	return files
+}
+
+// writeTree makes a folder that belongs to a node's root. Names that end in / are folders.
+func writeTree(folder string, files map[string]string) error {
+	var failed error
+	for name, content := range files {
+		parent, file := filepath.Split(folder + "/" + name)
+		failed = errors.Join(failed, os.MkdirAll(parent, 0o755))
+		if file != "" {
+			failed = errors.Join(failed, os.WriteFile(parent+file, []byte(content), 0o644))
+		}
+	}
+	return errors.Join(failed, chownTree(folder))
+}
+
+func chownTree(folder string) error {
+	return filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Lchown(path, nodeRoot, nodeRoot)
+	})
+}
