@@ -1,0 +1,48 @@
+package cluster_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+// The sysctl is of the network, so it is the node's own, and the kernel really takes it.
+const (
+	sysctlPatch = "machine:\n  sysctls:\n    net.ipv4.tcp_keepalive_time: \"4711\"\n"
+	sysctlFile  = "/proc/sys/net/ipv4/tcp_keepalive_time"
+)
+
+func hasSysctl(c *taloslab.Cluster, n *taloslab.Node) bool {
+	return strings.TrimSpace(c.Type("talosctl -n "+n.Address.String()+" read "+sysctlFile+" 2>/dev/null", time.Minute)) == "4711"
+}
+
+// adopt takes a cluster over, and checks that git then describes it without drift.
+func adopt(l *taloslab.Lab, c *taloslab.Cluster) {
+	enter(l, "provision cluster adopt "+c.Name+" --talosconfig "+c.Talosconfig)
+	enter(l, "provision inventory validate && provision config diff --cluster "+c.Name+" && provision cluster health "+c.Name)
+}
+
+func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
+	t.Parallel()
+	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
+		c := l.StartCluster(taloslab.Spec{Name: "try", ControlPlanes: 1, Workers: 1, Containers: true})
+		controlPlane, worker := c.Nodes[0], c.Nodes[1]
+		adopt(l, c)
+
+		l.WriteFile("configs/try/worker/50-sysctl.yaml", sysctlPatch)
+		enter(l, "provision config apply --cluster try && provision config diff --cluster try")
+		if hasSysctl(c, controlPlane) || !hasSysctl(c, worker) {
+			t.Error("only the worker must have the sysctl")
+		}
+		if !strings.Contains(string(worker.Config()), "tcp_keepalive_time") {
+			t.Error("the worker would lose the sysctl at its next start")
+		}
+
+		enter(l, "provision reboot --cluster try --node "+worker.Name+"; test $? = 3")
+		if worker.Boots() != 1 || nodesOf(t, l, c)[worker.Name].Spec.Unschedulable {
+			t.Error("a reboot of a container must be refused before the node is touched")
+		}
+	})
+}

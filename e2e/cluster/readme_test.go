@@ -1,0 +1,70 @@
+package cluster_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	commands := lab.ReadmeCommands(t, "../../README.md", false)
+	taloslab.Run(t, 30*time.Minute, func(l *taloslab.Lab) {
+		rack := l.StartRack(4)
+		for _, command := range commands {
+			enter(l, command)
+			if strings.HasPrefix(command, "provision cluster init") {
+				fitToTheLab(t, l)
+			}
+		}
+
+		// The run has said Ready, so Kubernetes must agree without a wait.
+		var nodes corev1.NodeList
+		if err := l.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig").Get().Resource("nodes").Do(t.Context()).Into(&nodes); err != nil {
+			t.Fatal(err)
+		}
+		type result struct {
+			Address             string
+			ControlPlane, Ready bool
+			PowerOns, Boots     int
+		}
+		got, want := map[string]result{}, map[string]result{}
+		for i, node := range nodes.Items {
+			_, controlPlane := node.Labels["node-role.kubernetes.io/control-plane"]
+			got[node.Name] = result{node.Status.Addresses[0].Address, controlPlane, taloslab.NodeReady(node), rack.Oracle().Machines[i].PowerOns, rack.Nodes[i].Boots()}
+		}
+		for i, n := range rack.Nodes {
+			want[n.Name] = result{n.Address.String(), i < 3, true, 1, 2} // from the network, and from the disk
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("the nodes (-want +got):\n%s", diff)
+		}
+		l.AwaitReady(lab.Folder+"/k8s-prod.kubeconfig", 3, 1)
+		enter(l, "provision cluster health k8s-prod")
+		enter(l, "provision config diff --cluster k8s-prod")
+	})
+}
+
+// fitToTheLab makes the edits that real servers do not need.
+func fitToTheLab(t *testing.T, l *taloslab.Lab) {
+	t.Helper()
+	l.WriteFile("configs/k8s-prod/all/lab.yaml", taloslab.Patch)
+	const defaults = "nodes/k8s-prod/_defaults.yaml"
+	text, err := os.ReadFile(filepath.Join(lab.Folder, defaults))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A generated config selects its NIC by the permanent MAC, which a veth lacks.
+	edited := regexp.MustCompile(`(?m)^kubernetesVersion:.*$`).ReplaceAllString(string(text), "kubernetesVersion: "+taloslab.NewKubernetes)
+	l.WriteFile(defaults, edited+"interface: "+taloslab.NIC+"\n")
+}
