@@ -114,10 +114,15 @@ func (f *Fleet) configInput(cluster string) (*generate.Input, error) {
 	if f.config.Kubernetes {
 		endpoint = f.kubernetesAddress(cluster).String()
 	}
-	return generate.NewInput(cluster, fmt.Sprintf("https://%s:%d", endpoint, kubernetesPort), kubernetes,
+	options := []generate.Option{
 		generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract), generate.WithEndpointList(endpoints),
 		generate.WithInstallDisk("/dev/vda"),
-		generate.WithInstallImage("factory.talos.dev/metal-installer/"+VanillaSchematic+":"+version))
+		generate.WithInstallImage("factory.talos.dev/metal-installer/" + VanillaSchematic + ":" + version),
+	}
+	if f.config.Containers {
+		options = append(options, containerOptions()...)
+	}
+	return generate.NewInput(cluster, fmt.Sprintf("https://%s:%d", endpoint, kubernetesPort), kubernetes, options...)
 }
 
 // kubernetesFor returns a version of Kubernetes that this version of Talos supports: the default of
@@ -145,6 +150,9 @@ func (m *Machine) machineConfig(input *generate.Input) (string, error) {
 	provider, err := input.Config(kind)
 	if err != nil {
 		return "", err
+	}
+	if m.fleet.config.Containers { // the runtime gives them their names and addresses
+		return provider.EncodeString(encoder.WithComments(encoder.CommentsDisabled))
 	}
 	if provider, err = named(provider, m.Name); err != nil {
 		return "", err

@@ -40,6 +40,10 @@ type Config struct {
 	// Installed means that the machines of Clusters are already installed with TalosVersion and
 	// switched on. It needs MachineConfigs or Supply.
 	Installed bool
+	// Containers runs Talos on the Installed machines in container mode, with the configs that
+	// `talosctl cluster create` makes for Docker. Such a fleet is there to be adopted: the inventory
+	// that it writes describes hardware that Talos does not report.
+	Containers bool
 	// Kubernetes gives each cluster a real Kubernetes API, where its nodes register. It needs
 	// MachineConfigs or Supply, and kube-apiserver and etcd from e2e/deps.sh. Without these
 	// programs, Start returns kubeapi.ErrNotBuilt.

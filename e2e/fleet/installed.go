@@ -35,6 +35,9 @@ func (f *Fleet) startInstalled(ctx context.Context) error {
 				Cmdline: "talos.platform=metal", MachineConfig: config, Others: s.Others,
 				Volume: fmt.Sprintf("57a7e000-0000-4000-8000-%012x", i+1),
 			}
+			if f.config.Containers {
+				s.Device, s.Schematic, s.Cmdline = "", "", ""
+			}
 			s.Provision(m.devices(), parsed)
 			if m.Role == RoleControlPlane {
 				s.EtcdMember = uint64(0xe7cd0000 + i)

@@ -46,6 +46,8 @@ type Machine struct {
 	Console string
 	// TalosIdentity, if set, is what the Talos API reports instead of the machine's own hardware.
 	TalosIdentity *redfishtest.Hardware
+	// Container has the settings for the next start with Config.Containers.
+	Container talosnode.Container
 	// Cluster is the cluster whose folder in the inventory contains the machine. Role is its label
 	// role there: RoleControlPlane, RoleWorker or "" for no label.
 	Cluster, Role string

@@ -15,7 +15,7 @@ func (m *Machine) runTalos(ctx context.Context, booted Booted) (reset bool) {
 		return false
 	}
 	resets := make(chan struct{}, 1)
-	config := m.talosConfig(booted)
+	config := m.inContainer(m.talosConfig(booted))
 	config.Reboot = func() { resets <- struct{}{} }
 	config.PowerOff = func() {
 		m.unplug() // without its BMC

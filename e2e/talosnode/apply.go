@@ -114,7 +114,7 @@ func (s *system) validate(ctx context.Context, data []byte) (config.Provider, []
 		return nil, nil, status.Error(codes.InvalidArgument,
 			"the applied machine configuration doesn't contain v1alpha1 config, did you mean to patch the machine config instead?")
 	}
-	mode := metal{installed: s.disk().Installed()}
+	mode := s.platformMode()
 	if raw := cfg.RawV1Alpha1(); minor < 14 && mode.RequiresInstall() && raw != nil && raw.MachineConfig != nil && raw.MachineConfig.MachineInstall == nil {
 		return nil, nil, s.invalid(fmt.Errorf("install instructions are required in %q mode", mode))
 	}

@@ -30,7 +30,7 @@ func (n *Node) boot() (*system, error) {
 		return nil, nil //nolint:nilnil // as above
 	}
 	s.devices = n.cfg.Devices
-	if len(s.devices) == 0 && n.cfg.Disk != nil {
+	if len(s.devices) == 0 && n.cfg.Disk != nil && n.cfg.Container == nil {
 		s.devices = DefaultDevices()
 	}
 	if n.bare != nil {

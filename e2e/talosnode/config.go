@@ -36,6 +36,8 @@ type Config struct {
 	SchematicArgs string
 	// UUID, Serial, Manufacturer and Product are the values of SMBIOS type 1.
 	UUID, Serial, Manufacturer, Product string
+	// Container, if set, runs the node in container mode, without SMBIOS and block devices.
+	Container *Container
 	// Links are the network interfaces. A loopback interface is always added.
 	Links []Link
 	// Connect, if set, sets up the network at each boot, and again whenever the active config

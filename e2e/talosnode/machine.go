@@ -27,7 +27,7 @@ type machineService struct {
 func (s *machineService) Version(context.Context, *emptypb.Empty) (*machine.VersionResponse, error) {
 	return &machine.VersionResponse{Messages: []*machine.Version{{
 		Version:  &machine.VersionInfo{Tag: s.system.version, Os: "linux", Arch: "amd64"},
-		Platform: &machine.PlatformInfo{Name: "metal", Mode: "metal"},
+		Platform: s.system.platform(),
 		Features: &machine.FeaturesInfo{Rbac: true},
 	}}}, nil
 }

@@ -31,6 +31,9 @@ func (s *system) chooseHostname(cfg config.Provider) string {
 			return named.Hostname()
 		}
 	}
+	if c := s.node.cfg.Container; c != nil {
+		return c.Hostname
+	}
 	if name := s.args.hostname(); name != "" {
 		return name
 	}

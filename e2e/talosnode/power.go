@@ -86,6 +86,9 @@ func (s *machineService) Shutdown(context.Context, *machine.ShutdownRequest) (*m
 // named partitions. Then it resets the machine or switches it off.
 func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*machine.ResetResponse, error) {
 	sys, actor := s.system, newUUID()
+	if sys.node.cfg.Container != nil {
+		return sys.resetContainer(actor), nil
+	}
 	how := ending{kind: endsInPowerOff}
 	if req.GetReboot() {
 		how.kind = endsInReset

@@ -55,6 +55,7 @@ func (s *system) fill() error {
 	}
 	all = append(all, links...)
 	all = append(all, s.systemResources()...)
+	all = append(all, s.identityResources()...)
 	for _, r := range all {
 		if err := s.resources.Create(s.life, r); err != nil {
 			return fmt.Errorf("creating %s: %w", r.Metadata(), err)
@@ -79,7 +80,7 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 		&runtime.MachineStatus{}, &runtime.ExtensionStatus{}, &hardware.SystemInformation{},
 		&network.LinkStatus{}, &network.AddressStatus{}, &network.HostnameStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
-		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
+		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &clusterres.Identity{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},
 	}
 	if act.versionResource {
@@ -159,6 +160,9 @@ func (s *system) resourceRule() state.FilteringRule {
 
 // hardwareResources returns the resources that describe the machine.
 func (s *system) hardwareResources() []resource.Resource {
+	if s.node.cfg.Container != nil { // controllers/hardware/system.go and controllers/block/devices.go do nothing there
+		return nil
+	}
 	system := hardware.NewSystemInformation(hardware.SystemInformationID)
 	*system.TypedSpec() = hardware.SystemInformationSpec{
 		Manufacturer: s.node.cfg.Manufacturer,
