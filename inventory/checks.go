@@ -192,6 +192,16 @@ func checkUUID(v string) *problem {
 	return wrong(RuleInvalid, "write it like 4c4c4544-0042-4310-8031-b2c04f333334", "%q is not a UUID", v)
 }
 
+// nodeIDPattern matches 32 bytes in base 62, whose length varies.
+var nodeIDPattern = regexp.MustCompile(`^[0-9A-Za-z]{32,64}$`)
+
+func checkNodeID(v string) *problem {
+	if nodeIDPattern.MatchString(v) {
+		return nil
+	}
+	return wrong(RuleInvalid, "copy it from `talosctl get identity`", "%q is not a Talos node ID", v)
+}
+
 func checkMAC(v string) *problem {
 	if identity.NormalizeMAC(v) != "" {
 		return nil

@@ -208,6 +208,10 @@ var fields = []field{
 		doc: "What gives a generated machine config its hostname and network: the inventory (default), or only your patches.",
 	},
 	{
+		path: "nodeID", format: nodeIDFormat, example: "7x1SuC8Ege5BGXdAfTEff5iQnlWZLfv9h1LGMxA2pYk", set: func(n *Node, v value) { n.NodeID = v.text },
+		doc: "Talos node ID, as `talosctl get identity` shows it, of a running node without serial, UUID or physical MAC, such as a container. `provision cluster adopt` writes it. It excludes these keys, bmc.address and install: true.",
+	},
+	{
 		path: "ntp", format: hostFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.NTP = v.text },
 		doc: "Time server of the node. Give an address: Talos cannot read a name in ip=, and a run leaves it out.",
 	},

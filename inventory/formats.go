@@ -73,7 +73,8 @@ var (
 		Type: []string{"string", "number"}, Pattern: `^\s*([Uu][Rr][Nn]:[Uu][Uu][Ii][Dd]:)?\{?-*([0-9A-Fa-f]-*){32}\}?\s*$`,
 		Not: matching(`^\s*([0-]+|[Ff-]+)\s*$`),
 	}}
-	macFormat = format{checkMAC, schema{
+	nodeIDFormat = format{checkNodeID, pattern(nodeIDPattern.String())}
+	macFormat    = format{checkMAC, schema{
 		Type: []string{"string", "number"}, Pattern: `^\s*[:.-]*[0-9A-Fa-f][:.-]*[02468ACEace]([:.-]*[0-9A-Fa-f]){10}[:.-]*\s*$`,
 		Not: matching(`^\s*[0:.-]+\s*$`),
 	}}

@@ -50,6 +50,9 @@ type Node struct {
 	BoardSerial string   `json:"boardSerial,omitempty"`
 	UUID        string   `json:"uuid,omitempty"`
 	MACs        []string `json:"macs,omitempty"`
+	// NodeID is the Talos node ID of a node without hardware identity, such as a container. Such a node is
+	// never installed.
+	NodeID string `json:"nodeID,omitempty"`
 
 	// Schematic describes the image. It is nil if only the id is given.
 	Schematic *schematic.Schematic `json:"schematic,omitempty"`
@@ -102,7 +105,12 @@ func (n Node) Equal(other Node) bool {
 
 // Facts returns the values that identify the machine.
 func (n Node) Facts() identity.Facts {
-	return identity.Facts{Serial: n.Serial, BoardSerial: n.BoardSerial, UUID: n.UUID, MACs: n.MACs}
+	return identity.Facts{Serial: n.Serial, BoardSerial: n.BoardSerial, UUID: n.UUID, MACs: n.MACs, NodeID: n.NodeID}
+}
+
+// NamesHardware reports whether the node has a serial, a UUID, a MAC, or a BMC that reports them.
+func (n Node) NamesHardware() bool {
+	return n.BMC.Address != "" || n.Serial != "" || n.BoardSerial != "" || n.UUID != "" || len(n.MACs) > 0
 }
 
 // Bond joins several network cards into one link.

@@ -59,6 +59,7 @@ const (
 	RuleVIPTaken       Rule = "vip-taken"
 	RuleNoRoute        Rule = "no-route"
 	RuleCardRenamed    Rule = "card-renamed"
+	RuleNodeID         Rule = "node-id-with-hardware"
 	RuleUnidentified   Rule = "unidentified"
 	RuleUnbootableNode Rule = "not-bootable"
 	RuleTwoPasswords   Rule = "two-passwords"
@@ -116,6 +117,7 @@ const (
 	RuleSameBoardSerial Rule = "duplicate-board-serial"
 	RuleSameUUID        Rule = "duplicate-uuid"
 	RuleSameMAC         Rule = "duplicate-mac"
+	RuleSameNodeID      Rule = "duplicate-node-id"
 	RuleSameBMC         Rule = "duplicate-bmc"
 )
 
@@ -175,6 +177,7 @@ var ruleInfos = []RuleInfo{
 	{RuleNoRoute, Warning, "A node to install has a fixed address and no route, so it cannot pull its installer from another network."},
 	{RuleCardRenamed, Warning, "A card has a name like eth0 only while the node boots from the network, because the schematic lacks net.ifnames=0."},
 	{RuleUnidentified, Error, "A node to install has nothing that identifies its machine."},
+	{RuleNodeID, Error, "A node has a nodeID beside a serial, boardSerial, uuid, mac or bmc.address."},
 	{RuleUnbootableNode, Error, "A node to install lacks talosVersion, or both schematicID and schematic."},
 	{RuleTwoPasswords, Error, "A BMC has more than one source for its password."},
 	{RuleNoPassword, Warning, "A BMC has no source for its password."},
@@ -218,6 +221,7 @@ var ruleInfos = []RuleInfo{
 	{RuleSameBoardSerial, Error, "Two nodes have one board serial."},
 	{RuleSameUUID, Error, "Two nodes have one UUID."},
 	{RuleSameMAC, Error, "Two nodes have one MAC."},
+	{RuleSameNodeID, Error, "Two nodes have one Talos node ID."},
 	{RuleSameBMC, Error, "Two nodes have one BMC."},
 }
 

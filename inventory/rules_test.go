@@ -122,6 +122,8 @@ var ruleCases = map[inventory.Rule]ruleCase{
 		broken: pair("serial: S1\n", "serial: s1\n"), sound: pair("serial: S1\nboardSerial: B1\n", "serial: s1\nboardSerial: B2\n"),
 	},
 	inventory.RuleSameBoardSerial: {broken: pair("boardSerial: B1\n", "boardSerial: B1\n"), sound: pair("boardSerial: B1\n", "boardSerial: B2\n")},
+	inventory.RuleNodeID:          {broken: one("nodeID: " + nodeID + "\nserial: S1\n"), sound: one("nodeID: " + nodeID + "\n")},
+	inventory.RuleSameNodeID:      {broken: pair("nodeID: "+nodeID+"\n", "nodeID: "+nodeID+"\n"), sound: pair("nodeID: "+nodeID+"\n", "nodeID: x"+nodeID+"\n")},
 	inventory.RuleSameUUID: {
 		broken: pair("uuid: 005CB4E7-0989-EB11-8000-7CC255000001\n", "uuid: e7b45c00-8909-11eb-8000-7cc255000001\n"),
 		sound:  pair("uuid: 005CB4E7-0989-EB11-8000-7CC255000001\n", "uuid: e7b45c00-8909-11eb-8000-7cc255000002\n"),

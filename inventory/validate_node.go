@@ -35,7 +35,7 @@ func once(findings Findings) Findings {
 // rules check the existing values of a node.
 var rules = []func(Node) Findings{
 	hostnameIsLabel, addressFits, timeServerIsAddress, passwordOnce, commandLineFits, argsSuffice,
-	schematicOnce, schematicArgsFit, secureBootFits,
+	schematicOnce, schematicArgsFit, secureBootFits, nodeIDAlone,
 }
 
 // completeness rules report missing values. They are skipped if a part of the node's files could
@@ -148,10 +148,22 @@ func addressComplete(n Node) Findings {
 // identifiable reports a node without identifying values, because every machine could be that node
 // (I1).
 func identifiable(n Node) Findings {
-	if !n.Install || n.BMC.Address != "" || n.Serial != "" || n.BoardSerial != "" || n.UUID != "" || len(n.MACs) > 0 {
+	if !n.Install || n.NamesHardware() {
 		return nil
 	}
+	if n.NodeID != "" {
+		return n.reportNode(RuleUnidentified, "install", "write install: false into its file", "%s is marked install, but a nodeID identifies no machine that could be booted", n.Name)
+	}
 	return n.reportNode(RuleUnidentified, "install", "give it a bmc.address, serial, boardSerial, uuid or mac", "%s is marked install, but nothing identifies its machine", n.Name)
+}
+
+// nodeIDAlone keeps a node ID from vouching for hardware: nothing ties it to the machine behind a BMC (I1).
+func nodeIDAlone(n Node) Findings {
+	if n.NodeID == "" || !n.NamesHardware() {
+		return nil
+	}
+	return n.report(RuleNodeID, "nodeID", "remove nodeID; or, if the node is a container, its serial, boardSerial, uuid, mac and bmc.address",
+		"%s has a nodeID, which is only for nodes without hardware identity and BMC", n.Name)
 }
 
 func bootable(n Node) Findings {

@@ -23,6 +23,7 @@ var unique = []struct {
 	{"boardSerial", RuleSameBoardSerial, func(n Node) []string { return []string{identity.NormalizeSerial(n.BoardSerial)} }, "a board is one machine: correct one of them"},
 	{"uuid", RuleSameUUID, func(n Node) []string { return []string{identity.NormalizeUUID(n.UUID)} }, "correct one of them, or remove both if the machines really share it"},
 	{"mac", RuleSameMAC, func(n Node) []string { return mapped(n.MACs, identity.NormalizeMAC) }, "a network card is in one machine: correct one of them"},
+	{"nodeID", RuleSameNodeID, func(n Node) []string { return []string{n.NodeID} }, "give each node the ID that `talosctl get identity` shows on it"},
 	{"interface", RuleSameMAC, func(n Node) []string { return cardMACs(n.Interface) }, ownCardHint},
 	{"bond.members", RuleSameMAC, func(n Node) []string { return cardMACs(n.Bond.Members...) }, ownCardHint},
 	{"bmc.address", RuleSameBMC, func(n Node) []string { return []string{n.BMC.Key()} }, "correct one of them, or set bmc.system if one BMC serves several systems"},

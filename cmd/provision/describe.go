@@ -175,6 +175,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"UUID:", cmp.Or(r.Facts.UUID, listed.Facts.UUID)},
 		{"GUID of the BMC:", r.Facts.GUID},
 		{"MACs:", cmp.Or(strings.Join(r.Facts.MACs, ", "), strings.Join(listed.Facts.MACs, ", "))},
+		{"Node ID:", listed.Facts.NodeID},
 		{"Booted from:", r.BootMAC},
 		{"Identified by:", string(r.IdentifiedBy)},
 	}, func(row []string) bool { return row[1] == "" })

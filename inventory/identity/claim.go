@@ -14,10 +14,11 @@ const (
 	rankMAC
 	rankSerial
 	rankChassis
+	rankNodeID
 )
 
 // keys names the ranks, strongest first.
-var keys = [...]Key{KeyBoardSerial, KeyUUID, KeyMAC, KeySerial, KeyChassisSerial}
+var keys = [...]Key{KeyBoardSerial, KeyUUID, KeyMAC, KeySerial, KeyChassisSerial, KeyNodeID}
 
 func (r rank) key() Key { return keys[r] }
 
@@ -31,6 +32,8 @@ type claim struct {
 	guid  bool // it is a GUID, which differs only from another GUID
 }
 
+func (c claim) isNodeID() bool { return c.rank == rankNodeID }
+
 // isWeakerSerial reports whether c is a serial that cannot decide to whom the shared serial
 // belongs. Only values of the board itself can (board serial, UUID, MAC). A system serial can also
 // decide about a shared chassis serial.
@@ -42,6 +45,14 @@ func (c claim) isWeakerSerial(shared claim) bool {
 // claims returns the values in facts, strongest first. Each token appears once with its strongest
 // rank. The result does not depend on the order of the MACs.
 func claims(facts Facts) []claim {
+	all := hardwareClaims(facts)
+	if len(all) == 0 && facts.NodeID != "" {
+		return []claim{{token: "node:" + facts.NodeID, text: facts.NodeID, rank: rankNodeID}}
+	}
+	return all
+}
+
+func hardwareClaims(facts Facts) []claim {
 	var all []claim
 	serial := func(value string, r rank) {
 		all = append(all, claim{token: "serial:" + value, text: value, rank: r})

@@ -14,7 +14,7 @@ import (
 //
 // A different board serial is always a contradiction. A UUID that differs in both byte orders is
 // one, unless the board serial agrees. A serial is one if none of the machine's serials is
-// expected. A MAC never is.
+// expected. A MAC never is. A node ID is only compared if neither side has another value.
 func Compare(expected []Facts, observed Facts) (Key, bool, string) {
 	const expectedName = "expected"
 	x := &Index{candidates: []candidate{know(expectedName, expected)}}
@@ -39,6 +39,10 @@ func Compare(expected []Facts, observed Facts) (Key, bool, string) {
 			list(s.serials(), "and"), join(wanted, "or"))
 	}
 	if len(s.identified) == 0 {
+		if slices.ContainsFunc(s.seen, claim.isNodeID) && slices.ContainsFunc(c.claims, claim.isNodeID) {
+			return KeyNodeID, false, fmt.Sprintf("the Talos node ID is %s, expected %s: this is another node; correct ip, or nodeID if the node was created anew",
+				s.seen[0].text, c.claims[0].text)
+		}
 		return "", false, unconfirmed(c, s)
 	}
 	own := s.strongestOwn(c)

@@ -19,7 +19,18 @@ type Facts struct {
 	GUID string `json:"guid,omitempty"`
 	// MACs are the addresses of the host's network cards, and not of the BMC, in any notation.
 	MACs []string `json:"macs,omitempty"`
+	// NodeID is the ID that Talos keeps in its STATE volume. It names an installation and not a machine,
+	// so it only counts where there is no other value.
+	NodeID string `json:"nodeID,omitempty"`
 }
+
+// Empty reports whether there is no value at all, not even a placeholder.
+func (f Facts) Empty() bool {
+	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0 && f.NodeID == ""
+}
+
+// HasHardware reports whether there is a usable serial, UUID or MAC.
+func (f Facts) HasHardware() bool { return len(hardwareClaims(f)) > 0 }
 
 // Candidate is a node with everything that is known about its machine: the facts of the inventory
 // first, and then those of its BMC.
@@ -38,7 +49,14 @@ const (
 	KeyMAC           Key = "MAC"
 	KeySerial        Key = "serial"
 	KeyChassisSerial Key = "chassis serial"
+	KeyNodeID        Key = "node ID"
 )
+
+// OfOneNode reports whether a value of this kind proves which node a machine is. The boards of a chassis
+// share the other kinds.
+func (k Key) OfOneNode() bool {
+	return k == KeyBoardSerial || k == KeyUUID || k == KeyMAC || k == KeyNodeID
+}
 
 // Outcome is the kind of a verdict.
 type Outcome int

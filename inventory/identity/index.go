@@ -67,6 +67,9 @@ func know(name string, facts []Facts) candidate {
 			k.boards = append(k.boards, b)
 		}
 	}
+	if slices.ContainsFunc(k.claims, func(c claim) bool { return !c.isNodeID() }) { // one source knows the hardware
+		k.claims = slices.DeleteFunc(k.claims, claim.isNodeID)
+	}
 	k.claims = strongest(k.claims)
 	slices.SortFunc(k.uuids, func(a, b claim) int { return cmp.Or(cmp.Compare(a.token, b.token), cmp.Compare(a.text, b.text)) })
 	slices.SortFunc(k.boards, func(a, b board) int { return cmp.Compare(a.principal, b.principal) })
@@ -76,7 +79,7 @@ func know(name string, facts []Facts) candidate {
 			if !chassis[c.token] {
 				k.serials = append(k.serials, c)
 			}
-		case rankChassis, rankMAC, rankUUID:
+		case rankChassis, rankMAC, rankUUID, rankNodeID:
 		}
 	}
 	return k

@@ -29,6 +29,8 @@ import "slices"
 // a source reports it without serial and UUID, as an inventory file may do. It shows that two BMCs
 // were swapped that list no cards (I1).
 //
+// A node ID only identifies a machine and a candidate that both have no other value.
+//
 // The result does not depend on any order. A new candidate usually leaves a match as it is or turns
 // it into a conflict. It can only take a match over if it has all values that the machine shares
 // with the previous candidate, and also the machine's board serial, UUID or MAC. The machine's
@@ -243,7 +245,7 @@ func (s sight) serialsDisagree(c candidate) bool {
 func (s sight) serials() []claim {
 	var serials []claim
 	for _, seen := range s.seen {
-		if seen.rank != rankUUID && seen.rank != rankMAC {
+		if seen.rank != rankUUID && seen.rank != rankMAC && !seen.isNodeID() {
 			serials = append(serials, seen)
 		}
 	}

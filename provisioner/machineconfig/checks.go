@@ -20,6 +20,10 @@ func (c Config) Check(n inventory.Node) inventory.Findings {
 	return k.findings
 }
 
+// installable reports whether a node's config needs a disk and an installer. A node with a node ID is never
+// installed, and `talosctl cluster create` gives containers neither.
+func installable(n inventory.Node) bool { return n.NodeID == "" }
+
 var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
@@ -77,6 +81,9 @@ func (k *checker) hostname() {
 }
 
 func (k *checker) installDisk() {
+	if !installable(k.node) {
+		return
+	}
 	i := k.Install()
 	if !i.Given {
 		k.fail(inventory.RuleConfigDisk, "set machine.install, or with Talos 1.14 an UnattendedInstallConfig", "installs nothing: the node would run from memory")
@@ -101,7 +108,7 @@ func (k *checker) image() {
 	i := k.Install()
 	wanted := InstallerImage(k.node.TalosVersion, k.node.SchematicID, k.node.SecureBoot)
 	switch {
-	case !i.Given || k.node.TalosVersion == "":
+	case !i.Given || !installable(k.node) || k.node.TalosVersion == "":
 		return
 	case i.Image == "" && i.Match != "":
 		return // Talos installs the version that was booted

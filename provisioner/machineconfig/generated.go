@@ -106,7 +106,7 @@ func (s Source) installer(n inventory.Node) string {
 // generator leaves the image out together with the disk.
 func (s Source) withInstaller(n inventory.Node, c Config) (Config, error) {
 	install := c.Install()
-	if !install.Given || install.Image != "" {
+	if !install.Given || install.Image != "" || !installable(n) {
 		return c, nil
 	}
 	var p generatedPatch

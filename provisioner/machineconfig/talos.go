@@ -16,14 +16,14 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// metal tells Talos to validate a config for a machine with a disk.
-type metal struct{}
+// metal tells Talos to validate a config for a machine, which may never be installed.
+type metal struct{ installs bool }
 
 // String returns the name of the mode in Talos.
 func (metal) String() string { return "metal" }
 
 // RequiresInstall means that the config must name a disk.
-func (metal) RequiresInstall() bool { return true }
+func (m metal) RequiresInstall() bool { return m.installs }
 
 // InContainer is true for clusters in Docker.
 func (metal) InContainer() bool { return false }
@@ -55,7 +55,7 @@ func (c Config) byTalos(n inventory.Node, parts []part, told inventory.Findings)
 	if len(errs) == 0 && len(data) > 0 {
 		provider, err := configloader.NewFromBytes(data)
 		if err == nil {
-			warnings, err = provider.ValidateAsClient(metal{})
+			warnings, err = provider.ValidateAsClient(metal{installs: installable(n)})
 			errs = eachOf(err)
 		} else {
 			errs = []error{redacted(err)}

@@ -45,7 +45,8 @@ func Hold(s *store.Store, n inventory.Node, h store.Hold) error {
 	if err != nil {
 		return err
 	}
-	if f.New {
+	if f.New || f.Facts.Empty() { // without values, the hold would stay behind at a rename
+		f.Facts = n.Facts()
 		if err := s.SaveMachines(f.Machine); err != nil {
 			return err
 		}

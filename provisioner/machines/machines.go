@@ -75,7 +75,7 @@ type Found struct {
 }
 
 // Find returns the machine behind a node. reported are the values of its BMC. Without them, the
-// values of the inventory are used. The machine is recognised by its board serial, UUID or MAC.
+// values of the inventory are used. The machine is recognised by its board serial, UUID, MAC or node ID.
 // Otherwise it is the one that was behind the BMC address, if no value contradicts this.
 // docs/concepts.md has a table of the results if the evidence disagrees.
 func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
@@ -117,13 +117,13 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 func (k *Known) compare(n inventory.Node, reported identity.Facts) (proven, alike []int) {
 	for _, i := range k.index.Sharing(shown(n, reported)) {
 		expected, observed := k.all[i].Facts, reported
-		if isEmpty(reported) { // a serial in the inventory may be any serial of the machine
+		if reported.Empty() { // a serial in the inventory may be any serial of the machine
 			expected, observed = n.Facts(), k.all[i].Facts
 		}
 		key, agrees, _ := identity.Compare([]identity.Facts{expected}, observed)
 		switch {
 		case !agrees:
-		case key == identity.KeyBoardSerial, key == identity.KeyUUID, key == identity.KeyMAC:
+		case key.OfOneNode():
 			proven = append(proven, i)
 		default:
 			alike = append(alike, i)
@@ -167,18 +167,14 @@ func installedElsewhere(n inventory.Node, m store.Machine) bool {
 }
 
 func (k *Known) nothingToCompare(i int, n inventory.Node, reported identity.Facts) bool {
-	return isEmpty(k.all[i].Facts) || isEmpty(shown(n, reported))
+	return k.all[i].Facts.Empty() || shown(n, reported).Empty()
 }
 
 func shown(n inventory.Node, reported identity.Facts) identity.Facts {
-	if isEmpty(reported) {
+	if reported.Empty() {
 		return n.Facts()
 	}
 	return reported
-}
-
-func isEmpty(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }
 
 // Named returns the nodes of a cluster whose machines had some names before, given as cluster/name.
@@ -247,7 +243,7 @@ func (f Found) Doubt() string {
 }
 
 func describe(f identity.Facts) string {
-	for _, fact := range []struct{ what, value string }{{"board serial", f.BoardSerial}, {"serial", f.Serial}, {"UUID", f.UUID}} {
+	for _, fact := range []struct{ what, value string }{{"board serial", f.BoardSerial}, {"serial", f.Serial}, {"UUID", f.UUID}, {"node ID", f.NodeID}} {
 		if fact.value != "" {
 			return fact.what + " " + fact.value
 		}
@@ -330,7 +326,7 @@ func NotePowerOn(s *store.Store, n inventory.Node, at time.Time) error {
 // NotePowerOn stores that this program powers on the machine. reported are the values of its BMC, if it
 // has answered. They tell it from the other boards of its chassis.
 func (f Found) NotePowerOn(s *store.Store, reported identity.Facts, at time.Time) error {
-	if f.LastPowerOn = at.UTC(); !isEmpty(reported) {
+	if f.LastPowerOn = at.UTC(); !reported.Empty() {
 		f.Facts = reported
 	}
 	return s.SaveMachines(f.Machine)

@@ -19,10 +19,7 @@ func (a Admin) confirm(ctx context.Context, c *session, host string) error {
 		return nil
 	}
 	var facts identity.Facts
-	if err := readSystem(ctx, c, &facts); err != nil {
-		return callError(ctx, "reading the identity", host, err)
-	}
-	if err := readMACs(ctx, c, &facts); err != nil {
+	if err := readIdentity(ctx, c, &facts); err != nil {
 		return callError(ctx, "reading the identity", host, err)
 	}
 	if err := a.Confirm(facts); err != nil {

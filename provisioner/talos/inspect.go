@@ -50,14 +50,16 @@ func (r *Running) read(ctx context.Context, c *session) error {
 	r.Reached, r.Cmdline = true, readCmdline(ctx, c)
 	var failed []error
 	for _, part := range []func(context.Context, *session) error{
-		func(ctx context.Context, c *session) (err error) { r.Version, err = readVersion(ctx, c); return err },
+		func(ctx context.Context, c *session) (err error) {
+			r.Version, r.Container, err = readVersion(ctx, c)
+			return err
+		},
 		func(ctx context.Context, c *session) (err error) {
 			r.SystemDisk, err = readSystemDisk(ctx, c)
 			return err
 		},
 		r.readSystemVolume,
-		func(ctx context.Context, c *session) error { return readSystem(ctx, c, &r.Facts) },
-		func(ctx context.Context, c *session) error { return readMACs(ctx, c, &r.Facts) },
+		func(ctx context.Context, c *session) error { return readIdentity(ctx, c, &r.Facts) },
 		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes,
 		func(ctx context.Context, c *session) error {
 			if err := r.readServices(ctx, c); err != nil {

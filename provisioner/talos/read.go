@@ -24,7 +24,7 @@ func read(ctx context.Context, c *session, o *Observation) error {
 		// If the first call has no answer, the others would have none either.
 		return fmt.Errorf("%s is in maintenance mode but does not report its status; it is starting or going down, look again: %w", o.Host, err)
 	}
-	version, err := readVersion(ctx, c)
+	version, _, err := readVersion(ctx, c)
 	o.Version, o.Cmdline = version, readCmdline(ctx, c)
 	errSystem := readSystem(ctx, c, &o.Facts)
 	links, errLinks := readLinks(ctx, c)
@@ -50,15 +50,16 @@ func readStatus(ctx context.Context, c *session, o *Observation) error {
 
 // readVersion tries the call of 1.13 and later first, and then that of 1.10 to 1.12. Talos 1.9 has
 // neither, so its version stays empty.
-func readVersion(ctx context.Context, c *session) (string, error) {
+func readVersion(ctx context.Context, c *session) (version string, container bool, err error) {
 	if answer, err := c.Version(ctx); err == nil && len(answer.GetMessages()) > 0 {
-		return answer.GetMessages()[0].GetVersion().GetTag(), nil
+		m := answer.GetMessages()[0]
+		return m.GetVersion().GetTag(), m.GetPlatform().GetMode() == "container", nil
 	}
 	r, err := safe.StateGetByID[*runtime.Version](ctx, c.COSI, runtime.NewVersion().Metadata().ID())
 	if err != nil {
-		return "", unlessAbsent("the version", err)
+		return "", false, unlessAbsent("the version", err)
 	}
-	return r.TypedSpec().Version, nil
+	return r.TypedSpec().Version, false, nil
 }
 
 func readSystem(ctx context.Context, c *session, facts *identity.Facts) error {

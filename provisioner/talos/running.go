@@ -19,10 +19,13 @@ type Running struct {
 	// Err says what went wrong. It is also set if the node was Reached, but something could not be
 	// read.
 	Err error
-	// Facts are the serial, the UUID and the MACs of physical links.
+	// Facts are the serial, the UUID and the MACs of physical links, or without any of them the node ID.
 	Facts identity.Facts
 	// Version is the running version of Talos, such as "v1.14.1".
 	Version string
+	// Container means that Talos runs in container mode, where it refuses to reboot and to upgrade, and a
+	// reset wipes nothing.
+	Container bool
 	// Stage, Ready and Unmet come from the MachineStatus. An Unmet has the form "name: reason".
 	Stage string
 	Ready bool

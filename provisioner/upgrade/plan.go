@@ -204,6 +204,8 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
 	}
 	switch {
+	case m.Running.Container && len(n.Stops) > 0:
+		n.Findings = append(blocking(n.Findings, ScopeRun), p.containerFinding(m)) // the others are about a reboot that will not come
 	case len(blocking(n.Findings, ScopeNode)) > 0:
 		n.Action = ActionHold
 	case len(n.Stops) == 0 && len(n.Keys) == 0 && len(blocking(n.Findings, ScopeRun)) == 0:

@@ -65,6 +65,7 @@ var refusals = []struct {
 	{upgrade.CodeUnreachable, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // home-operations/tuppr#410
 		s.Machines[3].Running = talos.Running{Role: upgrade.Worker, Err: errors.New("no route to host")}
 	}},
+	{upgrade.CodeContainer, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Container = true }},
 	{upgrade.CodeMaintenance, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Machines[3].Running = talos.Running{State: talos.Maintenance, WrongPKI: true, Err: talos.ErrInMaintenance}
 	}},

@@ -50,12 +50,13 @@ const (
 	CodeUnreachable      Code = "unreachable"                // the node does not answer, or does not accept the talosconfig
 	CodeMaintenance      Code = "in-maintenance"             // a machine without a config answers at the address, so it is no node of the cluster
 	CodeWrongCluster     Code = "wrong-cluster"              // the node belongs to another cluster than the talosconfig
-	CodeWrongMachine     Code = "wrong-machine"              // the machine at the address is not proven to be the node: its serial, UUID and MACs belong to another node, to several nodes, or to none
+	CodeWrongMachine     Code = "wrong-machine"              // the machine at the address is not proven to be the node: its serial, UUID and MACs, or else its Talos node ID, belong to another node, to several nodes, or to none
 	CodeAddressShared    Code = "address-shared"             // two nodes in the inventory have the same address
 	CodeRoleUnknown      Code = "role-unknown"               // the node does not report whether it is a control plane
 	CodeVersionUnknown   Code = "version-unknown"            // the node reports something that is no version of Talos
 	CodeNotRunning       Code = "not-running"                // the stage of the node is not `running`, or it is not ready
 	CodeDetailsUnknown   Code = "details-unknown"            // the node does not report its boot ID, or how it was installed
+	CodeContainer        Code = "container"                  // the change needs a reboot, which Talos refuses in container mode
 	CodePath             Code = "path"                       // the target is more than one minor version away; the text lists the stops
 	CodePatchFirst       Code = "patch-first"                // the target belongs to the next minor version, and there is a newer patch of the current one
 	CodePathUnknown      Code = "path-unknown"               // no release is known of a minor version between the node and the target
@@ -142,12 +143,13 @@ var reasons = map[Code]reason{
 	CodeUnreachable:      {ScopeRun, "look at the machine's console and its network, or leave it out with --exclude"},
 	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision install --cluster NAME`, or remove it from the inventory"},
 	CodeWrongCluster:     {ScopeNode, "correct its address in the inventory, or use the talosconfig of its cluster"},
-	CodeWrongMachine:     {ScopeRun, "correct ip, serial, uuid or mac of the node in the inventory; `provision inventory list` shows which values identify each node"},
+	CodeWrongMachine:     {ScopeRun, "correct ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node"},
 	CodeAddressShared:    {ScopeRun, "give each node its own address in the inventory; a virtual address belongs to no node (siderolabs/talos#11830)"},
 	CodeRoleUnknown:      {ScopeRun, "run the command again; if that does not help, look at `talosctl get machinetypes` of the node"},
 	CodeVersionUnknown:   {ScopeNode, "run the command again; if that does not help, look at `talosctl version` of the node"},
 	CodeNotRunning:       {ScopeRun, "wait until `talosctl get machinestatus` shows the node as running and ready"},
 	CodeDetailsUnknown:   {ScopeNode, "run the command again; the talosconfig needs the role os:admin to read how the node was installed"},
+	CodeContainer:        {ScopeRun, "restart the container with its runtime, such as `docker restart`, or leave it out with --exclude"},
 	CodePath:             {ScopeRun, "take the stops one after the other, each with --to, or all of them with --stops"},
 	CodePatchFirst:       {ScopeNote, "use --stops to install that patch first"},
 	CodePathUnknown:      {ScopeRun, "name each stop yourself with --to; the Image Factory lists its versions under /versions"},

@@ -81,7 +81,7 @@ func (o *Observer) another(m *Machine, s sighting) string {
 
 // wrongBMC says why the machine behind the node's BMC is not the node's, or returns "".
 func (o *Observer) wrongBMC(m *Machine) string {
-	if m.Node.Name == "" || m.Manual() || m.BMCErr != nil && isEmpty(m.Facts) {
+	if m.Node.Name == "" || m.Manual() || m.BMCErr != nil && m.Facts.Empty() {
 		return ""
 	}
 	if _, err := o.Fleet.Verify(m.Node, m.Facts); err != nil {
@@ -92,10 +92,12 @@ func (o *Observer) wrongBMC(m *Machine) string {
 
 // anonymous says why the file of a node without a BMC names no machine of its own, or returns "".
 func (o *Observer) anonymous(m *Machine) string {
-	switch facts := m.Node.Facts(); {
+	facts := m.Node.Facts()
+	facts.NodeID = "" // neither firmware nor maintenance mode can prove it (I3, I5)
+	switch {
 	case !m.Manual() || o.Fleet.IsNode(m.Node, facts):
 		return ""
-	case isEmpty(facts):
+	case facts.Empty():
 		return "its file has no serial, boardSerial, uuid or mac"
 	default:
 		return o.Fleet.Match(facts).Reason
@@ -109,9 +111,11 @@ func (o *Observer) wrongTalos(m *Machine, seen []sighting) string {
 		return ""
 	}
 	switch other := o.another(m, seen[0]); {
+	case other == "" && n.NodeID != "" && m.System == Unproven && seen[0].running.Reached:
+		return fmt.Sprintf("it is unknown whether the Talos at its address %s is %s: it shows %s, and not the node ID %s", n.IP, n.Name, describe(seen[0].facts()), n.NodeID)
 	case other == "":
 		return ""
-	case isEmpty(m.Facts), m.Manual():
+	case m.Facts.Empty(), m.Manual():
 		return fmt.Sprintf("the Talos at its address %s runs on %s, not on %s", n.IP, other, n.Name)
 	default:
 		return fmt.Sprintf("the Talos at its address %s and its BMC at %s show two different machines: Talos runs on %s, and the BMC has the machine with %s",
@@ -156,15 +160,29 @@ func (o *Observer) namesake(m *Machine, seen []sighting) string {
 // describe returns the values by which a person recognises a machine.
 func describe(f identity.Facts) string {
 	var parts []string
-	for _, fact := range []struct{ name, value string }{{"serial", f.Serial}, {"board serial", f.BoardSerial}, {"UUID", f.UUID}} {
+	for _, fact := range []struct{ name, value string }{{"serial", f.Serial}, {"board serial", f.BoardSerial}, {"UUID", f.UUID}, {"node ID", f.NodeID}} {
 		if fact.value != "" {
 			parts = append(parts, fact.name+" "+fact.value)
 		}
 	}
-	if len(parts) == 0 {
+	switch {
+	case len(parts) > 0:
+		return strings.Join(parts, ", ")
+	case len(f.MACs) > 0:
 		return "the MACs " + strings.Join(f.MACs, ", ")
 	}
-	return strings.Join(parts, ", ")
+	return "no identity"
+}
+
+// NodeIDHint says how the file of a node gets the node ID that its Talos shows. It is "" if that is no remedy.
+func NodeIDHint(n inventory.Node, shown identity.Facts) string {
+	switch {
+	case shown.NodeID == "" || shown.NodeID == n.NodeID || n.NamesHardware():
+		return ""
+	case n.NodeID == "":
+		return fmt.Sprintf("it has no hardware identity: if this is %s, add `nodeID: %s` to %s", n.Name, shown.NodeID, n.File)
+	}
+	return fmt.Sprintf("correct ip in %s; or, if %s was created anew, write `nodeID: %s` there", n.File, n.Name, shown.NodeID)
 }
 
 // roleOf returns the role of a machine. Its own word is final. Without that, it is a control plane if

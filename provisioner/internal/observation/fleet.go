@@ -91,6 +91,7 @@ func (f *Fleet) ownerOf(ip string) string {
 
 // Learn adds what the BMC of a node reported.
 func (f *Fleet) Learn(id string, reported identity.Facts) {
+	reported.NodeID = "" // only that of a file counts: one from the state would vouch for a BMC that was added since (I1)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i, known := f.position[id]
@@ -147,15 +148,10 @@ func (f *Fleet) claimed(observed identity.Facts) (id, reason string) {
 	}
 	files := f.files
 	f.mu.Unlock()
-	if verdict := files.Match(observed); verdict.Outcome == identity.Match && ofOneBoard(verdict.Key) {
+	if verdict := files.Match(observed); verdict.Outcome == identity.Match && verdict.Key.OfOneNode() {
 		return verdict.Name, verdict.Reason
 	}
 	return "", ""
-}
-
-// ofOneBoard reports whether the boards of a chassis differ in a kind of value.
-func ofOneBoard(key identity.Key) bool {
-	return key == identity.KeyBoardSerial || key == identity.KeyUUID || key == identity.KeyMAC
 }
 
 // Verify checks that the machine behind a node's BMC is this node and no other (I1). It must match

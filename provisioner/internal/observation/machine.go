@@ -167,7 +167,7 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 	for _, m := range observed {
 		facts := m.bestFacts()
 		// With a conflict, a Talos without proof may run on another machine.
-		if !m.RunsConfig() || isEmpty(facts) || m.Conflict != "" && m.System != Configured {
+		if !m.RunsConfig() || facts.Empty() || m.Conflict != "" && m.System != Configured {
 			continue
 		}
 		stored := known.Find(m.Node, facts).Machine
@@ -193,20 +193,16 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 // shows nothing, only its file has any.
 func (m *Machine) bestFacts() identity.Facts {
 	switch {
-	case !isEmpty(m.Facts):
+	case !m.Facts.Empty():
 	case m.System == Configured:
 		return m.Running.Facts
 	case m.Manual() && m.Anonymous == "":
 		facts := m.Node.Facts()
 		own := facts
-		if own.Serial = ""; !isEmpty(own) { // the other boards of its chassis have the serial too
+		if own.Serial = ""; !own.Empty() { // the other boards of its chassis have the serial too
 			return own
 		}
 		return facts
 	}
 	return m.Facts
-}
-
-func isEmpty(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }

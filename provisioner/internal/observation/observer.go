@@ -166,7 +166,7 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 	if m.Facts = m.BMC.Facts; m.BMCErr != nil {
 		m.Facts = o.Fleet.Reported(n.ID())
 	}
-	if m.Manual() && isEmpty(m.Facts) && len(seen) > 0 && o.Fleet.IsNode(n, seen[0].facts()) {
+	if m.Manual() && m.Facts.Empty() && len(seen) > 0 && o.Fleet.IsNode(n, seen[0].facts()) {
 		m.Facts = seen[0].facts() // the state then knows the machine by more than its file says (I11)
 	}
 	m.Known = o.Known.Find(n, m.Facts)
@@ -199,7 +199,7 @@ func (o *Observer) askBMC(ctx context.Context, m *Machine, identify Identify) {
 func (o *Observer) identifiedWithoutBMC(n inventory.Node, seen []sighting) bool {
 	shown := n.Facts()
 	shown.BoardSerial = "" // Talos does not report it, so only the BMC can tie it to what answers
-	if !isEmpty(o.Fleet.Reported(n.ID())) || o.Fleet.IsNode(n, shown) {
+	if !o.Fleet.Reported(n.ID()).Empty() || o.Fleet.IsNode(n, shown) {
 		return true
 	}
 	stored := o.Known.Find(n, identity.Facts{})

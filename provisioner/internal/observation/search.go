@@ -30,7 +30,7 @@ func (s sighting) facts() identity.Facts {
 // shows reports whether the machine there is the board with some facts.
 func (s sighting) shows(facts ...identity.Facts) bool {
 	key, agrees, _ := identity.Compare(facts, s.facts())
-	return agrees && ofOneBoard(key)
+	return agrees && key.OfOneNode()
 }
 
 // ask adds to seen what answers at the addresses that it does not have yet.

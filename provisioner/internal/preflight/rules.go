@@ -71,7 +71,7 @@ func conflict(r request) (text, hint string) {
 	if r.action == Manual {
 		hint += "; --address reaches a BMC without the inventory"
 	}
-	return r.Conflict, hint
+	return r.Conflict, cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), hint)
 }
 
 func silentBMC(r request) (text, hint string) {
@@ -151,7 +151,8 @@ func notInMaintenance(r request) (text, hint string) {
 }
 
 func silentButNotDead(r request) (text, hint string) {
-	return when(r.System == observation.Silent && !r.consent.Dead && !r.consent.Begun, "nothing answers at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
+	anotherAnswers := r.Running.Reached && r.Conflict != "" // conflict refuses that, and --dead is no remedy
+	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing answers at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
 		"look at its console and its network; if it will never come back, use --dead"
 }
 
@@ -162,7 +163,8 @@ func deadButAnswers(r request) (text, hint string) {
 
 func unproven(r request) (text, hint string) {
 	if r.Running.Reached {
-		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host), "give the node its uuid or mac in the inventory"
+		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host),
+			cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), "give the node its uuid or mac in the inventory")
 	}
 	return when(r.System == observation.Unproven, "a node answers, but we cannot log in: %v", r.Running.Err), "correct its address in the inventory, or the talosconfig of its cluster"
 }

@@ -133,11 +133,7 @@ func (u *Upgrade) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.identify(ctx); err != nil {
 		return upgrade.Plan{}, err
 	}
-	plan, err := u.plan(ctx)
-	if err == nil {
-		u.addIdentities(&plan)
-	}
-	return plan, err
+	return u.plan(ctx)
 }
 
 // Compare returns a plan that only shows what differs, and must not be carried out. It asks no BMC, so it is cheap
@@ -172,6 +168,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	if plan.Continues != "" {
 		u.runID = plan.Continues
 	}
+	u.addIdentities(&plan)
 	return plan, nil
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,6 +108,10 @@ func (u *Upgrade) confirmMachine(n inventory.Node, facts identity.Facts) error {
 		return fmt.Errorf("the machine at %s is %s and not %s: %s", n.IP, verdict.Name, n.ID(), verdict.Reason)
 	case verdict.Outcome == identity.Conflict:
 		return fmt.Errorf("the machine at %s cannot be distinguished from others: %s", n.IP, verdict.Reason)
+	case facts.NodeID != "":
+		return fmt.Errorf("the Talos at %s has the node ID %s, which belongs to no node in the inventory", n.IP, facts.NodeID)
+	case facts.Empty():
+		return fmt.Errorf("the Talos at %s reports no serial, UUID, MAC or node ID, so it is unknown whether it is %s", n.IP, n.ID())
 	}
 	return fmt.Errorf("the machine at %s has serial %q, UUID %q and MACs %v, which belong to no node in the inventory", n.IP, facts.Serial, facts.UUID, facts.MACs)
 }
@@ -115,7 +120,10 @@ func (u *Upgrade) confirmMachine(n inventory.Node, facts identity.Facts) error {
 func (u *Upgrade) addIdentities(plan *upgrade.Plan) {
 	for i := range plan.Nodes {
 		p := &plan.Nodes[i]
-		if p.Action != upgrade.ActionUpgrade {
+		// Hardware may need its BMC to be told from others, so it is only checked before it changes.
+		listed, _ := u.member(p.Node) // findMember tells if it is gone
+		byNodeID := listed.NodeID != "" && (p.Action == upgrade.ActionUpgrade || p.Action == upgrade.ActionDone)
+		if !byNodeID && (u.noBMC || p.Action != upgrade.ActionUpgrade) {
 			continue
 		}
 		n, known := u.findMember(func(n inventory.Node) bool { return n.Name == p.Node })
@@ -130,7 +138,9 @@ func (u *Upgrade) addIdentities(plan *upgrade.Plan) {
 			err = errors.New(m.Conflict)
 		}
 		if err != nil {
-			p.Findings = append(p.Findings, upgrade.Find(CodeWrongMachine, n.Name, "%v", err))
+			f := upgrade.Find(CodeWrongMachine, n.Name, "%v", err)
+			f.Hint = cmp.Or(observation.NodeIDHint(n, facts), f.Hint)
+			p.Findings = append(p.Findings, f)
 		}
 	}
 }

@@ -172,8 +172,10 @@ func (s situation) works() bool { return s.alive() && !s.begun }
 func (s situation) drains() bool { return s.alive() && s.object != nil }
 
 // wiped says whether the machine has no installation after the removal. The disk of a dead machine keeps its machine
-// config and its copy of the cluster's data.
-func (s situation) wiped() bool { return s.alive() || s.System == observation.Maintenance }
+// config and its copy of the cluster's data, and so do the volumes of a container.
+func (s situation) wiped() bool {
+	return s.alive() && !s.Running.Container || s.System == observation.Maintenance
+}
 
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {

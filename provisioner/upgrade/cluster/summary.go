@@ -56,7 +56,7 @@ func Uncompared(plan upgrade.Plan) []string {
 	var silent, others []string
 	for _, n := range plan.Nodes {
 		for _, f := range n.Findings {
-			if f.Code == upgrade.CodeConfigUnknown {
+			if f.Code == upgrade.CodeConfigUnknown || f.Code == upgrade.CodeWrongMachine {
 				others = append(others, n.Node+": "+f.Text)
 			}
 		}

@@ -152,7 +152,7 @@ func evidenceOf(d web.NodeDetail) []evidence {
 	var list []evidence
 	known := []identity.Facts{d.Inventory.Facts}
 	add := func(source string, seen identity.Facts) {
-		if !isBlank(seen) {
+		if !seen.Empty() {
 			list = append(list, compareMachines(source, known, seen))
 		}
 	}
@@ -160,12 +160,12 @@ func evidenceOf(d web.NodeDetail) []evidence {
 		if r.IdentifiedBy != "" {
 			list = append(list, identifiedBy(r.IdentifiedBy, d.Inventory.Facts, r.Facts))
 		}
-		if isBlank(d.Inventory.Facts) && !isBlank(r.Facts) {
+		if d.Inventory.Facts.Empty() && !r.Facts.Empty() {
 			list = append(list, evidence{"BMC", "it is the node's by bmc.address alone: the inventory has no serial, UUID or MAC of the machine", "same"})
 		} else {
 			add("BMC", r.Facts)
 		}
-		if !isBlank(r.Facts) {
+		if !r.Facts.Empty() {
 			known = append(known, r.Facts)
 		}
 	}
@@ -204,8 +204,4 @@ func compareMachines(source string, known []identity.Facts, seen identity.Facts)
 		return evidence{source, text, ""}
 	}
 	return evidence{source, text, "differs"}
-}
-
-func isBlank(f identity.Facts) bool {
-	return f.Serial == "" && f.BoardSerial == "" && f.ChassisSerial == "" && f.UUID == "" && f.GUID == "" && len(f.MACs) == 0
 }

@@ -114,7 +114,7 @@ func (e *editor) findFiles(members []*member) error {
 				return refuse("%s describes another machine than the running %s: %s; correct or remove the file", other.File, m.Hostname, why)
 			case named:
 				n = other
-			case same && (on == identity.KeyUUID || on == identity.KeyMAC):
+			case same && (on == identity.KeyUUID || on == identity.KeyMAC || on == identity.KeyNodeID):
 				return refuse("%s describes the machine that runs as %s: rename the file to %s", other.File, m.Hostname, name+"/"+m.Hostname+".yaml")
 			}
 		}
@@ -252,6 +252,9 @@ func (e *editor) setIdentity(n inventory.Node, m *member, all []*member) {
 	})
 	if len(n.MACs) == 0 && len(macs) > 0 {
 		e.set(n.File, "macs", macs...)
+	}
+	if n.NodeID == "" && m.Facts.NodeID != "" && !n.NamesHardware() {
+		e.set(n.File, "nodeID", m.Facts.NodeID)
 	}
 }
 

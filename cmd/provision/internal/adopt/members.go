@@ -201,7 +201,7 @@ func (r Reader) firstControlPlane(ctx context.Context) (*member, []talos.Cluster
 			}
 		}
 	}
-	return nil, nil, fmt.Errorf("no control plane can be read with the talosconfig: %w", cmp.Or(ctx.Err(), errors.Join(failures...)))
+	return nil, nil, fmt.Errorf("no control plane can be read with the talosconfig: %w\nIts endpoints are asked at port 50000. If they are forwarded ports, as for Docker, give the address of a control plane with --members", cmp.Or(ctx.Err(), errors.Join(failures...)))
 }
 
 func (r Reader) kubernetesNodes(ctx context.Context, host string) ([]kubernetes.Node, error) {

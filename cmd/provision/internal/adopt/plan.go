@@ -79,6 +79,7 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 		p.noteOddities(m)
 		running[i] = machineconfig.RunningNode{Config: m.config, Node: inventory.Node{
 			Cluster: o.Name, Name: m.Hostname, IP: m.Host, TalosVersion: m.Version, KubernetesVersion: m.kubernetes, SchematicID: m.Schematic, SecureBoot: m.secureBoot,
+			NodeID: m.Facts.NodeID,
 		}}
 	}
 	derived, err := machineconfig.Derive(running)
@@ -109,7 +110,10 @@ func (p *Plan) noteOddities(m *member) {
 	if m.config.MachineType() == "init" {
 		p.note("%s has the machine type init, with which an installation would begin a new cluster. The files install it as a controlplane, and leave its running type alone.", m.Hostname)
 	}
-	if m.Schematic == "" {
+	if m.Facts.NodeID != "" {
+		p.note("%s has no serial, UUID or physical MAC, so its Talos node ID identifies it. It is never installed or booted from the network.", m.Hostname)
+	}
+	if m.Schematic == "" && !m.Container {
 		p.note("%s runs an image that no Image Factory has made. Give it a schematic with its extensions before you upgrade or reinstall it.", m.Hostname)
 	}
 }
