@@ -208,10 +208,16 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.Findings = append(blocking(n.Findings, ScopeRun), p.containerFinding(m)) // the others are about a reboot that will not come
 	case len(blocking(n.Findings, ScopeNode)) > 0:
 		n.Action = ActionHold
-	case len(n.Stops) == 0 && len(n.Keys) == 0 && len(blocking(n.Findings, ScopeRun)) == 0:
+	case len(n.Stops) == 0 && len(n.Keys) == 0 && !slices.ContainsFunc(n.Findings, mayHideDrift):
 		n.Action = ActionDone
 	}
 	return n
+}
+
+// mayHideDrift reports whether a finding leaves open that the node runs what is asked for. A node that is only not
+// ready has been compared. It still blocks the run.
+func mayHideDrift(f Finding) bool {
+	return f.Blocks == ScopeRun && !slices.Contains([]Code{CodeNotRunning, CodeNotReady, CodeNotRegistered}, f.Code)
 }
 
 // minutesPerReboot is what an estimate assumes for a drain, a reboot and the gates of one node.
