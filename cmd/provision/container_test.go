@@ -214,3 +214,14 @@ func TestContainersGetANewKubernetesAndAreRemovedWithoutAWipe(t *testing.T) {
 		t.Errorf("Node objects: %q; logins at the BMC: %d", nodes, removed.BMC().Logins())
 	}
 }
+
+// Each of these versions leaves the installation out of a container's config in another way.
+func TestContainersOfOtherTalosVersionsAreAdoptedWithoutDrift(t *testing.T) {
+	for _, version := range []string{"v1.11.5", "v1.14.1"} {
+		t.Run(version, func(t *testing.T) {
+			s := newContainerSite(t, fleet.Config{TalosVersion: version})
+			s.provision("inventory", "validate").says(t, exitDone)
+			s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
+		})
+	}
+}
