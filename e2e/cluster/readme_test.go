@@ -23,9 +23,7 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 		rack := l.StartRack(4)
 		for _, command := range commands {
 			enter(l, command)
-			if strings.HasPrefix(command, "provision cluster init") {
-				fitToTheLab(t, l)
-			}
+			fitToTheLab(t, l, command)
 		}
 
 		// The run has said Ready, so Kubernetes must agree without a wait.
@@ -55,16 +53,25 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 	})
 }
 
-// fitToTheLab makes the edits that real servers do not need.
-func fitToTheLab(t *testing.T, l *taloslab.Lab) {
+// fitToTheLab makes the edits after a command that real servers do not need.
+func fitToTheLab(t *testing.T, l *taloslab.Lab, command string) {
 	t.Helper()
-	l.WriteFile("configs/k8s-prod/all/lab.yaml", taloslab.Patch)
-	const defaults = "nodes/k8s-prod/_defaults.yaml"
-	text, err := os.ReadFile(filepath.Join(lab.Folder, defaults))
+	switch {
+	case strings.HasPrefix(command, "provision init"):
+		setKey(t, l, "nodes/_defaults.yaml", "talosVersion", taloslab.TalosVersion)
+	case strings.HasPrefix(command, "provision cluster init"):
+		l.WriteFile("configs/k8s-prod/all/lab.yaml", taloslab.Patch)
+		setKey(t, l, "nodes/k8s-prod/_defaults.yaml", "kubernetesVersion", taloslab.NewKubernetes)
+		// Otherwise a generated config selects its NIC by the permanent MAC, which a veth lacks.
+		setKey(t, l, "nodes/k8s-prod/_defaults.yaml", "interface", taloslab.NIC)
+	}
+}
+
+func setKey(t *testing.T, l *taloslab.Lab, file, key, value string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(lab.Folder, file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A generated config selects its NIC by the permanent MAC, which a veth lacks.
-	edited := regexp.MustCompile(`(?m)^kubernetesVersion:.*$`).ReplaceAllString(string(text), "kubernetesVersion: "+taloslab.NewKubernetes)
-	l.WriteFile(defaults, edited+"interface: "+taloslab.NIC+"\n")
+	l.WriteFile(file, regexp.MustCompile("(?m)^"+key+":.*\n").ReplaceAllString(string(text), "")+key+": "+value+"\n")
 }

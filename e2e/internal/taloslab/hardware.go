@@ -96,12 +96,13 @@ func makePhysical(encoded *cosi.Resource) error {
 	if about := encoded.GetMetadata(); about.GetType() != network.LinkStatusType || about.GetId() != NIC {
 		return nil
 	}
-	link := network.NewLinkStatus(network.NamespaceName, NIC)
 	wire, err := protobuf.Unmarshal(encoded)
-	if err == nil {
-		err = wire.Unmarshal(link)
-	}
 	if err != nil {
+		return err
+	}
+	decoded, err := protobuf.UnmarshalResource(wire)
+	link, is := decoded.(*network.LinkStatus)
+	if !is {
 		return err
 	}
 	link.TypedSpec().Kind = ""
