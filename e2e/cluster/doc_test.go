@@ -22,7 +22,8 @@ func slow(t *testing.T) {
 	}
 }
 
-// enter types a line as a user who confirms every plan, and returns what the terminal showed.
+// enter types a line as a user who confirms every plan, and returns what the terminal showed. A dumb
+// terminal gets a line for each event in place of the live board.
 func enter(l *taloslab.Lab, line string) string {
-	return l.Type(line, commandTime, lab.NewUser(taloslab.BMCPassword))
+	return l.Type("export TERM=dumb; "+line, commandTime, lab.NewUser(taloslab.BMCPassword))
 }

@@ -111,8 +111,12 @@ func makePhysical(encoded *cosi.Resource) error {
 	return err
 }
 
-// version names the platform of a machine, which can reboot.
+// version names the platform of a machine, which can reboot. Other nodes still see a container, because
+// their health check would look for the partitions of a machine (pkg/cluster/check/nodes.go).
 func (*relay) version(e *exchange) error {
+	if e.forwarded {
+		return nil
+	}
 	return edit(e, func(answer *machine.VersionResponse) error {
 		for _, message := range answer.GetMessages() {
 			if message.GetPlatform() != nil {

@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/netip"
 	"net/url"
+	"os/exec"
 	"strings"
 	"sync"
 
@@ -80,6 +81,10 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, TalosVersion)
 	case !strings.Contains(" "+booted.Cmdline, " ip="):
 		b.address = booted.Leased
+		// The emulated firmware has used the lease with the bridge's MAC.
+		if out, err := exec.CommandContext(n.lab.t.Context(), "ip", "-n", "host", "neighbour", "flush", "to", b.address.String()).CombinedOutput(); err != nil {
+			return false, fmt.Errorf("flushing the host's ARP cache: %w: %s", err, out)
+		}
 	}
 	reboot, err = n.run(ctx, b)
 	switch {

@@ -62,16 +62,12 @@ func (b boot) bringUp() error {
 	if err := errors.Join(errNIC, errLoopback); err != nil {
 		return err
 	}
-	// The emulated firmware has used the same address with the bridge's MAC, so the node announces its own.
-	err := os.WriteFile("/proc/sys/net/ipv4/conf/"+NIC+"/arp_notify", []byte("1"), 0o644)
-	if b.address.IsValid() {
-		err = errors.Join(err, netlink.AddrAdd(nic, &netlink.Addr{IPNet: &net.IPNet{IP: b.address.AsSlice(), Mask: net.CIDRMask(24, 32)}}))
+	if err := errors.Join(netlink.LinkSetUp(loopback), netlink.LinkSetUp(nic)); err != nil || !b.address.IsValid() {
+		return err
 	}
-	err = errors.Join(err, netlink.LinkSetUp(loopback), netlink.LinkSetUp(nic))
-	if b.address.IsValid() {
-		err = errors.Join(err, netlink.RouteAdd(&netlink.Route{LinkIndex: nic.Attrs().Index, Gw: net.ParseIP(router)}))
-	}
-	return err
+	return errors.Join(
+		netlink.AddrAdd(nic, &netlink.Addr{IPNet: &net.IPNet{IP: b.address.AsSlice(), Mask: net.CIDRMask(24, 32)}}),
+		netlink.RouteAdd(&netlink.Route{LinkIndex: nic.Attrs().Index, Gw: net.ParseIP(router)}))
 }
 
 // inside runs do on a thread in a network namespace. The sockets that it opens stay there.

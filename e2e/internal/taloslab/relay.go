@@ -46,9 +46,11 @@ type relay struct {
 
 // exchange is a call with one request, and apid's complete answer to it.
 type exchange struct {
-	request []byte
-	answers [][]byte
-	err     error
+	// forwarded means that the call comes through the apid of another node.
+	forwarded bool
+	request   []byte
+	answers   [][]byte
+	err       error
 }
 
 // call relays a call of any kind. apid sees every call first, so it alone decides who may make it.
@@ -61,7 +63,7 @@ func (r *relay) call(_ any, client grpc.ServerStream) error {
 		return err
 	}
 	if amend := amendments[method]; amend != nil && r.isLocal(headers) {
-		return r.amended(client, apid, amend)
+		return r.amended(client, apid, amend, exchange{forwarded: len(headers.Get("proxyfrom")) > 0})
 	}
 	r.work.Go(func() { // ends with the client's call
 		_ = pump(client.RecvMsg, apid.SendMsg) // apid's answer has the error
@@ -91,8 +93,7 @@ func pump(receive, send func(any) error) error {
 	}
 }
 
-func (r *relay) amended(client grpc.ServerStream, apid grpc.ClientStream, amend func(*relay, *exchange) error) error {
-	var e exchange
+func (r *relay) amended(client grpc.ServerStream, apid grpc.ClientStream, amend func(*relay, *exchange) error, e exchange) error {
 	if err := client.RecvMsg(&e.request); err != nil {
 		return err
 	}
