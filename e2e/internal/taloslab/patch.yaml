@@ -16,7 +16,9 @@ cluster:
     disabled: true
   network:
     cni:
-      name: none
+      # Every node has a bridge CNI already. With "none", nobody would wait for Ready.
+      name: custom
+      urls: [http://10.40.0.1:5000/cni.yaml]
 ---
 apiVersion: v1alpha1
 kind: RegistryMirrorConfig

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -63,7 +64,12 @@ func (l *Lab) serveRegistry() {
 	l.check(err)
 	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", registryAddress)
 	l.check(err)
-	server := &http.Server{Handler: r, ReadHeaderTimeout: time.Minute}
+	mux := http.NewServeMux()
+	mux.Handle("GET /v2/", r)
+	mux.HandleFunc("GET /cni.yaml", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: lab-cni, namespace: kube-system}\n")
+	})
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 	l.t.Cleanup(func() { _ = server.Close() })
 	go func() { _ = server.Serve(listener) }() // ends with Close
 }
