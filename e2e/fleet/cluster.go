@@ -188,6 +188,10 @@ func (m *Machine) configureAddress(c *v1alpha1.Config) error {
 		DeviceAddresses: []string{netip.PrefixFrom(m.IP, m.fleet.config.Network.Bits()).String()},
 		DeviceRoutes:    []*v1alpha1.Route{{RouteNetwork: "0.0.0.0/0", RouteGateway: m.fleet.address(relayOffset).String()}},
 	}}
+	if m.fleet.config.VIP && m.Role == RoleControlPlane {
+		vip := &v1alpha1.DeviceVIPConfig{SharedIP: m.fleet.kubernetesAddress(m.Cluster).String()}
+		c.MachineConfig.MachineNetwork.NetworkInterfaces[0].DeviceVIPConfig = vip //nolint:staticcheck // as above
+	}
 	return nil
 }
 

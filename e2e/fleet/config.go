@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 // maxNodes is the number of addresses of each kind.
@@ -90,6 +91,10 @@ type Config struct {
 	// InstallTime is how long Talos takes to install itself. ReadyTime is the duration of each late
 	// step in the boot of an installed node (etcd, kubelet, ready).
 	InstallTime, ReadyTime time.Duration
+	// VIP makes the control planes of each cluster share the address of its Endpoint.
+	VIP bool
+	// Lags are the delays of the running clusters.
+	Lags talosnode.Lags
 	// TimeScale multiplies the waits of the firmware, such as EDK2's 4 s for offers. The default is
 	// 0.05.
 	TimeScale float64

@@ -74,8 +74,8 @@ func (f *Fleet) machineConfigOf(m *Machine) ([]byte, error) {
 	return config, nil
 }
 
-// AwaitReady returns when every machine of the clusters runs Talos and is ready, in Kubernetes too
-// if there is one. It does not wait for a Spare.
+// AwaitReady returns when every machine of the clusters runs Talos and is ready, with its static pods,
+// and in Kubernetes too if there is one. It does not wait for a Spare.
 func (f *Fleet) AwaitReady(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -88,7 +88,8 @@ func (f *Fleet) AwaitReady(ctx context.Context) error {
 		}
 		for _, c := range f.clusters.Report() {
 			for _, n := range c.Nodes {
-				if n.Ready && n.InKubernetes {
+				podsReady := !slices.ContainsFunc(n.StaticPods[:], func(pod talosnode.StaticPod) bool { return !pod.Ready() })
+				if n.Ready && n.InKubernetes && (podsReady || !n.ControlPlane) {
 					ready++
 				}
 			}

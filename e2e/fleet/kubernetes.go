@@ -190,7 +190,7 @@ func (k *kubernetes) tellPods(ctx context.Context, name string, n talosnode.Node
 			continue
 		}
 		err := k.api.SetStaticPod(ctx, kubeapi.StaticPod{
-			Node: name, Address: n.Address, Name: pod.Name, Image: pod.Image, NotReady: pod.Crashes,
+			Node: name, Address: n.Address, Name: pod.Name, Image: pod.Image, NotReady: !pod.Ready(),
 			Annotations: map[string]string{constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion},
 		})
 		if err != nil {

@@ -49,7 +49,7 @@ func (m *Machine) talosConfig(booted Booted) talosnode.Config {
 		UUID: hardware.UUID, Serial: hardware.Serial, Manufacturer: "Emulated", Product: hardware.Model,
 		Connect: m.connect, Devices: m.Devices, Cmdline: booted.Cmdline, SchematicArgs: m.SchematicArgs,
 		Disk: m.Disk, FromDisk: booted.Source == "disk", Clusters: &m.fleet.clusters,
-		InstallTime: m.fleet.config.InstallTime, ReadyTime: m.fleet.config.ReadyTime,
+		InstallTime: m.fleet.config.InstallTime, ReadyTime: m.fleet.config.ReadyTime, Lags: m.fleet.config.Lags,
 		SecureBoot: m.SecureBoot, GRUB: m.Platform == "pcbios", Releases: m.fleet.config.Releases, NodeObjects: m.fleet.config.Kubernetes,
 		Faults: m.Faults, OnApply: m.ledger.configured, OnRequest: m.requested, Log: m.log,
 		OnWipe: m.ledger.wiped, Firewall: &m.firewall, PullEtcd: func(ctx context.Context) error { return m.etcdPull.pass(ctx, 0) },

@@ -49,7 +49,7 @@ func (s *system) reconfigure(ctx context.Context, cfg config.Provider) {
 	s.mountVolumes(cfg)
 	s.note(s.followNetwork(cfg))
 	s.refresh()
-	s.work.Go(func() { s.startComponents(s.node.cfg.ReadyTime) })
+	s.wakeKubelet()
 }
 
 // try runs a config for a while. The node then goes back to the config that was active before, so

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/siderolabs/crypto/x509"
 )
@@ -26,6 +27,10 @@ type ClusterReport struct {
 	Members []string
 	// Nodes are the configured nodes, sorted by name.
 	Nodes []NodeReport
+	// VIPHolder is the name of the node that has the VIP, or "". VIPOutages counts how often a holder
+	// has lost it without resigning, which leaves the address dead until a lease ends.
+	VIPHolder  string
+	VIPOutages int
 }
 
 // NodeReport is one node of a ClusterReport, as "kubectl get nodes" would show it.
@@ -37,8 +42,10 @@ type NodeReport struct {
 	Up, Registered, Ready bool
 	// InKubernetes means that it is also ready according to the Kubernetes API, if there is one.
 	InKubernetes bool
-	// Runs are the parts of Kubernetes that run on it.
+	// Runs are the parts of Kubernetes that run on it, as its Node and its mirror pods show them.
 	Runs Components
+	// StaticPods run in this boot. The mirror pods may be older.
+	StaticPods [3]StaticPod
 }
 
 // Report describes every cluster that ever had a node, sorted by name and ID.
@@ -107,7 +114,12 @@ type peer struct {
 	registered, ready bool
 	// object is the Node object in a real Kubernetes API. It is nil without one.
 	object *NodeObject
-	runs   Components
+	// runs is what the kubelet has last told Kubernetes, and outlasts a boot. pods run in this boot.
+	runs Components
+	pods [3]StaticPod
+	// stopping means that a sequence has begun to take the node down.
+	stopping bool
+	vipLease time.Duration
 }
 
 // serve starts or stops the peer's member of etcd.
@@ -134,9 +146,11 @@ type cluster struct {
 	removed    []uint64 // former members
 	// forming marks the change that shows a node to this process for the first time. If it is a
 	// member already, it has no part in an outage.
-	forming bool
-	outages int
-	changed chan struct{} // closed at the next change
+	forming    bool
+	outages    int
+	ballots    []*ballot
+	vipOutages int
+	changed    chan struct{} // closed at the next change
 }
 
 // change modifies the state under the lock and notifies everybody who waits.
@@ -145,6 +159,7 @@ func (c *cluster) change(do func()) {
 	defer c.mu.Unlock()
 	do()
 	c.elect()
+	c.electVIP()
 	c.index++
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -190,7 +205,10 @@ func (c *cluster) authority() *x509.CertificateAuthority {
 func (c *cluster) report() ClusterReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := ClusterReport{ID: c.id, Name: c.name, Bootstraps: c.bootstraps}
+	r := ClusterReport{ID: c.id, Name: c.name, Bootstraps: c.bootstraps, VIPOutages: c.vipOutages}
+	if holder := c.vipHolder(); holder != nil {
+		r.VIPHolder = holder.hostname
+	}
 	for _, p := range c.sorted() {
 		if p.etcd != 0 {
 			r.Members = append(r.Members, p.hostname)
@@ -198,7 +216,7 @@ func (c *cluster) report() ClusterReport {
 		r.Nodes = append(r.Nodes, NodeReport{
 			Name: p.hostname, Address: p.address, Version: p.version, ControlPlane: p.controlPlane,
 			Up: p.up, Registered: p.registered, Ready: p.ready && p.up,
-			InKubernetes: p.up && p.kubernetesReady(), Runs: p.runs,
+			InKubernetes: p.up && p.kubernetesReady(), Runs: p.runs, StaticPods: p.pods,
 		})
 	}
 	return r

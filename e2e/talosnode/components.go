@@ -3,15 +3,12 @@ package talosnode
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
-
-	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // Components are the parts of Kubernetes that run on a node.
@@ -28,8 +25,8 @@ type StaticPod struct {
 	Name, Image string
 	// ConfigVersion is the version of the resource that the pod was created from.
 	ConfigVersion string
-	// Crashes means that it never becomes ready.
-	Crashes bool
+	// Crashes means that it never becomes ready, and Starting that it is not ready yet.
+	Crashes, Starting bool
 }
 
 // refreshComponents creates the resources for the parts of Kubernetes from the machine config, as
@@ -116,32 +113,7 @@ func (s *system) staticPod(name string, of part, version string) StaticPod {
 			"spec": map[string]any{"containers": []any{map[string]any{"name": name, "image": of.Image(), "command": anyOf(arguments(name, of.ExtraArgs()))}}},
 		}
 	})
-	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version}
-}
-
-// startComponents makes the node run the images in its config: at its boot, and without a reset
-// whenever the config changes them. For this, the kubelet is restarted (kubelet_service.go). It
-// gets the static pods from Talos, which serves them (static_pod_server.go).
-func (s *system) startComponents(pause time.Duration) {
-	s.mu.Lock()
-	want := s.wants
-	s.mu.Unlock()
-	var runs Components
-	s.cluster.read(func() { runs = s.self.runs })
-	if want == runs {
-		return
-	}
-	if restarts := runs.Kubelet != "" && want.Kubelet != runs.Kubelet; restarts {
-		s.advance(func(p *progress) { p.kubelet = false })
-		defer s.advance(func(p *progress) { p.kubelet = true })
-	}
-	if clock.Sleep(s.life, pause) != nil {
-		return
-	}
-	for i := range want.Pods {
-		want.Pods[i].Crashes = s.node.cfg.Faults.PodsCrash && runs.Kubelet != "" && (want.Pods[i].Image != runs.Pods[i].Image || runs.Pods[i].Crashes)
-	}
-	s.cluster.change(func() { s.self.runs = want })
+	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version, Crashes: hasUnknownFlag(of.ExtraArgs())}
 }
 
 // manifestsOf returns the bootstrap manifests that depend on the version of Kubernetes, and one

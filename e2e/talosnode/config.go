@@ -83,6 +83,8 @@ type Config struct {
 	// ReadyTime is the duration of each late step of the boot: etcd joins, the kubelet registers,
 	// the Kubernetes node becomes ready.
 	ReadyTime time.Duration
+	// Lags are the delays of a running cluster.
+	Lags Lags
 	// Reboot asks the machine for a warm reset after an installation, after a wipe by the command
 	// line, or when the API asks for one. The port is closed by then, and the machine must call
 	// Stop. If it is nil, the node boots again by itself, from the disk if it is installed.
@@ -106,6 +108,17 @@ type Config struct {
 	Log *slog.Logger
 }
 
+// Lags are the times for which a real cluster is behind what it was told. With 0, there is no such time.
+type Lags struct {
+	// StaticPod is how long a control plane is ready without any status of a static pod, and then how
+	// long a new or changed pod is not ready. On real Talos it is 10 to 60 seconds.
+	StaticPod time.Duration
+	// MirrorPod is how much later Kubernetes shows a new static pod, up to 90 seconds.
+	MirrorPod time.Duration
+	// VIPLease is how long the VIP is dead after its holder has lost etcd, up to 60 seconds.
+	VIPLease time.Duration
+}
+
 // Faults are failures that the node shows.
 type Faults struct {
 	// PullFails means that the installer image cannot be pulled. An installation retries forever,
@@ -127,6 +140,8 @@ type Faults struct {
 	EtcdCrash, KubeletCrash string
 	// PodsCrash means that static pods with a new image never become ready.
 	PodsCrash bool
+	// NoStaticPods means that the kubelet never starts the static pods. Talos calls the node ready.
+	NoStaticPods bool
 	// UpgradeExitCode is the installer's exit code during an upgrade. The installer writes only if
 	// it is 0.
 	UpgradeExitCode int32

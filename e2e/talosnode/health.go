@@ -141,12 +141,19 @@ var healthChecks = []healthCheck{
 	{"kubelet to be healthy", every("service \"kubelet\" not in expected state \"Running\"", func(p *peer) bool { return p.up && p.registered })},
 	{"all nodes to finish boot sequence", every("machine is not in the stage running", func(p *peer) bool { return p.up && p.registered })},
 	{"all k8s nodes to report", allNodesReport},
-	{"all control plane static pods to be running", met},
-	{"all control plane components to be ready", met},
+	{"all control plane static pods to be running", every("missing static pods", staticPods(func(pod StaticPod) bool { return pod.Image != "" }))},
+	{"all control plane components to be ready", every("some static pods are not ready", staticPods(StaticPod.Ready))},
 	{"all k8s nodes to report ready", every("some nodes are not ready", func(p *peer) bool { return p.up && p.ready })},
 	{"kube-proxy to report ready", met},
 	{"coredns to report ready", met},
 	{"all k8s nodes to report schedulable", met},
+}
+
+// staticPods returns whether each static pod of a control plane has a property (Talos: pkg/cluster/check/kubernetes.go).
+func staticPods(has func(StaticPod) bool) func(*peer) bool {
+	return func(p *peer) bool {
+		return !p.controlPlane || !slices.ContainsFunc(p.pods[:], func(pod StaticPod) bool { return !has(pod) })
+	}
 }
 
 func met(*cluster, []*peer) error { return nil }

@@ -66,6 +66,7 @@ func (s *system) join() {
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
 		p.up, p.authority, p.ready, p.serves = true, authority, false, false
 		p.cutOff, p.network = false, s.node.network
+		p.pods, p.stopping, p.vipLease = [3]StaticPod{}, false, s.node.cfg.Lags.VIPLease
 		// A disk with data of etcd belongs to a member, even if this process has not seen it
 		// before.
 		p.etcd, p.undiscovered = disk.EtcdMember, !s.discovers()
@@ -109,8 +110,10 @@ func (s *system) bootSequence() {
 	if s.node.cfg.Faults.KubeletCrash != "" || !s.waitUntil(s.cluster.healthy) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 		return
 	}
-	s.advance(func(p *progress) { p.kubelet = true })
-	s.startComponents(0)
+	s.startKubelet()
+	if s.node.cfg.Lags.StaticPod == 0 {
+		s.syncStaticPods()
+	}
 	s.cluster.change(func() { s.self.registered = true })
 	s.advance(func(p *progress) { p.booted = true })
 	s.prove()
@@ -120,6 +123,7 @@ func (s *system) bootSequence() {
 	if !s.node.cfg.Faults.NeverReady && s.hasNetwork() {
 		s.cluster.change(func() { s.self.ready = true })
 	}
+	s.work.Go(s.superviseKubelet)
 	s.waitUntil(func() bool { return false }) // keeps the resources up to date until the boot ends
 }
 

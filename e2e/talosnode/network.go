@@ -25,8 +25,8 @@ type Network struct {
 	// Client is the address of the API's clients, as the firewall rules of a machine config see it.
 	// It is 127.0.0.1 by default.
 	Client netip.Addr
-	// Shared are the virtual IPs, which a control plane reports while it leads etcd. In Talos, an
-	// election in etcd chooses that node. The emulated API does not answer there.
+	// Shared are the VIPs, which the control plane that has won their election reports. The emulated
+	// API does not answer there.
 	Shared []*network.AddressStatus
 	// Links are the links that the node reports, without the loopback interface.
 	Links []*network.LinkStatus
@@ -173,16 +173,6 @@ func (s *system) publishNetwork(before, next Network) {
 		s.publishAddress(address, true)
 	}
 }
-
-// refreshShared adds or removes the virtual IPs. The caller holds the lock.
-func (s *system) refreshShared(leads bool) {
-	for _, address := range s.node.currentNetwork().Shared {
-		s.publishAddress(address, leads)
-	}
-}
-
-// leads reports whether the peer is the given leader of etcd.
-func (p *peer) leads(leader uint64) bool { return leader != 0 && p.etcd == leader }
 
 // publishAddress creates or removes the resource of an address. It may be there already, because a
 // lease may repeat a static address.

@@ -38,7 +38,7 @@ func (s *system) sequenceAfter(name, actor string, how ending, work func() error
 		return
 	}
 	s.events.publish(&machine.SequenceEvent{Sequence: name, Action: machine.SequenceEvent_START}, actor)
-	s.refresh()
+	s.setStopping(true)
 	s.work.Go(func() {
 		if err := work(); err != nil {
 			s.events.publish(&machine.SequenceEvent{
@@ -47,12 +47,21 @@ func (s *system) sequenceAfter(name, actor string, how ending, work func() error
 			s.mu.Lock()
 			s.running, s.progress.stage = "", runtime.MachineStageUnknown
 			s.mu.Unlock()
-			s.refresh()
+			s.setStopping(false)
 			return
 		}
 		s.events.publish(&machine.SequenceEvent{Sequence: name, Action: machine.SequenceEvent_STOP}, actor)
 		s.finish(how)
 	})
+}
+
+// setStopping tells the cluster of a sequence. It stops the pods before etcd, so that the node can still
+// resign the VIP (Talos: StopAllPods in v1alpha1_sequencer_tasks.go).
+func (s *system) setStopping(stopping bool) {
+	if s.cluster != nil {
+		s.cluster.change(func() { s.self.stopping = stopping })
+	}
+	s.refresh()
 }
 
 // Reboot resets the machine after it has answered.

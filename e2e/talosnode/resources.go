@@ -36,6 +36,7 @@ var sensitiveTypes = map[resource.Type]bool{
 	"OSRootSecrets.secrets.talos.dev":         true,
 	"EtcdRootSecrets.secrets.talos.dev":       true,
 	"KubernetesRootSecrets.secrets.talos.dev": true,
+	network.OperatorSpecType:                  true,
 	k8s.KubeletSpecType:                       true,
 	k8s.APIServerConfigType:                   true,
 }
@@ -82,6 +83,7 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
 		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &clusterres.Identity{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},
+		&k8s.StaticPodStatus{}, &network.OperatorSpec{},
 	}
 	if act.versionResource {
 		types = append(types, &runtime.Version{})

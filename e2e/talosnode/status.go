@@ -27,7 +27,9 @@ type progress struct {
 	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
 	// waits for it.
 	etcdPulls, bootstrapAsked bool
-	stage                     runtime.MachineStage // of the sequence in progress, if any
+	// podStatus means that Talos has asked the running kubelet for its static pods.
+	podStatus bool
+	stage     runtime.MachineStage // of the sequence in progress, if any
 }
 
 // refresh updates the resources that depend on the progress and the cluster. It is called after
@@ -111,6 +113,9 @@ func (s *system) stage(services []service) (runtime.MachineStage, []runtime.Unme
 	if len(down) > 0 {
 		unmet = append(unmet, runtime.UnmetCondition{Name: "services", Reason: strings.Join(down, ", ")})
 	}
+	if len(s.unreadyPods) > 0 {
+		unmet = append(unmet, runtime.UnmetCondition{Name: "staticPods", Reason: strings.Join(s.unreadyPods, ", ")})
+	}
 	var registered, ready bool
 	s.cluster.read(func() { registered, ready = s.self.registered && !s.self.unlisted(), s.self.kubernetesReady() })
 	switch {
@@ -139,20 +144,25 @@ func (s *system) refreshCluster() {
 	}
 	s.refreshComponents()
 	var peers []peer
-	var leader uint64
-	var leads bool
+	var holder string
+	var pods [3]StaticPod
 	s.cluster.read(func() {
-		leader, leads = s.cluster.leader, s.self.leads(s.cluster.leader)
+		if p := s.cluster.vipHolder(); p != nil {
+			holder = p.key
+		}
+		pods = s.self.pods
 		for _, p := range s.cluster.sorted() {
 			peers = append(peers, *p)
 		}
 	})
-	s.refreshShared(leads)
-	present, discovers := map[resource.ID]bool{}, s.discovers()
+	s.refreshShared(holder == s.self.key)
+	s.refreshPodStatuses(pods)
+	var present []resource.ID
+	discovers := s.discovers()
 	for _, p := range peers {
 		if name := strings.ToLower(p.hostname); discovers && !p.undiscovered {
-			present[name] = true
-			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p, leader) })
+			present = append(present, name)
+			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p, holder == p.key) })
 		}
 		if p.key == s.self.key && p.registered && !p.unlisted() {
 			modify(s, k8s.NewNodeStatus(k8s.NamespaceName, s.nodename()), func(r *k8s.NodeStatus) {
@@ -161,7 +171,7 @@ func (s *system) refreshCluster() {
 			})
 		}
 	}
-	s.forgetMembers(present)
+	s.keepOnly(clusterres.NewMember(clusterres.NamespaceName, ""), present) // others have left, or changed their names
 }
 
 // discovers reports whether the config has a discovery service. Without any registry, a node
@@ -170,21 +180,18 @@ func (s *system) discovers() bool {
 	return len(s.config.DiscoveryServiceConfigs()) > 0
 }
 
-// forgetMembers removes the member resources of nodes that left or changed their names.
-func (s *system) forgetMembers(present map[resource.ID]bool) {
-	listed, err := safe.StateListAll[*clusterres.Member](s.life, s.resources)
-	if err != nil {
-		s.note(err)
-		return
-	}
-	for member := range listed.All() {
-		if !present[member.Metadata().ID()] {
-			s.note(s.resources.Destroy(s.life, member.Metadata()))
+// keepOnly removes the resources of a kind that have none of these IDs.
+func (s *system) keepOnly(kind resource.Resource, ids []resource.ID) {
+	listed, err := s.resources.List(s.life, kind.Metadata())
+	s.note(err)
+	for _, r := range listed.Items {
+		if !slices.Contains(ids, r.Metadata().ID()) {
+			s.note(s.resources.Destroy(s.life, r.Metadata()))
 		}
 	}
 }
 
-func memberOf(p peer, leader uint64) clusterres.MemberSpec {
+func memberOf(p peer, holdsVIP bool) clusterres.MemberSpec {
 	spec := clusterres.MemberSpec{
 		NodeID: p.key, Hostname: p.hostname, MachineType: machine.TypeWorker,
 		OperatingSystem: "Talos (" + p.version + ")",
@@ -192,7 +199,7 @@ func memberOf(p peer, leader uint64) clusterres.MemberSpec {
 	if address, err := netip.ParseAddr(p.address); err == nil {
 		spec.Addresses = append([]netip.Addr{address}, p.network.Others...)
 	}
-	if p.leads(leader) { // a member has every routed address (Talos: controllers/cluster/local_affiliate.go)
+	if holdsVIP { // a member has every routed address (Talos: controllers/cluster/local_affiliate.go)
 		for _, shared := range p.network.Shared {
 			spec.Addresses = append(spec.Addresses, shared.TypedSpec().Address.Addr())
 		}

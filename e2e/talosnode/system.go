@@ -39,6 +39,8 @@ type system struct {
 	wires     *wires
 	keys      pki
 	ended     chan ending
+	// kubeletWork wakes superviseKubelet.
+	kubeletWork chan struct{}
 
 	applying sync.Mutex
 	applied  bool               // guarded by applying
@@ -59,6 +61,8 @@ type system struct {
 	images   map[string]bool
 	wants    Components // what the config names
 	log      []string   // what Talos writes to the kernel log about its installation
+	// unreadyPods are the static pods with a status that is not ready.
+	unreadyPods []string
 }
 
 // ending describes how a boot ends.
@@ -83,7 +87,7 @@ const (
 // start fills the node's resources. It does not serve anything yet.
 func (s *system) start(ctx context.Context) error {
 	s.life, s.end = context.WithCancel(ctx)
-	s.ended = make(chan ending, 1)
+	s.ended, s.kubeletWork = make(chan ending, 1), make(chan struct{}, 1)
 	s.bootID, s.since = newUUID(), time.Now()
 	s.images = map[string]bool{}
 	s.events = newEvents()
