@@ -31,6 +31,9 @@ type worldAdmin struct {
 	confirm func(identity.Facts) error
 }
 
+// VIPs returns none, because no world has one.
+func (worldAdmin) VIPs(context.Context, string) ([]talos.VIP, error) { return nil, nil }
+
 // talosFacts are the facts without the board serial, which Talos does not report.
 func (m *machine) talosFacts() identity.Facts {
 	return identity.Facts{Serial: m.facts.Serial, UUID: m.facts.UUID, MACs: m.facts.MACs}

@@ -23,6 +23,8 @@ type Talos interface {
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
 	SetComponent(ctx context.Context, host string, component talos.Component, image string) error
 	PullComponent(ctx context.Context, host string, component talos.Component, image string, progress func(string)) error
+	VIPs(ctx context.Context, host string) ([]talos.VIP, error)
+	ResignVIPs(ctx context.Context, host string) error
 	Manifests(ctx context.Context, host string) ([]map[string]any, error)
 }
 

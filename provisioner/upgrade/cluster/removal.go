@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -160,6 +161,9 @@ type situation struct {
 	object               *upgrade.KubernetesNode
 	budgets, unevictable []string
 	kubernetesErr        error
+
+	vips   []talos.VIP
+	vipErr error
 }
 
 // alive says whether the node can leave the cluster by itself.
@@ -191,6 +195,7 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 		s.unfinished = run.ID
 	}
 	r.lookAtKubernetes(ctx, &s)
+	r.lookAtVIPs(ctx, &s)
 	return s, ctx.Err()
 }
 

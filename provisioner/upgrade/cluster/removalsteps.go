@@ -55,6 +55,7 @@ func (r *Removal) steps(s situation) []removalStep {
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
 		{!s.alive() && !s.Manual(), removalStep{off, r.switchOff}},
 		{!s.alive() && s.Manual(), removalStep{"leave it to you that the machine is off, because it has no BMC", r.switchOff}},
+		{len(s.vips) > 0 || s.vipErr != nil, removalStep{s.vipStep(), r.moveVIP}},
 		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
 		{s.alive() && s.Running.Container, removalStep{"let Talos stop the container, which wipes nothing: delete it and its volumes yourself", r.reset}},
 		{s.alive() && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
