@@ -60,7 +60,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		},
 		r.readSystemVolume,
 		func(ctx context.Context, c *session) error { return readIdentity(ctx, c, &r.Facts) },
-		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes,
+		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods,
 		func(ctx context.Context, c *session) error {
 			if err := r.readServices(ctx, c); err != nil {
 				return unlessAbsent("the services", err)

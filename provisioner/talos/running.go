@@ -30,6 +30,9 @@ type Running struct {
 	Stage string
 	Ready bool
 	Unmet []string
+	// UnreadyPods are the static pods of a control plane that are not ready in this boot. Ready does not
+	// cover them: it is true while they have no status yet.
+	UnreadyPods []Component
 	// Hostname is without the domain, which is in Domain.
 	Hostname, Domain string
 	// Schematic is the Image Factory's schematic ID of the running image.

@@ -34,6 +34,9 @@ func (r *Runner) Begin(ctx context.Context, first Record) error {
 	if err := r.saveRun(ctx, func(*Run) {}); err != nil {
 		return err
 	}
+	if err := r.tellSkips(ctx); err != nil {
+		return err
+	}
 	return r.runBeforeHooks(ctx, "", first)
 }
 

@@ -32,8 +32,8 @@ func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":
 		return []Finding{Find(CodeDetailsUnknown, m.Name, "it does not report its boot ID, which is needed to recognise a reboot: %v", r.Err)}
-	case !m.isReady():
-		return []Finding{Find(CodeNotRunning, m.Name, "its stage is %q and ready: %t %s", r.Stage, r.Ready, strings.Join(r.Unmet, ", "))}
+	case unready(r) != "":
+		return []Finding{Find(CodeNotRunning, m.Name, "%s", unready(r))}
 	}
 	return nil
 }

@@ -63,11 +63,6 @@ func (m Machine) version() (Version, bool) {
 	return v, err == nil
 }
 
-// isReady says whether Talos has booted on the node and reports it as ready.
-func (m Machine) isReady() bool {
-	return m.Running.Reached && m.Running.Stage == stageRunning && m.Running.Ready
-}
-
 // stageRunning is the stage in the MachineStatus of a node that has booted.
 const stageRunning = "running"
 

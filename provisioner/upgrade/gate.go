@@ -83,8 +83,11 @@ func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 	deadline := time.Now().Add(r.o.Timeouts.Gate)
 	for {
 		found, err := r.unhealthy(ctx, node)
-		if err != nil || len(found) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(found) == 0 {
+			return r.tellSkips(ctx)
 		}
 		if time.Now().After(deadline) {
 			return Failure(VerdictUnfit, "it has its change, but the cluster is not healthy: %s", textOf(found))
@@ -111,8 +114,13 @@ func (r *Runner) unhealthy(ctx context.Context, node string) ([]Finding, error) 
 // health lets a control plane check the cluster. It skips the check if that could not pass, because a node is cordoned
 // or not Ready.
 func (r *Runner) health(ctx context.Context, s Survey) []Finding {
-	if r.o.NoHealth || r.o.NoDrain {
+	switch {
+	case r.o.Software == SoftwareRemoval: // it has checks of its own, and its node may be dead
 		return nil
+	case r.o.NoHealth:
+		return r.skipHealth("skips Talos' health check because of --no-health")
+	case r.o.NoDrain:
+		return r.skipHealth("skips Talos' health check because of --no-drain")
 	}
 	request := talos.HealthRequest{OtherNodes: len(s.Strangers) > 0, Timeout: 4 * r.o.Timeouts.Call}
 	host := ""
@@ -120,8 +128,13 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 		switch k := m.Kubernetes; {
 		case k == nil && m.Running.Kubernetes.Unregistered:
 			request.OtherNodes = true // Kubernetes does not have the same nodes as Talos
-		case k == nil || k.Unschedulable || !k.Ready:
+		case k != nil && k.Ready && !k.Unschedulable:
+		case m.InFlight: // the check follows when its turn ends
 			return nil
+		case k != nil && k.Unschedulable:
+			return r.skipHealth("skips Talos' health check, which cannot pass while " + m.Name + " is cordoned")
+		default:
+			return r.skipHealth("skips Talos' health check, which cannot pass while " + m.Name + " is not Ready in Kubernetes")
 		}
 		if m.Running.Role != ControlPlane {
 			request.Workers = append(request.Workers, m.Host)
@@ -131,10 +144,35 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 		host = m.Host
 	}
 	if host == "" {
-		return nil
+		return r.skipHealth("skips Talos' health check, because the inventory has no control plane to run it")
 	}
-	if err := r.o.Talos.Health(ctx, host, request, nil); err != nil && !errors.Is(err, talos.ErrNotSupported) {
+	switch err := r.o.Talos.Health(ctx, host, request, nil); {
+	case errors.Is(err, talos.ErrNotSupported):
+		return r.skipHealth("skips Talos' health check, which " + host + " does not offer")
+	case err != nil:
 		return []Finding{Find(CodeHealth, "", "the cluster is not healthy: %v", err)}
+	case request.OtherNodes:
+		return r.skipHealth("skips the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
+	}
+	return nil
+}
+
+// skipHealth notes why the health check is skipped, and finds nothing.
+func (r *Runner) skipHealth(message string) []Finding {
+	r.skips.LoadOrStore(message, false)
+	return nil
+}
+
+// tellSkips publishes each reason for a skipped health check once. It is called when a gate has let the run pass,
+// because a run that never begins leaves no events.
+func (r *Runner) tellSkips(ctx context.Context) error {
+	for message := range r.skips.Range {
+		if !r.skips.CompareAndSwap(message, false, true) {
+			continue
+		}
+		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: fmt.Sprint(message)}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ const (
 	CodeAddressShared    Code = "address-shared"             // two nodes in the inventory have the same address
 	CodeRoleUnknown      Code = "role-unknown"               // the node does not report whether it is a control plane
 	CodeVersionUnknown   Code = "version-unknown"            // the node reports something that is no version of Talos
-	CodeNotRunning       Code = "not-running"                // the stage of the node is not `running`, or it is not ready
+	CodeNotRunning       Code = "not-running"                // the stage of the node is not `running`, it is not ready, or a static pod of a control plane is not
 	CodeDetailsUnknown   Code = "details-unknown"            // the node does not report its boot ID, or how it was installed
 	CodeContainer        Code = "container"                  // the change needs a reboot, which Talos refuses in container mode
 	CodePath             Code = "path"                       // the target is more than one minor version away; the text lists the stops
@@ -147,7 +147,7 @@ var reasons = map[Code]reason{
 	CodeAddressShared:    {ScopeRun, "give each node its own address in the inventory; a virtual address belongs to no node (siderolabs/talos#11830)"},
 	CodeRoleUnknown:      {ScopeRun, "run the command again; if that does not help, look at `talosctl get machinetypes` of the node"},
 	CodeVersionUnknown:   {ScopeNode, "run the command again; if that does not help, look at `talosctl version` of the node"},
-	CodeNotRunning:       {ScopeRun, "wait until `talosctl get machinestatus` shows the node as running and ready"},
+	CodeNotRunning:       {ScopeRun, "wait until `talosctl get machinestatus` shows the node as running and ready, and `talosctl get staticpodstatus` the static pods of a control plane"},
 	CodeDetailsUnknown:   {ScopeNode, "run the command again; the talosconfig needs the role os:admin to read how the node was installed"},
 	CodeContainer:        {ScopeRun, "restart the container with its runtime, such as `docker restart`, or leave it out with --exclude"},
 	CodePath:             {ScopeRun, "take the stops one after the other, each with --to, or all of them with --stops"},

@@ -174,6 +174,9 @@ func (e *rollout) admit(ctx context.Context, tasks []Task) error {
 	if err := e.saveRun(ctx, func(*Run) {}); err != nil {
 		return err
 	}
+	if err := e.tellSkips(ctx); err != nil {
+		return err
+	}
 	if err := e.snapshotEtcd(ctx, tasks[0]); err != nil {
 		return err
 	}

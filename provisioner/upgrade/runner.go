@@ -24,6 +24,7 @@ type Runner struct {
 	runMu sync.Mutex // guards run while tasks are running
 
 	pulled map[string]bool // "host image" for each image that PullAhead has pulled
+	skips  sync.Map        // why the health check was skipped, and whether an event has said so
 
 	mu          sync.Mutex
 	roles       map[string]string // the last known role of each node

@@ -105,8 +105,8 @@ func (n *node) ailment(ctx context.Context, host string) string {
 		return fmt.Sprintf("it does not answer at %s", host)
 	case n.record.UUID != "" && seen.Facts.UUID != "" && !sameUUID(n.record.UUID, seen.Facts.UUID):
 		return "another machine answers at " + host
-	case seen.Stage != stageRunning || !seen.Ready:
-		return fmt.Sprintf("its stage is %q and ready: %t %q", seen.Stage, seen.Ready, seen.Unmet)
+	case unready(seen) != "":
+		return unready(seen)
 	case seen.Kubernetes.Registered && !seen.Kubernetes.Ready:
 		return "it is not Ready in Kubernetes"
 	}

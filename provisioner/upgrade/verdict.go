@@ -21,7 +21,7 @@ const (
 	VerdictUnanswered     Verdict = "installer unanswered"  // the call that installs broke off several times
 	VerdictMaintenance    Verdict = "maintenance again"     // it booted into maintenance mode, without its config
 	VerdictGone           Verdict = "gone"                  // it did not come back; the message has the power state from its BMC
-	VerdictNotReady       Verdict = "not ready"             // it rebooted, but does not become ready
+	VerdictNotReady       Verdict = "not ready"             // it rebooted, but it or one of its static pods does not become ready
 	VerdictWrongVersion   Verdict = "wrong version"         // it runs neither the previous version nor the target
 	VerdictWrongSchematic Verdict = "wrong schematic"       // it runs the target with another schematic
 	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster answers at its address
@@ -106,7 +106,7 @@ var rules = []rule{
 	}},
 	{VerdictNeverRebooted, false, func(r Record, s talos.Running) bool { return s.BootID != "" && s.BootID == r.BootID }},
 	{VerdictNotReady, false, func(_ Record, s talos.Running) bool {
-		return s.Stage != stageRunning || !s.Ready || s.Version == "" || s.BootID == "" || s.Err != nil
+		return unready(s) != "" || s.Version == "" || s.BootID == "" || s.Err != nil
 	}},
 	{VerdictRolledBack, true, func(r Record, s talos.Running) bool {
 		return sameVersion(s.Version, r.From) && r.From != r.Target
@@ -135,4 +135,16 @@ func sameVersion(text string, v Version) bool {
 // booted says whether the node answers and has rebooted.
 func booted(r Record, seen talos.Running) bool {
 	return seen.Reached && seen.BootID != "" && seen.BootID != r.BootID
+}
+
+// unready says why a node that answers is not back at work, or returns "". Talos' own readiness is not enough for a
+// control plane, whose API server may not have started.
+func unready(seen talos.Running) string {
+	switch {
+	case seen.Stage != stageRunning || !seen.Ready:
+		return strings.TrimSpace(fmt.Sprintf("its stage is %q and ready: %t %s", seen.Stage, seen.Ready, strings.Join(seen.Unmet, ", ")))
+	case len(seen.UnreadyPods) > 0:
+		return fmt.Sprintf("its static pods %v are not ready (see `talosctl get staticpodstatus`)", seen.UnreadyPods)
+	}
+	return ""
 }

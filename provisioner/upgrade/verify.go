@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func describe(r Record, verdict Verdict, seen talos.Running) string {
 		if seen.Ready && seen.Err != nil {
 			return fmt.Sprintf("it has booted, but %v", seen.Err)
 		}
-		return fmt.Sprintf("it has booted %s, but its stage is %q and ready: %t %q", seen.Version, seen.Stage, seen.Ready, seen.Unmet)
+		return fmt.Sprintf("it has booted %s, but %s", seen.Version, cmp.Or(unready(seen), "it does not stay ready"))
 	default:
 		return fmt.Sprintf("%s: %v", r.Host, seen.Err)
 	}

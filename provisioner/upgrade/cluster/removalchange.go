@@ -80,7 +80,7 @@ func (*removalChange) Verify(context.Context, *upgrade.Work) error { return nil 
 // rollout returns the options with which the loop carries out the removal.
 func (r *Removal) rollout(ctx context.Context) (upgrade.Options, error) {
 	o := r.options
-	o.Software, o.Change, o.NoHealth, o.RunID = upgrade.SoftwareRemoval, &removalChange{r: r}, true, r.id
+	o.Software, o.Change, o.RunID = upgrade.SoftwareRemoval, &removalChange{r: r}, r.id
 	o.Store, o.Members = removalStore{runStore{r.u}, r}, r.member
 	o.Publish = func(e store.Event) { r.u.Publish(r.own(e)) }
 	run, found, err := o.Store.Run(ctx, o.Cluster)
