@@ -25,7 +25,7 @@ func BenchmarkKubernetesUpgrade(b *testing.B) {
 		})
 		ours, ourOutage := measure("provision", func(c *taloslab.Cluster) string {
 			adopt(l, c)
-			return "provision upgrade --cluster " + c.Name + " --kubernetes " + taloslab.NewKubernetes + " --yes"
+			return "sudo provision upgrade --cluster " + c.Name + " --kubernetes " + taloslab.NewKubernetes + " --yes"
 		})
 		b.Logf("talosctl upgrade-k8s:           %s, API outage %s", theirs, theirOutage)
 		b.Logf("provision upgrade --kubernetes: %s, API outage %s", ours, ourOutage)

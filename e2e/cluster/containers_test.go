@@ -32,7 +32,7 @@ func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
 		adopt(l, c)
 
 		l.WriteFile("configs/try/worker/50-sysctl.yaml", sysctlPatch)
-		enter(l, "provision config apply --cluster try && provision config diff --cluster try")
+		enter(l, "sudo provision config apply --cluster try && provision config diff --cluster try")
 		if hasSysctl(c, controlPlane) || !hasSysctl(c, worker) {
 			t.Error("only the worker must have the sysctl")
 		}
