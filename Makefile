@@ -23,6 +23,8 @@ SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -
 RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
 # The packages that boot machines in QEMU run one after the other, when all others have ended.
 QEMU      := ./e2e ./e2e/qemu
+# WITHOUT names packages that `make e2e` leaves to another target.
+APART      = $(QEMU) $(WITHOUT)
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
@@ -33,10 +35,10 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross test unit e2e e2e-talos chaos lint fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
+.PHONY: help build cross test unit e2e e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
 
 help: ## Show this list
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## Build bin/provision and bin/fleetsim, static
 	@$(STATIC) bash tools/build.sh -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
@@ -52,10 +54,19 @@ test: ## Run the tests that need only Go, whole installations of emulated fleets
 unit: ## The same with the race detector, which needs a C compiler
 	$(RACE) go test -short $(RACETEST) $(RACESHARED) $(TESTFLAGS) ./...
 
-e2e: deps ## Run all tests with the race detector, also those that need root, QEMU or other programs; FULL=1 adds rare boots
+e2e: deps ## Run the tests that `make test` skips, and what can race with the race detector (root); FULL=1 gives it all tests, and adds rare boots
 	@mkdir -p bin/tests
-	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/e2e.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list $(QEMU))")
+	packages=$$(bash e2e/packages.sh race $(APART)); \
+	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$packages
+ifneq ($(FULL),1)
+	packages=$$(bash e2e/packages.sh plain $(APART)); \
+	  $(STATIC) E2E=required UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(GOTEST) $(SHARED) $(TESTFLAGS) $$packages
+endif
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
+
+unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision that `make e2e` runs without the race detector
+	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
+	$(STATIC) E2E=required go run -C cmd/provision ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
 
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
@@ -79,8 +90,11 @@ lint: ## Compare the Go API with the last release, run golangci-lint, and look f
 	$(STATIC) go test -C tools/licences ./... && $(RELEASE) go run -C tools/licences . -dir '$(CURDIR)' ./cmd/...
 	$(STATIC) go test -C tools/vuln ./... && $(RELEASE) go run -C tools/vuln . -dir '$(CURDIR)' ./...
 
+tidy: ## Check that go.mod and go.sum are as `go mod tidy` leaves them
+	go mod tidy -diff
+
 fmt: ## Format the code
-	$(GOTOOL) golangci-lint fmt ./...
+	$(GOTOOL) golangci-lint tidy fmt ./...
 
 demo: build ## Provision 12 emulated nodes in three chassis on this machine, without root
 	@bin/provision demo -- $(DEMOFLAGS)

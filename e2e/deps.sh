@@ -301,8 +301,8 @@ fetch_axe() {
 	axe_good || fail "the downloaded axe-core is not the one the tests were written for (SHA-256 differs): compare AXE_SUM in $0"
 }
 
-# build_talosctl builds talosctl from source, in a separate module. The first build takes about ten
-# minutes of processor time. Debian has no talosctl, and conda-forge's is older than the API under test.
+# build_talosctl builds talosctl from source, in a separate module. The first build takes
+# minutes. Debian has no talosctl, and conda-forge's is older than the API under test.
 build_talosctl() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build talosctl with: install the version that go.mod names"
 	say "building talosctl $version"

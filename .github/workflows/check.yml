@@ -25,7 +25,7 @@ jobs:
           cache-dependency-path: |
             go.sum
             tools/go.sum
-      - run: make lint
+      - run: make tidy lint
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

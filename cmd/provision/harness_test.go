@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,6 +23,9 @@ const asProvision = "TEST_AS_PROVISION"
 func TestMain(m *testing.M) {
 	if os.Getenv(asProvision) != "" {
 		main()
+	}
+	if err := splitTests(); err != nil {
+		log.Fatal(err)
 	}
 	os.Exit(m.Run())
 }

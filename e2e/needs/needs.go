@@ -27,10 +27,11 @@ func Full(t testing.TB, reason string) {
 }
 
 // NoRace leaves the test to `make test`. It is for a test that computes much and shares nothing
-// between goroutines: the race detector would slow it down and could find nothing.
+// between goroutines: the race detector would slow it down and could find nothing. The run of
+// `make e2e` without the detector would only repeat it.
 func NoRace(t testing.TB) {
 	t.Helper()
-	if Race {
+	if Race || os.Getenv("UNRACED") == "only" {
 		t.Skip("left to `make test`: the test shares nothing between goroutines")
 	}
 }
