@@ -23,8 +23,8 @@ SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -
 RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
 # The packages that boot machines in QEMU run one after the other, when all others have ended.
 QEMU      := ./e2e ./e2e/qemu
-# WITHOUT names packages that `make e2e` leaves to another target.
-APART      = $(QEMU) $(WITHOUT)
+# So does the lab of real Talos. WITHOUT names packages that `make e2e` leaves to another target.
+APART      = $(QEMU) ./e2e/cluster $(WITHOUT)
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
@@ -35,7 +35,7 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross test unit e2e e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
+.PHONY: help build cross test unit e2e e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -63,6 +63,10 @@ ifneq ($(FULL),1)
 	  $(STATIC) E2E=required UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(GOTEST) $(SHARED) $(TESTFLAGS) $$packages
 endif
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
+	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) $(TESTFLAGS) ./e2e/cluster
+
+e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
+	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -v $(TESTFLAGS) ./e2e/cluster
 
 unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision that `make e2e` runs without the race detector
 	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
@@ -125,6 +129,9 @@ bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root;
 	sh e2e/bench/deps.sh
 	go run ./e2e/bench $(BENCHFLAGS)
 
+bench-cluster: deps ## Upgrade Kubernetes on real Talos with talosctl and with provision, in turn (root)
+	$(STATIC) E2E=required go test -vet=off -timeout 120m -run '^$$' -bench BenchmarkKubernetesUpgrade -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
+
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
 	cd provisioner && go test -run TestPrintTimeToReady -bench-fleet
 	go run ./e2e/bench/fleet $(BENCHFLAGS)
@@ -155,8 +162,9 @@ release-build: release-deps
 release-test:
 	$(RELEASE) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
 
-deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel); quick when it is all here
+deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Talos); quick when it is all here
 	bash e2e/deps.sh
+	bash e2e/internal/taloslab/deps.sh
 
 clean: ## Remove what was built
 	rm -rf bin dist
