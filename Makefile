@@ -98,7 +98,7 @@ tidy: ## Check that go.mod and go.sum are as `go mod tidy` leaves them
 	go mod tidy -diff
 
 fmt: ## Format the code
-	$(GOTOOL) golangci-lint tidy fmt ./...
+	$(GOTOOL) golangci-lint fmt ./...
 
 demo: build ## Provision 12 emulated nodes in three chassis on this machine, without root
 	@bin/provision demo -- $(DEMOFLAGS)
