@@ -51,6 +51,8 @@ type Work struct {
 	n *node
 	// next replaces the transition that usually follows Apply.
 	next *transition
+	// objection is the result of Recheck.
+	objection error
 }
 
 // Record returns the record of the node.
@@ -59,6 +61,12 @@ func (w *Work) Record() Record { return w.n.record }
 // Step stores and publishes what is done next.
 func (w *Work) Step(ctx context.Context, message string) error {
 	return w.n.enterStep(ctx, lifecycle.Step(w.n.record.Step), message, nil)
+}
+
+// Recheck returns an error if the node was held, or its change withdrawn, since Apply began. Apply returns that error.
+func (w *Work) Recheck(ctx context.Context) error {
+	w.objection = w.n.objection(ctx)
+	return w.objection
 }
 
 // kind has the words for a kind of rollout.

@@ -41,6 +41,9 @@ func apply(then State, message string) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		w := &Work{n: n, next: &transition{State: then, Step: lifecycle.Step(n.record.Component), Message: message}}
 		err := n.r.kind.Apply(ctx, w)
+		if w.objection != nil {
+			return n.stopFor(ctx, w.objection)
+		}
 		return *w.next, err
 	}
 }

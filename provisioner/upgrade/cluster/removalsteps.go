@@ -109,7 +109,7 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 	if err := permit.Reset(ctx, admin); err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
 		return err
 	}
-	late := r.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
+	late := r.u.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
 		if s.BMCErr == nil && !r.node.BMC.NeverOff {
 			state, err := r.u.powerState(ctx, r.node)
 			if err == nil && state == string(bmc.Off) {
@@ -159,7 +159,7 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 	if !ok {
 		return errors.New("we cannot reach the Kubernetes API")
 	}
-	return r.await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
+	return r.u.await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
 		return "", api.DeleteNode(ctx, s.object.Name)
 	})
 }
@@ -175,7 +175,7 @@ func (r *Removal) forget(_ context.Context, s situation) error {
 
 // await calls look until it returns nothing to wait for, or until the time is over. Errors do not end it, because the
 // API server may have just lost a control plane.
-func (r *Removal) await(ctx context.Context, limit time.Duration, look func(context.Context) (waits string, err error)) error {
+func (u *Upgrade) await(ctx context.Context, limit time.Duration, look func(context.Context) (waits string, err error)) error {
 	deadline := time.Now().Add(limit)
 	for {
 		waits, err := look(ctx)
@@ -189,7 +189,7 @@ func (r *Removal) await(ctx context.Context, limit time.Duration, look func(cont
 		case time.Now().After(deadline):
 			return fmt.Errorf("after %v, %s", limit.Round(time.Second), waits)
 		}
-		if err := clock.Sleep(ctx, r.u.Config.Poll); err != nil {
+		if err := clock.Sleep(ctx, u.Config.Poll); err != nil {
 			return err
 		}
 	}

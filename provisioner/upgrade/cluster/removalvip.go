@@ -3,11 +3,9 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -39,28 +37,9 @@ func (s situation) vipStep() string {
 	return step
 }
 
-func holds(vips []talos.VIP) bool {
-	return slices.ContainsFunc(vips, func(v talos.VIP) bool { return v.Held })
-}
-
 // moveVIP only warns if the VIP stays, because a control plane with a broken kubelet must be removable too.
 func (r *Removal) moveVIP(ctx context.Context, s situation) error {
-	admin := r.u.adminOf(r.node)
-	vips, err := admin.VIPs(ctx, s.Host)
-	if err == nil && !holds(vips) {
-		return nil
-	}
-	if err == nil {
-		err = admin.ResignVIPs(ctx, s.Host)
-	}
-	if err == nil {
-		err = r.await(ctx, r.u.Config.CallTimeout, func(ctx context.Context) (string, error) {
-			if vips, err := admin.VIPs(ctx, s.Host); err != nil || holds(vips) {
-				return "it still holds the VIP", err
-			}
-			return "", nil
-		})
-	}
+	err := r.u.moveVIP(ctx, r.u.adminOf(r.node), s.Host)
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -11,8 +12,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// change is the upgrade of Kubernetes as a kind of rollout. A task upgrades one component of one node to the next stop.
-// The next task always follows from what the nodes run, so nothing else has to be stored.
+// change is the upgrade of Kubernetes as a kind of rollout. A task upgrades one component of one node to the next stop,
+// and those that go together with it. The next task always follows from what the nodes run, so nothing else has to be stored.
 type change struct{ r *Runner }
 
 // Plan asks the nodes for their components.
@@ -31,17 +32,40 @@ func (c change) Apply(ctx context.Context, w *upgrade.Work) error {
 	if n.component() == bootstrapManifests {
 		return n.applyManifests(ctx, w)
 	}
-	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
-		specs, err := n.r.o.Nodes.Components(ctx, n.record.Host)
-		if err != nil {
+	if slices.Contains(n.parts(), talos.APIServer) || slices.Contains(n.parts(), talos.Scheduler) { // both restart the API server
+		if err := n.handOverVIP(ctx, w); err != nil {
 			return err
 		}
-		old := specs[n.component()].Image
-		image := imageOf(old, n.record.Target)
-		if image == old {
-			return nil
+	}
+	for _, part := range n.parts() {
+		if err := n.install(ctx, w, part); err != nil {
+			return err
 		}
-		err = n.r.o.Nodes.SetComponent(ctx, n.record.Host, n.component(), image)
+	}
+	return nil
+}
+
+// install names the new image of one component, unless the config has it already or lacks the component.
+func (n node) install(ctx context.Context, w *upgrade.Work, part talos.Component) error {
+	var configured machine
+	err := n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) (err error) {
+		configured.specs, err = n.r.o.Nodes.Components(ctx, n.record.Host)
+		return err
+	})
+	if err != nil || !configured.lags(part, n.record.Target) {
+		return err
+	}
+	if part != n.component() { // an event has named the first one
+		err = w.Step(ctx, fmt.Sprintf("installs %s %s", part, n.record.Target))
+	}
+	if err == nil {
+		err = w.Recheck(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
+		err := n.r.o.Nodes.SetComponent(ctx, n.record.Host, part, imageOf(configured.specs[part].Image, n.record.Target))
 		if errors.Is(err, talos.ErrConfigRefused) || errors.Is(err, talos.ErrNotConfirmed) {
 			return permanent{err}
 		}
@@ -57,6 +81,14 @@ type node struct {
 
 func (n node) component() talos.Component { return talos.Component(n.record.Component) }
 
+// parts returns the components of the task.
+func (n node) parts() []talos.Component {
+	if i := slices.Index(together, n.component()); i >= 0 {
+		return together[i:]
+	}
+	return []talos.Component{n.component()}
+}
+
 // target names the component and its new version for people.
 func (n node) target() string {
 	if n.component() == bootstrapManifests {
@@ -69,6 +101,10 @@ func (n node) target() string {
 type permanent struct{ error }
 
 func (p permanent) Unwrap() error { return p.error }
+
+// looksPerPoll shortens the interval of the other rollouts. A component restarts within seconds, and every node waits
+// for several.
+const looksPerPoll = 5
 
 // retry calls do until it succeeds, at most for the time that a node has to become ready. The API server may have just
 // restarted.
@@ -88,7 +124,7 @@ func (n node) retry(ctx context.Context, verdict upgrade.Verdict, do func(contex
 		case time.Now().After(deadline) || errors.As(err, new(permanent)):
 			return upgrade.Failure(verdict, "%s: %w", n.target(), err)
 		}
-		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
+		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll/looksPerPoll); err != nil {
 			return err
 		}
 	}

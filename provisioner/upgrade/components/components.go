@@ -1,7 +1,7 @@
-// Package components upgrades Kubernetes on the nodes of a cluster, in the order and with the steps of
-// `talosctl upgrade-k8s`: the API server of each control plane, then the controller managers, the schedulers and the
-// proxy, then the kubelets, and at last the bootstrap manifests. It is a kind of rollout, so every guard is that of package
-// upgrade. No node reboots, and none is drained.
+// Package components upgrades Kubernetes on the nodes of a cluster, by the same changes as `talosctl upgrade-k8s`: the
+// API server of each control plane, then all other components of each, then the kubelets of the workers, and at last
+// the bootstrap manifests. It is a kind of rollout, so every guard is that of package upgrade. No node reboots, and none
+// is drained.
 package components
 
 import (
@@ -86,6 +86,11 @@ func (r *Runner) Run(ctx context.Context) (upgrade.Result, error) { return r.Run
 // controlPlaneComponents are those in the machine configs of control planes, in the order of their upgrade. All except
 // the proxy are static pods.
 var controlPlaneComponents = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy}
+
+// together are upgraded in one task, which has the name of the first that lags. The version skew policy orders them
+// only after the API servers. One by one they would restart a node's API server twice: Talos does so for a new scheduler
+// (controllers/k8s/render_config_static_pods.go), and a new kubelet may restart all static pods.
+var together = []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
 
 // allComponents are in the order of their upgrade.
 var allComponents = slices.Concat(controlPlaneComponents, []talos.Component{talos.Kubelet})

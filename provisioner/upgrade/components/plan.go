@@ -61,7 +61,7 @@ func (r *Runner) planNode(s survey, m machine, stop upgrade.Version, stops []upg
 	}
 	n.Version, _ = m.oldest()
 	for _, c := range allComponents {
-		if v, known := m.version(c); known && v.Compare(stop) < 0 {
+		if m.lags(c, stop) {
 			n.Action, n.Components = upgrade.ActionUpgrade, append(n.Components, string(c))
 		}
 	}
@@ -86,6 +86,7 @@ func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
 		m := s.machine(n.Node)
 		t := upgrade.Turn{Node: n.Node, Chassis: m.Chassis, Label: m.Labels[r.o.OrderLabel]}
 		if n.Role == upgrade.ControlPlane {
+			t.ControlPlane, t.ServesAPI = true, m.holdsVIP // the holder goes last, so that the VIP moves only once
 			controlPlanes = append(controlPlanes, t)
 			continue
 		}
@@ -100,9 +101,9 @@ func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
 	for _, c := range allComponents {
 		for _, name := range slices.Concat(batches...) {
 			m := s.machine(name)
-			if v, known := m.version(c); known && v.Compare(stop) < 0 {
-				// The kubelet is the last component of a node. The control plane that applies the manifests goes on.
-				p.tasks = append(p.tasks, r.task(m, c, stop, c != talos.Kubelet || name == applies))
+			if m.lags(c, stop) {
+				// All that follows the API server is one task. The control plane that applies the manifests goes on.
+				p.tasks = append(p.tasks, r.task(m, c, stop, c == talos.APIServer || name == applies))
 			}
 		}
 		if len(p.tasks) > 0 {

@@ -20,6 +20,8 @@ type machine struct {
 	// pods are its static pods, as its kubelet reports them.
 	pods map[string]kubernetes.StaticPod
 	err  error // says why specs or pods are missing
+	// holdsVIP means that the cluster's endpoint leads to its API server.
+	holdsVIP bool
 }
 
 // version returns the version of a component. If the machine config names a newer version than the one that runs, the
@@ -38,6 +40,12 @@ func (m machine) version(c talos.Component) (upgrade.Version, bool) {
 		return older, true
 	}
 	return configured, true
+}
+
+// lags reports whether the node has the component in a version before stop.
+func (m machine) lags(c talos.Component, stop upgrade.Version) bool {
+	v, known := m.version(c)
+	return known && v.Compare(stop) < 0
 }
 
 // oldest returns the oldest version of its components.
@@ -85,6 +93,7 @@ func (r *Runner) withComponents(ctx context.Context, seen upgrade.Survey) (surve
 			all[i].specs, all[i].err = r.o.Nodes.Components(ctx, m.Host)
 			if all[i].err == nil && m.Running.Role == upgrade.ControlPlane && m.Kubernetes != nil {
 				all[i].pods, all[i].err = r.o.API.StaticPods(ctx, m.Kubernetes.Name)
+				all[i].holdsVIP = r.holdsVIP(ctx, m.Host)
 			}
 			return nil
 		})

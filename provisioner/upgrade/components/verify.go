@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// Verify waits until the component runs in its new version. It must do so for a few looks in a row, because a container
+// Verify waits until the component runs in its new version. It must stay so for a few polls, because a container
 // that crashes again and again is ready for short moments.
 func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 	n, looks := node{c.r, w.Record()}, 0
@@ -19,36 +19,52 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 			looks = 0
 			return err
 		}
-		if looks++; looks < n.r.o.Timeouts.Stable {
+		if looks++; looks <= (n.r.o.Timeouts.Stable-1)*looksPerPoll {
 			return errors.New("it has just started")
 		}
 		return nil
 	})
 }
 
-// checkComponent returns an error if the component of the current turn does not run as it should.
+// checkComponent returns an error if a component of the current turn does not run as it should.
 func (n node) checkComponent(ctx context.Context) error {
-	switch n.component() {
-	case bootstrapManifests:
+	if n.component() == bootstrapManifests {
 		return n.checkManifests(ctx)
-	case talos.Proxy:
-		return nil // its pods only change with the bootstrap manifests
-	case talos.Kubelet:
+	}
+	if n.record.Role == upgrade.ControlPlane {
+		if err := n.checkMirrorPods(ctx); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(n.parts(), talos.Kubelet) {
 		return n.checkKubelet(ctx)
-	case talos.APIServer, talos.ControllerManager, talos.Scheduler: // these are static pods
+	}
+	return nil
+}
+
+// checkMirrorPods wants the static pods of the task in the new version, and ready. The API server must be ready in
+// every task, because it restarts with the others. The pods of the proxy only change with the bootstrap manifests.
+func (n node) checkMirrorPods(ctx context.Context) error {
+	specs, err := n.r.o.Nodes.Components(ctx, n.record.Host)
+	if err != nil {
+		return err
 	}
 	pods, err := n.r.o.API.StaticPods(ctx, n.record.KubernetesName)
 	if err != nil {
 		return err
 	}
-	pod, there := pods[string(n.component())]
-	switch {
-	case !there:
-		return errors.New("it has no static pod")
-	case talos.ImageVersion(pod.Image) != n.record.Target.String():
-		return fmt.Errorf("its static pod still runs %s", pod.Image)
-	case !pod.Ready:
-		return fmt.Errorf("its static pod runs %s, but is not ready", pod.Image)
+	for _, part := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler} {
+		_, enabled := specs[part]
+		ofTask := enabled && slices.Contains(n.parts(), part)
+		switch pod, there := pods[string(part)]; {
+		case part != talos.APIServer && !ofTask:
+		case !there:
+			return fmt.Errorf("%s has no static pod", part)
+		case ofTask && !atLeast(talos.ImageVersion(pod.Image), n.record.Target):
+			return fmt.Errorf("its static pod still runs %s", pod.Image)
+		case !pod.Ready:
+			return fmt.Errorf("its static pod runs %s, but is not ready", pod.Image)
+		}
 	}
 	return nil
 }
@@ -79,10 +95,16 @@ func (n node) checkKubelet(ctx context.Context) error {
 	switch {
 	case i < 0:
 		return fmt.Errorf("there is no Node object %s", n.record.KubernetesName)
-	case nodes[i].Kubelet != n.record.Target.String():
+	case !atLeast(nodes[i].Kubelet, n.record.Target):
 		return fmt.Errorf("its Node object %s still reports %s", nodes[i].Name, nodes[i].Kubelet)
 	case !nodes[i].Ready:
 		return fmt.Errorf("its Node object %s is not Ready", nodes[i].Name)
 	}
 	return nil
+}
+
+// atLeast lets a component pass that is ahead of an intermediate version, and so was left as it is.
+func atLeast(version string, target upgrade.Version) bool {
+	v, err := upgrade.ParseVersion(version)
+	return err == nil && v.Compare(target) >= 0
 }

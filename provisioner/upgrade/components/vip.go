@@ -1,0 +1,67 @@
+package components
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// VIPMover is a Nodes that can take the virtual IP away from a control plane.
+type VIPMover interface {
+	HoldsVIP(ctx context.Context, host string) (bool, error)
+	// MoveVIP restarts the kubelet of the holder, and returns when it has dropped the address.
+	MoveVIP(ctx context.Context, host string) error
+}
+
+// holdsVIP is false if that is unknown. The upgrade then takes the same course as talosctl's.
+func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
+	mover, can := r.o.Nodes.(VIPMover)
+	if !can {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
+	defer cancel()
+	holds, err := mover.HoldsVIP(ctx, host)
+	return holds && err == nil
+}
+
+// handOverVIP moves the VIP to another control plane. Talos would leave it on a node whose API server restarts, and the
+// cluster's endpoint would be down meanwhile.
+func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
+	mover, can := n.r.o.Nodes.(VIPMover)
+	if !can || !n.r.holdsVIP(ctx, n.record.Host) {
+		return nil
+	}
+	seen, err := n.r.Survey(ctx)
+	if err != nil || !slices.ContainsFunc(seen.Machines, n.canTakeOver) {
+		return err
+	}
+	if err := w.Step(ctx, "moves the VIP to another control plane by a restart of its kubelet"); err != nil {
+		return err
+	}
+	if err := mover.MoveVIP(ctx, n.record.Host); err != nil {
+		if err := w.Step(ctx, fmt.Sprintf("cannot move the VIP (%v): the Kubernetes API is unreachable there while the API server restarts", err)); err != nil {
+			return err
+		}
+	}
+	// A kubelet that has just started would kill the old API server without its grace period.
+	return n.retry(ctx, upgrade.VerdictComponent, n.checkStaticPods)
+}
+
+// canTakeOver reports whether m is another control plane with a ready API server.
+func (n node) canTakeOver(m upgrade.Machine) bool {
+	return m.Name != n.record.Node && m.Running.Reached && m.Running.Role == upgrade.ControlPlane && !slices.Contains(m.Running.UnreadyPods, talos.APIServer)
+}
+
+func (n node) checkStaticPods(ctx context.Context) error {
+	switch seen := n.r.o.Talos.Inspect(ctx, n.record.Host); {
+	case !seen.Reached:
+		return fmt.Errorf("it does not answer after the restart of its kubelet: %w", seen.Err)
+	case len(seen.UnreadyPods) > 0:
+		return fmt.Errorf("its static pods %v are not ready after the restart of its kubelet", seen.UnreadyPods)
+	}
+	return nil
+}
