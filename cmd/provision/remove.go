@@ -163,8 +163,11 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 		return nil
 	}
 	fate := ", WIPED and SWITCHED OFF"
-	if dead {
+	switch {
+	case dead:
 		fate = " and SWITCHED OFF"
+	case plan.Container:
+		fate = " and STOPPED"
 	}
 	if !s.terminal {
 		return &statusError{exitRefused, plan.Node + " would be taken out of " + plan.Cluster + strings.ToLower(fate) + ", and nobody is here to ask: give --yes"}

@@ -41,6 +41,8 @@ type RemovalPlan struct {
 	Findings []upgrade.Finding `json:"findings"`
 	// Destroys names each disk and volume that the removal wipes (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// Container means that Talos only stops the node, and wipes nothing.
+	Container bool `json:"container,omitempty"`
 
 	observed situation
 }
@@ -94,7 +96,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	if err != nil {
 		return RemovalPlan{}, err
 	}
-	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: s.Host, Role: s.Running.Role, Findings: r.findings(s), Steps: []string{}, observed: s}
+	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: s.Host, Role: s.Running.Role, Findings: r.findings(s), Steps: []string{}, Container: s.Running.Container, observed: s}
 	for _, loss := range preflight.Losses(s.Machine, preflight.Remove) {
 		plan.Destroys = append(plan.Destroys, loss.String())
 	}
