@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -60,6 +61,7 @@ func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 	lab.RunFor(t, limit, func(files string) { prepare(t, files) }, func(inner *lab.Lab) {
 		l := &Lab{Lab: inner, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
 		l.Shell("install " + l.Files + "/talosctl " + lab.Bin)
+		debug.SetGCPercent(20) // the heap is mostly the registry's layers
 		l.makeRoot()
 		l.serveRegistry()
 		t.Cleanup(l.showConsoles)

@@ -56,7 +56,12 @@ func (l *Lab) StartRack(machines int) *Rack {
 		},
 	})
 	l.check(err)
-	r.stop = sync.OnceFunc(func() { _ = r.Close() })
+	r.stop = sync.OnceFunc(func() {
+		_ = r.Close()
+		for _, n := range r.Nodes {
+			_ = n.wipe() // the disks are in memory
+		}
+	})
 	l.t.Cleanup(r.stop)
 	factory, err := url.Parse(r.FactoryURL())
 	l.check(err)

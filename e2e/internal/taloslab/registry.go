@@ -55,7 +55,7 @@ func (l *Lab) serveRegistry() {
 	l.t.Helper()
 	r := &registry{programs: l.programs, blobs: map[string][]byte{}, tags: map[string]string{}}
 	var err error
-	r.base, err = r.addLayer(func(w *tar.Writer) error {
+	r.base, err = r.addLayer(0, func(w *tar.Writer) error {
 		// Talos mounts the node's /run on the kubelet's /var/run.
 		return errors.Join(w.AddFS(os.DirFS(r.programs+"/base")),
 			w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "var/run/", Mode: 0o755}),
@@ -111,7 +111,7 @@ func (r *registry) addImage(name, tag string) (digest string, err error) {
 		return "", err
 	}
 	file := "usr/local/bin/" + name
-	layer, err := r.addLayer(func(w *tar.Writer) error {
+	layer, err := r.addLayer(len(program)+4096, func(w *tar.Writer) error {
 		err := w.WriteHeader(&tar.Header{Name: file, Mode: 0o755, Size: int64(len(program))})
 		if err == nil {
 			_, err = w.Write(program)
@@ -136,8 +136,10 @@ func (r *registry) addImage(name, tag string) (digest string, err error) {
 	return r.add(types.OCIManifestSchema1, manifest).Digest.String(), err
 }
 
-func (r *registry) addLayer(fill func(*tar.Writer) error) (v1.Descriptor, error) {
+// addLayer reserves size bytes, because a buffer that grows would take twice the memory.
+func (r *registry) addLayer(size int, fill func(*tar.Writer) error) (v1.Descriptor, error) {
 	var layer bytes.Buffer
+	layer.Grow(size)
 	w := tar.NewWriter(&layer)
 	if err := errors.Join(fill(w), w.Close()); err != nil {
 		return v1.Descriptor{}, err
