@@ -68,7 +68,7 @@ func write(ctx context.Context, binary string) error {
 	runs = slices.DeleteFunc(runs, func(r run) bool { return !r.fleet })
 	spare, points := redundant(runs)
 	text := fmt.Sprintf(header, len(runs)-len(spare), points, len(runs)) + strings.Join(spare, "\n") + "\n"
-	return errors.Join(append(failures, os.WriteFile(list, []byte(text), 0o644))...)
+	return errors.Join(errors.Join(failures...), os.WriteFile(list, []byte(text), 0o644))
 }
 
 // profile runs one test. The programs that it starts add to the profile, unless it kills them.
