@@ -55,6 +55,8 @@ type Running struct {
 	Kubernetes Node
 	// Etcd is the etcd service. It is empty on a worker.
 	Etcd Etcd
+	// KubeletUp means that the kubelet runs and passes its health check.
+	KubeletUp bool
 	// Crashes are the services that have crashed and not recovered.
 	Crashes []Crash
 }

@@ -50,14 +50,17 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 	return services, crashes, nil
 }
 
-// readServices reads the etcd service and all crashes. In the state Preparing, etcd looks for members
+// readServices reads etcd, the kubelet and all crashes. In the state Preparing, etcd looks for members
 // to join. If there are none, it waits for its bootstrap.
 func (r *Running) readServices(ctx context.Context, c *session) error {
 	services, crashes, err := listServices(ctx, c)
 	r.Crashes = crashes
 	for _, s := range services {
-		if s.ID == "etcd" {
+		switch s.ID {
+		case "etcd":
 			r.Etcd = Etcd{Service: s, State: s.State, Message: s.Message, Waiting: s.State == "Preparing"}
+		case string(Kubelet):
+			r.KubeletUp = s.State == "Running" && s.HealthKnown && s.Healthy
 		}
 	}
 	return err

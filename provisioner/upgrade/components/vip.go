@@ -2,6 +2,7 @@ package components
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -47,8 +48,8 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 			return err
 		}
 	}
-	// A kubelet that has just started would kill the old API server without its grace period.
-	return n.retry(ctx, upgrade.VerdictComponent, n.checkStaticPods)
+	// A kubelet that starts with the new pod would kill the old API server without its grace period.
+	return n.retry(ctx, upgrade.VerdictComponent, n.checkRestart)
 }
 
 // canTakeOver reports whether m is another control plane with a ready API server.
@@ -56,12 +57,12 @@ func (n node) canTakeOver(m upgrade.Machine) bool {
 	return m.Name != n.record.Node && m.Running.Reached && m.Running.Role == upgrade.ControlPlane && !slices.Contains(m.Running.UnreadyPods, talos.APIServer)
 }
 
-func (n node) checkStaticPods(ctx context.Context) error {
+func (n node) checkRestart(ctx context.Context) error {
 	switch seen := n.r.o.Talos.Inspect(ctx, n.record.Host); {
 	case !seen.Reached:
 		return fmt.Errorf("it does not answer after the restart of its kubelet: %w", seen.Err)
-	case len(seen.UnreadyPods) > 0:
-		return fmt.Errorf("its static pods %v are not ready after the restart of its kubelet", seen.UnreadyPods)
+	case !seen.KubeletUp:
+		return errors.New("its kubelet is not healthy after the restart that moved the VIP")
 	}
 	return nil
 }
