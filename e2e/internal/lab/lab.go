@@ -9,6 +9,7 @@ package lab
 import (
 	"context"
 	_ "embed"
+	"flag"
 	"io"
 	"os"
 	"os/exec"
@@ -109,6 +110,11 @@ func selectAgain(t testing.TB) (args []string, passed string) {
 	name := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	if _, is := t.(*testing.B); is {
 		return []string{"-test.v", "-test.run=^$", "-test.benchtime=1x", "-test.bench=" + name}, "\nPASS\n"
+	}
+	// What -run says about the subtests of this test still holds.
+	depth := strings.Count(t.Name(), "/") + 1
+	if levels := strings.SplitN(flag.Lookup("test.run").Value.String(), "/", depth+1); len(levels) > depth {
+		name += "/" + levels[depth]
 	}
 	return []string{"-test.v", "-test.run=" + name}, "--- PASS: " + t.Name()
 }
