@@ -38,7 +38,7 @@ func TestARolloutEndsWithReadyStaticPodsAndSaysOnceThatItSkipsTheHealthCheck(t *
 	r := s.provision("reboot", "--no-drain", "--yes", "-o", "json")
 	r.says(t, exitDone)
 	for _, n := range s.Clusters()[0].Nodes {
-		if slices.ContainsFunc(n.StaticPods[:], func(p talosnode.StaticPod) bool { return !p.Ready() }) {
+		if !n.StaticPodsReady() {
 			t.Errorf("the rollout has ended, and %s has the static pods %+v", n.Name, n.StaticPods)
 		}
 	}

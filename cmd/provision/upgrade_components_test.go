@@ -7,6 +7,7 @@ import (
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -36,6 +37,10 @@ func tag(image string) string { return image[strings.LastIndexByte(image, ':')+1
 func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, TalosVersion: "v1.13.9", ReadyTime: 100 * time.Millisecond})
+	// Talos does not bring a deleted object of its manifests back, so the plan has one to name.
+	if err := s.Kubernetes("prod").Client.CoreV1().ConfigMaps("kube-system").Delete(t.Context(), "kubeconfig-in-cluster", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
 	s.command("--dry-run", "--kubernetes", "v1.36.3").says(t, exitDone, "COMPONENTS", "v1.35.0", "note (manifest): ", "prod to Kubernetes v1.36.3: 5 to upgrade")
 	s.command("--dry-run", "--kubernetes", "v1.36.3", "-o", "markdown").says(t, exitDone, "### Upgrade of `prod` to Kubernetes v1.36.3")
 

@@ -88,8 +88,7 @@ func (f *Fleet) AwaitReady(ctx context.Context) error {
 		}
 		for _, c := range f.clusters.Report() {
 			for _, n := range c.Nodes {
-				podsReady := !slices.ContainsFunc(n.StaticPods[:], func(pod talosnode.StaticPod) bool { return !pod.Ready() })
-				if n.Ready && n.InKubernetes && (podsReady || !n.ControlPlane) {
+				if n.Ready && n.InKubernetes && n.StaticPodsReady() {
 					ready++
 				}
 			}

@@ -29,8 +29,8 @@ func (f *Fleet) kubernetesAddress(cluster string) netip.Addr {
 }
 
 // startFront makes the API look like the cluster's own. It listens at the address that the control
-// planes share, with a certificate of the cluster's authority, and answers only while etcd of the
-// cluster has a quorum. It reports the version of Kubernetes that the control planes run, not
+// planes share, with a certificate of the cluster's authority, and answers only while an API server
+// of the cluster would. It reports the version of Kubernetes that the control planes run, not
 // that of the program behind it.
 func (k *kubernetes) startFront(ctx context.Context) error {
 	address := k.fleet.kubernetesAddress(k.cluster)
@@ -50,7 +50,7 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", k.serveVersion)
 	mux.Handle("/", proxy)
-	k.front = &http.Server{Handler: k.whileEtcdServes(mux), TLSConfig: config, ReadHeaderTimeout: 10 * time.Second}
+	k.front = &http.Server{Handler: k.whileServed(mux), TLSConfig: config, ReadHeaderTimeout: 10 * time.Second}
 	k.work.Go(func() { _ = k.front.ServeTLS(listener, "", "") }) // ends with close
 	return nil
 }
@@ -142,12 +142,15 @@ func (k *kubernetes) serverVersion() string {
 	return versions[rand.IntN(len(versions))]
 }
 
-// whileEtcdServes answers requests only while etcd has a quorum, like a real API server.
-func (k *kubernetes) whileEtcdServes(next http.Handler) http.Handler {
+// whileServed answers requests only while the endpoint leads to a working API server.
+func (k *kubernetes) whileServed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !k.fleet.clusters.EtcdServes(k.cluster) {
 			http.Error(w, "etcdserver: no leader", http.StatusServiceUnavailable)
 			return
+		}
+		if !k.fleet.clusters.APIServes(k.cluster) {
+			panic(http.ErrAbortHandler) // nothing listens there
 		}
 		next.ServeHTTP(w, r)
 	})

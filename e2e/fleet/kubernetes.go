@@ -35,6 +35,10 @@ type kubernetes struct {
 	work    sync.WaitGroup
 	// told is what the kubelets reported last, by node; report alone uses it.
 	told map[string]talosnode.NodeReport
+	// written are the newest objects that each node has sent, labelled the newest that its Node has taken, and
+	// created the objects of the manifests. report alone uses them too.
+	written, labelled map[string]*talosnode.Objects
+	created           map[string]bool
 }
 
 // startKubernetes starts an API for each cluster.
@@ -76,6 +80,7 @@ func (f *Fleet) startAPI(ctx context.Context, cluster string) (*kubernetes, erro
 		return nil, err
 	}
 	k := &kubernetes{cluster: cluster, version: "v" + version, fleet: f, stop: func() {}, told: map[string]talosnode.NodeReport{}}
+	k.written, k.labelled, k.created = map[string]*talosnode.Objects{}, map[string]*talosnode.Objects{}, map[string]bool{}
 	if k.api, err = kubeapi.Start(ctx, kubeapi.Options{Dir: dir, Address: f.kubernetesAddress(cluster).String()}); err != nil {
 		return nil, err
 	}
@@ -124,15 +129,9 @@ func (k *kubernetes) report(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := k.fleet.clusters.Watch(k.cluster)
 		for _, n := range k.nodes() {
-			n.InKubernetes = false // it is a result of the report
-			if !n.Registered || k.told[n.Name] == n {
-				continue
+			if err := k.reportNode(ctx, n); err != nil {
+				k.fleet.config.Log.Debug("a node cannot report to Kubernetes", "node", n.Name, "error", err)
 			}
-			if err := k.tell(ctx, n); err != nil {
-				k.fleet.config.Log.Debug("a kubelet cannot report", "node", n.Name, "error", err)
-				continue
-			}
-			k.told[n.Name] = n
 		}
 		select {
 		case <-changed:
@@ -140,6 +139,39 @@ func (k *kubernetes) report(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// reportNode sends what is new. The manifests come first, so that they exist when the node is Ready.
+func (k *kubernetes) reportNode(ctx context.Context, n talosnode.NodeReport) error {
+	if !n.Registered {
+		return nil
+	}
+	writes := n.Up && k.written[n.Name] != n.Objects
+	if writes {
+		if err := k.createManifests(ctx, n.Objects.Manifests); err != nil {
+			return err
+		}
+	}
+	kubelet := n
+	kubelet.InKubernetes, kubelet.StaticPods, kubelet.Objects = false, [3]talosnode.StaticPod{}, nil // the kubelet reports none of these
+	if k.told[n.Name] != kubelet {
+		if err := k.tell(ctx, kubelet); err != nil {
+			return err
+		}
+		k.told[n.Name] = kubelet
+	}
+	if writes {
+		if err := k.labelNode(ctx, n); err != nil {
+			return err
+		}
+		k.written[n.Name] = n.Objects
+	}
+	return nil
+}
+
+func nodeName(n talosnode.NodeReport) string {
+	name, _, _ := strings.Cut(strings.ToLower(n.Name), ".")
+	return name
 }
 
 func (k *kubernetes) nodes() []talosnode.NodeReport {
@@ -153,7 +185,7 @@ func (k *kubernetes) nodes() []talosnode.NodeReport {
 
 // tell reports one node.
 func (k *kubernetes) tell(ctx context.Context, n talosnode.NodeReport) error {
-	name, _, _ := strings.Cut(strings.ToLower(n.Name), ".")
+	name := nodeName(n)
 	labels := map[string]string{}
 	if n.ControlPlane {
 		labels["node-role.kubernetes.io/control-plane"] = ""

@@ -107,7 +107,10 @@ func TestInstalledMachinesOfTwoClustersComeUpFromTheirDisks(t *testing.T) {
 		if tag := nodes[i].Runs.Kubelet; !strings.HasSuffix(tag, ":v1.35.0") {
 			t.Errorf("%s runs the kubelet %q", nodes[i].Name, tag)
 		}
-		nodes[i].Runs = talosnode.Components{}
+		if !nodes[i].StaticPodsReady() {
+			t.Errorf("%s has the static pods %+v", nodes[i].Name, nodes[i].StaticPods)
+		}
+		nodes[i].Runs, nodes[i].StaticPods, nodes[i].Objects = talosnode.Components{}, [3]talosnode.StaticPod{}, nil
 	}
 	if diff := cmp.Diff(want, nodes); diff != "" {
 		t.Errorf("k8s-prod (-want +got):\n%s", diff)

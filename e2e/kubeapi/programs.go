@@ -38,6 +38,7 @@ func startServer(program string, o Options, etcd, port int) (*process, error) {
 		// There is no controller here that creates service accounts or removes the taint from a new
 		// node.
 		"--disable-admission-plugins", "ServiceAccount,TaintNodesByCondition",
+		"--enable-admission-plugins", "NodeRestriction", // as on Talos
 		"--enable-priority-and-fairness=false",
 	)
 }

@@ -45,11 +45,11 @@ func (s *system) reconfigure(ctx context.Context, cfg config.Provider) {
 	s.configMu.Unlock()
 	s.mu.Unlock()
 	s.publishConfig(configres.ActiveID, cfg)
-	s.cluster.change(func() { s.self.hostname = name })
+	s.cluster.change(func() { s.self.hostname, s.self.config = name, cfg })
+	s.publishObjects(cfg)
 	s.mountVolumes(cfg)
 	s.note(s.followNetwork(cfg))
 	s.refresh()
-	s.wakeKubelet()
 }
 
 // try runs a config for a while. The node then goes back to the config that was active before, so

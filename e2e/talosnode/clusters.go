@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
 // Clusters joins the nodes of one process. Nodes whose configs have the same cluster ID form a
@@ -46,7 +47,12 @@ type NodeReport struct {
 	Runs Components
 	// StaticPods run in this boot. The mirror pods may be older.
 	StaticPods [3]StaticPod
+	// Objects are nil until the node has read its config.
+	Objects *Objects
 }
+
+// StaticPodsReady reports whether the node runs all static pods that it should.
+func (n NodeReport) StaticPodsReady() bool { return !n.ControlPlane || podsReady(n.StaticPods) }
 
 // Report describes every cluster that ever had a node, sorted by name and ID.
 func (c *Clusters) Report() []ClusterReport {
@@ -97,19 +103,22 @@ type peer struct {
 	controlPlane                    bool
 	up                              bool
 	// cutOff means that the node runs without a network, so that it is not up for the others.
-	// resumes means that its member of etcd serves again when the network returns.
-	cutOff, resumes bool
-	network         Network
+	cutOff  bool
+	config  config.Provider // the active one
+	objects *Objects
+	network Network
 	// undiscovered means that cluster discovery does not list the node. One that is off stays there
 	// for half an hour, which is longer than any test.
 	undiscovered bool
 	// authority signs server certificates for workers, as trustd does on control planes. It is nil
 	// on workers.
 	authority *x509.CertificateAuthority
-	// etcd is the ID of the node's etcd member, or 0 without one. serves means that the member
-	// runs.
-	etcd              uint64
-	serves            bool
+	// etcd is the ID of the node's etcd member, or 0 without one. etcdRuns means that the member
+	// runs, connecting that it has not reached another one yet, and serves that it takes part.
+	etcd                         uint64
+	etcdRuns, connecting, serves bool
+	// peerAddress is where the other members expect it.
+	peerAddress       string
 	fault             MemberFault
 	registered, ready bool
 	// object is the Node object in a real Kubernetes API. It is nil without one.
@@ -120,16 +129,6 @@ type peer struct {
 	// stopping means that a sequence has begun to take the node down.
 	stopping bool
 	vipLease time.Duration
-}
-
-// serve starts or stops the peer's member of etcd.
-func (p *peer) serve(runs bool) { p.serves, p.resumes = runs && !p.cutOff, runs }
-
-// cutOffOrBack takes the peer from the network, or brings it back.
-func (p *peer) cutOffOrBack(cutOff bool) {
-	runs := p.serves || p.cutOff && p.resumes && p.etcd != 0
-	p.cutOff, p.up = cutOff, !cutOff
-	p.serve(runs)
 }
 
 // cluster is the state that the nodes of one cluster share.
@@ -158,6 +157,7 @@ func (c *cluster) change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do()
+	c.connect()
 	c.elect()
 	c.electVIP()
 	c.index++
@@ -216,7 +216,7 @@ func (c *cluster) report() ClusterReport {
 		r.Nodes = append(r.Nodes, NodeReport{
 			Name: p.hostname, Address: p.address, Version: p.version, ControlPlane: p.controlPlane,
 			Up: p.up, Registered: p.registered, Ready: p.ready && p.up,
-			InKubernetes: p.up && p.kubernetesReady(), Runs: p.runs, StaticPods: p.pods,
+			InKubernetes: p.up && p.kubernetesReady(), Runs: p.runs, StaticPods: p.pods, Objects: p.objects,
 		})
 	}
 	return r

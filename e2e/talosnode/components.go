@@ -30,8 +30,8 @@ type StaticPod struct {
 }
 
 // refreshComponents creates the resources for the parts of Kubernetes from the machine config, as
-// these controllers of Talos do: kubelet_spec.go, control_plane.go, control_plane_static_pod.go and
-// manifest.go (internal/app/machined/pkg/controllers/k8s). The caller holds the lock.
+// these controllers of Talos do: kubelet_spec.go, control_plane.go and control_plane_static_pod.go
+// (internal/app/machined/pkg/controllers/k8s). The caller holds the lock.
 func (s *system) refreshComponents() {
 	kubelet := s.config.K8sKubeletConfig()
 	modify(s, k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID), func(r *k8s.KubeletSpec) {
@@ -45,19 +45,26 @@ func (s *system) refreshComponents() {
 	}
 	server, manager, scheduler := s.config.K8sAPIServerConfig(), s.config.K8sControllerManagerConfig(), s.config.K8sSchedulerConfig()
 	s.wants.Pods = [3]StaticPod{
-		s.staticPod(k8s.APIServerID, server, versionOf(s, k8s.NewAPIServerConfig(k8s.APIServerConfigID), func(r *k8s.APIServerConfig) {
+		staticPod(k8s.APIServerID, server, versionOf(s, k8s.NewAPIServerConfig(k8s.APIServerConfigID), func(r *k8s.APIServerConfig) {
 			r.TypedSpec().Image, r.TypedSpec().Args = server.Image(), arguments(k8s.APIServerID, server.ExtraArgs())
 		})),
-		s.staticPod(k8s.ControllerManagerID, manager, versionOf(s, k8s.NewControllerManagerConfig(k8s.ControllerManagerConfigID), func(r *k8s.ControllerManagerConfig) {
-			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = true, manager.Image(), arguments(k8s.ControllerManagerID, manager.ExtraArgs())
+		staticPod(k8s.ControllerManagerID, manager, versionOf(s, k8s.NewControllerManagerConfig(k8s.ControllerManagerConfigID), func(r *k8s.ControllerManagerConfig) {
+			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = manager.Enabled(), manager.Image(), arguments(k8s.ControllerManagerID, manager.ExtraArgs())
 		})),
-		s.staticPod(k8s.SchedulerID, scheduler, versionOf(s, k8s.NewSchedulerConfig(k8s.SchedulerConfigID), func(r *k8s.SchedulerConfig) {
-			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = true, scheduler.Image(), arguments(k8s.SchedulerID, scheduler.ExtraArgs())
+		staticPod(k8s.SchedulerID, scheduler, versionOf(s, k8s.NewSchedulerConfig(k8s.SchedulerConfigID), func(r *k8s.SchedulerConfig) {
+			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = scheduler.Enabled(), scheduler.Image(), arguments(k8s.SchedulerID, scheduler.ExtraArgs())
 		})),
 	}
-	for id, objects := range manifestsOf(s.config) {
-		modify(s, k8s.NewManifest(k8s.ControlPlaneNamespaceName, id), func(r *k8s.Manifest) { r.TypedSpec().Items = objects })
+	var defined []string
+	for i, enabled := range []bool{true, manager.Enabled(), scheduler.Enabled()} {
+		if enabled && s.progress.etcdWasHealthy {
+			defined = append(defined, s.wants.Pods[i].Name)
+			s.publishStaticPod(s.wants.Pods[i], []part{server, manager, scheduler}[i])
+			continue
+		}
+		s.wants.Pods[i] = StaticPod{}
 	}
+	s.keepOnly(k8s.NewStaticPod(k8s.NamespaceName, ""), defined)
 }
 
 // versionOf changes a resource and returns its new version.
@@ -101,8 +108,13 @@ func anyOf(texts []string) []any {
 	return all
 }
 
-// staticPod creates the resource from which the kubelet gets its static pod.
-func (s *system) staticPod(name string, of part, version string) StaticPod {
+func staticPod(name string, of part, version string) StaticPod {
+	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version, Crashes: hasUnknownFlag(of.ExtraArgs())}
+}
+
+// publishStaticPod creates the resource from which the kubelet gets its static pod.
+func (s *system) publishStaticPod(pod StaticPod, of part) {
+	name, version := pod.Name, pod.ConfigVersion
 	modify(s, k8s.NewStaticPod(k8s.NamespaceName, name), func(r *k8s.StaticPod) {
 		r.TypedSpec().Pod = map[string]any{
 			"apiVersion": "v1", "kind": "Pod",
@@ -113,7 +125,6 @@ func (s *system) staticPod(name string, of part, version string) StaticPod {
 			"spec": map[string]any{"containers": []any{map[string]any{"name": name, "image": of.Image(), "command": anyOf(arguments(name, of.ExtraArgs()))}}},
 		}
 	})
-	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version, Crashes: hasUnknownFlag(of.ExtraArgs())}
 }
 
 // manifestsOf returns the bootstrap manifests that depend on the version of Kubernetes, and one

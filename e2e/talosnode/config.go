@@ -117,6 +117,8 @@ type Lags struct {
 	MirrorPod time.Duration
 	// VIPLease is how long the VIP is dead after its holder has lost etcd, up to 60 seconds.
 	VIPLease time.Duration
+	// EtcdPeer is how long a member of etcd is unhealthy at a new address, 40 seconds to 3 minutes.
+	EtcdPeer time.Duration
 }
 
 // Faults are failures that the node shows.

@@ -97,7 +97,8 @@ func (c *cluster) remove(member uint64) (found bool) {
 	c.change(func() {
 		for _, p := range c.members() {
 			if p.etcd == member {
-				p.etcd, p.serves, found = 0, false, true
+				p.etcd, found = 0, true
+				p.serve(false)
 				c.removed = append(c.removed, member)
 			}
 		}

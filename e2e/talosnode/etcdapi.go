@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
@@ -31,7 +32,7 @@ func (s *system) needMember(api string) error {
 		return err
 	}
 	s.mu.Lock()
-	up := s.progress.etcd
+	up := s.progress.etcd && !s.progress.etcdRemoved
 	s.mu.Unlock()
 	if !up {
 		return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
@@ -81,7 +82,7 @@ func (s *machineService) EtcdMemberList(context.Context, *machine.EtcdMemberList
 			list.LegacyMembers = append(list.LegacyMembers, p.hostname)
 			list.Members = append(list.Members, &machine.EtcdMember{
 				Id: p.etcd, Hostname: p.hostname, IsLearner: p.fault.Learner,
-				PeerUrls:   []string{fmt.Sprintf("https://%s:2380", p.address)},
+				PeerUrls:   []string{fmt.Sprintf("https://%s:2380", p.peerAddress)},
 				ClientUrls: []string{fmt.Sprintf("https://%s:2379", p.address)},
 			})
 		}
@@ -135,13 +136,17 @@ func (s *machineService) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, stream grp
 }
 
 // EtcdForfeitLeadership makes another member the leader and returns its name. The name is empty if
-// the node was not the leader or there is no other member.
+// the node was not the leader.
 func (s *machineService) EtcdForfeitLeadership(context.Context, *machine.EtcdForfeitLeadershipRequest) (*machine.EtcdForfeitLeadershipResponse, error) {
 	if err := s.system.needEtcd("etcd forfeit leadership"); err != nil {
 		return nil, err
 	}
 	var own uint64
-	s.system.cluster.read(func() { own = s.system.self.etcd })
+	var members int
+	s.system.cluster.read(func() { own, members = s.system.self.etcd, len(s.system.cluster.members()) })
+	if members == 1 { // Talos: ForfeitLeadership in internal/pkg/etcd/etcd.go
+		return nil, errors.New("failed to forfeit leadership: cannot forfeit leadership, only one member")
+	}
 	return &machine.EtcdForfeitLeadershipResponse{Messages: []*machine.EtcdForfeitLeadership{{Member: s.system.cluster.forfeit(own)}}}, nil
 }
 

@@ -65,6 +65,9 @@ func (s *clusterService) await(ctx context.Context, check healthCheck, wanted []
 	if err := say("waiting for %s: ...", check.condition); err != nil {
 		return err
 	}
+	if s.system.skips(check.condition) {
+		return say("waiting for %s: SKIP", check.condition)
+	}
 	last := ""
 	for {
 		changed := s.system.cluster.watch()
@@ -141,20 +144,29 @@ var healthChecks = []healthCheck{
 	{"kubelet to be healthy", every("service \"kubelet\" not in expected state \"Running\"", func(p *peer) bool { return p.up && p.registered })},
 	{"all nodes to finish boot sequence", every("machine is not in the stage running", func(p *peer) bool { return p.up && p.registered })},
 	{"all k8s nodes to report", allNodesReport},
-	{"all control plane static pods to be running", every("missing static pods", staticPods(func(pod StaticPod) bool { return pod.Image != "" }))},
-	{"all control plane components to be ready", every("some static pods are not ready", staticPods(StaticPod.Ready))},
-	{"all k8s nodes to report ready", every("some nodes are not ready", func(p *peer) bool { return p.up && p.ready })},
-	{"kube-proxy to report ready", met},
-	{"coredns to report ready", met},
+	{"all control plane static pods to be running", every("missing static pods", func(p *peer) bool { return !p.controlPlane || p.pods[0].Image != "" })},
+	{"all control plane components to be ready", every("some static pods are not ready", func(p *peer) bool { return !p.controlPlane || podsReady(p.pods) })},
+	{nodesReady, every("some nodes are not ready", func(p *peer) bool { return p.up && p.ready })},
+	{proxyReady, met},
+	{dnsReady, met},
 	{"all k8s nodes to report schedulable", met},
 }
 
-// staticPods returns whether each static pod of a control plane has a property (Talos: pkg/cluster/check/kubernetes.go).
-func staticPods(has func(StaticPod) bool) func(*peer) bool {
-	return func(p *peer) bool {
-		return !p.controlPlane || !slices.ContainsFunc(p.pods[:], func(pod StaticPod) bool { return !has(pod) })
-	}
+// skips reports whether the check leaves a condition out (Talos: pkg/cluster/check/default.go). Up to 1.13
+// only the CNI "none" counts as no CNI. 1.14 skips without Flannel.
+func (s *system) skips(condition string) bool {
+	cfg := s.active()
+	noCNI := !s.hasNetwork() || s.act.healthNeedsFlannel && cfg.K8sFlannelCNIConfig() == nil
+	proxy, dns := cfg.K8sProxyConfig(), cfg.K8sCoreDNSConfig()
+	return map[string]bool{nodesReady: noCNI, proxyReady: proxy == nil || !proxy.Enabled(), dnsReady: noCNI || dns == nil || !dns.Enabled()}[condition]
 }
+
+// The conditions that may be skipped.
+const (
+	nodesReady = "all k8s nodes to report ready"
+	proxyReady = "kube-proxy to report ready"
+	dnsReady   = "coredns to report ready"
+)
 
 func met(*cluster, []*peer) error { return nil }
 

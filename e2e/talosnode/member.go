@@ -64,8 +64,9 @@ func (s *system) join() {
 			s.cluster.peers[s.key()], s.cluster.forming = p, true
 		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
-		p.up, p.authority, p.ready, p.serves = true, authority, false, false
+		p.up, p.authority, p.ready, p.etcdRuns = true, authority, false, false
 		p.cutOff, p.network = false, s.node.network
+		p.config, p.peerAddress = s.config, host
 		p.pods, p.stopping, p.vipLease = [3]StaticPod{}, false, s.node.cfg.Lags.VIPLease
 		// A disk with data of etcd belongs to a member, even if this process has not seen it
 		// before.

@@ -80,18 +80,18 @@ func (n *Node) hosts() []string {
 
 // openHosts returns the addresses where the node accepts new connections.
 func (n *Node) openHosts(cfg config.Provider) []string {
-	if cfg != nil && !admits(cfg, cmp.Or(n.currentNetwork().Client, netip.MustParseAddr("127.0.0.1"))) {
+	if cfg != nil && !admits(cfg, cmp.Or(n.currentNetwork().Client, netip.MustParseAddr("127.0.0.1")), constants.ApidPort) {
 		return nil
 	}
 	return n.hosts()
 }
 
-// admits reports whether the firewall rules of a config let a client connect to the API. They leave
+// admits reports whether the firewall rules of a config let a client connect to a port. They leave
 // open connections alone (Talos: controllers/network/nftables_chain_config.go).
-func admits(cfg config.Config, client netip.Addr) bool {
+func admits(cfg config.Config, client netip.Addr, port uint16) bool {
 	blocks := cfg.NetworkRules().DefaultAction() == nethelpers.DefaultActionBlock
 	hasClient := func(subnet netip.Prefix) bool { return subnet.Contains(client) }
-	hasPort := func(ports [2]uint16) bool { return ports[0] <= constants.ApidPort && constants.ApidPort <= ports[1] }
+	hasPort := func(ports [2]uint16) bool { return ports[0] <= port && port <= ports[1] }
 	for _, rule := range cfg.NetworkRules().Rules() {
 		if rule.Protocol() != nethelpers.ProtocolTCP || !slices.ContainsFunc(rule.PortRanges(), hasPort) {
 			continue
@@ -133,9 +133,10 @@ func (s *system) move(next Network) error {
 	s.publishNetwork(before, next)
 	s.mu.Unlock()
 	s.cluster.change(func() {
-		s.self.cutOffOrBack(!next.Address.IsValid())
+		s.self.cutOff, s.self.up = !next.Address.IsValid(), next.Address.IsValid()
 		if next.Address.IsValid() {
 			s.self.address, s.self.network = next.Address.String(), next
+			s.advertise()
 		}
 	})
 	hosts := n.hosts()

@@ -128,5 +128,5 @@ func (s *machineService) Reset(_ context.Context, req *machine.ResetRequest) (*m
 
 // leaveCluster removes the node from etcd and Kubernetes.
 func (s *system) leaveCluster() {
-	s.cluster.change(func() { s.self.etcd, s.self.serves, s.self.registered, s.self.ready = 0, false, false, false })
+	s.cluster.change(func() { s.self.etcd, s.self.etcdRuns, s.self.registered, s.self.ready = 0, false, false, false })
 }

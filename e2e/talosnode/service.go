@@ -18,6 +18,11 @@ const (
 
 func (s service) running() bool { return s.state == stateRunning }
 
+// checkFailed is the message of a service that runs and is not healthy.
+const checkFailed = "Health check failed: context deadline exceeded"
+
+func (s service) healthy() bool { return s.running() && s.message != checkFailed }
+
 // services returns the current services. The caller holds s.mu.
 func (s *system) services() []service {
 	up := func(id string) service { return service{id, stateRunning, "Health check successful"} }
@@ -31,6 +36,10 @@ func (s *system) services() []service {
 	if s.config != nil && s.config.Machine().Type().IsControlPlane() {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
+		case s.progress.etcdRemoved:
+			etcd = etcd.orCrashed(removedMember)
+		case s.progress.etcd && s.progress.etcdSick:
+			etcd = service{"etcd", stateRunning, checkFailed}
 		case s.progress.etcd:
 			etcd = up("etcd").orCrashed(s.etcdCrash)
 		case s.node.cfg.Faults.NoTime:
@@ -56,6 +65,6 @@ func (s service) info(since time.Time) *machine.ServiceInfo {
 	return &machine.ServiceInfo{
 		Id: s.id, State: s.state,
 		Events: &machine.ServiceEvents{Events: []*machine.ServiceEvent{{State: s.state, Msg: s.message, Ts: stamp}}},
-		Health: &machine.ServiceHealth{Healthy: s.running(), Unknown: !s.running(), LastMessage: "", LastChange: stamp},
+		Health: &machine.ServiceHealth{Healthy: s.healthy(), Unknown: !s.running(), LastMessage: "", LastChange: stamp},
 	}
 }

@@ -17,6 +17,11 @@ const UnknownFlagPrefix = "no-such-"
 // Ready reports whether the pod exists and passes its readiness probe.
 func (p StaticPod) Ready() bool { return p.Image != "" && !p.Starting && !p.Crashes }
 
+// podsReady reports whether the API server is ready, and each other pod that the config has not disabled.
+func podsReady(pods [3]StaticPod) bool {
+	return pods[0].Ready() && !slices.ContainsFunc(pods[1:], func(p StaticPod) bool { return p.Image != "" && !p.Ready() })
+}
+
 // syncStaticPods runs the static pods of the config, and replaces each one that has changed. Talos
 // polls the kubelet for their statuses, so it has none for a while after the kubelet's start
 // (controllers/k8s/kubelet_static_pod.go).
@@ -33,12 +38,12 @@ func (s *system) syncStaticPods() {
 	s.cluster.read(func() { have, before = s.self.pods, s.self.runs.Pods })
 	starting := have
 	for i := range want {
-		if faults.PodsCrash && before[i].Image != "" && (want[i].Image != before[i].Image || before[i].Crashes) {
+		if faults.PodsCrash && want[i].Image != "" && before[i].Image != "" && (want[i].Image != before[i].Image || before[i].Crashes) {
 			want[i].Crashes = true
 		}
 		if want[i] != have[i] {
 			starting[i] = want[i]
-			starting[i].Starting = lags.StaticPod > 0
+			starting[i].Starting = lags.StaticPod > 0 && want[i].Image != ""
 		}
 	}
 	s.cluster.change(func() { s.self.pods = starting })

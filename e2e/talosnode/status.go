@@ -27,6 +27,9 @@ type progress struct {
 	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
 	// waits for it.
 	etcdPulls, bootstrapAsked bool
+	// etcdRemoved means that the member was removed while it ran, and etcdSick that it runs without its
+	// peers. etcdWasHealthy means that it has been healthy since its start.
+	etcdRemoved, etcdSick, etcdWasHealthy bool
 	// podStatus means that Talos has asked the running kubelet for its static pods.
 	podStatus bool
 	stage     runtime.MachineStage // of the sequence in progress, if any
@@ -45,13 +48,16 @@ func (s *system) refresh() {
 		r.TypedSpec().Hostname, r.TypedSpec().Domainname, _ = strings.Cut(s.hostname, ".")
 	})
 	if s.config != nil {
-		s.refreshCluster()
+		s.refreshEtcd()
 	}
 	services := s.services()
 	if s.mode == configured {
 		for _, one := range services {
 			s.refreshService(one)
 		}
+	}
+	if s.config != nil {
+		s.refreshCluster()
 	}
 	s.refreshStatus(services)
 }
@@ -62,7 +68,7 @@ func (s *system) refreshService(one service) {
 	r := v1alpha1.NewService(one.id)
 	if one.running() {
 		modify(s, r, func(r *v1alpha1.Service) {
-			r.TypedSpec().Running, r.TypedSpec().Healthy, r.TypedSpec().Unknown = true, true, false
+			r.TypedSpec().Running, r.TypedSpec().Healthy, r.TypedSpec().Unknown = true, one.healthy(), false
 		})
 		return
 	}
@@ -108,6 +114,8 @@ func (s *system) stage(services []service) (runtime.MachineStage, []runtime.Unme
 	for _, one := range services {
 		if !one.running() {
 			down = append(down, one.id+" not running")
+		} else if !one.healthy() {
+			down = append(down, one.id+" not healthy")
 		}
 	}
 	if len(down) > 0 {
@@ -142,7 +150,10 @@ func (s *system) refreshCluster() {
 	if kind.IsControlPlane() {
 		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) { r.TypedSpec().Image = s.etcdImage() })
 	}
-	s.refreshComponents()
+	before := s.wants
+	if s.refreshComponents(); s.wants != before {
+		s.wakeKubelet()
+	}
 	var peers []peer
 	var holder string
 	var pods [3]StaticPod
@@ -172,6 +183,17 @@ func (s *system) refreshCluster() {
 		}
 	}
 	s.keepOnly(clusterres.NewMember(clusterres.NamespaceName, ""), present) // others have left, or changed their names
+}
+
+// refreshEtcd notes how the node's member is. The static pods are defined from when it is healthy until it
+// stops (Talos: controllers/k8s/control_plane_static_pod.go). The caller holds the lock.
+func (s *system) refreshEtcd() {
+	p := &s.progress
+	s.cluster.read(func() {
+		p.etcdRemoved = p.etcd && s.self.etcd == 0
+		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.peerAddress != s.self.address)
+		p.etcdWasHealthy = p.etcd && s.self.etcdRuns && (p.etcdWasHealthy || s.self.serves)
+	})
 }
 
 // discovers reports whether the config has a discovery service. Without any registry, a node

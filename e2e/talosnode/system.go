@@ -147,7 +147,7 @@ func (s *system) stop() {
 	s.end()
 	s.work.Wait()
 	if s.cluster != nil {
-		s.cluster.change(func() { s.self.up, s.self.serves, s.self.authority = false, false, nil })
+		s.cluster.change(func() { s.self.up, s.self.etcdRuns, s.self.authority = false, false, nil })
 	}
 }
 

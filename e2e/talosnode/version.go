@@ -42,11 +42,13 @@ type behaviour struct {
 	noRebootMode bool
 	// wipesInMaintenance means that anybody may call BlockDeviceWipe in maintenance mode.
 	wipesInMaintenance bool
+	// healthNeedsFlannel means that the health check skips the readiness of the nodes with any other CNI.
+	healthNeedsFlannel bool
 }
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
-	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true},
+	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true},
 	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
 	{from: 11, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
 	{from: 10, versionResource: true, persistentResource: true},

@@ -29,7 +29,7 @@ func (c *cluster) electVIP() {
 			c.abandon(b)
 		}
 	}
-	for _, p := range c.sorted() {
+	for _, p := range c.members() {
 		if p.campaigns() && !slices.ContainsFunc(c.ballots, func(b *ballot) bool { return b.of == p }) {
 			c.ballots = append(c.ballots, &ballot{p})
 		}
@@ -67,8 +67,9 @@ func (c *cluster) vipHolder() *peer {
 
 // refreshShared publishes the operator of each VIP, and the address on its holder. The caller holds the lock.
 func (s *system) refreshShared(holds bool) {
-	var operators []string
-	for _, address := range s.node.currentNetwork().Shared {
+	shared := s.node.currentNetwork().Shared
+	operators := make([]string, 0, len(shared))
+	for _, address := range shared {
 		s.publishAddress(address, holds)
 		link := address.TypedSpec().LinkName
 		operators = append(operators, "vip/"+link)

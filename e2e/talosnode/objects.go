@@ -1,0 +1,84 @@
+package talosnode
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/yaml"
+)
+
+// Objects are what a node writes to the Kubernetes API. Each config that it runs makes new Objects,
+// which never change.
+type Objects struct {
+	// Labels and Taints are those of its Node. A taint has the form "value:effect" or "effect".
+	Labels, Taints map[string]string
+	// Manifests are the objects of a control plane's bootstrap manifests, in their order.
+	Manifests []*unstructured.Unstructured
+}
+
+// publishObjects is called once for each active config (Talos: node_label_spec.go, node_taint_spec.go
+// and extra_manifest.go in controllers/k8s).
+func (s *system) publishObjects(cfg config.Provider) {
+	objects := new(Objects)
+	if node := cfg.K8sNodeConfig(); node != nil {
+		objects.Labels, objects.Taints = node.Labels(), node.Taints()
+	}
+	if cfg.Machine().Type().IsControlPlane() {
+		manifests := manifestsOf(cfg)
+		for _, inline := range cfg.K8sInlineManifestConfigs() {
+			manifests["99-"+inline.Name()] = parseManifest(inline.Contents())
+		}
+		ids := slices.Sorted(maps.Keys(manifests))
+		for _, id := range ids {
+			modify(s, k8s.NewManifest(k8s.ControlPlaneNamespaceName, id), func(r *k8s.Manifest) { r.TypedSpec().Items = manifests[id] })
+			for _, item := range manifests[id] {
+				objects.Manifests = append(objects.Manifests, &unstructured.Unstructured{Object: item.Object})
+			}
+		}
+		s.keepOnly(k8s.NewManifest(k8s.ControlPlaneNamespaceName, ""), ids)
+	}
+	s.cluster.change(func() { s.self.objects = objects })
+}
+
+// parseManifest returns nothing for a text with a mistake. Like Talos (adapters/k8s/manifest.go), it takes
+// a document that begins with a brace for JSON.
+func parseManifest(text string) (items []k8s.SingleManifest) {
+	for reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); ; {
+		document, err := reader.Read()
+		if errors.Is(err, io.EOF) {
+			return items
+		}
+		if err == nil {
+			document, err = yaml.ToJSON(document)
+		}
+		var item k8s.SingleManifest
+		if err != nil || json.Unmarshal(document, &item.Object) != nil {
+			return nil
+		}
+		if len(item.Object) > 0 {
+			items = append(items, item)
+		}
+	}
+}
+
+// APIServes reports whether the endpoint of the named cluster answers. It leads to the holder of the VIP
+// if the control planes have one, and otherwise to any API server that is ready.
+func (c *Clusters) APIServes(cluster string) (serves bool) {
+	for _, one := range c.named(cluster) {
+		one.read(func() {
+			for _, p := range one.members() {
+				reached := len(p.network.Shared) == 0 || p == one.vipHolder()
+				serves = serves || reached && p.up && p.pods[0].Ready() && one.quorum()
+			}
+		})
+	}
+	return serves
+}
