@@ -38,9 +38,9 @@ func newContainerSite(t *testing.T, config fleet.Config) containerSite {
 
 func (s containerSite) patch(text string) { s.put("configs/prod/all/99-test.yaml", text) }
 
-func (s containerSite) applyConfig(args ...string) result {
+func (s containerSite) applyConfig() result {
 	s.t.Helper()
-	return s.provision(slices.Concat([]string{"config", "apply", "--cluster", "prod", "--no-drain", "--yes"}, args)...)
+	return s.provision("config", "apply", "--cluster", "prod", "--no-drain", "--yes")
 }
 
 // restart starts a container again, with other settings.

@@ -22,8 +22,8 @@ func slow(t *testing.T) {
 	}
 }
 
-// enter types a line as a user who confirms every plan, and returns what the terminal showed. A dumb
-// terminal gets a line for each event in place of the live board.
-func enter(l *taloslab.Lab, line string) string {
-	return l.Type("export TERM=dumb; "+line, commandTime, lab.NewUser(taloslab.BMCPassword))
+// enter types a line as a user who confirms every plan. A dumb terminal gets a line for each event
+// in place of the live board.
+func enter(l *taloslab.Lab, line string) {
+	l.Type("export TERM=dumb; "+line, commandTime, lab.NewUser(taloslab.BMCPassword))
 }

@@ -97,6 +97,7 @@ func (d *decider) collide() []Chassis {
 						c.Value, strings.Join(c.Names, " and "))
 				}
 			}
+		case identity.KeyNodeID: // a BMC reports none
 		case identity.KeyUUID:
 			d.shared[identity.NormalizeUUID(c.Value)] = true
 		case identity.KeyMAC:

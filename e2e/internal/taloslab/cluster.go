@@ -148,7 +148,7 @@ func (c *Cluster) generate() {
 		c.lab.WriteFile(c.Name+"/test.patch.yaml", c.Patch)
 		flags += " --config-patch @test.patch.yaml"
 	}
-	var endpoints []string
+	endpoints := make([]string, 0, c.ControlPlanes)
 	for _, n := range c.Nodes[:c.ControlPlanes] {
 		endpoints = append(endpoints, n.Address.String())
 	}
