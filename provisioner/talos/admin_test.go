@@ -30,7 +30,7 @@ func TestInspectReadsARunningNode(t *testing.T) {
 		Host: "127.0.0.1", State: talos.Configured, Reached: true,
 		Facts:   identity.Facts{Serial: "S-1", UUID: uuid, MACs: []string{"52:54:00:00:00:01"}},
 		Version: "v1.13.9", Stage: "running", Unmet: []string{"nodeReady: node is not ready"}, UnreadyPods: []talos.Component{talos.APIServer},
-		Hostname: "node-01", Schematic: "376567", SystemDisk: "/dev/sda", Role: "controlplane", BootID: "0b1c-boot",
+		Hostname: "node-01", Schematic: "376567", SystemDisk: "/dev/sda", Role: "controlplane", BootID: "0b1c-boot", KubeletUp: true,
 		Kubernetes: talos.Node{Name: "node-01", Registered: true, Ready: true},
 		Etcd:       talos.Etcd{Service: talos.Service{ID: "etcd", State: "Running", Message: "Running pre state"}, State: "Running", Message: "Running pre state"},
 	}

@@ -18,7 +18,7 @@ import (
 // into the table fields.
 var harmless = strings.Fields(`
 	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
-	clusterEndpoint networkFrom versionContract schematicID secureBoot serial talosVersion uuid
+	clusterEndpoint networkFrom nodeID versionContract schematicID secureBoot serial talosVersion uuid
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
 	bmc.address bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
 	bmc.neverOff bmc.timeout
