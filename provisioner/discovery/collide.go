@@ -89,7 +89,7 @@ func (d *decider) collide() []Chassis {
 		if !seen {
 			continue
 		}
-		switch c.Key {
+		switch c.Key { //nolint:exhaustive // a BMC reports no node ID
 		case identity.KeyBoardSerial:
 			for _, name := range c.Names {
 				if p := byLabel[name]; p != nil && p.Action != Conflict {
@@ -97,7 +97,6 @@ func (d *decider) collide() []Chassis {
 						c.Value, strings.Join(c.Names, " and "))
 				}
 			}
-		case identity.KeyNodeID: // a BMC reports none
 		case identity.KeyUUID:
 			d.shared[identity.NormalizeUUID(c.Value)] = true
 		case identity.KeyMAC:
