@@ -32,7 +32,7 @@ var rules = []rule{
 	{match: re(`provision dashboard( --read-only)?`), way: elsewhere, by: "TestTheDashboardIsOpenedByALink"},
 	{match: re(`(?:E2E=required )?go test (?:-count=1 -v )?-run (Test\w+)(?:\[A-Z\])? .*`), way: elsewhere, by: "$1"},
 	{match: re(`make test`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
-	{match: re(`(sudo )?make bench-(boot|fleet)`), way: excused, by: "`make bench-boot` and `make bench-fleet`"},
+	{match: re(`(sudo )?make bench-(boot|fleet|cluster)`), way: excused, by: "`make bench-boot`, `make bench-fleet` and `make bench-cluster`"},
 
 	// The host.
 	{match: re(`sudo (install|apt-get install) \S+( \S+){0,2}`), way: executed},
