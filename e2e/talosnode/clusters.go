@@ -29,7 +29,7 @@ type ClusterReport struct {
 	// Nodes are the configured nodes, sorted by name.
 	Nodes []NodeReport
 	// VIPHolder is the name of the node that has the VIP, or "". VIPOutages counts how often a holder
-	// has lost it without resigning, which leaves the address dead until a lease ends.
+	// has lost it without resigning, which leaves the address dead until a lease ends, or has replaced its API server.
 	VIPHolder  string
 	VIPOutages int
 }

@@ -25,6 +25,8 @@ type StaticPod struct {
 	Name, Image string
 	// ConfigVersion is the version of the resource that the pod was created from.
 	ConfigVersion string
+	// ConfigFileVersion is that of the rendered config files. Only the API server has one.
+	ConfigFileVersion string
 	// Crashes means that it never becomes ready, and Starting that it is not ready yet.
 	Crashes, Starting bool
 }
@@ -55,6 +57,8 @@ func (s *system) refreshComponents() {
 			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = scheduler.Enabled(), scheduler.Image(), arguments(k8s.SchedulerID, scheduler.ExtraArgs())
 		})),
 	}
+	// The files include the scheduler's config, so a change of it replaces the API server too (render_config_static_pods.go).
+	s.wants.Pods[0].ConfigFileVersion = s.wants.Pods[2].ConfigVersion
 	var defined []string
 	for i, enabled := range []bool{true, manager.Enabled(), scheduler.Enabled()} {
 		if enabled && s.progress.etcdWasHealthy {
@@ -114,13 +118,16 @@ func staticPod(name string, of part, version string) StaticPod {
 
 // publishStaticPod creates the resource from which the kubelet gets its static pod.
 func (s *system) publishStaticPod(pod StaticPod, of part) {
-	name, version := pod.Name, pod.ConfigVersion
+	name, annotations := pod.Name, map[string]any{constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion}
+	if pod.ConfigFileVersion != "" {
+		annotations[constants.AnnotationStaticPodConfigFileVersion] = pod.ConfigFileVersion
+	}
 	modify(s, k8s.NewStaticPod(k8s.NamespaceName, name), func(r *k8s.StaticPod) {
 		r.TypedSpec().Pod = map[string]any{
 			"apiVersion": "v1", "kind": "Pod",
 			"metadata": map[string]any{
 				"name": name, "namespace": "kube-system", "labels": map[string]any{"k8s-app": name, "tier": "control-plane"},
-				"annotations": map[string]any{constants.AnnotationStaticPodConfigVersion: version},
+				"annotations": annotations,
 			},
 			"spec": map[string]any{"containers": []any{map[string]any{"name": name, "image": of.Image(), "command": anyOf(arguments(name, of.ExtraArgs()))}}},
 		}

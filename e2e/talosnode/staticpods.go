@@ -46,7 +46,12 @@ func (s *system) syncStaticPods() {
 			starting[i].Starting = lags.StaticPod > 0 && want[i].Image != ""
 		}
 	}
-	s.cluster.change(func() { s.self.pods = starting })
+	s.cluster.change(func() {
+		if have[0].Ready() && starting[0] != have[0] && s.cluster.vipHolder() == s.self {
+			s.cluster.vipOutages++
+		}
+		s.self.pods = starting
+	})
 	s.advance(func(p *progress) { p.podStatus = p.kubelet })
 	if starting != want && clock.Sleep(s.life, lags.StaticPod) != nil {
 		return

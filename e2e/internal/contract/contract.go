@@ -49,7 +49,7 @@ func Run(t *testing.T, c Cluster) {
 		{"AControlPlaneIsReadyWithoutAnyStaticPodStatus", suite.readyWithoutStatuses},
 		{"AKubeletRestartMovesTheVIP", suite.kubeletRestartMovesVIP},
 		{"ACrashingAPIServerKeepsTheVIPUntilItIsRepaired", suite.crashingAPIServer},
-		{"ADisabledSchedulerHasNoStaticPod", suite.disabledScheduler},
+		{"ADisabledSchedulerHasNoStaticPodAndReplacesTheAPIServer", suite.disabledScheduler},
 		{"EtcdListsTheControlPlanesAndMovesItsLeader", suite.etcdLeadership},
 		{"EtcdMembersAreRemovedOrLeave", suite.etcdRemoval},
 	} {

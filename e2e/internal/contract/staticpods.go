@@ -11,6 +11,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
@@ -149,9 +150,30 @@ func (s suite) crashingAPIServer() {
 	s.eventually("the endpoint answers", endpoint)
 }
 
+// configFileVersion reads the annotation of the API server by which Talos makes the kubelet replace it.
+func (n node) configFileVersion(ctx context.Context) (string, error) {
+	r, err := get[*k8s.StaticPod](ctx, n, k8s.APIServerID)
+	if err != nil {
+		return "", err
+	}
+	var pod corev1.Pod
+	text, err := json.Marshal(r.TypedSpec().Pod)
+	err = errors.Join(err, json.Unmarshal(text, &pod))
+	return pod.Annotations[constants.AnnotationStaticPodConfigFileVersion], err
+}
+
 func (s suite) disabledScheduler() {
 	n := s.vipHolder(s.controlPlanes()).besides()[0]
+	var before string
+	s.must("the API server is defined", func(ctx context.Context) (err error) {
+		before, err = n.configFileVersion(ctx)
+		return err
+	})
 	n.apply(s.patched(n.original(), `machine: {controlPlane: {scheduler: {disabled: true}}}`))
+	s.eventually("the API server has a new definition", func(ctx context.Context) error {
+		after, err := n.configFileVersion(ctx)
+		return expect(after != before, true, err)
+	})
 	s.eventually("two static pods are left", n.hasPods(pods{k8s.APIServerID: true, k8s.ControllerManagerID: true}))
 	s.eventually("it is ready", n.ready)
 	s.must("the pod is not defined", func(ctx context.Context) error {
