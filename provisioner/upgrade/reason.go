@@ -114,6 +114,7 @@ const (
 	CodeObsolete            Code = "obsolete"               // a component has an argument that the target no longer knows, or somebody asks the API for a kind of objects that the target no longer has
 	CodeObsoleteUnknown     Code = "obsolete-unknown"       // the API server does not report which old kinds of objects are in use
 	CodeManifest            Code = "manifest"               // an object that Talos keeps in Kubernetes will be created, changed or deleted, or is left alone
+	CodeVIPMoves            Code = "vip-moves"              // the node holds the VIP, and its kubelet is restarted to hand it over before its API server restarts
 
 	// These codes only appear in a change of machine configs.
 	CodeConfigUnknown   Code = "config-unknown"   // the machine config of the node cannot be read, or the inventory's cannot be made
@@ -206,6 +207,7 @@ var reasons = map[Code]reason{
 	CodeObsolete:            {ScopeRun, "before the upgrade, remove it from the machine config, or move the objects to the newer kind"},
 	CodeObsoleteUnknown:     {ScopeRun, "run the command again; the kubeconfig needs a user who may read the metrics of the API server"},
 	CodeManifest:            {ScopeNote, "to delete nothing, use --manifests apply; to leave all these objects alone, use --manifests skip"},
+	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
 
 	CodeConfigUnknown:   {ScopeRun, "correct what the reason names, or leave the node out with --exclude; the talosconfig needs the role os:admin"},
 	CodeConfigForbidden: {ScopeRun, "correct the node's role, secretsBundle, versionContract or patches; only --reinstall makes such a change"},

@@ -31,7 +31,7 @@ func (r *Runner) plan(s survey) plan {
 			p.Nodes = append(p.Nodes, n)
 			continue
 		}
-		n.Findings = append(n.Findings, r.nodeFindings(m, stops)...)
+		n.Findings = append(append(n.Findings, r.nodeFindings(m, stops)...), vipFindings(s, m, stop)...)
 		if slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool { return f.Blocks == upgrade.ScopeNode }) {
 			n.Action = upgrade.ActionHold
 		}

@@ -29,6 +29,15 @@ func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
 	return holds && err == nil
 }
 
+// vipFindings announces handOverVIP in a plan.
+func vipFindings(s survey, m machine, stop upgrade.Version) []upgrade.Finding {
+	restarts := m.lags(talos.APIServer, stop) || m.lags(talos.Scheduler, stop)
+	if !m.holdsVIP || !restarts || !hasHeir(s.Survey, m.Name) {
+		return nil
+	}
+	return []upgrade.Finding{upgrade.Find(upgrade.CodeVIPMoves, m.Name, "it holds the VIP: before its API server restarts, a restart of its kubelet moves the VIP to another control plane")}
+}
+
 // handOverVIP moves the VIP to another control plane. Talos would leave it on a node whose API server restarts, and the
 // cluster's endpoint would be down meanwhile.
 func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
@@ -37,7 +46,7 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 		return nil
 	}
 	seen, err := n.r.Survey(ctx)
-	if err != nil || !slices.ContainsFunc(seen.Machines, n.canTakeOver) {
+	if err != nil || !hasHeir(seen, n.record.Node) {
 		return err
 	}
 	if err := w.Step(ctx, "moves the VIP to another control plane by a restart of its kubelet"); err != nil {
@@ -52,9 +61,11 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 	return n.retry(ctx, upgrade.VerdictComponent, n.checkRestart)
 }
 
-// canTakeOver reports whether m is another control plane with a ready API server.
-func (n node) canTakeOver(m upgrade.Machine) bool {
-	return m.Name != n.record.Node && m.Running.Reached && m.Running.Role == upgrade.ControlPlane && !slices.Contains(m.Running.UnreadyPods, talos.APIServer)
+// hasHeir reports whether another control plane than the holder has a ready API server.
+func hasHeir(s upgrade.Survey, holder string) bool {
+	return slices.ContainsFunc(s.Machines, func(m upgrade.Machine) bool {
+		return m.Name != holder && m.Running.Reached && m.Running.Role == upgrade.ControlPlane && !slices.Contains(m.Running.UnreadyPods, talos.APIServer)
+	})
 }
 
 func (n node) checkRestart(ctx context.Context) error {
