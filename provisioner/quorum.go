@@ -80,6 +80,9 @@ func leaveEtcd(ctx context.Context, n *node) (transition, error) {
 	if err := n.permitCycle(ctx); err != nil {
 		return transition{}, n.disarm(ctx, err)
 	}
+	if err := n.handOverVIP(ctx); err != nil {
+		return transition{}, n.disarm(ctx, err)
+	}
 	by, err := n.removeMember(ctx)
 	switch {
 	case err != nil:

@@ -83,6 +83,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	default:
 		reason = append(reason, "it is taken out of etcd first, and the other control planes wait for it")
 	}
+	p.Warnings = append(p.Warnings, c.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
 	if unknown != "" {
 		reason = append(reason, unknown)
 	}

@@ -58,3 +58,20 @@ func TestTheHolderOfTheVIPHandsItOverBeforeItLeavesEtcd(t *testing.T) {
 		t.Errorf("after the removal of %s, %q holds the VIP, which was dead %d times", holder, c.VIPHolder, c.VIPOutages)
 	}
 }
+
+func TestTheHolderOfTheVIPHandsItOverBeforeItIsReinstalled(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, VIP: true, Clusters: threeControlPlanes, Lags: talosnode.Lags{VIPLease: time.Second}})
+	holder := s.Clusters()[0].VIPHolder
+	for _, flags := range [][]string{nil, {"--accept-data-loss"}} {
+		n := planned(t, s.Fleet, "prod", append(flags, "--node", holder, "--reinstall", holder)...)[holder]
+		if !slices.ContainsFunc(n.Warnings, func(w string) bool { return strings.Contains(w, "VIP") }) {
+			t.Errorf("the plan with %q has the warnings %q", flags, n.Warnings)
+		}
+	}
+	r, _ := provisionCluster(t, s.Fleet, "prod", "--node", holder, "--reinstall", holder)
+	r.says(t, exitDone)
+	if c := s.Clusters()[0]; c.VIPOutages != 0 || c.VIPHolder == holder || c.VIPHolder == "" {
+		t.Errorf("after the reinstallation of %s, %q holds the VIP, which was dead %d times", holder, c.VIPHolder, c.VIPOutages)
+	}
+}

@@ -6,13 +6,9 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/vip"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
-
-// A control plane resigns its VIP through its own member of etcd. Once that is removed, the address is dead until a
-// lease of 60 seconds ends. So the holder resigns first.
-
-const vipPause = "the Kubernetes API may be unreachable at the VIP for up to a minute"
 
 // lookAtVIPs asks a member of etcd for its VIPs. The lease of a dead one has ended by itself.
 func (r *Removal) lookAtVIPs(ctx context.Context, s *situation) {
@@ -24,14 +20,14 @@ func (r *Removal) lookAtVIPs(ctx context.Context, s *situation) {
 // vipStep describes the step. It is planned for every candidate, because the VIP may move during the drain.
 func (s situation) vipStep() string {
 	if s.vipErr != nil {
-		return fmt.Sprintf("restart its kubelet if it holds a VIP, which is unknown (%v): %s", s.vipErr, vipPause)
+		return fmt.Sprintf("restart its kubelet if it holds a VIP, which is unknown (%v): %s", s.vipErr, vip.Pause)
 	}
 	addresses := make([]string, 0, len(s.vips))
-	for _, vip := range s.vips {
-		addresses = append(addresses, vip.Address.String())
+	for _, v := range s.vips {
+		addresses = append(addresses, v.Address.String())
 	}
 	step := "move the VIP " + strings.Join(addresses, " and ") + " to another control plane by a restart of its kubelet"
-	if !holds(s.vips) {
+	if !vip.Held(s.vips) {
 		step += ", if it holds it by then"
 	}
 	return step
@@ -43,5 +39,5 @@ func (r *Removal) moveVIP(ctx context.Context, s situation) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return r.tell(upgrade.Drained, fmt.Sprintf("cannot move the VIP (%v): %s", err, vipPause))
+	return r.tell(upgrade.Drained, fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause))
 }

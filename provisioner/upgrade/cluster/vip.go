@@ -2,39 +2,21 @@ package cluster
 
 import (
 	"context"
-	"slices"
 
 	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/internal/vip"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
 
-func holds(vips []talos.VIP) bool {
-	return slices.ContainsFunc(vips, func(v talos.VIP) bool { return v.Held })
-}
-
-// moveVIP makes a node resign the VIPs that it holds, and waits until it has dropped them.
-func (u *Upgrade) moveVIP(ctx context.Context, admin clients.Talos, host string) error {
-	vips, err := admin.VIPs(ctx, host)
-	if err != nil || !holds(vips) {
-		return err
-	}
-	if err := admin.ResignVIPs(ctx, host); err != nil {
-		return err
-	}
-	return u.await(ctx, u.Config.CallTimeout, func(ctx context.Context) (string, error) {
-		if vips, err := admin.VIPs(ctx, host); err != nil || holds(vips) {
-			return "it still holds the VIP", err
-		}
-		return "", nil
-	})
+func (u *Upgrade) moveVIP(ctx context.Context, admin vip.Node, host string) error {
+	return vip.Move(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
 }
 
 var _ components.VIPMover = talosNodes{}
 
 func (t talosNodes) HoldsVIP(ctx context.Context, host string) (bool, error) {
 	vips, err := ask(ctx, t, host, clients.Talos.VIPs)
-	return holds(vips), err
+	return vip.Held(vips), err
 }
 
 func (t talosNodes) MoveVIP(ctx context.Context, host string) error {
