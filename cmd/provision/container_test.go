@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
@@ -17,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 const (
@@ -181,6 +183,24 @@ func TestI11AHoldFollowsANodeIDAcrossARename(t *testing.T) {
 	}
 }
 
+func TestI16ANodeThatInheritsAHoldByItsNameStaysHeldDuringTheRun(t *testing.T) {
+	s := newContainerSite(t, fleet.Config{})
+	s.provision("hold", "node-02", "--cluster", "prod", "--reason", "debugging").says(t, exitDone)
+	folder := filepath.Join(s.dir, "nodes", "prod")
+	for _, move := range [][2]string{{"node-02.yaml", "renamed.yaml"}, {"node-03.yaml", "node-02.yaml"}} {
+		if err := os.Rename(filepath.Join(folder, move[0]), filepath.Join(folder, move[1])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.patch(sysctlPatch)
+	s.applyConfig().says(t, exitRefused)
+	for i, want := range []bool{true, false, false} {
+		if m := s.Machines()[i]; len(m.SentConfigs()) > 0 != want {
+			t.Errorf("%s got %d configs, want any: %t", m.Name, len(m.SentConfigs()), want)
+		}
+	}
+}
+
 func TestI5OnlyAnAuthenticatedConnectionReadsANodeID(t *testing.T) {
 	s := newContainerSite(t, fleet.Config{})
 	m := s.Machines()[1]
@@ -209,7 +229,14 @@ func TestContainersGetANewKubernetesAndAreRemovedWithoutAWipe(t *testing.T) {
 			t.Errorf("%s has not stored the new kubelet", m.Name)
 		}
 	}
-	s.remove("node-03", "--yes").says(t, exitDone, "wipes nothing", "was not wiped")
+	var plan cluster.RemovalPlan
+	if err := json.Unmarshal([]byte(s.remove("node-03", "--dry-run", "-o", "json").out), &plan); err != nil {
+		t.Fatal(err)
+	}
+	if len(plan.Findings) > 0 || len(plan.Destroys) > 0 || strings.Contains(strings.Join(plan.Steps, " "), "--reinstall") {
+		t.Errorf("a container has no BMC, disk or reinstallation, but the plan is %+v", plan)
+	}
+	s.remove("node-03", "--yes").says(t, exitDone, "wipes nothing")
 	if nodes, removed := s.nodeObjects(), s.machine("node-03"); !slices.Equal(nodes, []string{"node-01", "node-02"}) || removed.BMC().Logins() > 0 {
 		t.Errorf("Node objects: %q; logins at the BMC: %d", nodes, removed.BMC().Logins())
 	}

@@ -170,8 +170,11 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 		if !m.RunsConfig() || facts.Empty() || m.Conflict != "" && m.System != Configured {
 			continue
 		}
-		stored := known.Find(m.Node, facts).Machine
-		next := stored
+		found := known.Find(m.Node, facts)
+		if found.New && found.Hold != nil && found.Doubt() != "" {
+			continue // a record would end the doubt, and with it the hold that the plan has shown (I16)
+		}
+		stored, next := found.Machine, found.Machine
 		if next.ConfiguredBy == "" {
 			// It needs all facts, because the other boards of its chassis are other machines.
 			next.ConfiguredBy, next.Facts = by, facts

@@ -183,6 +183,9 @@ func (s situation) wiped() bool {
 	return s.alive() && !s.Running.Container || s.System == observation.Maintenance
 }
 
+// container says whether the node has no hardware to switch or to reinstall. A dead one cannot tell, but has a nodeID.
+func (s situation) container() bool { return s.Running.Container || s.Node.NodeID != "" }
+
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	if s.Machine, err = r.u.observe(ctx, observation.Target{Node: r.node, BMC: r.u.askBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {

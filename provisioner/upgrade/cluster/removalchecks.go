@@ -44,6 +44,9 @@ var removalChecks = []struct {
 		return "we reach the Kubernetes API at its address, " + r.options.APIHost
 	}},
 	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(_ *Removal, s situation) string {
+		if s.container() {
+			return ""
+		}
 		return withPrefix("we will not know whether the machine is off: ", errorText(s.BMCErr))
 	}},
 }

@@ -61,7 +61,8 @@ func (r *Removal) steps(s situation) []removalStep {
 		{s.alive() && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
 		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
 		{s.wiped(), removalStep{"note that nothing is installed on it", r.forget}},
-		{!s.wiped(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
+		{!s.wiped() && s.container(), removalStep{"note that it has left the cluster", r.forget}},
+		{!s.wiped() && !s.container(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
 	} {
 		if step.due {
 			steps = append(steps, step.removalStep)
