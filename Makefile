@@ -21,9 +21,11 @@ GOTEST    := -count=1 -vet=off -timeout 60m
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
 RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
-# The packages that boot machines in QEMU run one after the other, when all others have ended.
+# The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
 QEMU      := ./e2e ./e2e/qemu
-# So does the lab of real Talos. WITHOUT names packages that `make e2e` leaves to another target.
+QEMUSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1,-p 2 -parallel 3)
+# The lab of real Talos runs beside them, because it is idle most of its time.
+# WITHOUT names packages that `make e2e` leaves to another target.
 APART      = $(QEMU) ./e2e/cluster $(WITHOUT)
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
@@ -35,7 +37,7 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross test unit e2e e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
+.PHONY: help build cross test unit e2e e2e-qemu e2e-lab e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -62,7 +64,13 @@ ifneq ($(FULL),1)
 	packages=$$(bash e2e/packages.sh plain $(APART)); \
 	  $(STATIC) E2E=required UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(GOTEST) $(SHARED) $(TESTFLAGS) $$packages
 endif
-	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) -p 1 $(TESTFLAGS) $(QEMU)
+	$(MAKE) --no-print-directory -j 2 e2e-qemu e2e-lab
+
+# These are the last steps of e2e.
+e2e-qemu:
+	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
+
+e2e-lab:
 	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) $(TESTFLAGS) ./e2e/cluster
 
 e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
