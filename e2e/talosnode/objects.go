@@ -31,6 +31,7 @@ func (s *system) publishObjects(cfg config.Provider) {
 	if node := cfg.K8sNodeConfig(); node != nil {
 		objects.Labels, objects.Taints = node.Labels(), node.Taints()
 	}
+	s.publishNodeSpecs(objects)
 	if cfg.Machine().Type().IsControlPlane() {
 		manifests := manifestsOf(cfg)
 		for _, inline := range cfg.K8sInlineManifestConfigs() {
@@ -46,6 +47,23 @@ func (s *system) publishObjects(cfg config.Provider) {
 		s.keepOnly(k8s.NewManifest(k8s.ControlPlaneNamespaceName, ""), ids)
 	}
 	s.cluster.change(func() { s.self.objects = objects })
+}
+
+func (s *system) publishNodeSpecs(objects *Objects) {
+	for key, value := range objects.Labels {
+		modify(s, k8s.NewNodeLabelSpec(key), func(r *k8s.NodeLabelSpec) { *r.TypedSpec() = k8s.NodeLabelSpecSpec{Key: key, Value: value} })
+	}
+	for key, taint := range objects.Taints {
+		value, effect, found := strings.Cut(taint, ":")
+		if !found {
+			value, effect = "", value
+		}
+		modify(s, k8s.NewNodeTaintSpec(key), func(r *k8s.NodeTaintSpec) {
+			*r.TypedSpec() = k8s.NodeTaintSpecSpec{Key: key, Value: value, Effect: effect}
+		})
+	}
+	s.keepOnly(k8s.NewNodeLabelSpec(""), slices.Collect(maps.Keys(objects.Labels)))
+	s.keepOnly(k8s.NewNodeTaintSpec(""), slices.Collect(maps.Keys(objects.Taints)))
 }
 
 // parseManifest returns nothing for a text with a mistake. Like Talos (adapters/k8s/manifest.go), it takes

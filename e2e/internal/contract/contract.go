@@ -42,7 +42,7 @@ func Run(t *testing.T, c Cluster) {
 		{"ATriedConfigIsNotStoredAndIsRolledBack", suite.tryAndRollBack},
 		{"ATriedConfigStaysIfItIsAppliedAgain", suite.tryAndKeep},
 		{"AChangeThatNeedsARebootIsRefusedOrRebootsOrIsStaged", suite.changeWithReboot},
-		{"LabelsAndTaintsArriveTogetherOrNotAtAll", suite.labelsAndTaints},
+		{"ARefusedLabelOrTaintKeepsLaterOnesOut", suite.labelsAndTaints},
 		{"ManifestsAreCreatedOnceAndNeverUpdated", suite.manifests},
 		{"TheHealthCheckSkipsNodeReadinessWithoutACNI", suite.healthWithoutCNI},
 		{"StaticPodsFollowEtcdAndTheKubeletAfterABoot", suite.bootOrder},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/dynamic"
@@ -64,6 +65,8 @@ func (a api) nodeHas(name, tier string, tainted bool) look {
 }
 
 // A worker updates its Node as its kubelet, which may neither change taints nor give itself a role.
+// Talos makes a resource for each label and taint, and may send an update between two of them. So only a label that
+// comes later than the refused one is certain to be kept out.
 func (s suite) labelsAndTaints() {
 	const (
 		label = `machine: {nodeLabels: {tier: %s}}`
@@ -72,13 +75,22 @@ func (s suite) labelsAndTaints() {
 	)
 	k, worker, controlPlane := s.kubernetes(), s.worker(), s.controlPlanes()[0]
 	before, name, tier := worker.original(), worker.name(), ""
-	for i, refused := range []string{taint, role} {
+	current := before
+	for i, refused := range []struct {
+		patch  string
+		wanted look
+	}{
+		{taint, exists[*k8s.NodeTaintSpec](worker, "dedicated")},
+		{role, exists[*k8s.NodeLabelSpec](worker, "node-role.kubernetes.io/worker")},
+	} {
+		worker.apply(s.patched(current, refused.patch))
+		s.eventually("Talos wants "+refused.patch, refused.wanted)
 		next := fmt.Sprint("t", i)
-		labelled := s.patched(before, fmt.Sprintf(label, next))
-		worker.apply(s.patched(labelled, refused))
-		s.keeps("nothing arrives with "+refused, k.nodeHas(name, tier, false))
+		current = s.patched(before, fmt.Sprintf(label, next))
+		worker.apply(s.patched(current, refused.patch))
+		s.keeps("nothing arrives with "+refused.patch, k.nodeHas(name, tier, false))
 		s.must("Talos calls it ready", worker.ready)
-		worker.apply(labelled)
+		worker.apply(current)
 		s.eventually("the label arrives alone", k.nodeHas(name, next, false))
 		tier = next
 	}

@@ -61,6 +61,13 @@ func get[R meta.ResourceWithRD](ctx context.Context, n node, id resource.ID) (r 
 	return r, err
 }
 
+func exists[R meta.ResourceWithRD](n node, id resource.ID) look {
+	return func(ctx context.Context) error {
+		_, err := get[R](ctx, n, id)
+		return err
+	}
+}
+
 func list[R meta.ResourceWithRD](ctx context.Context, n node) (all []R, err error) {
 	err = n.call(func(ctx context.Context, c *client.Client) error {
 		found, err := safe.StateListAll[R](ctx, c.COSI)
