@@ -253,8 +253,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 	tested := map[upgrade.Code]bool{
 		// Of the health check, in TestAnUnhealthyClusterIsWaitedFor.
 		upgrade.CodeHealth: true,
-		// Of the snapshot, in rollout_test.go. Of the manifests, in the tests of the command.
-		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true,
+		// Of the snapshot, in rollout_test.go. Of the manifests and the VIP, in the tests of the command.
+		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true, upgrade.CodeVIPMoves: true,
 		// Of the identity, in the tests of the command.
 		upgrade.CodeWrongMachine: true,
 		// Of a change of configs, in the tests of the command.
