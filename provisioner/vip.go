@@ -36,9 +36,13 @@ func (n *node) handOverVIP(ctx context.Context) error {
 	if !able || m.System != observation.Configured || m.Etcd.Member != observation.Yes {
 		return nil
 	}
-	err := vip.Move(ctx, admin, m.Host, vipTimeout, n.c.opts.PollInterval)
-	if err == nil {
+	if vips, err := admin.VIPs(ctx, m.Host); err == nil && !vip.Held(vips) {
 		return nil
 	}
-	return n.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause))
+	if err := vip.Move(ctx, admin, m.Host, vipTimeout, n.c.opts.PollInterval); err != nil {
+		if err := n.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause)); err != nil {
+			return err
+		}
+	}
+	return n.permitCycle(ctx) // etcd may have lost a member during the wait (I13, I15)
 }
