@@ -1,0 +1,49 @@
+package approval
+
+import "testing"
+
+func TestI18AStepIsAuthorizedOnlyWithinThePlanAndWhileItIsAllowed(t *testing.T) {
+	disk := Disk{Serial: "S1", Path: "/dev/vda"}
+	for name, c := range map[string]struct {
+		change func(*Plan, *Step, *Now)
+		want   Code
+	}{
+		"as approved":            {func(*Plan, *Step, *Now) {}, ""},
+		"renamed node":           {func(_ *Plan, s *Step, _ *Now) { s.Node = "b" }, ""},
+		"machine without an ID":  {func(_ *Plan, s *Step, _ *Now) { s.ID = "" }, ""},
+		"renamed disk":           {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Disk.Path = "/dev/vdb" }, ""},
+		"accepted closed window": {func(p *Plan, _ *Step, n *Now) { p.Accepted, n.Closed = []Risk{OutsideWindow}, "in June" }, ""},
+		"flag outlasts a commit": {func(p *Plan, _ *Step, n *Now) { p.Accepted, n.Granted = []Risk{SingleNode}, nil }, ""},
+		"another machine":        {func(p *Plan, s *Step, _ *Now) { *s = Step{Node: "a", ID: "m2", Target: p.Target} }, CodeUnapproved},
+		"another change":         {func(_ *Plan, s *Step, _ *Now) { s.Changes = []Change{Reinstall, Reboot} }, CodeUnapproved},
+		"another version":        {func(_ *Plan, s *Step, _ *Now) { s.Target = "v2" }, CodeUnapproved},
+		"another schematic":      {func(_ *Plan, s *Step, _ *Now) { s.MachineTarget = "y" }, CodeUnapproved},
+		"another disk":           {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Disk.Serial = "S2" }, CodeUnapproved},
+		"another volume":         {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Volumes = []string{"ceph"} }, CodeUnapproved},
+		"the whole disk":         {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Whole = true }, CodeUnapproved},
+		"granted since":          {func(p *Plan, _ *Step, _ *Now) { p.Granted = nil }, CodeUnapproved},
+		"revoked since":          {func(_ *Plan, _ *Step, n *Now) { n.Granted = nil }, CodeRevoked},
+		"withdrawn":              {func(_ *Plan, _ *Step, n *Now) { n.Withdrawn = "reverted" }, CodeWithdrawn},
+		"excluded":               {func(_ *Plan, _ *Step, n *Now) { n.Excluded = true }, CodeExcluded},
+		"closed window":          {func(_ *Plan, _ *Step, n *Now) { n.Closed = "in June" }, CodeClosed},
+		"unhealthy":              {func(_ *Plan, _ *Step, n *Now) { n.Unhealthy = []string{"c is dead"} }, CodeUnhealthy},
+		"failed check":           {func(_ *Plan, _ *Step, n *Now) { n.FailedChecks = []string{"ceph"} }, CodeCheck},
+	} {
+		plan := Plan{Target: "v1", Granted: []Risk{SingleNode}, Machines: []Machine{
+			{Node: "a", ID: "m1", Changes: []Change{Reinstall}, Target: "x", Losses: []Loss{{Disk: disk, Volumes: []string{"data"}}}},
+		}}
+		step := Step{
+			Node: "a", ID: "m1", Changes: []Change{Reinstall}, Target: "v1", MachineTarget: "x", Risks: []Risk{SingleNode},
+			Losses: []Loss{{Disk: disk, Volumes: []string{"data"}}},
+		}
+		now := Now{Granted: []Risk{SingleNode}}
+		c.change(&plan, &step, &now)
+		var got Code
+		if refusal := Authorize(plan, step, now); refusal != nil {
+			got = refusal.Code
+		}
+		if got != c.want {
+			t.Errorf("%s: the code is %q, want %q", name, got, c.want)
+		}
+	}
+}
