@@ -14,7 +14,8 @@ import (
 
 // A machine that is on, silent and unknown may be in use. A new rack looks the same, so one such machine
 // is tried first, and the others follow once it has shown that it is empty. A mistake then costs one
-// reboot and not a cluster (I14).
+// reboot and not a cluster (I14). A firewall may hide installed machines beside an empty one, so each
+// control plane must pass a trial of its own.
 
 // trialRoles and trialCauses order the machines of a trial. One that may have been found in use is tried
 // again before another is disturbed, and one that did not boot comes last.
@@ -54,7 +55,8 @@ type trial struct {
 	// and the first one is being tried.
 	members map[*node]bool
 	queue   []*node
-	passed  bool
+	// passed has the members that need no trial any more.
+	passed map[*node]bool
 	// stopped says why no other machine is tried. triedControlPlane names the control plane that was.
 	stopped, triedControlPlane string
 	changed                    chan struct{} // closed and replaced at each change
@@ -62,7 +64,7 @@ type trial struct {
 
 // begin takes the nodes to which the plan has given a turn.
 func (t *trial) begin(nodes []*node, planned []PlanNode) {
-	t.members, t.changed = map[*node]bool{}, make(chan struct{})
+	t.members, t.passed, t.changed = map[*node]bool{}, map[*node]bool{}, make(chan struct{})
 	turns := map[*node]int{}
 	for i, p := range planned {
 		if p.turn > 0 {
@@ -76,7 +78,7 @@ func (t *trial) begin(nodes []*node, planned []PlanNode) {
 func (t *trial) change(n *node, do func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, member := t.members[n]; !member || t.passed {
+	if _, member := t.members[n]; !member || t.passed[n] {
 		return
 	}
 	do()
@@ -84,9 +86,17 @@ func (t *trial) change(n *node, do func()) {
 	t.changed = make(chan struct{})
 }
 
-// pass notes that a machine has shown that it is empty.
+// pass notes that a machine has shown that it is empty. That frees it and all but the control planes.
 func (t *trial) pass(n *node) {
-	t.change(n, func() { t.passed = t.stopped == "" && len(t.queue) > 0 && t.queue[0] == n })
+	t.change(n, func() {
+		if t.stopped != "" || len(t.queue) == 0 || t.queue[0] != n {
+			return
+		}
+		for member, controlPlane := range t.members {
+			t.passed[member] = t.passed[member] || member == n || !controlPlane
+		}
+		t.queue = slices.DeleteFunc(t.queue, func(other *node) bool { return t.passed[other] })
+	})
 }
 
 // fail notes why a node was given up. If it had not come far enough to show anything, the next one takes
@@ -119,7 +129,7 @@ func (t *trial) turnOf(n *node) (first *node, changed <-chan struct{}, passed bo
 		why = "the control plane " + t.triedControlPlane + " was tried already, and did not boot"
 	}
 	switch {
-	case !member || t.passed:
+	case !member || t.passed[n]:
 		return nil, nil, member, nil
 	case why != "":
 		return nil, nil, false, held(CauseInUse, "it is switched on and silent, and was not touched: %s", why)
@@ -134,7 +144,7 @@ func (t *trial) allows(n *node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_, member := t.members[n]
-	return n.run.AllAtOnce || member && (t.passed || t.stopped == "" && t.queue[0] == n)
+	return n.run.AllAtOnce || member && (t.passed[n] || t.stopped == "" && t.queue[0] == n)
 }
 
 // awaitTrial waits until the node is the one that is tried, or another has passed the trial.
