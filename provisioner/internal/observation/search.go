@@ -69,6 +69,11 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 	if found() || m.Powered() == No && !t.Loss {
 		return seen
 	}
+	if t.Loss {
+		if seen = append(seen, o.askChassis(ctx, m)...); found() {
+			return seen
+		}
+	}
 	if config, has := o.Config(n); has {
 		var hosts []string
 		for _, address := range config.Addresses() {
