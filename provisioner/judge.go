@@ -268,7 +268,8 @@ func (p PlanNode) permitted(m *observation.Machine, action preflight.Action, con
 	if _, refusals := preflight.Check(m, action, consent); refusals != nil {
 		return p.refuse(failureOf(refusals[0]))
 	}
-	p.Destroys = describeLosses(preflight.Losses(m, action))
+	p.losses = preflight.Losses(m, action)
+	p.Destroys, p.disksRead = describeLosses(p.losses), m.Volumes != nil && action&(preflight.Reinstall|preflight.Configure) != 0
 	return p
 }
 

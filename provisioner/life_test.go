@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -183,7 +184,13 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	c.opts.Budgets.InstallTimeout, c.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
 	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
+	for i := range c.inventory.Nodes {
+		c.inventory.Nodes[i].Install = true
+	}
 	for _, n := range c.nodes {
+		entry := PlanNode{Reinstall: true}.approved(approval.Machine{}, false)
+		entry.Node = n.Name
+		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}}
 		n.run.observer = c.observer(machines.Told(nil, nil))
 		n.config, n.admin, n.goal = config, s, UntilReady
 		n.BMC.Address = "10.9.9.9"

@@ -83,7 +83,7 @@ func (n *node) decide(m *observation.Machine, action preflight.Action) (prefligh
 	if refusals != nil {
 		return permit, failureOf(refusals[0])
 	}
-	return permit, nil
+	return permit, n.authorize(action, preflight.Losses(m, action))
 }
 
 // cycleAction returns what the node's power cycle is for.

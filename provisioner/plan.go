@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -101,6 +102,9 @@ type PlanNode struct {
 	// empty means that the machine is in maintenance. volumes are those on its disks, if they were read.
 	empty   bool
 	volumes []talos.Volume
+	// losses are those of Destroys. They are complete if disksRead.
+	losses    []preflight.Loss
+	disksRead bool
 	// unknown means that the machine is on, silent and unknown. lastCause is why its last run failed.
 	unknown   bool
 	lastCause Cause

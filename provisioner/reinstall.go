@@ -19,8 +19,8 @@ import (
 // it may be wiped. This file finds out whether it can be installed afterwards: Render checks its config,
 // checkFit the cards and the disk that this config selects, and pullInstaller the image.
 
-// checkFit compares the machine config with the machine that is to be wiped, and changes nothing. unknown
-// says what could not be checked.
+// checkFit compares the machine config with the machine that is to be wiped, and notes its disks in m.
+// unknown says what could not be checked.
 func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Machine) (refusal *Failure, unknown string) {
 	if !p.Until.Installs() {
 		return nil, ""
@@ -35,9 +35,11 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 	if err != nil {
 		return nil, fmt.Sprintf("its disks cannot be checked before: %v", err)
 	}
-	if _, err = p.config.SelectDisk(wiped(disks)); err != nil {
+	target, err := p.config.SelectDisk(wiped(disks))
+	if err != nil {
 		return c.withDiskHint(p.node, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
+	m.Disks, m.InstallDisk = disks, target.DevPath
 	return nil, unknown
 }
 
@@ -58,6 +60,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if refusal != nil {
 		return p.refuse(refusal)
 	}
+	m.Declared = declaredVolumes(p.config.Data())
 	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
 		return p
 	}

@@ -42,6 +42,9 @@ type Request struct {
 	// Daemon means that a daemon carries out the run. It continues the run by itself after an
 	// interruption.
 	Daemon bool
+	// Continued means that nobody has seen the plan, because a daemon continues the unfinished run. What was
+	// approved for that run limits it.
+	Continued bool
 	// MaxFailures stops the run early. After this many nodes have failed, no other node is powered
 	// on.
 	MaxFailures lifecycle.Share
@@ -99,6 +102,9 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 		return Summary{}, err
 	}
 	defer c.unregister(nodes)
+	if err := c.approve(r, plan, nodes); err != nil {
+		return Summary{}, err
+	}
 	return c.carryOut(ctx, r, plan, nodes)
 }
 

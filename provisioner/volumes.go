@@ -25,8 +25,11 @@ func (c *Controller) canSweep(n inventory.Node, goal Goal) bool {
 // was not accepted. It returns a clause about what the installer will replace, or "".
 func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 	named := n.reinstall || n.snapshot().Reinstall
-	if len(n.volumes) == 0 || !named && !n.goal.Installs() {
+	if !named && !n.goal.Installs() {
 		return "", nil
+	}
+	if len(n.volumes) == 0 {
+		return "", n.authorize(preflight.Configure, nil)
 	}
 	m, err := n.check(ctx, preflight.Sweep)
 	if err != nil {

@@ -77,7 +77,7 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 	}
 	request := provisioner.Request{
 		Cluster: r.Cluster, Until: until, MaxFailures: limit, Daemon: true, Automatic: r.Automatic, InstallPoweredOn: settings.InstallPoweredOn,
-		AllAtOnce: r.AllAtOnce, AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes,
+		AllAtOnce: r.AllAtOnce, AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Continued: true,
 	}
 	var plan provisioner.Plan
 	if request.Selected, request.Reinstall, err = nodesOf(l.controller, d.opts.Store, g.Tree, r); err == nil {

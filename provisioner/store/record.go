@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 )
 
 // Node is the last known state of a node. It contains no secret (I9).
@@ -151,4 +152,6 @@ type Run struct {
 	AllAtOnce      bool     `json:"allAtOnce,omitempty"`
 	AcceptDataLoss bool     `json:"acceptDataLoss,omitempty"`
 	WipeVolumes    []string `json:"wipeVolumes,omitempty"`
+	// Approved is what the run may do. It is nil for a run of a version that stored none.
+	Approved *approval.Plan `json:"approved,omitempty"`
 }

@@ -25,6 +25,9 @@ func (s *Store) BeginRun(asked Run) (run Run, resumed bool, err error) {
 		if resumed {
 			run.ID, run.Started = known.ID, known.Started
 		}
+		if resumed && run.Approved == nil {
+			run.Approved = known.Approved
+		}
 		if resumed && !known.Stopped {
 			run.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known.Nodes, asked.Nodes))))
 		}

@@ -38,6 +38,8 @@ type Volume struct {
 	UUID string
 	// Size in bytes.
 	Size uint64
+	// LockedToState means that it is encrypted, and all its keys need the salt in STATE. It is lost with STATE.
+	LockedToState bool
 }
 
 var (
@@ -52,8 +54,9 @@ var (
 	bootLabels = []string{constants.EFIPartitionLabel, constants.BIOSGrubPartitionLabel, constants.BootPartitionLabel}
 )
 
-// Volumes returns everything on the disks of a configured node, sorted by disk and device. Folders,
-// overlays, loop devices and CDs are left out. Without an error, the result is not nil.
+// Volumes returns everything on the disks of a configured node, sorted by disk and device. A user's
+// directory volume has the device of EPHEMERAL. Other directories, overlays, loop devices and CDs are left out.
+// Without an error, the result is not nil.
 func (a Admin) Volumes(ctx context.Context, host string) ([]Volume, error) {
 	var volumes []Volume
 	err := a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
@@ -87,18 +90,48 @@ func readVolumes(ctx context.Context, c *session, host string) ([]Volume, error)
 			v.Kind = UserVolume // an existing volume, or one of machine.disks
 			v.Name = strings.TrimPrefix(v.Name, constants.ExistingVolumePrefix)
 		}
+		v.LockedToState = v.Kind == UserVolume && lockedToState(ctx, c, r)
 		byDevice[v.Device] = v
 	}
-	volumes := make([]Volume, 0, len(byDevice))
+	volumes := append(make([]Volume, 0, len(byDevice)), directories(slices.Collect(used.All()), byDevice)...)
 	for _, v := range byDevice {
 		if !isMedium(v.Disk) {
 			volumes = append(volumes, v)
 		}
 	}
 	slices.SortFunc(volumes, func(a, b Volume) int {
-		return cmp.Or(cmp.Compare(a.Disk, b.Disk), cmp.Compare(len(a.Device), len(b.Device)), cmp.Compare(a.Device, b.Device))
+		return cmp.Or(cmp.Compare(a.Disk, b.Disk), cmp.Compare(len(a.Device), len(b.Device)), cmp.Compare(a.Device, b.Device), cmp.Compare(a.Name, b.Name))
 	})
 	return volumes, nil
+}
+
+// lockedToState reports whether no key opens a volume once STATE is gone (siderolabs/talos, SaltedHandler.GetKey).
+// If the keys cannot be read, the key in use decides.
+func lockedToState(ctx context.Context, c *session, status *block.VolumeStatus) bool {
+	if status.TypedSpec().EncryptionProvider == block.EncryptionProviderNone {
+		return false
+	}
+	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.COSI, status.Metadata().ID())
+	if err != nil {
+		return status.TypedSpec().EncryptionLockedToState
+	}
+	keys := config.TypedSpec().Encryption.Keys
+	return len(keys) > 0 && !slices.ContainsFunc(keys, func(k block.EncryptionKey) bool { return !k.LockToSTATE })
+}
+
+// directories returns the user volumes of the type directory, which are stored in EPHEMERAL.
+func directories(used []*block.VolumeStatus, byDevice map[string]Volume) (volumes []Volume) {
+	i := slices.IndexFunc(used, func(r *block.VolumeStatus) bool { return r.Metadata().ID() == constants.EphemeralPartitionLabel })
+	if i < 0 {
+		return nil
+	}
+	ephemeral := byDevice[used[i].TypedSpec().Location]
+	for _, r := range used {
+		if name, kind := ownerOf(r.Metadata().ID()); kind == UserVolume && r.TypedSpec().Type == block.VolumeTypeDirectory {
+			volumes = append(volumes, Volume{Name: name, Kind: kind, Disk: ephemeral.Disk, Device: ephemeral.Device})
+		}
+	}
+	return volumes
 }
 
 // isMedium recognises devices whose content is not stored in the machine.

@@ -240,3 +240,32 @@ func TestVolumesAreToldApartByTheirOwners(t *testing.T) {
 		"/dev/sdb /dev/sdb1 user /dev/sdb-1", "/dev/sdb /dev/sdb2 user films", "/dev/sdb /dev/sdb3 foreign LOG", "/dev/sdb /dev/sdb4 foreign sdb4",
 		"/dev/sdc /dev/sdc user whole", "/dev/sdd /dev/sdd foreign lvm2-pv")
 }
+
+func TestDirectoriesAndKeysLockedToStateAreReported(t *testing.T) {
+	t.Parallel()
+	used := func(id string, spec block.VolumeStatusSpec) resource.Resource {
+		r := block.NewVolumeStatus(block.NamespaceName, id)
+		*r.TypedSpec() = spec
+		return r
+	}
+	encrypted := func(id, disk string, keys ...block.EncryptionKey) []resource.Resource {
+		config := block.NewVolumeConfig(block.NamespaceName, id)
+		config.TypedSpec().Encryption.Keys = keys
+		return []resource.Resource{config, used(id, block.VolumeStatusSpec{Type: block.VolumeTypeDisk, Location: disk, EncryptionProvider: block.EncryptionProviderLUKS2})}
+	}
+	ca, locked := newCA(t), block.EncryptionKey{LockToSTATE: true}
+	node := &fake{ca: ca, resources: slices.Concat(encrypted("u-locked", "/dev/sdb", locked), encrypted("u-spare", "/dev/sdc", locked, block.EncryptionKey{Slot: 1}), []resource.Resource{
+		used("EPHEMERAL", block.VolumeStatusSpec{Type: block.VolumeTypePartition, Location: "/dev/sda4", ParentLocation: "/dev/sda"}),
+		used("u-files", block.VolumeStatusSpec{Type: block.VolumeTypeDirectory}),
+	})}
+	volumes, err := adminOf(t, ca, node.start(t)).Volumes(t.Context(), "127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantVolumes(t, volumes, "/dev/sda /dev/sda4 system EPHEMERAL", "/dev/sda /dev/sda4 user files", "/dev/sdb /dev/sdb user locked", "/dev/sdc /dev/sdc user spare")
+	for _, v := range volumes {
+		if v.LockedToState != (v.Name == "locked") {
+			t.Errorf("%s: locked to STATE is %t", v.Name, v.LockedToState)
+		}
+	}
+}

@@ -25,13 +25,15 @@ type Loss struct {
 	// Whole means that all of the disk is wiped, and not only Volumes.
 	Whole   bool     `json:"whole,omitempty"`
 	Volumes []string `json:"volumes,omitempty"`
+	// Unread stands for whatever is on disks that could not be read when the plan was made.
+	Unread bool `json:"unread,omitempty"`
 }
 
 // within reports whether approved losses name everything that l destroys.
 func (l Loss) within(approved []Loss) bool {
 	return slices.ContainsFunc(approved, func(a Loss) bool {
 		unnamed := slices.ContainsFunc(l.Volumes, func(v string) bool { return !slices.Contains(a.Volumes, v) })
-		return a.Disk.is(l.Disk) && (a.Whole || !l.Whole) && !unnamed
+		return a.Unread || a.Disk.is(l.Disk) && (a.Whole || !l.Whole) && !unnamed
 	})
 }
 

@@ -98,6 +98,11 @@ type Machine struct {
 	// SystemDisk is the disk that has Talos. In maintenance, it is the one that the machine config selects,
 	// if any disk has a volume. It is empty if it is unknown.
 	SystemDisk string
+	// Disks, InstallDisk and Declared are set by the plan of a reinstallation: the disks of a configured node, the
+	// one that its machine config selects, and the user's volumes that this config declares.
+	Disks       []talos.Disk
+	InstallDisk string
+	Declared    []string
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
 }

@@ -13,6 +13,8 @@ import (
 // Loss is what an action destroys on one disk (I16).
 type Loss struct {
 	Disk string
+	// Serial and WWID identify the disk, if it has reported them.
+	Serial, WWID string
 	// Whole means that all of the disk is wiped, and not only Volumes.
 	Whole   bool
 	Volumes []talos.Volume
@@ -20,9 +22,13 @@ type Loss struct {
 
 // String names the disk and its volumes.
 func (l Loss) String() string {
+	return l.content() + cmp.Or(when(l.Serial != "", " (disk serial %s)", l.Serial), when(l.WWID != "", " (disk WWID %s)", l.WWID))
+}
+
+func (l Loss) content() string {
 	names := make([]string, 0, len(l.Volumes))
 	for _, v := range l.Volumes {
-		names = append(names, nameOf(v)+kindNotes[v.Kind])
+		names = append(names, nameOf(v)+cmp.Or(when(v.LockedToState, " (a user's volume, whose keys are locked to STATE)"), kindNotes[v.Kind]))
 	}
 	switch {
 	case !l.Whole:
@@ -37,29 +43,47 @@ var kindNotes = map[talos.VolumeKind]string{talos.UserVolume: " (a user's volume
 
 func nameOf(v talos.Volume) string { return cmp.Or(v.Name, v.Device) }
 
-// Losses returns what an action destroys on a machine, as far as its disks could be read.
+// Losses returns what an action destroys on a machine, as far as its disks could be read. Those of a
+// reinstallation include its later steps.
 func Losses(m *observation.Machine, action Action) (losses []Loss) {
-	var whole []string
-	switch {
-	case m.SystemDisk == "":
-	case action == Remove && m.System == observation.Configured:
-		whole = talos.ResetDisks(m.Volumes, m.SystemDisk, m.Running.Version)
-	case action == Reinstall, action == Configure && len(on(m.Volumes, m.SystemDisk)) > 0:
-		whole = []string{m.SystemDisk}
-	}
-	for _, disk := range whole {
+	for _, disk := range wholeDisks(m, action) {
 		losses = append(losses, Loss{Disk: disk, Whole: true, Volumes: on(m.Volumes, disk)})
 	}
-	if action&(Reinstall|Sweep|Configure) == 0 {
-		return losses
+	var swept []talos.Volume
+	if action&(Reinstall|Sweep|Configure) != 0 {
+		swept = Leftovers(m)
 	}
-	left := Leftovers(m)
-	for _, v := range left {
+	losesState := len(losses) > 0 && action&(Reinstall|Remove) != 0
+	single := slices.DeleteFunc(slices.Clone(m.Volumes), func(v talos.Volume) bool {
+		// A directory volume shares the device of EPHEMERAL.
+		wiped := slices.ContainsFunc(swept, func(s talos.Volume) bool { return s == v || s.Device != "" && s.Device == v.Device })
+		return !wiped && (!losesState || !v.LockedToState)
+	})
+	for _, v := range single {
 		if !slices.ContainsFunc(losses, func(l Loss) bool { return l.Disk == v.Disk }) {
-			losses = append(losses, Loss{Disk: v.Disk, Volumes: on(left, v.Disk)})
+			losses = append(losses, Loss{Disk: v.Disk, Volumes: on(single, v.Disk)})
+		}
+	}
+	for _, d := range slices.Concat(m.Disks, m.Probe.Disks) {
+		if i := slices.IndexFunc(losses, func(l Loss) bool { return l.Disk == d.DevPath }); i >= 0 {
+			losses[i].Serial, losses[i].WWID = d.Serial, d.WWID
 		}
 	}
 	return losses
+}
+
+// wholeDisks returns the disks that an action wipes whole.
+func wholeDisks(m *observation.Machine, action Action) []string {
+	switch {
+	case m.SystemDisk == "":
+	case action == Remove && m.System == observation.Configured:
+		return talos.ResetDisks(m.Volumes, m.SystemDisk, m.Running.Version)
+	case action == Reinstall && m.InstallDisk != m.SystemDisk && len(on(m.Volumes, m.InstallDisk)) > 0:
+		return []string{m.SystemDisk, m.InstallDisk}
+	case action == Reinstall, action == Configure && len(on(m.Volumes, m.SystemDisk)) > 0:
+		return []string{m.SystemDisk}
+	}
+	return nil
 }
 
 func on(volumes []talos.Volume, disk string) []talos.Volume {
@@ -91,6 +115,11 @@ func userVolumes(r request) (text, hint string) {
 			if protected && !r.accepts(nameOf(v)) {
 				names, places = append(names, nameOf(v)), append(places, nameOf(v)+" on "+v.Disk)
 			}
+		}
+	}
+	for _, name := range r.Declared {
+		if r.Volumes == nil && !r.accepts(name) {
+			names, places = append(names, name), append(places, name+" (declared by its machine config, on disks that cannot be read)")
 		}
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, r.consent.Volumes))))

@@ -1,0 +1,131 @@
+package provisioner
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+)
+
+// approve stores what a run may do, before it touches a machine (I18). nodes are those of plan.included.
+func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
+	var before, approved approval.Plan
+	if r.Approved != nil {
+		before = *r.Approved
+	}
+	// The inventory approves an automatic run each time.
+	limited := plan.request.Continued && !plan.request.Automatic && r.Approved != nil
+	others := slices.Clone(before.Machines)
+	for i, p := range plan.included() {
+		n := nodes[i]
+		id := n.machine.ID
+		if n.machine.New {
+			id = "" // it was drawn just now
+		}
+		entry, found := before.Find(n.Name, id)
+		if found {
+			others = slices.DeleteFunc(others, func(m approval.Machine) bool { return m.Node == entry.Node && m.ID == entry.ID })
+		}
+		switch {
+		case !limited && p.failure == nil:
+			entry = p.approved(entry, found)
+		case !found:
+			continue
+		}
+		entry.Node, entry.ID = n.Name, n.machine.ID
+		approved.Machines = append(approved.Machines, entry)
+	}
+	approved.Machines = append(approved.Machines, others...)
+	r.Approved = &approved
+	_, _, err := c.opts.Store.BeginRun(r.Run)
+	return err
+}
+
+// approved returns what confirming the plan allows for the node. before is its entry in the unfinished run, if found.
+func (p PlanNode) approved(before approval.Machine, found bool) approval.Machine {
+	m := approval.Machine{Changes: []approval.Change{approval.Install}, Losses: approvalLosses(p.losses)}
+	if p.Reinstall {
+		m.Changes = append(m.Changes, approval.Reinstall)
+	}
+	switch {
+	case p.Action == ActionResume && found:
+		m.Losses = append(m.Losses, before.Losses...)
+	case !p.disksRead && (!p.Manual || p.Reinstall):
+		// Not without a BMC: such a machine may boot from the network by accident, long after the plan.
+		m.Losses = append(m.Losses, approval.Loss{Unread: true})
+	}
+	return m
+}
+
+func approvalLosses(losses []preflight.Loss) (converted []approval.Loss) {
+	for _, l := range losses {
+		loss := approval.Loss{Disk: approval.Disk{WWID: l.WWID, Serial: l.Serial, Path: l.Disk}, Whole: l.Whole}
+		// The volumes of a whole disk have other names in maintenance, and the preflight guards the user's.
+		if !l.Whole {
+			for _, v := range l.Volumes {
+				loss.Volumes = append(loss.Volumes, v.Name)
+			}
+		}
+		converted = append(converted, loss)
+	}
+	return converted
+}
+
+// authorize returns the failure that holds the node, unless a step lies within the approved plan.
+func (n *node) authorize(action preflight.Action, losses []preflight.Loss) error {
+	if n.bootedOver {
+		return nil // a step of a rollout, which has its own plan
+	}
+	next := approval.Step{Node: n.Name, ID: n.machine.ID, Changes: []approval.Change{approval.Install}, Losses: approvalLosses(losses)}
+	if action&(preflight.Reinstall|preflight.Wipe) != 0 {
+		next.Changes = []approval.Change{approval.Reinstall}
+	}
+	var approved approval.Plan
+	if n.run.Approved != nil {
+		approved = *n.run.Approved
+	}
+	refusal := approval.Authorize(approved, next, approval.Now{Withdrawn: n.withdrawn()})
+	if refusal == nil {
+		return nil
+	}
+	f := held(CauseHeld, "%w", refusal)
+	if _, listed := approved.Find(next.Node, next.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
+		f.Cause = CauseVolumes
+	}
+	f.Hint = fmt.Sprintf("review and confirm a new plan: provision install --cluster %s --node %s", n.Cluster, n.Name)
+	if n.reinstall {
+		f.Hint += " --reinstall " + n.Name
+	}
+	return f
+}
+
+// withdrawn says why the newest inventory no longer asks for the node's installation, or returns "". Work that has
+// begun goes on, because the machine would stay off, or empty.
+func (n *node) withdrawn() string {
+	wanted := func(now inventory.Node) bool {
+		return now.Install && (now.Name == n.Name || now.BMC.Key() != "" && now.BMC.Key() == n.BMC.Key())
+	}
+	if n.begun || slices.ContainsFunc(n.c.current().of(n.Cluster), wanted) {
+		return ""
+	}
+	return "the inventory no longer has it with install: true"
+}
+
+// declaredVolumes returns the names of the user and raw volumes in a valid machine config.
+func declaredVolumes(config []byte) (names []string) {
+	decoder := yaml.NewDecoder(bytes.NewReader(config))
+	for {
+		var document struct{ Kind, Name string }
+		if decoder.Decode(&document) != nil {
+			return names
+		}
+		if document.Kind == "UserVolumeConfig" || document.Kind == "RawVolumeConfig" {
+			names = append(names, document.Name)
+		}
+	}
+}
