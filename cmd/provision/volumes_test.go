@@ -77,7 +77,7 @@ func TestI16AReinstallationLeavesNoOldSystemVolumeAndKeepsTheUsersOnOtherDisks(t
 
 	reinstall := slices.Concat(named, []string{"--wipe-volumes", "scratch"})
 	lost := planned(t, s.Fleet, "prod", reinstall...)["node-02"].Destroys
-	if len(lost) != 2 || !strings.Contains(lost[0], "scratch") || lost[1] != "EPHEMERAL on /dev/vdb" {
+	if len(lost) != 2 || !strings.Contains(lost[0], "scratch") || lost[1] != "EPHEMERAL on /dev/vdb (disk serial DATA0002-1)" {
 		t.Errorf("the plan destroys %q", lost)
 	}
 	s.provision(append(reinstall, "--yes")...).says(t, exitDone)
