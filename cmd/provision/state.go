@@ -151,6 +151,10 @@ func requestBackup(ctx context.Context, c settings.File, w io.Writer) error {
 	return nil
 }
 
+// lostByRestore names what kept a daemon away from a node or a cluster, and is missing from a restored state.
+const lostByRestore = "holds set after the backup are lost, and the daemon does not know which rollouts were stopped or abandoned. " +
+	"Before you start it, switch off serve.autoUpgrade and serve.autoConfigure until you have checked `provision hold` and the inventory"
+
 func (a *app) restore(ctx context.Context, file string) error {
 	asJSON, c, err := a.reading()
 	if err != nil {
@@ -163,6 +167,7 @@ func (a *app) restore(ctx context.Context, file string) error {
 	case err != nil:
 		return &statusError{exitFailed, err.Error()}
 	}
+	say(a.errOut, "warning: %s\n", lostByRestore)
 	unfinished, err := unfinishedIn(file)
 	if err != nil {
 		return &statusError{exitFailed, fmt.Sprintf("%s is restored, but its unfinished work cannot be listed: %v; `provision state check` lists the runs", target, err)}

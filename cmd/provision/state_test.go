@@ -92,6 +92,8 @@ func TestAStateIsBackedUpAndRestoredWithItsLeases(t *testing.T) {
 	target := filepath.Join(t.TempDir(), "new")
 	if status, out, errOut := stateCLI(t, target, "restore", backup, "-o", "json"); status != exitDone || !json.Valid([]byte(out)) {
 		t.Fatalf("status %d: %s%s", status, out, errOut)
+	} else if !strings.Contains(errOut, lostByRestore) {
+		t.Errorf("the restore does not warn of lost holds and stops: %q", errOut)
 	}
 	if got := nodesOf(t, filepath.Join(target, "state.db")); !cmp.Equal([]store.Node{node}, got) {
 		t.Error(cmp.Diff([]store.Node{node}, got))
