@@ -1,8 +1,30 @@
 package approval
 
-import "testing"
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
 
 func TestI18AStepIsAuthorizedOnlyWithinThePlanAndWhileItIsAllowed(t *testing.T) {
+	for _, text := range misjudged() {
+		t.Error(text)
+	}
+}
+
+// It replaces the table, so it must not run in parallel.
+func TestTheCasesNoticeTheLackOfEachRule(t *testing.T) {
+	all := rules
+	defer func() { rules = all }()
+	for i, r := range all {
+		if rules = slices.Delete(slices.Clone(all), i, i+1); misjudged() == nil {
+			t.Errorf("no case fails without rule %d (%s)", i+1, r.code)
+		}
+	}
+}
+
+// misjudged returns the cases that Authorize gets wrong.
+func misjudged() (wrong []string) {
 	disk := Disk{Serial: "S1", Path: "/dev/vda"}
 	for name, c := range map[string]struct {
 		change func(*Plan, *Step, *Now)
@@ -43,7 +65,8 @@ func TestI18AStepIsAuthorizedOnlyWithinThePlanAndWhileItIsAllowed(t *testing.T) 
 			got = refusal.Code
 		}
 		if got != c.want {
-			t.Errorf("%s: the code is %q, want %q", name, got, c.want)
+			wrong = append(wrong, fmt.Sprintf("%s: the code is %q, want %q", name, got, c.want))
 		}
 	}
+	return wrong
 }

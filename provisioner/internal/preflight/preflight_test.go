@@ -181,16 +181,45 @@ func TestI12ThePreflightPermitsWhatBreaksNoInvariantAndNothingElse(t *testing.T)
 					}
 				}
 			}
-			all := slices.Concat([]dimension{holds, conflicts, powered, systems, histories, etcds, disks}, consents)
-			if !exhaustive() {
-				product(&machine{}, Consent{}, slices.Concat([]dimension{holds, conflicts, powered, systems}, consents[3:]), check)
-				product(&machine{}, Consent{}, slices.Concat([]dimension{powered, systems, histories}, consents), check)
-				all = slices.Concat([]dimension{powered[:2], systems, etcds, disks}, consents[:3], consents[5:])
-			}
-			if product(&machine{}, Consent{}, all, check); permits == 0 {
+			if inputs(exhaustive(), check); permits == 0 {
 				t.Error("it is never permitted")
 			}
 		})
+	}
+}
+
+// inputs calls check with all inputs, or with the products of those that one rule reads together.
+func inputs(every bool, check func(*machine, Consent)) {
+	all := slices.Concat([]dimension{holds, conflicts, powered, systems, histories, etcds, disks}, consents)
+	if !every {
+		product(&machine{}, Consent{}, slices.Concat([]dimension{holds, conflicts, powered, systems}, consents[3:]), check)
+		product(&machine{}, Consent{}, slices.Concat([]dimension{powered, systems, histories}, consents), check)
+		all = slices.Concat([]dimension{powered[:2], systems, etcds, disks}, consents[:3], consents[5:])
+	}
+	product(&machine{}, Consent{}, all, check)
+}
+
+// It replaces the table, so it must not run in parallel.
+func TestTheInvariantsNoticeTheLackOfEachRule(t *testing.T) {
+	all := rules
+	defer func() { rules = all }()
+	for i, r := range all {
+		rules = slices.Delete(slices.Clone(all), i, i+1)
+		noticed := false
+		for action := Adopt; action <= Manual && !noticed; action <<= 1 {
+			if r.actions&action == 0 {
+				continue
+			}
+			inputs(false, func(m *machine, c Consent) {
+				if !noticed && breach(m, action, c) != "" {
+					_, refusals := Check(m, action, c)
+					noticed = refusals == nil
+				}
+			})
+		}
+		if !noticed {
+			t.Errorf("nothing harmful is permitted without rule %d (%s): add an input that only this rule refuses", i+1, r.code)
+		}
 	}
 }
 
