@@ -2,6 +2,7 @@ package provisioner
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -84,6 +85,7 @@ func (m *model) furnish(n inventory.Node, of *machine, version string, sloppy bo
 				of.addVolume(v[0], v[1], talos.UserVolume)
 			}
 		}
+		m.misnameDisk(of)
 		if of.controlPlane {
 			m.w.admit(of)
 		}
@@ -104,7 +106,7 @@ func (w *world) Render(n inventory.Node) (machineconfig.Config, bool, error) {
 		return machineconfig.Config{}, false, nil
 	}
 	role := (&installation{controlPlane: w.meant(n).controlPlane}).role()
-	text := fmt.Sprintf("version: v1alpha1\nmachine:\n  type: %s\n  network: {hostname: %s}\n  install: {disk: %s, image: installer}\n", role, n.Name, firstDisk)
+	text := fmt.Sprintf("version: v1alpha1\nmachine:\n  type: %s\n  network: {hostname: %s}\n  install: {disk: %s, image: installer}\n", role, n.Name, cmp.Or(w.meant(n).installDisk, firstDisk))
 	if config, parsed := w.configs.Load(text); parsed {
 		return config.(machineconfig.Config), true, nil
 	}
@@ -313,7 +315,7 @@ func (m *model) replaceState(from *backup) {
 		m.w.note(entry{what: didRelease, m: of})
 	}
 	for _, truth := range m.w.truths {
-		*truth = runTruth{chosen: map[*machine]bool{}, named: truth.named}
+		*truth = runTruth{chosen: map[*machine]bool{}, named: truth.named, shown: truth.shown}
 	}
 	m.w.mu.Unlock()
 	clear(m.held)

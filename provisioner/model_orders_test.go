@@ -28,7 +28,9 @@ type order struct {
 	// run is the cluster and the ID of its run. An order that continues a run has that of the earlier one.
 	run string
 	// automatic means that a daemon has begun it. unasked means that a daemon continues it from a backup.
-	automatic, unasked  bool
+	automatic, unasked bool
+	// unseen means that a daemon continues it, so that nobody approves its plan.
+	unseen              bool
 	allAtOnce, dataLoss bool
 	volumes             []string
 	// reinstalls are the machines that its request wants wiped.
@@ -67,11 +69,13 @@ type runTruth struct {
 	// chosen are the machines that a person has selected. named has the generation that was named first.
 	chosen map[*machine]bool
 	named  map[*machine]int
+	// shown are the losses that its approved plans have named.
+	shown map[*machine][]string
 }
 
 func (w *world) truthOf(o *order) *runTruth {
 	if w.truths[o.run] == nil {
-		w.truths[o.run] = &runTruth{chosen: map[*machine]bool{}, named: map[*machine]int{}}
+		w.truths[o.run] = &runTruth{chosen: map[*machine]bool{}, named: map[*machine]int{}, shown: map[*machine][]string{}}
 	}
 	return w.truths[o.run]
 }
@@ -128,6 +132,7 @@ func (m *model) startRun(o *order, r Request) {
 		if err == nil {
 			met := m.w.met(o, askable)
 			m.w.beginRun(o, r, plan.RunID())
+			m.w.noteShown(o, plan)
 			if summary, err = c.Run(ctx, plan); err == nil {
 				m.w.noteFound(r.Selected, o.began)
 				m.w.endRun(o, r, summary, met)
@@ -242,6 +247,7 @@ func (m *model) continueRuns() {
 			}
 		}
 		o := m.newRun(r.Cluster)
+		o.unseen = true
 		m.w.mu.Lock()
 		if last := m.w.truthOf(&order{run: r.Cluster + " " + r.ID}).last; last != nil {
 			o.automatic, o.volumes = last.automatic, last.volumes

@@ -77,7 +77,7 @@ func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories have %s", counts[what], what)
 	}
-	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a script without a BMC", excuseTrial} {
+	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial} {
 		if counts[what] == 0 && histories >= modelSeeds && !t.Failed() {
 			t.Errorf("no history has %s", what)
 		}
@@ -345,6 +345,7 @@ func (m *model) calm() {
 	for _, n := range m.nodes {
 		m.release(n)
 	}
+	defer m.reinstallMisnamed()
 	// A machine that turns out to be installed stops the trial of all others. So the last runs select only
 	// the good ones.
 	for _, all := range []bool{true, true, false, false} {

@@ -211,7 +211,7 @@ func (m *model) judgeWindow() {
 	for name, times := range groups {
 		for i := limits[name]; i < len(times); i++ {
 			if gap := times[i].Sub(times[i-limits[name]]); gap < m.power.Window-latency {
-				m.t.Errorf("I10: %d power-ons of %q within %s, at %s", limits[name]+1, name, gap, times[i].Format("15:04:05.000"))
+				m.t.Errorf("I10: %d power-ons of %q within %s, at %s\n%s", limits[name]+1, name, gap, times[i].Format("15:04:05.000"), m.w.period(times[i].Add(-2*m.power.Window), times[i]))
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -184,6 +185,7 @@ type habits struct {
 	frozen        string        // why nobody may touch it (I1, I2); empty for a good one
 	dhcp          bool          // it has no static address
 	controlPlane  bool          // in its machine config and its label
+	installDisk   string        // in its machine config; empty means the first disk
 	splitVar      bool          // its machine config puts EPHEMERAL on the second disk
 }
 
@@ -284,6 +286,17 @@ func (w *world) history(m *machine) string {
 	for _, e := range w.log {
 		if e.m == m || e.m == nil {
 			fmt.Fprintf(&b, "    %s %-8s run %s changed %t armed %t up %s\n", e.at.Format("15:04:05.000"), e.what, e.run, e.changed, e.armed, e.up)
+		}
+	}
+	return b.String()
+}
+
+// period returns the log of all machines between two moments, for a message.
+func (w *world) period(from, to time.Time) string {
+	var b strings.Builder
+	for _, e := range w.log {
+		if !e.at.Before(from) && !e.at.After(to) {
+			fmt.Fprintf(&b, "    %s %-8s %s run %s changed %t armed %t\n", e.at.Format("15:04:05.000"), e.what, cmp.Or(e.m, &machine{}).name, e.run, e.changed, e.armed)
 		}
 	}
 	return b.String()

@@ -89,7 +89,7 @@ func (a worldAdmin) Inspect(ctx context.Context, host string) talos.Running {
 		joined := c.quorate() && (!s.controlPlane || a.w.votes(m))
 		return talos.Running{
 			State: talos.Configured, Reached: true, Facts: m.talosFacts(), Version: m.version, Schematic: a.node.SchematicID, Stage: "running", Ready: joined,
-			Hostname: s.hostname, Role: s.role(), SystemDisk: firstDisk, SystemVolume: m.volume("STATE").UUID, BootID: fmt.Sprint(m.name, m.cycle),
+			Hostname: s.hostname, Role: s.role(), SystemDisk: s.disk, SystemVolume: m.volume("STATE").UUID, BootID: fmt.Sprint(m.name, m.cycle),
 			Kubernetes: talos.Node{Name: s.hostname, Registered: joined, Ready: joined}, Etcd: talos.Etcd{Waiting: s.controlPlane && s.member == 0},
 		}
 	})
@@ -221,7 +221,7 @@ func (a worldAdmin) Reset(ctx context.Context, host string) error {
 	return a.change(ctx, host, func(m *machine, _ *cluster) error {
 		a.w.count("a reset")
 		a.w.stop(m, orderOf(ctx), a.node, func() { a.w.powerDown(m) })
-		a.w.wipe(m, m.stopped, firstDisk, m.volume("EPHEMERAL").Disk)
+		a.w.wipe(m, m.stopped, m.systemDisk(), m.volume("EPHEMERAL").Disk)
 		return nil
 	})
 }

@@ -232,7 +232,7 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 	}
 	w.mu.Lock()
 	if wipes { // Talos resets the disk and reboots at once, in every boot with wipeArg
-		w.wipe(m, m.told, firstDisk)
+		w.wipe(m, m.told, m.systemDisk())
 		w.resetItself(m)
 		w.mu.Unlock()
 		return

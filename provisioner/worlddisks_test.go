@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,11 +18,11 @@ const (
 	secondDisk = "/dev/vdb"
 )
 
-// installation is a Talos with a config on the first disk of a machine.
+// installation is a Talos with a config on a disk of a machine.
 type installation struct {
 	cluster, hostname, address string
 	controlPlane               bool
-	version                    string
+	version, disk              string
 	member                     uint64 // the etcd member whose data it has, or 0
 }
 
@@ -35,12 +36,21 @@ func (m *machine) addVolume(disk, name string, kind talos.VolumeKind) {
 
 // install writes an installation. Talos takes over an EPHEMERAL that it finds on any disk.
 func (m *machine) install(system installation) {
+	system.disk = cmp.Or(system.disk, firstDisk)
 	m.configured, m.system, m.otherSystem = true, &system, false
 	m.generation++
-	m.addVolume(firstDisk, "STATE", talos.SystemVolume)
+	m.addVolume(system.disk, "STATE", talos.SystemVolume)
 	if m.volume("EPHEMERAL") == nil {
-		m.addVolume(map[bool]string{false: firstDisk, true: secondDisk}[m.splitVar], "EPHEMERAL", talos.SystemVolume)
+		m.addVolume(map[bool]string{false: system.disk, true: secondDisk}[m.splitVar], "EPHEMERAL", talos.SystemVolume)
 	}
+}
+
+// systemDisk returns the disk that the machine boots from.
+func (m *machine) systemDisk() string {
+	if m.system == nil {
+		return firstDisk
+	}
+	return m.system.disk
 }
 
 // volume returns the volume with a name, or nil.
@@ -69,7 +79,9 @@ func (w *world) wipe(m *machine, c circumstances, disks ...string) {
 		return // Talos finds no system disk
 	}
 	kept := w.keepsData(m)
-	w.judgeWipe(m, c, m.destroy(func(v talos.Volume) bool { return slices.Contains(disks, v.Disk) }))
+	lost := m.destroy(func(v talos.Volume) bool { return slices.Contains(disks, v.Disk) })
+	w.judgeWipe(m, c, lost)
+	w.judgeShown(m, c.order, lost)
 	cluster := w.clusterOf(m)
 	m.configured, m.system, m.found = false, nil, false
 	m.generation++
@@ -100,16 +112,21 @@ func (w *world) Apply(ctx context.Context, host string, data []byte, dryRun bool
 		}
 		config, _ := machineconfig.Parse(data) // the model has made it
 		w.note(entry{what: didInstall, m: m})
-		w.judgeVolumes(m, circumstances{order: o, readable: true, accepted: o.volumes}, m.destroy(func(v talos.Volume) bool { return v.Disk == firstDisk }))
+		disk := config.Install().Disk
+		lost := m.destroy(func(v talos.Volume) bool { return v.Disk == disk })
+		w.judgeVolumes(m, circumstances{order: o, readable: true, accepted: o.volumes}, lost)
+		w.judgeShown(m, o, lost)
 		w.judgeLeftovers(m)
-		m.install(installation{cluster: o.cluster, hostname: config.Hostname(), address: m.address, controlPlane: config.ControlPlane(), version: inventoryVersion})
+		m.install(installation{cluster: o.cluster, hostname: config.Hostname(), address: m.address, controlPlane: config.ControlPlane(), version: inventoryVersion, disk: disk})
 		w.rebootAfter(m, 30*time.Second)
 	})
 }
 
 func (w *world) WipeVolumes(ctx context.Context, host string, volumes []talos.Volume, confirm func(talos.Observation) error) error {
 	return w.maintain(ctx, host, confirm, func(m *machine, o *order) {
-		w.judgeSweep(m, o, m.destroy(func(v talos.Volume) bool { return slices.Contains(volumes, v) }))
+		lost := m.destroy(func(v talos.Volume) bool { return slices.Contains(volumes, v) })
+		w.judgeSweep(m, o, lost)
+		w.judgeShown(m, o, lost)
 	})
 }
 
