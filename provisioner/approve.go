@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // approve stores what a run may do, before it touches a machine (I18). nodes are those of plan.included.
@@ -84,6 +85,11 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss) error
 	next := approval.Step{Node: n.Name, ID: n.machine.ID, Changes: []approval.Change{approval.Install}, Losses: approvalLosses(losses)}
 	if action&(preflight.Reinstall|preflight.Wipe) != 0 {
 		next.Changes = []approval.Change{approval.Reinstall}
+	}
+	if action == preflight.Configure && (n.reinstall || n.snapshot().Reinstall) {
+		for i, l := range losses {
+			next.Losses[i].Survivor = slices.ContainsFunc(l.Volumes, func(v talos.Volume) bool { return v.Kind != talos.SystemVolume })
+		}
 	}
 	var approved approval.Plan
 	if n.run.Approved != nil {

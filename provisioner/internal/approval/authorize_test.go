@@ -25,7 +25,7 @@ func TestTheCasesNoticeTheLackOfEachRule(t *testing.T) {
 
 // misjudged returns the cases that Authorize gets wrong.
 func misjudged() (wrong []string) {
-	disk := Disk{Serial: "S1", Path: "/dev/vda"}
+	disk, unread := Disk{Serial: "S1", Path: "/dev/vda"}, []Loss{{Unread: true}}
 	for name, c := range map[string]struct {
 		change func(*Plan, *Step, *Now)
 		want   Code
@@ -43,6 +43,8 @@ func misjudged() (wrong []string) {
 		"another disk":           {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Disk.Serial = "S2" }, CodeUnapproved},
 		"another volume":         {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Volumes = []string{"ceph"} }, CodeUnapproved},
 		"the whole disk":         {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Whole = true }, CodeUnapproved},
+		"unread disk":            {func(p *Plan, _ *Step, _ *Now) { p.Machines[0].Losses = unread }, ""},
+		"survivor of the wipe":   {func(p *Plan, s *Step, _ *Now) { p.Machines[0].Losses, s.Losses[0].Survivor = unread, true }, CodeUnapproved},
 		"granted since":          {func(p *Plan, _ *Step, _ *Now) { p.Granted = nil }, CodeUnapproved},
 		"revoked since":          {func(_ *Plan, _ *Step, n *Now) { n.Granted = nil }, CodeRevoked},
 		"withdrawn":              {func(_ *Plan, _ *Step, n *Now) { n.Withdrawn = "reverted" }, CodeWithdrawn},

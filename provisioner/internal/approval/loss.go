@@ -27,13 +27,16 @@ type Loss struct {
 	Volumes []string `json:"volumes,omitempty"`
 	// Unread stands for whatever is on disks that could not be read when the plan was made.
 	Unread bool `json:"unread,omitempty"`
+	// Survivor marks the loss of a step if the disk has data that outlived the wipe of the system disk. The plan of a
+	// reinstallation only announces that wipe, so Unread does not stand for it.
+	Survivor bool `json:"-"`
 }
 
 // within reports whether approved losses name everything that l destroys.
 func (l Loss) within(approved []Loss) bool {
 	return slices.ContainsFunc(approved, func(a Loss) bool {
 		unnamed := slices.ContainsFunc(l.Volumes, func(v string) bool { return !slices.Contains(a.Volumes, v) })
-		return a.Unread || a.Disk.is(l.Disk) && (a.Whole || !l.Whole) && !unnamed
+		return a.Unread && !l.Survivor || a.Disk.is(l.Disk) && (a.Whole || !l.Whole) && !unnamed
 	})
 }
 
