@@ -153,9 +153,17 @@ func (s *Server) admit(rt route, c *call) error {
 	return nil
 }
 
+// setBodyDeadline limits the time for reading the body. net/http clears the deadline at the end of a body. Without a
+// body it is already reading in the background to notice a disconnect, and a deadline would cancel the request.
+func (s *Server) setBodyDeadline(c *call, control *http.ResponseController) {
+	if c.ContentLength != 0 {
+		_ = control.SetReadDeadline(time.Now().Add(s.opts.RequestTimeout)) // connections of package net support deadlines
+	}
+}
+
 // readBody reads the whole body before the call begins, so that a slow client delays only itself.
 func (s *Server) readBody(w http.ResponseWriter, c *call, control *http.ResponseController) error {
-	_ = control.SetReadDeadline(time.Now().Add(s.opts.RequestTimeout)) // net/http removes it at the end of the body
+	s.setBodyDeadline(c, control)
 	body, err := io.ReadAll(http.MaxBytesReader(w, c.Body, maxBody))
 	var tooLarge *http.MaxBytesError
 	switch {

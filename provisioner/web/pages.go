@@ -85,7 +85,7 @@ func (s *Server) admitPage(w http.ResponseWriter, c *call, control *http.Respons
 	if err := http.NewCrossOriginProtection().Check(c.Request); err != nil {
 		return &Error{Code: CodeForbidden, Message: err.Error(), Hint: "use the dashboard's own page", cause: err}
 	}
-	_ = control.SetReadDeadline(time.Now().Add(s.opts.RequestTimeout)) // net/http removes it at the end of the body
+	s.setBodyDeadline(c, control)
 	c.Body = http.MaxBytesReader(w, c.Body, maxBody)
 	return nil
 }

@@ -1,0 +1,34 @@
+package web_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// slowComparer waits for a silent node, and then returns the comparison of the others.
+type slowComparer struct {
+	web.Controller
+	wait time.Duration
+}
+
+func (s slowComparer) Compare(ctx context.Context, cluster string) (web.Comparison, error) {
+	select {
+	case <-ctx.Done():
+		return web.Comparison{}, ctx.Err()
+	case <-time.After(s.wait):
+		return web.Comparison{Cluster: cluster, Nodes: 5}, nil
+	}
+}
+
+func TestASlowCallWithoutABodyOutlastsTheRequestTimeout(t *testing.T) {
+	t.Parallel()
+	const limit = 50 * time.Millisecond
+	r := serve(t, slowComparer{newFake(), 6 * limit}, web.Options{Socket: socket(t), RequestTimeout: limit})
+	got, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Compare(t.Context(), "prod")
+	if err != nil || got.Nodes != 5 {
+		t.Errorf("the comparison has %d nodes and ends with %v; want 5 nodes", got.Nodes, err)
+	}
+}
