@@ -42,6 +42,8 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
 			replaces = ", and replaces " + losses[0].String()
 		}
+	} else {
+		m.SystemDisk = "" // no installer overwrites the install disk, so its old system volumes are swept too
 	}
 	return replaces, n.sweep(ctx, m)
 }

@@ -45,6 +45,7 @@ func misjudged() (wrong []string) {
 		"the whole disk":         {func(_ *Plan, s *Step, _ *Now) { s.Losses[0].Whole = true }, CodeUnapproved},
 		"unread disk":            {func(p *Plan, _ *Step, _ *Now) { p.Machines[0].Losses = unread }, ""},
 		"survivor of the wipe":   {func(p *Plan, s *Step, _ *Now) { p.Machines[0].Losses, s.Losses[0].Survivor = unread, true }, CodeUnapproved},
+		"part of a whole disk":   {func(p *Plan, _ *Step, _ *Now) { p.Machines[0].Losses = []Loss{{Disk: disk, Whole: true}} }, ""},
 		"granted since":          {func(p *Plan, _ *Step, _ *Now) { p.Granted = nil }, CodeUnapproved},
 		"revoked since":          {func(_ *Plan, _ *Step, n *Now) { n.Granted = nil }, CodeRevoked},
 		"withdrawn":              {func(_ *Plan, _ *Step, n *Now) { n.Withdrawn = "reverted" }, CodeWithdrawn},

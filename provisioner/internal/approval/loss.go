@@ -36,7 +36,7 @@ type Loss struct {
 func (l Loss) within(approved []Loss) bool {
 	return slices.ContainsFunc(approved, func(a Loss) bool {
 		unnamed := slices.ContainsFunc(l.Volumes, func(v string) bool { return !slices.Contains(a.Volumes, v) })
-		return a.Unread && !l.Survivor || a.Disk.is(l.Disk) && (a.Whole || !l.Whole) && !unnamed
+		return a.Unread && !l.Survivor || a.Disk.is(l.Disk) && (a.Whole || !l.Whole && !unnamed)
 	})
 }
 
