@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -45,9 +45,6 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 	return whole, ctx.Err()
 }
 
-// rolloutCommands carry out each kind of rollout by hand.
-var rolloutCommands = map[string]string{"talos": "upgrade --stops", "kubernetes": "upgrade --stops --kubernetes inventory", "config": "config apply"}
-
 // rolloutLists describes each rollout of a plan by a heading and some lines.
 func rolloutLists(p wholePlan) []risk {
 	lists := make([]risk, 0, len(p.Rollouts)+1)
@@ -69,7 +66,7 @@ func rolloutLists(p wholePlan) []risk {
 		for _, o := range r.Obstacles {
 			lines = append(lines, "BLOCKED: "+o)
 		}
-		command := cmp.Or(rolloutCommands[r.Kind], "upgrade")
+		command := strings.TrimSpace(rollout.Of(r.Kind).Command + " " + rollout.Of(r.Kind).FromInventory)
 		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes differ from the inventory (provision %s --cluster %s)", command, p.Cluster), lines: lines})
 	}
 	if len(p.Uncompared) > 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -62,17 +63,17 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				{Label: p.Software.String(), Value: n.Version.String()}, {Label: "image", Value: n.Image}, {Label: "reasons", Value: cluster.Codes(n.Findings)},
 			},
 		}
-		words, unversioned := rolloutWords[p.Software]
-		if unversioned {
-			row.Message = "waits for its " + words.verb
+		kind := rollout.Of(p.Software)
+		if !kind.Versioned() {
+			row.Message = "waits for its " + kind.Verb
 		}
 		switch n.Action {
 		case upgrade.ActionExclude:
 			continue
 		case upgrade.ActionDone:
 			row.State, row.Message = string(upgrade.Upgraded), "runs "+p.Software.String()+" "+n.Version.String()+" already"
-			if unversioned {
-				row.Message = "needs no " + words.verb
+			if !kind.Versioned() {
+				row.Message = "needs no " + kind.Verb
 			}
 		case upgrade.ActionHold:
 			row.State, row.Message = string(upgrade.Held), cluster.Codes(n.Findings)
@@ -80,7 +81,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				row.Error, row.Hint = n.Findings[i].Text, n.Findings[i].Hint
 			}
 		case upgrade.ActionResume:
-			row.Message = "an unfinished upgrade has begun with it, so it comes first"
+			row.Message = "an unfinished " + kind.Verb + " has begun with it, so it comes first"
 		case upgrade.ActionUpgrade:
 		}
 		rows = append(rows, row)

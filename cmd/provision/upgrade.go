@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -137,7 +138,7 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 	n := need{duty: s.unlessDry(duty), read: func() error { return s.readNodes(f.Nodes) }, kubeconfig: f.kubeconfig, inUse: exitRefused}
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
 		if f.abandon {
-			return s.abandonUpgrade(ctx, d)
+			return s.abandonUpgrade(ctx, d, f.UpgradeRequest)
 		}
 		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
@@ -154,14 +155,13 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 	if err != nil {
 		return planError(ctx, err)
 	}
+	kind, _ := r.Kind() // the daemon has refused two kinds
 	plan, err := decode[upgrade.Plan](answer.Plan)
 	switch {
 	case err != nil:
 		return err
-	case r.Reboot && plan.Software != upgrade.SoftwareReboot: // an older daemon would upgrade instead
-		return usageError("the daemon of this host cannot reboot a cluster: restart it with this version of the program")
-	case r.Config && plan.Software != upgrade.SoftwareConfig:
-		return usageError("the daemon of this host cannot change configs: restart it with this version of the program")
+	case kind != "" && string(plan.Software) != kind: // an older daemon would upgrade Talos instead
+		return usageError("the daemon of this host does not know the %s: restart it with this version of the program", rollout.Of(kind).Noun)
 	case s.flags.dryRun:
 		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
 	case !plan.Opens.IsZero():
@@ -187,7 +187,8 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 	var ended web.UpgradeInfo
 	// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
 	events := web.StreamOptions{After: info.After, Cluster: info.Cluster}
-	w := work{name: "the upgrade " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
+	kind := rollout.Of(plan.Software)
+	w := work{name: "the " + kind.Verb + " " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
 		ended, err = d.WaitUpgrade(ctx, info.Cluster, info.ID)
 		return err
 	}}
@@ -196,7 +197,7 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 		return err
 	}
 	if !s.asJSON {
-		s.tellResult(ended, pastTense(plan.Software))
+		s.tellResult(ended, kind.Done)
 	}
-	return outcomeStatus(ended.Outcome, ended.Error, "carry the upgrade on with --continue")
+	return outcomeStatus(ended.Outcome, ended.Error, "carry the "+kind.Verb+" on with --continue")
 }

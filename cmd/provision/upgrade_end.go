@@ -1,10 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -40,8 +40,14 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 }
 
 // abandonUpgrade ends the unfinished upgrade, and prints in which state that leaves its nodes.
-func (s *session) abandonUpgrade(ctx context.Context, d client) error {
-	info, err := d.AbandonUpgrade(ctx, s.flags.cluster)
+func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeRequest) (err error) {
+	var info web.UpgradeInfo
+	kind, _ := r.Kind()
+	if abandoner, able := d.Client.(web.KindAbandoner); able && !rollout.Of(kind).Versioned() { // `upgrade --abandon` ends every kind
+		info, err = abandoner.AbandonKind(ctx, s.flags.cluster, kind)
+	} else {
+		info, err = d.AbandonUpgrade(ctx, s.flags.cluster)
+	}
 	if err != nil {
 		return err
 	}
@@ -69,21 +75,7 @@ func (s *session) abandonUpgrade(ctx context.Context, d client) error {
 	return nil
 }
 
-// rolloutWords are the words for the rollouts that have no version.
-var rolloutWords = map[upgrade.Software]struct{ noun, verb, done string }{
-	upgrade.SoftwareReboot: {"reboot", "reboot", "rebooted"},
-	upgrade.SoftwareConfig: {"change of the configs", "change", "changed"},
-}
-
 // titleOf names a rollout, such as "upgrade of k8s-prod to Talos v1.14.1".
 func titleOf(cluster string, software upgrade.Software, target upgrade.Version) string {
-	if words, found := rolloutWords[software]; found {
-		return words.noun + " of " + cluster
-	}
-	return "upgrade of " + cluster + " to " + software.At(target)
-}
-
-// pastTense says what a rollout has done to a node.
-func pastTense(software upgrade.Software) string {
-	return cmp.Or(rolloutWords[software].done, "upgraded")
+	return rollout.Fill(rollout.Of(software).Title, "{cluster}", cluster, "{to}", target.String())
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -24,7 +25,7 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 	for _, wanted := range requests {
 		r := flags
 		r.Nodes, r.Stops, r.ToKubernetes, r.Manifests = wanted.Nodes, wanted.Stops, wanted.ToKubernetes, cmp.Or(flags.Manifests, wanted.Manifests)
-		if wanted.Config || r.ToKubernetes != "" && r.NoDrain {
+		if kind, _ := wanted.Kind(); !rollout.Of(kind).Versioned() || r.ToKubernetes != "" && r.NoDrain {
 			continue
 		}
 		answer, err := d.PlanUpgrade(ctx, r)

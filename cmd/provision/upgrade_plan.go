@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -30,7 +32,7 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 		return nil
 	}
 	if plan.Continues != "" {
-		say(s.out, "The upgrade %s of %s is unfinished.\n\n", plan.Continues, plan.Cluster)
+		say(s.out, "The rollout %s of %s is unfinished.\n\n", plan.Continues, plan.Cluster)
 	}
 	if err := upgradeTable(s.out, plan); err != nil {
 		return err
@@ -50,12 +52,12 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	if !plan.Opens.IsZero() {
 		say(s.out, "\nNo maintenance window is open: the next one opens at %s.\n", whenOpens(plan.Opens))
 	}
-	what, verb := plan.Cluster+" to "+plan.Software.At(plan.Target), "upgrade"
-	if words, found := rolloutWords[plan.Software]; found {
-		what, verb = plan.Cluster, words.verb
+	what, kind := plan.Cluster, rollout.Of(plan.Software)
+	if kind.Versioned() {
+		what += " to " + plan.Software.At(plan.Target)
 	}
 	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to resume, %d done, %d held, %d left out\n", what,
-		count(plan, upgrade.ActionUpgrade), verb, count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
+		count(plan, upgrade.ActionUpgrade), kind.Verb, count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
 		count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	return err
 }
@@ -83,16 +85,8 @@ func planNotes(plan upgrade.Plan) []string {
 
 // upgradeTable prints a row for each node. The columns in the middle depend on the kind of rollout.
 func upgradeTable(w io.Writer, plan upgrade.Plan) error {
-	header := []string{"ORDER", "NODE", "ROLE", "ACTION", "FROM", "TO", "IMAGE", "API", "REASONS"}
-	switch plan.Software {
-	case upgrade.SoftwareKubernetes:
-		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "FROM", "TO", "COMPONENTS", "REASONS"}
-	case upgrade.SoftwareReboot:
-		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "TALOS", "REASONS"}
-	case upgrade.SoftwareConfig:
-		header = []string{"ORDER", "NODE", "ROLE", "ACTION", "REBOOT", "REASONS"}
-	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
-	}
+	kind := rollout.Of(plan.Software)
+	header := slices.Concat([]string{"ORDER", "NODE", "ROLE", "ACTION"}, kind.Columns, []string{"REASONS"})
 	rows := make([][]string, 0, len(plan.Nodes))
 	for _, n := range inOrder(plan) {
 		order := "-"
@@ -103,8 +97,8 @@ func upgradeTable(w io.Writer, plan upgrade.Plan) error {
 			"ORDER": order, "NODE": n.Node, "ROLE": n.Role, "ACTION": string(n.Action), "FROM": n.Version.String(), "TALOS": n.Version.String(),
 			"TO": stopsText(n.Stops), "IMAGE": shortImage(n.Image), "API": string(n.API), "COMPONENTS": strings.Join(n.Components, " "), "REASONS": reasonsOf(n),
 		}
-		if words, found := rolloutWords[plan.Software]; found && n.Action == upgrade.ActionUpgrade {
-			cells["ACTION"], cells["REBOOT"] = words.verb, map[bool]string{true: "yes", false: "no"}[len(n.Stops) > 0]
+		if n.Action == upgrade.ActionUpgrade {
+			cells["ACTION"], cells["REBOOT"] = kind.Verb, map[bool]string{true: "yes", false: "no"}[len(n.Stops) > 0]
 		}
 		row := make([]string, 0, len(header))
 		for _, column := range header {
@@ -117,9 +111,14 @@ func upgradeTable(w io.Writer, plan upgrade.Plan) error {
 
 // inOrder returns the nodes in the order of the upgrade, followed by those that it does not touch.
 func inOrder(plan upgrade.Plan) []upgrade.PlanNode {
-	const last = 1 << 30
+	place := func(n upgrade.PlanNode) int {
+		if n.Action == upgrade.ActionResume {
+			return 0
+		}
+		return cmp.Or(n.Position, math.MaxInt)
+	}
 	return slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b upgrade.PlanNode) int {
-		return cmp.Compare(cmp.Or(a.Position, last), cmp.Or(b.Position, last))
+		return cmp.Compare(place(a), place(b))
 	})
 }
 
@@ -207,16 +206,10 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	if len(nodes) == 0 || s.flags.yes {
 		return nil
 	}
-	upgraded := "UPGRADED to " + plan.Software.At(plan.Target)
-	does, how := "upgraded and rebooted", upgraded+" and REBOOTED, in this order"
-	switch plan.Software {
-	case upgrade.SoftwareKubernetes:
-		does, how = "upgraded", upgraded+" without a reboot. Each component goes through them in this order"
-	case upgrade.SoftwareReboot:
-		does, how = "rebooted", "REBOOTED, in this order"
-	case upgrade.SoftwareConfig:
-		does, how = "changed", fmt.Sprintf("given a NEW MACHINE CONFIG, with %d REBOOTS, in this order", plan.Reboots)
-	case upgrade.SoftwareTalos, upgrade.SoftwareRemoval:
+	kind := rollout.Of(plan.Software)
+	does, how := kind.Done, rollout.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
+	if kind.Version == rollout.TalosVersion {
+		does += " and rebooted"
 	}
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, and nobody is here to ask: give --yes", len(nodes), plan.Cluster, does)}
@@ -224,7 +217,7 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	say(s.errOut, "\nThese nodes of %s (%d) will be %s:\n", plan.Cluster, len(nodes), how)
 	for i := 0; i < len(nodes); {
 		end := i + 1
-		for end < len(nodes) && nodes[end].Batch == nodes[i].Batch {
+		for end < len(nodes) && nodes[end].Batch == nodes[i].Batch && nodes[end].Action == nodes[i].Action {
 			end++
 		}
 		names := make([]string, 0, end-i)
@@ -232,7 +225,9 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 			names = append(names, n.Node)
 		}
 		when := "  later: "
-		if nodes[i].Batch > 0 {
+		if nodes[i].Action == upgrade.ActionResume {
+			when = "  first, because it was interrupted: "
+		} else if nodes[i].Batch > 0 {
 			when = fmt.Sprintf("  %d. ", nodes[i].Batch)
 		}
 		say(s.errOut, "%s%s\n", when, strings.Join(names, " and "))

@@ -183,7 +183,7 @@ func (d *Daemon) install(l *leading, settings Settings, cluster string, nodes []
 	if err != nil {
 		return fmt.Errorf("begin a run of %v in cluster %s: %w", names, cluster, err)
 	}
-	d.opts.Log.Info("nodes are installed because the inventory has marked them install: true", "run", j.id, "cluster", cluster, "nodes", names)
+	d.opts.Log.Info("nodes are installed because the inventory has marked them install: true", "run", j.past.ID, "cluster", cluster, "nodes", names)
 	return nil
 }
 

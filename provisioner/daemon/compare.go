@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -95,7 +96,7 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 			}
 			running := byName[n.Node]
 			running.Node, running.Role = n.Node, cmp.Or(running.Role, n.Role)
-			if c.plan.Software == upgrade.SoftwareKubernetes {
+			if rollout.Of(c.plan.Software).Version == rollout.KubernetesVersion {
 				running.KubernetesVersion = n.Version.String()
 			} else {
 				running.TalosVersion = n.Version.String()

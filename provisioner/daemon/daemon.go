@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -41,7 +42,7 @@ type Settings struct {
 
 // allows reports whether the daemon may begin a rollout without a request.
 func (s Settings) allows(r web.UpgradeRequest) bool {
-	if r.Config {
+	if kind, _ := r.Kind(); rollout.Of(kind).Configures {
 		return s.AutoConfigure
 	}
 	return s.AutoUpgrade
@@ -84,10 +85,7 @@ type Daemon struct {
 	leading    *leading // nil on standby
 	standby    string   // tells people why the daemon does not lead
 
-	runs        map[string]*runJob     // the active run of each cluster
-	endedRuns   map[string]*runJob     // the newest ended run of each cluster
-	upgrades    map[string]*upgradeJob // the newest upgrade of each cluster in this process
-	removals    map[string]*removalJob // the newest removal of each cluster in this process
+	jobs        map[string]*job // by ID: the active ones, and the newest ended one of each cluster and lane
 	requested   map[string]*requestedUpgrade
 	comparisons map[string]web.Comparison // the newest of each cluster
 	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
@@ -115,8 +113,7 @@ func New(o Options) (*Daemon, error) {
 	}
 	return &Daemon{
 		opts: o, settings: o.Settings, standby: "has just been started",
-		runs: map[string]*runJob{}, endedRuns: map[string]*runJob{}, upgrades: map[string]*upgradeJob{},
-		removals: map[string]*removalJob{}, requested: map[string]*requestedUpgrade{},
+		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
 		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
 		stored: make(chan struct{}), settled: make(chan struct{}),
 	}, nil

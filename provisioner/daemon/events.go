@@ -15,7 +15,7 @@ func (d *Daemon) published(e store.Event) {
 	d.pace.Event(e)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if j := d.runs[e.Cluster]; j != nil && j.id == e.Run {
+	if j := d.jobs[e.Run]; j != nil && j.lane == installs {
 		j.enlistedOnce.Do(func() { close(j.enlisted) })
 	}
 	close(d.stored)

@@ -81,6 +81,11 @@ func (g guests) AbandonUpgrade(context.Context, string) (web.UpgradeInfo, error)
 	return web.UpgradeInfo{}, g.busy()
 }
 
+// AbandonKind implements web.KindAbandoner.
+func (g guests) AbandonKind(context.Context, string, string) (web.UpgradeInfo, error) {
+	return web.UpgradeInfo{}, g.busy()
+}
+
 // Reload implements web.Controller.
 func (g guests) Reload(context.Context) error {
 	return web.Unavailable(errors.New("a command follows no inventory"), "")

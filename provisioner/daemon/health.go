@@ -49,7 +49,7 @@ func (d *Daemon) Standing() string {
 	if d.leading == nil {
 		return d.standby
 	}
-	return fmt.Sprintf("leads site %q with %d nodes, and has %d active runs", d.opts.Site, len(d.generation.Tree.Nodes), len(d.runs))
+	return fmt.Sprintf("leads site %q with %d nodes, and has %d active runs", d.opts.Site, len(d.generation.Tree.Nodes), len(d.activeJobs(installs)))
 }
 
 // Health says what works and what does not.

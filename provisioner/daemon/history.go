@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -82,88 +79,35 @@ func (d *Daemon) newest(ctx context.Context) (map[string]store.Past, error) {
 	return newest, nil
 }
 
-// past describes a run for the history. If the run has an end, it includes the result.
-func (j *runJob) past(site string, stopped bool) store.Past {
-	p := store.Past{ID: j.id, Cluster: j.cluster, Site: site, By: j.by, Started: j.started, Finished: j.finished, Nodes: len(j.nodes)}
-	for _, n := range j.plan.Nodes {
-		if n.Action != provisioner.ActionSkip {
-			p.Target = string(n.Until) // without a requested goal, the nodes may have different ones, and any of them will do
-		}
-	}
-	if !j.finished.IsZero() {
-		p.Failed, p.Held = len(j.summary.Failed), len(j.summary.Held)
-	}
-	if j.err != nil {
-		p.Error = j.err.Error()
-	}
-	return withOutcome(p, stopped)
-}
-
+// pastRun and pastUpgrade describe the jobs of other processes, of which only the state tells.
 func pastRun(r web.RunInfo) store.Past {
 	p := store.Past{ID: r.ID, Cluster: r.Cluster, Site: r.Site, Target: r.Until, By: r.By, Started: r.Started, Finished: r.Finished, Nodes: r.Nodes, Error: r.Error}
 	if r.Summary != nil {
 		p.Failed, p.Held = len(r.Summary.Failed), len(r.Summary.Held)
 	}
-	return withOutcome(p, r.Stopped)
-}
-
-// withOutcome adds the outcome of a run.
-func withOutcome(p store.Past, stopped bool) store.Past {
-	switch {
-	case p.Finished.IsZero():
-		p.Outcome = store.PastRunning
-	case stopped:
-		p.Outcome, p.Error = store.PastStopped, ""
-	case p.Failed > 0 || p.Held > 0 || p.Error != "":
-		p.Outcome = store.PastFailed
-	default:
-		p.Outcome = store.PastDone
-	}
-	return p
-}
-
-// newPast describes an upgrade that begins.
-func newPast(j job, plan upgrade.Plan, site string) store.Past {
-	p := store.Past{ID: j.id, Cluster: j.cluster, Site: site, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: j.by, Started: time.Now(), Outcome: store.PastRunning}
-	for _, n := range plan.Nodes {
-		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
-			p.Nodes++
-		}
-	}
-	return p
-}
-
-// endedUpgrade adds the end of an upgrade.
-func endedUpgrade(p store.Past, result upgrade.Result, err error) store.Past {
-	p.Finished, p.Outcome = time.Now(), store.PastDone
-	for _, n := range result.Nodes {
-		countGivenUp(&p, string(n.State))
-	}
-	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, upgrade.ErrClosed), errors.Is(err, upgrade.ErrWithdrawn):
-		p.Outcome = store.PastStopped
-	case err != nil:
-		p.Outcome, p.Error = store.PastFailed, err.Error()
-	}
-	return p
+	return asStored(p, !r.Finished.IsZero(), r.Stopped)
 }
 
 func pastUpgrade(u web.UpgradeInfo) store.Past {
 	p := store.Past{
 		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, Target: u.Target, By: u.By, Started: u.Started, Finished: u.Finished,
-		Nodes: len(u.Nodes), Outcome: store.PastRunning, Error: cmp.Or(u.Error, u.Stopped),
+		Nodes: len(u.Nodes), Error: cmp.Or(u.Error, u.Stopped),
 	}
 	for _, n := range u.Nodes {
 		countGivenUp(&p, n.State)
 	}
-	switch {
-	case u.Active:
-	case p.Failed > 0 || p.Held > 0:
-		p.Outcome = store.PastFailed
-	case u.Stopped != "":
-		p.Outcome = store.PastStopped
-	case !u.Finished.IsZero():
-		p.Outcome = store.PastDone
+	givenUp := p.Failed+p.Held > 0
+	return asStored(p, !u.Active && (givenUp || u.Stopped != "" || !u.Finished.IsZero()), u.Stopped != "" && !givenUp)
+}
+
+func asStored(p store.Past, ended, stopped bool) store.Past {
+	switch p.Outcome = store.PastRunning; {
+	case ended && stopped:
+		p, _ = withOutcome(p, context.Canceled)
+	case ended && p.Error != "":
+		p, _ = withOutcome(p, errors.New(p.Error))
+	case ended:
+		p, _ = withOutcome(p, nil)
 	}
 	return p
 }

@@ -92,11 +92,11 @@ func TestAnUpgradeIsInTheHistoryAsItEnded(t *testing.T) {
 		{upgrade.ErrFailed, []upgrade.State{upgrade.Upgraded, upgrade.Failed}, store.PastFailed},
 		{fmt.Errorf("upgrade demo: %w", context.Canceled), nil, store.PastStopped},
 	} {
-		result := upgrade.Result{}
+		var p store.Past
 		for _, s := range c.states {
-			result.Nodes = append(result.Nodes, upgrade.Record{State: s})
+			countGivenUp(&p, string(s))
 		}
-		if p := endedUpgrade(store.Past{}, result, c.err); p.Outcome != c.want || p.Failed != max(0, len(c.states)-1) || p.Finished.IsZero() {
+		if p, _ = withOutcome(p, c.err); p.Outcome != c.want || p.Failed != max(0, len(c.states)-1) {
 			t.Errorf("%v: %+v, want %s", c.err, p, c.want)
 		}
 	}

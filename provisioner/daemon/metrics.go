@@ -53,16 +53,16 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
 	m.d.mu.Lock()
-	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, len(m.d.runs)
+	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, m.d.activeJobs(installs)
 	plans := map[string]provisioner.Plan{} // of the active runs, by the ID of the run
-	for _, j := range m.d.runs {
-		plans[j.id] = j.plan
+	for _, j := range runs {
+		plans[j.past.ID] = j.plan
 	}
 	m.d.mu.Unlock()
 	gauge(m.leads, truth(leads), m.d.opts.Site)
 	alive := m.d.opts.Store.Alive() == nil
 	gauge(m.alive, truth(alive))
-	gauge(m.runs, float64(runs))
+	gauge(m.runs, float64(len(runs)))
 	if src != nil {
 		status := src.Status()
 		found := status.Good.Warnings

@@ -48,7 +48,7 @@ func (o *Own) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) 
 
 // Wait implements Client. If ctx ends, it interrupts the run, and returns how the run ended.
 func (o *Own) Wait(ctx context.Context, id string) (web.RunInfo, error) {
-	j, err := await(ctx, o, id, o.runs, o.endedRuns)
+	j, err := o.await(ctx, id)
 	if err != nil {
 		return web.RunInfo{}, err
 	}
@@ -77,21 +77,21 @@ func (o *Own) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.Upgrade
 		return web.UpgradeInfo{}, refuseChangedUpgrade()
 	}
 	running, cancel := context.WithCancel(l.ctx)
-	j := o.newUpgradeJob(u, r, plan, o.by(), cancel)
-	if err := o.startUpgrade(running, l, j, func() {}, func() {}); err != nil { // no daemon continues it
+	j := o.rolloutJob(u, r, plan, o.by(), cancel)
+	if err := o.start(running, l, j); err != nil { // no daemon continues it
 		return web.UpgradeInfo{}, err
 	}
-	return j.begun(plan), nil
+	return j.upgradeInfo(), nil
 }
 
 // WaitUpgrade implements Client, like Wait. It does not read the state, whose loss may have ended the
 // upgrade.
 func (o *Own) WaitUpgrade(ctx context.Context, _, id string) (web.UpgradeInfo, error) {
-	j, err := await(ctx, o, id, o.upgrades)
+	j, err := o.await(ctx, id)
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	info := j.begun(o.upgradePlan)
+	info := j.upgradeInfo()
 	j.describe(&info)
 	if info.Outcome == web.UpgradeRefused && errors.Is(j.err, upgrade.ErrPull) {
 		info.Outcome = web.UpgradeFailed // scripts rely on exit status 1 here, and on 3 from a service
@@ -112,30 +112,22 @@ func (o *Own) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Remov
 
 // WaitRemoval implements Client, like Wait.
 func (o *Own) WaitRemoval(ctx context.Context, id string) (web.RemovalInfo, error) {
-	j, err := await(ctx, o, id, o.removals)
+	j, err := o.await(ctx, id)
 	if err != nil {
 		return web.RemovalInfo{}, err
 	}
-	return j.info, nil
+	return j.removalInfo(false), nil
 }
 
-// await finds a job in tables of the daemon, and returns it when it has ended. The end of ctx
-// interrupts the job.
-func await[J interface{ common() *job }](ctx context.Context, o *Own, id string, tables ...map[string]J) (found J, err error) {
-	var j *job
+// await returns a job when it has ended. The end of ctx interrupts the job.
+func (o *Own) await(ctx context.Context, id string) (*job, error) {
 	o.mu.Lock()
-	for _, table := range tables {
-		for _, other := range table {
-			if other.common().id == id {
-				found, j = other, other.common()
-			}
-		}
-	}
+	j := o.jobs[id]
 	o.mu.Unlock()
 	if j == nil {
-		return found, web.NotFound("this command has not begun %s", id)
+		return nil, web.NotFound("this command has not begun %s", id)
 	}
 	defer context.AfterFunc(ctx, j.cancel)()
 	<-j.ended // a job ends soon after it is cancelled
-	return found, nil
+	return j, nil
 }

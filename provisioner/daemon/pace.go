@@ -51,10 +51,12 @@ func (d *Daemon) addUsual(nodes []store.Node) ([]store.Node, error) {
 func (d *Daemon) worksOn(n store.Node) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if j := d.runs[n.Cluster]; j != nil && j.id == n.Run {
-		goal, planned := j.goals[n.Name]
-		return planned && !provisioner.Ended(n, goal)
+	j, state := d.jobs[n.Run], lifecycle.State(n.State)
+	if j == nil || !j.active() || j.past.Cluster != n.Cluster {
+		return false
 	}
-	state, u := lifecycle.State(n.State), d.activeUpgrade(n.Cluster)
-	return u != nil && u.id == n.Run && !state.GivenUp() && state != lifecycle.Upgraded
+	if goal, planned := j.goals[n.Name]; planned {
+		return !provisioner.Ended(n, goal)
+	}
+	return j.lane == rollouts && !state.GivenUp() && state != lifecycle.Upgraded
 }

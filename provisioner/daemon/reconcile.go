@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
@@ -44,7 +45,7 @@ func (d *Daemon) reconcile(l *leading) {
 			l.compared[name] = &comparison{}
 		}
 		c, r, seen := l.compared[name], d.requested[name], fmt.Sprint(g.ID, " ", d.changes[name])
-		if c.working || r != nil && r.working || d.activeUpgrade(name) != nil {
+		if c.working || r != nil && r.working || d.active(rollouts, name) != nil {
 			continue
 		}
 		compares := slices.Contains(own, name) && !d.isChanging(name) && (c.seen != seen || time.Now().After(c.next))
@@ -60,7 +61,7 @@ func (d *Daemon) reconcile(l *leading) {
 
 // isChanging reports whether nodes are installed or removed. The caller holds d.mu.
 func (d *Daemon) isChanging(name string) bool {
-	return d.runs[name] != nil || d.removals[name] != nil && d.removals[name].active()
+	return d.active(installs, name) != nil || d.active(removals, name) != nil
 }
 
 // isDue reports whether a requested upgrade should be tried now. The caller holds d.mu.
@@ -121,7 +122,7 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	}
 	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
 	for i, c := range candidates {
-		if config := c.request.Config; len(c.plan.Differing()) > 0 && marks[declinedMark(name, config)] == declinedIn(g, name, config) {
+		if config := rollout.Of(c.plan.Software).Configures; len(c.plan.Differing()) > 0 && marks[declinedMark(name, config)] == declinedIn(g, name, config) {
 			candidates[i].err = map[bool]error{false: errDeclined, true: errConfigDeclined}[config]
 		}
 	}
@@ -219,7 +220,7 @@ func (d *Daemon) blockedUpgrades() map[string]string {
 	defer d.mu.Unlock()
 	blocked := map[string]string{}
 	for name, r := range d.requested {
-		if r.waits != "" && r.waits != waitsForWindow && d.activeUpgrade(name) == nil {
+		if r.problem != "" && d.active(rollouts, name) == nil {
 			blocked[name] = r.waits
 		}
 	}

@@ -4,19 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// removalJob is a removal of this process. After a restart the daemon does not continue it, because a
-// person may have stopped the daemon to save the node. The person runs the command again.
-type removalJob struct {
-	job
-	info web.RemovalInfo
-}
 
 // PlanRemoval says what the removal of a node would do.
 func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalPlanAnswer, error) {
@@ -39,7 +31,8 @@ func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.Rem
 }
 
 // StartRemoval starts the removal of a node. The removal makes its own plan, and refuses to continue if
-// the plan has an objection or is not the confirmed one.
+// the plan has an objection or is not the confirmed one. After a restart the daemon does not continue it, because a
+// person may have stopped the daemon to save the node.
 func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
 	l, err := d.leader()
 	if err != nil {
@@ -51,49 +44,38 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 		cancel()
 		return web.RemovalInfo{}, err
 	}
-	j := &removalJob{job: job{id: removal.RunID(), cluster: r.Cluster, nodes: []string{r.Node}, by: web.Caller(ctx), cancel: cancel}}
-	past := store.Past{
-		ID: j.id, Cluster: j.cluster, Site: d.opts.Site, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: j.by,
-		Started: time.Now(), Nodes: 1, Outcome: store.PastRunning,
+	j := &job{
+		lane: removals, nodes: []string{r.Node}, cancel: cancel, work: removal.Run, remains: removal.Remains(),
+		past: store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: web.Caller(ctx), Nodes: 1},
 	}
-	var begun web.RemovalInfo
-	err = d.start(l, &j.job, lifetime{
-		occupy: func() *job {
-			begun = web.RemovalInfo{ID: j.id, Cluster: j.cluster, Node: r.Node, By: j.by, After: j.after, Active: true}
-			j.info = begun
-			return occupy(d.removals, j)
-		},
-		record: func() { d.keepPast(past) },
-		work:   func() error { return removal.Run(running) },
-		conclude: func(err error) {
-			d.keepPast(endedUpgrade(past, upgrade.Result{}, err))
-			d.concludeRemoval(running, j, removal, err)
-		},
-	})
-	if err != nil {
+	if err := d.start(running, l, j); err != nil {
 		return web.RemovalInfo{}, err
 	}
-	return begun, nil
+	return j.removalInfo(true), nil
 }
 
-func (d *Daemon) concludeRemoval(ctx context.Context, j *removalJob, removal Removal, err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	defer close(j.ended)
-	d.changes[j.cluster]++
-	j.info.Active, j.info.Outcome, j.info.Remains = false, outcomeOf(ctx, err), removal.Remains()
-	if err != nil {
-		j.info.Error = err.Error()
+func (j *job) removalInfo(active bool) web.RemovalInfo {
+	info := web.RemovalInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
+	if !active {
+		info.Outcome, info.Error, info.Remains = j.outcome, errorText(j.err), j.remains
 	}
+	return info
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
 }
 
 // Removals returns the newest removal of each cluster in this process.
 func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make([]web.RemovalInfo, 0, len(d.removals))
-	for _, j := range d.removals {
-		all = append(all, j.info)
+	all := make([]web.RemovalInfo, 0, len(d.jobs))
+	for _, j := range d.newestJobs(removals) {
+		all = append(all, j.removalInfo(j.active()))
 	}
 	slices.SortFunc(all, func(a, b web.RemovalInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
 	return all, nil

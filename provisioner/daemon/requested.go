@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -30,9 +31,12 @@ type requestedUpgrade struct {
 	Run string `json:"run,omitempty"`
 
 	// The following fields belong to this process.
-	waits   string  // the reason for the wait, for people
-	backoff backoff // the upgrade waits until its end
-	working bool    // the request of a person is being executed
+	waits string // the reason for the wait, for people
+	// problem is the error whose end it waits for, and obstacles are the findings behind it.
+	problem   string
+	obstacles []web.Obstacle
+	backoff   backoff // the upgrade waits until its end
+	working   bool    // the request of a person is being executed
 }
 
 const (
@@ -153,18 +157,18 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	case err != nil:
 		return err
 	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
-		return errors.New(cluster.Explain(plan))
+		return blockedPlan{plan}
 	case !plan.Opens.IsZero() && !urgent:
-		d.wait(r, lifecycle.Pending, waitsForWindow, plan.Opens)
+		d.wait(r, nil, plan.Opens)
 		return nil
 	}
-	j := d.newUpgradeJob(u, request, plan, r.By, cancel)
-	err = d.startUpgrade(ctx, l, j, func() {
-		if err := d.saveRun(r, j.id); err != nil {
-			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.id, "error", err)
+	j := d.rolloutJob(u, request, plan, r.By, cancel)
+	j.begun = func() {
+		if err := d.saveRun(r, j.past.ID); err != nil {
+			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.past.ID, "error", err)
 		}
-	}, func() {})
-	if err != nil {
+	}
+	if err := d.start(ctx, l, j); err != nil {
 		return err
 	}
 	<-j.ended
@@ -174,6 +178,11 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	return nil
 }
+
+// blockedPlan is the error of a plan whose findings keep it from beginning.
+type blockedPlan struct{ plan upgrade.Plan }
+
+func (b blockedPlan) Error() string { return cluster.Explain(b.plan) }
 
 // stillBlocked reports whether an upgrade that was blocked would only wait and stop again. Each such attempt
 // would fill the history, and hide the block from the metric meanwhile.
@@ -254,7 +263,7 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
 func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
 	target := result.Software.At(result.Target)
-	if r.Config {
+	if rollout.Of(result.Software).Configures {
 		target = "the machine config of the inventory"
 	}
 	switch {
@@ -277,12 +286,18 @@ func (d *Daemon) retryLater(r *requestedUpgrade, err error) {
 	r.backoff = r.backoff.next(10*retryInterval, maxUpgradePause)
 	until := r.backoff.until
 	d.mu.Unlock()
-	d.wait(r, lifecycle.Held, waitsForProblem+err.Error(), until)
+	d.wait(r, err, until)
 }
 
-// wait lets an upgrade wait, and announces a new reason.
-func (d *Daemon) wait(r *requestedUpgrade, state lifecycle.State, why string, until time.Time) {
+// wait lets an upgrade wait for the end of a problem, or else for its window, and announces a new reason.
+func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
+	state, why := lifecycle.Pending, waitsForWindow
+	if problem != nil {
+		state, why = lifecycle.Held, waitsForProblem+problem.Error()
+	}
+	blocked, _ := errors.AsType[blockedPlan](problem)
 	d.mu.Lock()
+	r.problem, r.obstacles = errorText(problem), cluster.Summary(blocked.plan).Findings
 	isNew := r.waits != why
 	r.waits, r.backoff.until = why, until
 	d.mu.Unlock()

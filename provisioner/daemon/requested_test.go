@@ -172,7 +172,7 @@ func seen(t *testing.T, h *upgrading) {
 func (d *Daemon) hasUpgrade(cluster string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.requested[cluster] != nil || d.activeUpgrade(cluster) != nil
+	return d.requested[cluster] != nil || d.active(rollouts, cluster) != nil
 }
 
 // told returns the events about the cluster.

@@ -3,8 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -51,7 +49,7 @@ func (d *Daemon) resumeFirst(l *leading) {
 		return
 	}
 	d.mu.Lock()
-	runs := slices.Collect(maps.Values(d.runs))
+	runs := d.activeJobs(installs)
 	d.mu.Unlock()
 	for _, j := range runs {
 		select {

@@ -15,7 +15,7 @@ import (
 // first. They include runs of earlier daemons.
 func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 	d.mu.Lock()
-	jobs := slices.AppendSeq(slices.Collect(maps.Values(d.runs)), maps.Values(d.endedRuns))
+	jobs := slices.DeleteFunc(slices.Collect(maps.Values(d.jobs)), func(j *job) bool { return j.lane != installs })
 	d.mu.Unlock()
 	stored, err := d.opts.Store.Runs()
 	if err != nil {
@@ -89,15 +89,15 @@ func (d *Daemon) storedInfo(r store.Run) (web.RunInfo, error) {
 }
 
 // info describes a run of this process.
-func (d *Daemon) info(j *runJob) (web.RunInfo, error) {
+func (d *Daemon) info(j *job) (web.RunInfo, error) {
 	info := web.RunInfo{
-		ID: j.id, Cluster: j.cluster, Started: j.started, Site: d.opts.Site, By: j.by, After: j.after,
+		ID: j.past.ID, Cluster: j.past.Cluster, Started: j.past.Started, Site: d.opts.Site, By: j.past.By, After: j.after,
 		Nodes: len(j.nodes), States: map[string]int{},
 	}
 	if j.active() {
-		records, err := d.opts.Store.Nodes(j.cluster)
+		records, err := d.opts.Store.Nodes(j.past.Cluster)
 		for _, n := range records {
-			if n.Run == j.id {
+			if n.Run == j.past.ID {
 				info.States[n.State]++
 			}
 		}
@@ -105,10 +105,8 @@ func (d *Daemon) info(j *runJob) (web.RunInfo, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	info.Finished, info.Stopped, info.Summary = j.finished, j.stopped, summaryOf(j.id, j.summary)
-	if j.err != nil {
-		info.Error = j.err.Error()
-	}
+	info.Finished, info.Stopped, info.Summary = j.past.Finished, j.stopped, summaryOf(j.past.ID, j.summary)
+	info.Error = errorText(j.err)
 	for _, n := range slices.Concat(j.summary.Done, j.summary.Failed, j.summary.Held, j.summary.Unfinished) {
 		info.States[n.State]++
 	}

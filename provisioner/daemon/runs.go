@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,23 +12,17 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// runJob is a run of this process.
-type runJob struct {
-	job
-	plan    provisioner.Plan
-	goals   map[string]provisioner.Goal // by the names of the nodes
-	started time.Time
+// installation is the part of a job that only installations have.
+type installation struct {
+	plan  provisioner.Plan
+	goals map[string]provisioner.Goal // by the names of the nodes
 	// enlisted is closed by the first event of the run. From then on the boot services know its nodes.
 	enlisted     chan struct{}
 	enlistedOnce sync.Once
 	stopped      bool // by a person
 	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
-	marks map[string]string
-
-	// The following fields are valid when ended is closed.
-	finished time.Time
-	summary  provisioner.Summary
-	err      error
+	marks   map[string]string
+	summary provisioner.Summary // valid when the job has ended
 }
 
 // Start executes the plan that a person has seen and confirmed by its digest. If the plan is different
@@ -56,95 +49,65 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 }
 
 // launch starts a run.
-func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, marks map[string]string) (*runJob, error) {
+func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, marks map[string]string) (*job, error) {
 	ctx, cancel := context.WithCancel(l.ctx)
-	j := &runJob{
-		job:  job{id: plan.RunID(), cluster: plan.Cluster, by: by, cancel: cancel},
-		plan: plan, marks: marks, started: time.Now(), enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{},
+	j := &job{
+		lane: installs, past: store.Past{ID: plan.RunID(), Cluster: plan.Cluster, By: by}, cancel: cancel,
+		installation: installation{plan: plan, marks: marks, enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{}},
 	}
 	for _, n := range plan.Nodes {
 		j.goals[n.Node] = n.Until
 		if n.Action != provisioner.ActionSkip {
 			j.nodes = append(j.nodes, n.Node)
+			j.past.Nodes, j.past.Target = len(j.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
 	}
-	var summary provisioner.Summary
-	return j, d.start(l, &j.job, lifetime{
-		occupy: func() *job { return d.occupyRun(j) },
-		record: func() { d.keepPast(j.past(d.opts.Site, false)) },
-		work: func() (err error) {
-			summary, err = d.execute(ctx, l, j)
-			return err
-		},
-		conclude: func(err error) {
-			d.conclude(j, summary, err, err != nil && ctx.Err() == nil)
-			d.published(store.Event{})
-			l.wake()
-		},
-	})
+	j.work = func(ctx context.Context) error {
+		err := surviving(func() error { return d.execute(ctx, l, j) })
+		d.settleRun(j, err, err != nil && ctx.Err() == nil)
+		return err
+	}
+	j.concluded = func() {
+		d.published(store.Event{})
+		l.wake()
+	}
+	return j, d.start(ctx, l, j)
 }
 
-func (d *Daemon) occupyRun(j *runJob) *job {
-	if other := occupy(d.runs, j); other != nil {
-		return other
-	}
-	if before := d.endedRuns[j.cluster]; before != nil && before.id == j.id {
-		delete(d.endedRuns, j.cluster) // it continues
-	}
-	// The run changes the nodes, so the other plans of the cluster are outdated.
-	d.shown = slices.DeleteFunc(d.shown, func(p shownPlan) bool { return p.plan.Cluster == j.cluster })
-	return nil
-}
-
-func (d *Daemon) execute(ctx context.Context, l *leading, j *runJob) (provisioner.Summary, error) {
-	d.pace.Forget(j.cluster) // an interruption is no part of the time that a machine needs
+func (d *Daemon) execute(ctx context.Context, l *leading, j *job) (err error) {
+	d.pace.Forget(j.past.Cluster) // an interruption is no part of the time that a machine needs
 	if err := d.opts.Host.Prepare(ctx, j.plan); err != nil {
-		return provisioner.Summary{}, err
+		return err
 	}
 	if err := d.opts.Store.SetMarks(j.marks); err != nil {
-		return provisioner.Summary{}, err
+		return err
 	}
-	return l.controller.Run(ctx, j.plan)
+	j.summary, err = l.controller.Run(ctx, j.plan)
+	return err
 }
 
-// conclude stores how a run ended. failed is false if the run was only interrupted.
-func (d *Daemon) conclude(j *runJob, summary provisioner.Summary, err error, failed bool) {
+// settleRun decides whether and when a run is continued. failed is false if it was only interrupted.
+func (d *Daemon) settleRun(j *job, err error, failed bool) {
 	if failed {
-		d.opts.Log.Error("a run ended early", "run", j.id, "cluster", j.cluster, "error", err)
+		d.opts.Log.Error("a run ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
 	}
 	d.mu.Lock()
 	stopped := j.stopped
+	j.stopped = stopped || d.own && err != nil && !failed // no daemon continues the interrupted run of a command
+	d.backoffs.note(j.past.Cluster, failed)
 	d.mu.Unlock()
 	if stopped { // the run may not have been in the store yet when Stop marked it
-		if errMark := d.markStopped(j); errMark != nil {
-			d.opts.Log.Error("the stop of a run is not stored, so the daemon may continue it", "run", j.id, "error", errMark)
+		if err := d.markStopped(j); err != nil {
+			d.opts.Log.Error("the stop of a run is not stored, so the daemon may continue it", "run", j.past.ID, "error", err)
 		}
 	}
-	d.mu.Lock()
-	j.finished, j.summary, j.err = time.Now(), summary, err
-	if d.own && err != nil && !failed {
-		j.stopped = true // no daemon continues the interrupted run of a command
-	}
-	over := err == nil || failed || j.stopped // otherwise it continues, here or on another controller
-	if over {
-		d.endedRuns[j.cluster] = j
-	}
-	delete(d.runs, j.cluster)
-	d.changes[j.cluster]++
-	d.backoffs.note(j.cluster, failed)
-	past := j.past(d.opts.Site, j.stopped)
-	d.mu.Unlock()
-	if over {
-		d.keepPast(past)
-	}
-	close(j.ended)
 }
 
 // Stop ends a run or a removal so that it can be continued, and returns when it has ended. The daemon
 // does not continue it without a request.
 func (d *Daemon) Stop(ctx context.Context, cluster string) error {
 	d.mu.Lock()
-	run, removal := d.runs[cluster], d.removals[cluster]
+	run, removal := d.active(installs, cluster), d.active(removals, cluster)
 	if run != nil {
 		run.stopped = true
 	}
@@ -155,7 +118,7 @@ func (d *Daemon) Stop(ctx context.Context, cluster string) error {
 			return err
 		}
 		return run.stop(ctx)
-	case removal != nil && removal.active():
+	case removal != nil:
 		return removal.stop(ctx)
 	}
 	return web.NotFound("no run of %s is active", cluster)
@@ -163,11 +126,11 @@ func (d *Daemon) Stop(ctx context.Context, cluster string) error {
 
 // markStopped stores that no daemon may start or continue the run without a request. If the run is not
 // in the store yet, or has ended there, it needs no mark.
-func (d *Daemon) markStopped(j *runJob) error {
+func (d *Daemon) markStopped(j *job) error {
 	if err := d.opts.Store.SetMarks(j.marks); err != nil {
 		return err
 	}
-	err := d.opts.Store.StopRun(j.cluster, d.opts.Site, j.id)
+	err := d.opts.Store.StopRun(j.past.Cluster, d.opts.Site, j.past.ID)
 	if errors.Is(err, store.ErrNoRun) {
 		return nil
 	}
@@ -177,7 +140,7 @@ func (d *Daemon) markStopped(j *runJob) error {
 func (d *Daemon) hasRun(cluster string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.runs[cluster] != nil
+	return d.active(installs, cluster) != nil
 }
 
 // pauses reports whether the daemon waits after a failed run before it starts another one without a

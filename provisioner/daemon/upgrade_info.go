@@ -23,25 +23,26 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	jobs := d.newestJobs(rollouts)
 	for cluster, r := range d.requested {
-		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && d.upgrades[cluster] == nil {
+		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster] == nil {
 			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, By: r.By, Nodes: []web.UpgradeNode{}})
 		}
 	}
 	listed := map[string]bool{}
 	for i := range all {
 		u := &all[i]
-		if j := d.upgrades[u.Cluster]; j != nil && j.id == u.ID {
-			listed[j.cluster] = true
+		if j := jobs[u.Cluster]; j != nil && j.past.ID == u.ID {
+			listed[u.Cluster] = true
 			j.describe(u)
 		}
 		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && d.requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
 			u.Stopped = "the process that worked on it has ended: continue it with `provision upgrade --cluster " + u.Cluster + " --continue`"
 		}
 	}
-	for cluster, j := range d.upgrades {
+	for cluster, j := range jobs {
 		if !listed[cluster] { // it is not in the store until it has touched a node
-			info := web.UpgradeInfo{ID: j.id, Cluster: cluster, Nodes: []web.UpgradeNode{}}
+			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Nodes: []web.UpgradeNode{}}
 			j.describe(&info)
 			all = append(all, info)
 		}
@@ -50,9 +51,7 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
 			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the daemon's next look at the cluster"), r.backoff.until
 			all[i].Request = new(r.Request)
-			if problem, blocked := strings.CutPrefix(r.waits, waitsForProblem); blocked {
-				all[i].Blocked = problem
-			}
+			all[i].Blocked, all[i].Obstacles = r.problem, r.obstacles
 		}
 	}
 	return all, nil
@@ -64,26 +63,23 @@ func isHeld(holders []store.Holder, cluster string) bool {
 }
 
 // describe adds what this process knows about its upgrade.
-func (j *upgradeJob) describe(info *web.UpgradeInfo) {
-	info.By, info.After, info.Active, info.Request = j.by, j.after, j.active(), new(j.request)
+func (j *job) describe(info *web.UpgradeInfo) {
+	info.By, info.After, info.Active, info.Request = j.past.By, j.after, j.active(), new(j.request)
 	if info.Active {
 		info.Stops = j.stops
 		info.Stopped = "" // the store has the reason from the previous process
 		return
 	}
-	info.Outcome = j.outcome
-	if j.err != nil {
-		info.Error = j.err.Error()
-	}
+	info.Outcome, info.Error = j.outcome, errorText(j.err)
 	for _, f := range j.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}
 }
 
-// begun describes an upgrade that has just begun.
-func (j *upgradeJob) begun(plan upgrade.Plan) web.UpgradeInfo {
+// upgradeInfo describes an upgrade that has just begun.
+func (j *job) upgradeInfo() web.UpgradeInfo {
 	return web.UpgradeInfo{
-		ID: j.id, Cluster: j.cluster, Software: string(plan.Software), Target: plan.Target.String(), Active: true, By: j.by, After: j.after, Nodes: []web.UpgradeNode{},
+		ID: j.past.ID, Cluster: j.past.Cluster, Software: j.past.Kind, Target: j.past.Target, Active: true, By: j.past.By, After: j.after, Nodes: []web.UpgradeNode{},
 	}
 }
 

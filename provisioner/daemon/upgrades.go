@@ -8,25 +8,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// upgradeJob is a rolling upgrade of this process.
-type upgradeJob struct {
-	job
-	run     func(context.Context) (upgrade.Result, error)
-	request web.UpgradeRequest
-	stops   []string   // the versions on the way, with the target as the last one
-	past    store.Past // for the history
-
-	// The following fields are valid when ended is closed.
-	outcome string
-	err     error
-	result  upgrade.Result
-}
 
 // PlanUpgrade says what an upgrade would do.
 func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
@@ -123,81 +111,60 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 	}
 	r.Digest = ""
 	requested := &requestedUpgrade{Request: r, By: web.Caller(ctx), working: true}
-	j := d.newUpgradeJob(u, r, plan, requested.By, cancel)
+	j := d.rolloutJob(u, r, plan, requested.By, cancel)
 	var errSave error
-	err = d.startUpgrade(running, l, j, func() {
-		requested.Run = j.id
+	j.begun = func() {
+		requested.Run = j.past.ID
 		errSave = d.saveRequested(requested, nil)
-	}, func() {
+	}
+	j.concluded = func() {
 		err := errors.Join(j.err, errSave)
 		if err != nil {
-			d.opts.Log.Error("an upgrade ended early", "run", j.id, "cluster", j.cluster, "error", err)
+			d.opts.Log.Error("an upgrade ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
 		}
 		d.settleRequested(l, requested, j.result, err)
 		d.mu.Lock()
 		requested.working = false
 		d.mu.Unlock()
-	})
-	if err != nil {
+	}
+	if err := d.start(running, l, j); err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	return j.begun(plan), nil
+	return j.upgradeInfo(), nil
 }
 
 func refuseChangedUpgrade() error {
 	return &web.Error{Code: web.CodePlanChanged, Message: "the plan is not the confirmed one any more, and nothing was touched", Hint: "look at the plan again"}
 }
 
-func (d *Daemon) newUpgradeJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, by string, cancel context.CancelFunc) *upgradeJob {
-	j := &upgradeJob{
-		job: job{id: u.RunID(), cluster: plan.Cluster, by: by, cancel: cancel}, request: r,
-		run: func(ctx context.Context) (upgrade.Result, error) { return u.Run(ctx, plan) },
+// rolloutJob returns the job that carries out a plan.
+func (d *Daemon) rolloutJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, by string, cancel context.CancelFunc) *job {
+	j := &job{
+		lane: rollouts, request: r, cancel: cancel, refused: plan.Continues != "" && cluster.Admit(plan, r.Continue) != nil,
+		past: store.Past{ID: u.RunID(), Cluster: plan.Cluster, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: by},
 	}
-	j.past = newPast(j.job, plan, d.opts.Site)
+	for _, n := range plan.Nodes {
+		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
+			j.past.Nodes++
+		}
+	}
 	for _, stop := range plan.Stops {
 		j.stops = append(j.stops, stop.String())
 	}
-	return j
-}
-
-// activeUpgrade returns the upgrade of a cluster that this process works on, or nil. The caller holds
-// d.mu.
-func (d *Daemon) activeUpgrade(cluster string) *upgradeJob {
-	if j := d.upgrades[cluster]; j != nil && j.active() {
-		return j
+	j.work = func(ctx context.Context) (err error) {
+		j.result, err = u.Run(ctx, plan)
+		if kind := rollout.Of(j.result.Software); err == nil && (kind.Versioned() || kind.Configures) { // whoever declined an upgrade has carried one out since
+			err = d.opts.Store.SetMarks(map[string]string{declinedMark(plan.Cluster, kind.Configures): ""})
+		}
+		return err
 	}
-	return nil
-}
-
-// startUpgrade starts an upgrade. It calls begun before a node is touched, and ended when the job has its result.
-func (d *Daemon) startUpgrade(ctx context.Context, l *leading, j *upgradeJob, begun, ended func()) error {
-	var result upgrade.Result
-	return d.start(l, &j.job, lifetime{
-		occupy: func() *job { return occupy(d.upgrades, j) },
-		record: func() {
-			begun()
-			d.keepPast(j.past)
-		},
-		work: func() (err error) {
-			result, err = j.run(ctx)
-			return err
-		},
-		conclude: func(err error) {
-			d.keepPast(endedUpgrade(j.past, result, err))
-			if err == nil && result.Software != upgrade.SoftwareReboot { // whoever declined an upgrade has carried one out since
-				err = d.opts.Store.SetMarks(map[string]string{declinedMark(j.cluster, result.Software == upgrade.SoftwareConfig): ""})
-			}
-			j.outcome, j.err, j.result = outcomeOf(ctx, err), err, result
-			close(j.ended)
-			ended()
-		},
-	})
+	return j
 }
 
 // StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended.
 func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	d.mu.Lock()
-	active, requested := d.activeUpgrade(cluster), d.requested[cluster] != nil
+	active, requested := d.active(rollouts, cluster), d.requested[cluster] != nil
 	d.mu.Unlock()
 	if active != nil || requested {
 		if err := errors.Join(d.decline(cluster), d.dropRequested(cluster)); err != nil {
@@ -213,6 +180,22 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	return web.NotFound("no upgrade of %s is active", cluster)
 }
 
+// AbandonKind implements web.KindAbandoner.
+func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
+	var run upgrade.Run
+	found, err := d.opts.Store.UpgradeRun(cluster, &run)
+	if err != nil {
+		return web.UpgradeInfo{}, err
+	}
+	if asked, stored := rollout.Of(kind), rollout.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
+		return web.UpgradeInfo{}, &web.Error{
+			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left as it is", cluster, asked.Noun, stored.Noun, run.ID),
+			Hint: "end it with `provision " + stored.Command + " --cluster " + cluster + " --abandon`",
+		}
+	}
+	return d.AbandonUpgrade(ctx, cluster)
+}
+
 // AbandonUpgrade ends an unfinished upgrade that is not active.
 func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
 	l, err := d.leader()
@@ -220,7 +203,7 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 		return web.UpgradeInfo{}, err
 	}
 	d.mu.Lock()
-	active := d.activeUpgrade(cluster)
+	active := d.active(rollouts, cluster)
 	d.mu.Unlock()
 	if active != nil {
 		return web.UpgradeInfo{}, web.BusyWith(active.busy())

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
 )
 
 // Past is a run or an upgrade in the history of its cluster.
@@ -35,17 +37,10 @@ type Past struct {
 
 // What names the kind of work for people.
 func (p Past) What() string {
-	switch {
-	case p.Kind == "kubernetes":
-		return "upgrade of Kubernetes"
-	case p.Kind == "config":
-		return "change of configs"
-	case p.Kind != "":
-		return p.Kind
-	case p.Upgrade:
-		return "upgrade"
+	if p.Kind == "" && !p.Upgrade {
+		return "installation"
 	}
-	return "installation"
+	return rollout.Of(p.Kind).Noun
 }
 
 // The outcomes of a run or an upgrade.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -69,46 +70,25 @@ func (w *Work) Recheck(ctx context.Context) error {
 	return w.objection
 }
 
-// kind has the words for a kind of rollout.
-type kind struct {
-	name string
-	// reason is written to the Node object with the cordon.
-	reason func(Record) string
-	// done describes a finished task.
-	done func(Record) string
+// kind returns the row of the table of kinds.
+func (s Software) kind() kinds.Kind { return kinds.Of(s) }
+
+// fill completes a text of that table for the node.
+func (r Record) fill(text string) string {
+	return kinds.Fill(text, "{from}", r.From.String(), "{to}", r.Target.String())
 }
 
-var kinds = map[Software]kind{
-	SoftwareTalos: {
-		name:   "Talos",
-		reason: func(r Record) string { return "upgrading to " + r.Target.String() },
-		done:   func(r Record) string { return fmt.Sprintf("upgraded from %s to %s", r.From, r.Target) },
-	},
-	SoftwareKubernetes: {
-		name:   "Kubernetes",
-		reason: func(r Record) string { return "upgrading to Kubernetes " + r.Target.String() },
-		done:   func(r Record) string { return fmt.Sprintf("upgraded from Kubernetes %s to %s", r.From, r.Target) },
-	},
-	SoftwareReboot: {
-		name:   "reboot",
-		reason: func(Record) string { return "rebooting" },
-		done:   func(Record) string { return "rebooted" },
-	},
-	SoftwareConfig: {
-		name:   "config",
-		reason: func(Record) string { return "rebooting for a new machine config" },
-		done:   func(Record) string { return "has its new machine config" },
-	},
-	SoftwareRemoval: {
-		name:   "removal",
-		reason: func(Record) string { return "it leaves the cluster" },
-		done:   func(Record) string { return "has left the cluster" },
-	},
+// checks returns what a plan checks of each node.
+func (s Software) checks() []nodeCheck {
+	if checks, special := map[Software][]nodeCheck{SoftwareReboot: rebootChecks, SoftwareConfig: configChecks}[s]; special {
+		return checks
+	}
+	return nodeChecks
 }
 
 // change returns the kind of the run. A newer program may have stored a run of a kind that this one does not know.
 func (r *Runner) change() (Change, error) {
-	_, known := kinds[r.o.Software]
+	_, known := kinds.Find(string(r.o.Software))
 	switch {
 	case known && r.o.Change != nil:
 		return r.o.Change, nil

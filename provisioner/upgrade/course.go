@@ -90,7 +90,7 @@ func leave(ctx context.Context, n *node) (transition, error) {
 	}
 	_, err := n.r.runAfterHooks(ctx, n.record.Node)
 	n.over = err == nil
-	return transition{State: Pending, Message: kinds[n.r.o.Software].done(n.record), Change: func(r *Record) { r.Cordoned = false }}, err
+	return transition{State: Pending, Message: n.record.fill(n.r.o.Software.kind().Finished), Change: func(r *Record) { r.Cordoned = false }}, err
 }
 
 // finish ends the hooks around the node, and waits until the cluster is healthy with it.
@@ -112,5 +112,5 @@ func finish(ctx context.Context, n *node) (transition, error) {
 
 // upgraded returns the transition that ends the work on a node, at least until the next stop.
 func (n *node) upgraded() transition {
-	return transition{State: Upgraded, Message: kinds[n.r.o.Software].done(n.record), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
+	return transition{State: Upgraded, Message: n.record.fill(n.r.o.Software.kind().Finished), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
 }

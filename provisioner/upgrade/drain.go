@@ -21,7 +21,7 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 	}
 	var ours bool
 	err = n.retryKubernetes(ctx, func(ctx context.Context) (err error) {
-		ours, err = n.r.o.Kubernetes.Cordon(ctx, n.record.KubernetesName, n.record.Run, kinds[n.r.o.Software].reason(n.record))
+		ours, err = n.r.o.Kubernetes.Cordon(ctx, n.record.KubernetesName, n.record.Run, n.record.fill(n.r.o.Software.kind().Cordon))
 		return err
 	})
 	if err != nil {

@@ -80,7 +80,7 @@ type Options struct {
 	Kubernetes Kubernetes
 	// NetBoot boots the target from the network before each installation. It is nil for upgrades by the disk.
 	NetBoot NetBoot
-	// Configs is only needed for SoftwareConfig.
+	// Configs is only needed for a change of machine configs.
 	Configs Configs
 	// BMC may be nil.
 	BMC   BMC
@@ -149,7 +149,7 @@ func (o Options) complete() (Options, error) {
 		what string
 		have bool
 	}{
-		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || !o.Software.versioned()}, {"Members", o.Members != nil},
+		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || !o.Software.kind().Versioned()}, {"Members", o.Members != nil},
 		{"Talos", o.Talos != nil}, {"Store", o.Store != nil}, {"Kubernetes or NoDrain", o.Kubernetes != nil || o.NoDrain},
 	} {
 		if !need.have {

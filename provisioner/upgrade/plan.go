@@ -106,7 +106,7 @@ func (p Plan) Differing() []string {
 	for _, n := range p.Nodes {
 		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
 		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic
-		if p.Software == SoftwareConfig {
+		if p.Software.kind().Configures {
 			differs = len(n.Keys) > 0
 		}
 		if n.Action != ActionExclude && n.Version != (Version{}) && differs {
@@ -158,7 +158,7 @@ func (p planner) plan() Plan {
 	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
 	for _, m := range p.Machines {
 		n := p.planNode(m)
-		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software.versioned() {
+		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software.kind().Versioned() {
 			plan.Stops = n.Stops
 		}
 		plan.Nodes = append(plan.Nodes, n)
@@ -196,11 +196,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		return n
 	}
 	n.Action = ActionUpgrade
-	checks, special := map[Software][]nodeCheck{SoftwareReboot: rebootChecks, SoftwareConfig: configChecks}[p.Software]
-	if !special {
-		checks = nodeChecks
-	}
-	for _, check := range checks {
+	for _, check := range p.Software.checks() {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
 	}
 	switch {
@@ -265,7 +261,7 @@ func (p *Plan) minutesOf(batch []string) (minutes int) {
 
 // stage is the same for the stops that nodes reach together. A reboot has one stage, whatever versions the nodes run.
 func (o Options) stage(stop Version) Version {
-	if !o.Software.versioned() {
+	if !o.Software.kind().Versioned() {
 		return Version{}
 	}
 	return stop

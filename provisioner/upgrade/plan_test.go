@@ -255,8 +255,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeHealth: true,
 		// Of the snapshot, in rollout_test.go. Of the manifests and the VIP, in the tests of the command.
 		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true, upgrade.CodeVIPMoves: true,
-		// Of the identity, in the tests of the command.
-		upgrade.CodeWrongMachine: true,
+		// Of the identity and of an unfinished rollout, in the tests of the command.
+		upgrade.CodeWrongMachine: true, upgrade.CodeUnfinished: true,
 		// Of a change of configs, in the tests of the command.
 		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.

@@ -102,6 +102,7 @@ const (
 	CodeCheckFailed      Code = "check-failed"               // a check of your own did not pass in time. In a plan this blocks nothing, because the upgrade waits for the check
 	CodeHookFailed       Code = "hook-failed"                // a hook of your own failed
 	CodeSnapshot         Code = "snapshot-failed"            // the snapshot of etcd failed, so no control plane is changed
+	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
 
 	// These codes only appear in an upgrade of Kubernetes.
 	CodeKubernetesPath      Code = "kubernetes-path"        // the target is more than one minor version of Kubernetes away; the text lists the stops
@@ -196,6 +197,7 @@ var reasons = map[Code]reason{
 	CodeCheckFailed:      {ScopeRun, "repair what the check reports, then run the upgrade again; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks by hand to see why it fails, then use --continue"},
 	CodeSnapshot:         {ScopeRun, "look at the folder upgrade.snapshots and at `talosctl etcd status`, then use --continue"},
+	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
 
 	CodeKubernetesPath:      {ScopeRun, "take the stops one after the other, each with --kubernetes, or all of them with --stops"},
 	CodeKubernetesDowngrade: {ScopeRun, "name a version that is not older than that of any node; Kubernetes cannot be downgraded"},

@@ -10,9 +10,12 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
+
+	kinds "github.com/talos-provision/provision/internal/rollout"
 )
 
 // Runner changes one cluster.
@@ -65,7 +68,8 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if !found || !run.Finished.IsZero() {
 		run = Run{}
 	}
-	if err == nil && run.ID != "" {
+	other := run.ID != "" && (run.Software != r.o.Software || run.Target != r.o.Target)
+	if err == nil && run.ID != "" && !other {
 		_, err = r.loadRecords(ctx, run)
 	}
 	if err == nil {
@@ -76,7 +80,12 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	}
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
-	if run.ID != "" && len(plan.tasks) > 0 && r.o.Wanted != nil {
+	if kind := run.Software.kind(); other {
+		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
+		f.Hint = fmt.Sprintf("continue it with `provision %s --cluster %s --continue`, or end it with --abandon", kind.Command, run.Cluster)
+		plan.Findings = append(plan.Findings, f)
+	}
+	if run.ID != "" && !other && len(plan.tasks) > 0 && r.o.Wanted != nil {
 		if err := r.o.Wanted(ctx, plan.tasks[0].Record); err != nil {
 			plan.Withdrawn = err.Error()
 		}
@@ -98,7 +107,7 @@ func (r *Runner) loadRecords(ctx context.Context, run Run) ([]Record, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, record := range records {
-		if run.Software == SoftwareKubernetes && record.Disruption == DisruptionReboot { // schema 4 had the component only in the step
+		if run.Software.kind().Version == kinds.KubernetesVersion && record.Disruption == DisruptionReboot { // schema 4 had the component only in the step
 			record.Disruption, record.Component, record.More = DisruptionNone, cmp.Or(record.Step, record.FailedStep), true
 		}
 		r.roles[record.Node], r.latest[record.Node] = record.Role, record

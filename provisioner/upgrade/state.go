@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -71,13 +70,8 @@ const (
 	SoftwareConfig Software = "config"
 )
 
-// versioned reports whether a rollout takes all nodes to one version.
-func (s Software) versioned() bool {
-	return s != SoftwareReboot && s != SoftwareRemoval && s != SoftwareConfig
-}
-
 // String returns the name for people.
-func (s Software) String() string { return cmp.Or(kinds[s].name, string(s)) }
+func (s Software) String() string { return s.kind().Software }
 
 // At names the software in a version, such as "Talos v1.14.1".
 func (s Software) At(v Version) string { return strings.TrimSpace(s.String() + " " + v.String()) }

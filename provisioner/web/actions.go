@@ -64,8 +64,15 @@ func (s *Server) stopUpgrade(c *call) error {
 	return s.control.StopUpgrade(c.Context(), c.PathValue("cluster"))
 }
 
-func (s *Server) abandonUpgrade(c *call) (UpgradeInfo, error) {
-	info, err := s.control.AbandonUpgrade(c.Context(), c.PathValue("cluster"))
+func (s *Server) abandonUpgrade(c *call) (info UpgradeInfo, err error) {
+	switch abandoner, able := s.control.(KindAbandoner); {
+	case !c.URL.Query().Has("kind"):
+		info, err = s.control.AbandonUpgrade(c.Context(), c.PathValue("cluster"))
+	case able:
+		info, err = abandoner.AbandonKind(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("kind"))
+	default:
+		err = NotFound("this daemon cannot abandon a rollout by its kind")
+	}
 	info.Nodes = orEmpty(info.Nodes)
 	return info, err
 }

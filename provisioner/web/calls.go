@@ -174,6 +174,11 @@ func (c *Client) AbandonUpgrade(ctx context.Context, cluster string) (UpgradeInf
 	return post[UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon", nil)
 }
 
+// AbandonKind implements KindAbandoner.
+func (c *Client) AbandonKind(ctx context.Context, cluster, kind string) (UpgradeInfo, error) {
+	return post[UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon?kind="+url.QueryEscape(kind), nil)
+}
+
 // PlanRemoval returns what the removal of a node would do.
 func (c *Client) PlanRemoval(ctx context.Context, r RemovalRequest) (RemovalPlanAnswer, error) {
 	return post[RemovalPlanAnswer](ctx, c, planTimeout, "/removals/plans", r)

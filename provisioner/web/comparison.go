@@ -48,6 +48,17 @@ type Rollout struct {
 	Notes []string `json:"notes,omitempty"`
 	// Obstacles keep the rollout or a node from beginning. Each has its remedy.
 	Obstacles []string `json:"obstacles,omitempty"`
+	// Findings are the same for programs.
+	Findings []Obstacle `json:"findings,omitempty"`
+}
+
+// Obstacle is a finding that blocks a rollout or some of its nodes.
+type Obstacle struct {
+	Code  string   `json:"code"`
+	Nodes []string `json:"nodes,omitempty"`
+	// Text says what was found, and begins with the first nodes. Hint is the remedy.
+	Text string `json:"text"`
+	Hint string `json:"hint,omitempty"`
 }
 
 // RolloutNode is a node that differs from the inventory.

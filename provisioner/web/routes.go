@@ -159,6 +159,7 @@ func upgradeRoutes() []route {
 	}, {
 		method: "POST", path: Prefix + "/upgrades/{cluster}/abandon", role: roleAdmin, handler: returns((*Server).abandonUpgrade),
 		id: "abandonUpgrade", summary: "Give up an unfinished upgrade. Cordoned nodes stay cordoned.", result: "The upgrade in its last state.",
+		query: []parameter{queryParameter("kind", "string", "Refuse unless it is of this kind: talos, kubernetes, config or reboot.")},
 	}, {
 		method: "GET", path: Prefix + "/comparisons", role: roleRead, handler: returns((*Server).comparisons),
 		id: "comparisons", summary: "How each cluster differed from the inventory when the daemon last compared it.", result: "The differences by cluster.",

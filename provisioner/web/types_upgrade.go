@@ -1,6 +1,13 @@
 package web
 
-import "time"
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
+)
 
 // FromInventory as the version of Kubernetes in a request means the version in the inventory.
 const FromInventory = "inventory"
@@ -57,6 +64,28 @@ type UpgradeRequest struct {
 	Digest string `json:"digest,omitempty"`
 }
 
+// Kind returns the kind of rollout that the request names, as UpgradeInfo.Software does. It refuses two kinds.
+func (r UpgradeRequest) Kind() (string, error) {
+	var named []string
+	for _, k := range []struct {
+		kind  string
+		named bool
+	}{{"reboot", r.Reboot}, {"config", r.Config}, {"kubernetes", r.ToKubernetes != ""}, {"", r.To != ""}} {
+		if k.named {
+			named = append(named, k.kind)
+		}
+	}
+	if len(named) > 1 {
+		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: leave out --to or --kubernetes, and make one after the other", rollout.Of(named[0]).Noun, rollout.Of(named[1]).Noun), "")
+	}
+	return cmp.Or(named...), nil
+}
+
+// KindAbandoner is a Controller or a client that only abandons a rollout of the expected kind.
+type KindAbandoner interface {
+	AbandonKind(ctx context.Context, cluster, kind string) (UpgradeInfo, error)
+}
+
 // UpgradePlanAnswer is the plan of an upgrade and its digest.
 type UpgradePlanAnswer struct {
 	// Digest changes if the plan would do anything else.
@@ -97,6 +126,8 @@ type UpgradeInfo struct {
 	Until time.Time `json:"until,omitzero"`
 	// Blocked is the problem for whose end it waits. It is empty if it only waits for a maintenance window.
 	Blocked string `json:"blocked,omitempty"`
+	// Obstacles are the findings behind Blocked, if it comes from the plan.
+	Obstacles []Obstacle `json:"obstacles,omitempty"`
 	// Request is what was asked for. It is only known if this daemon has worked on the upgrade, or will.
 	Request *UpgradeRequest `json:"request,omitempty"`
 	// Outcome is how the work of this daemon ended: done, failed or refused. Error and Findings say

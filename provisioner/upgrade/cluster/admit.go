@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -20,9 +20,12 @@ func (r Refused) Error() string { return string(r) }
 // unavailable, so it checks the cluster itself.
 func Admit(plan upgrade.Plan, continues bool) error {
 	blocked := plan.Blocked()
+	other := slices.IndexFunc(blocked, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeUnfinished })
 	switch {
+	case other >= 0:
+		return Refused(blocked[other].Text + ": " + blocked[other].Hint)
 	case plan.Continues != "" && !continues:
-		return Refused("the upgrade " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with --continue, or end it with --abandon")
+		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with --continue, or end it with --abandon")
 	case continues && plan.Continues == "":
 		return web.Invalid(errors.New("there is no unfinished upgrade of "+plan.Cluster+": begin one without --continue"), "")
 	case continues && !slices.ContainsFunc(blocked, func(f upgrade.Finding) bool { return f.Code == CodeWrongMachine }):
@@ -36,16 +39,16 @@ func Admit(plan upgrade.Plan, continues bool) error {
 }
 
 // Explain returns the findings that keep a plan from its work, each with its node and its remedy.
-func Explain(plan upgrade.Plan) string { return strings.Join(obstacles(plan), "; ") }
+func Explain(plan upgrade.Plan) string { return strings.Join(Summary(plan).Obstacles, "; ") }
 
-func obstacles(plan upgrade.Plan) []string {
+func obstacles(plan upgrade.Plan) []web.Obstacle {
 	found := plan.Blocked()
 	if len(found) == 0 {
 		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool {
 			return f.Blocks != upgrade.ScopeNode && f.Code != upgrade.CodeCheckFailed
 		})
 	}
-	var texts []string
+	var all []web.Obstacle
 	for _, f := range found {
 		same := slices.DeleteFunc(slices.Clone(found), func(o upgrade.Finding) bool { return o.Code != f.Code })
 		if same[0] != f {
@@ -57,9 +60,9 @@ func obstacles(plan upgrade.Plan) []string {
 				nodes = append(nodes, o.Node)
 			}
 		}
-		texts = append(texts, fmt.Sprintf("%s%s (%s) -> %s", withSuffix(shorten(nodes), ": "), f.Text, f.Code, f.Hint))
+		all = append(all, web.Obstacle{Code: string(f.Code), Nodes: nodes, Text: withSuffix(shorten(nodes), ": ") + f.Text, Hint: f.Hint})
 	}
-	return texts
+	return all
 }
 
 func withSuffix(text, suffix string) string {

@@ -193,7 +193,7 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 		}
 	}
 	result, err := u.runner.Run(ctx)
-	if u.software == upgrade.SoftwareConfig {
+	if u.kind().Configures {
 		err = errors.Join(err, u.noteUndone(result))
 	}
 	if cause := context.Cause(u.ctx); cause != nil && !errors.Is(cause, context.Canceled) {

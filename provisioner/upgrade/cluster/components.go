@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
@@ -25,7 +26,7 @@ type runner interface {
 
 // newRunner makes the runner for the software that is upgraded.
 func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
-	if u.software != upgrade.SoftwareKubernetes {
+	if u.kind().Version != rollout.KubernetesVersion {
 		return upgrade.New(o)
 	}
 	if err := u.checkKubernetesFlags(); err != nil {
@@ -51,7 +52,7 @@ func (u *Upgrade) checkKubernetesFlags() error {
 		flag string
 		set  bool
 	}{
-		{"--to", r.To != ""}, {"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""}, {"--downgrade", r.Downgrade},
+		{"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""}, {"--downgrade", r.Downgrade},
 		{"--no-drain", r.NoDrain}, {"--evict-bare-pods", r.EvictBarePods}, {"--keep-emptydir", r.KeepEmptyDir},
 		{"--bmc-rescue", r.BMCRescue}, {"--powercycle", r.PowerCycle}, {"--running-kubernetes", r.KubernetesVersion != ""},
 	} {
@@ -96,7 +97,6 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 
 // chooseKubernetes sets the target to the version in the request, or to that in the inventory.
 func (u *Upgrade) chooseKubernetes() error {
-	u.software = upgrade.SoftwareKubernetes
 	if u.Request.ToKubernetes == web.FromInventory {
 		u.follows = true
 		nodes, err := u.selectNodes()

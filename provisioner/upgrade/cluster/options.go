@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -41,7 +42,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 func (u *Upgrade) applyPolicy() {
 	r, p := &u.Request, u.Tree.Policy(u.Request.Cluster)
 	r.MaxUnavailable = cmp.Or(r.MaxUnavailable, p.MaxUnavailable)
-	if u.software == upgrade.SoftwareKubernetes {
+	if u.kind().Version == rollout.KubernetesVersion {
 		r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
 		return
 	}
@@ -63,12 +64,12 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
 		return o, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
 	}
-	if u.software == upgrade.SoftwareConfig {
+	if u.kind().Configures {
 		if o.Configs, err = u.newConfigs(); err != nil {
 			return o, err
 		}
 	}
-	if u.software == upgrade.SoftwareTalos && (!u.noBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
+	if u.kind().Version == rollout.TalosVersion && (!u.noBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
 		o.Releases, o.ReleasesKept = u.releases(ctx)
 	}
 	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion

@@ -24,7 +24,7 @@ type removalChange struct {
 
 // Plan refuses at once, because the person who waits for a removal can do more about a finding than a gate.
 func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Plan, []upgrade.Task, error) {
-	r, empty := c.r, upgrade.Plan{Cluster: c.r.node.Cluster, Software: upgrade.SoftwareRemoval}
+	r, empty := c.r, upgrade.Plan{Cluster: c.r.node.Cluster, Software: c.r.u.software}
 	if c.done {
 		return empty, nil, nil
 	}
@@ -80,7 +80,7 @@ func (*removalChange) Verify(context.Context, *upgrade.Work) error { return nil 
 // rollout returns the options with which the loop carries out the removal.
 func (r *Removal) rollout(ctx context.Context) (upgrade.Options, error) {
 	o := r.options
-	o.Software, o.Change, o.RunID = upgrade.SoftwareRemoval, &removalChange{r: r}, r.id
+	o.Change, o.RunID = &removalChange{r: r}, r.id
 	o.Store, o.Members = removalStore{runStore{r.u}, r}, r.member
 	o.Publish = func(e store.Event) { r.u.Publish(r.own(e)) }
 	run, found, err := o.Store.Run(ctx, o.Cluster)

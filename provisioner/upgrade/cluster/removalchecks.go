@@ -11,8 +11,8 @@ import (
 
 // These codes only appear in a removal.
 const (
-	CodeAlive      upgrade.Code = "alive"              // the request says that the node is dead, but it is not
-	CodeUnfinished upgrade.Code = "upgrade-unfinished" // of the cluster
+	CodeAlive      upgrade.Code = "alive" // the request says that the node is dead, but it is not
+	CodeUnfinished upgrade.Code = upgrade.CodeUnfinished
 	CodeWindow     upgrade.Code = "window-closed"
 	CodeBMC        upgrade.Code = "bmc-silent"
 )

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -60,7 +61,7 @@ func (s runStore) Records(_ context.Context, cluster, run string) ([]upgrade.Rec
 func (s runStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
 
 func (s runStore) Record(_ context.Context, record upgrade.Record, event store.Event) error {
-	if s.u.software == upgrade.SoftwareTalos && record.State == upgrade.Upgraded {
+	if s.u.kind().Version == rollout.TalosVersion && record.State == upgrade.Upgraded {
 		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {
 			return err
 		}

@@ -1,10 +1,11 @@
 package cluster
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -12,8 +13,11 @@ import (
 // Summary returns what a plan changes, and what keeps it from doing so.
 func Summary(plan upgrade.Plan) web.Rollout {
 	r := web.Rollout{
-		Kind: cmp.Or(string(plan.Software), "talos"), Target: plan.Target.String(), Obstacles: obstacles(plan),
+		Kind: rollout.Of(plan.Software).Name, Target: plan.Target.String(), Findings: obstacles(plan),
 		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes, Snapshot: plan.Snapshot, Opens: plan.Opens,
+	}
+	for _, o := range r.Findings {
+		r.Obstacles = append(r.Obstacles, fmt.Sprintf("%s (%s) -> %s", o.Text, o.Code, o.Hint))
 	}
 	differing := plan.Differing()
 	for _, n := range plan.Nodes {
@@ -30,11 +34,11 @@ func Summary(plan upgrade.Plan) web.Rollout {
 }
 
 func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
-	if plan.Software == upgrade.SoftwareConfig {
+	if rollout.Of(plan.Software).Configures {
 		return web.RolloutNode{Node: n.Node, Change: strings.Join(n.Keys, ", "), Reboots: len(n.Stops)}
 	}
 	node, stops := web.RolloutNode{Node: n.Node, Change: plan.Software.At(n.Version)}, n.Stops
-	if plan.Software == upgrade.SoftwareTalos {
+	if rollout.Of(plan.Software).Version == rollout.TalosVersion {
 		node.Reboots = len(stops)
 	}
 	if len(stops) == 0 { // it is held, or ahead of the target

@@ -9,24 +9,30 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+func (u *Upgrade) kind() rollout.Kind { return rollout.Of(u.software) }
+
 // chooseTarget sets the target to the version in the request, to that of the unfinished run, or to that in the inventory.
-func (u *Upgrade) chooseTarget(ctx context.Context) (err error) {
-	switch {
-	case u.Request.Reboot:
-		u.software = upgrade.SoftwareReboot
-		return nil
-	case u.Request.Config:
-		u.software, u.follows = upgrade.SoftwareConfig, true
+func (u *Upgrade) chooseTarget(ctx context.Context) error {
+	named, err := u.Request.Kind()
+	u.software = upgrade.Software(named)
+	switch kind := u.kind(); {
+	case err != nil:
+		return err
+	case kind.Configures:
+		u.follows = true
 		if !anyHasConfig(u.Tree.Nodes, u.Request.Cluster) {
 			return web.Invalid(errors.New("no node of "+u.Request.Cluster+" has a machine config in the inventory: set secretsBundle or machineConfig"), "")
 		}
 		return nil
-	case u.Request.ToKubernetes != "":
+	case !kind.Versioned():
+		return nil
+	case kind.Version == rollout.KubernetesVersion:
 		return u.chooseKubernetes()
 	case u.Request.To != "":
 		if u.target, err = upgrade.ParseVersion(u.Request.To); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -62,11 +63,11 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 	if i < 0 {
 		return fmt.Errorf("the inventory no longer has the node %s", r.Node)
 	}
-	if u.software == upgrade.SoftwareConfig {
+	if u.kind().Configures {
 		return u.wantedConfig(folder, nodes[i], r)
 	}
 	text, schematic := nodes[i].TalosVersion, nodes[i].SchematicID
-	if u.software == upgrade.SoftwareKubernetes {
+	if u.kind().Version == rollout.KubernetesVersion {
 		text, schematic = nodes[i].KubernetesVersion, ""
 	}
 	if version, err := upgrade.ParseVersion(text); err != nil || version != u.target {

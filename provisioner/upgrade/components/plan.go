@@ -18,7 +18,7 @@ type plan struct {
 func (r *Runner) plan(s survey) plan {
 	stops := r.stops(s)
 	p := plan{Plan: upgrade.Plan{
-		Cluster: r.o.Cluster, Software: upgrade.SoftwareKubernetes, Target: r.o.Target, Stops: stops, Findings: r.clusterFindings(s, stops),
+		Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Stops: stops, Findings: r.clusterFindings(s, stops),
 	}}
 	stop := r.o.Target
 	if len(stops) > 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -48,53 +49,49 @@ func (c commands) console(cluster, node string) string {
 
 // toPlan returns the command that shows the plan of a rollout that a comparison has found.
 func (c commands) toPlan(cluster string, r web.Rollout) string {
-	request := web.UpgradeRequest{Cluster: cluster, Config: r.Kind == "config", Stops: true}
-	switch r.Kind {
-	case "kubernetes":
+	kind, request := rollout.Of(r.Kind), web.UpgradeRequest{Cluster: cluster, Stops: true}
+	switch kind.Version {
+	case rollout.KubernetesVersion:
 		request.ToKubernetes = web.FromInventory
-	case "talos": // other nodes may be meant to run another version
+	case rollout.TalosVersion: // other nodes may be meant to run another version
 		names := make([]string, 0, len(r.Nodes))
 		for _, n := range r.Nodes {
 			names = append(names, n.Node)
 		}
 		request.Nodes = wording.FoldNames(names)
 	}
-	return c.rollout(request, true)
+	return c.rollout(kind, request, true)
 }
 
 // toContinue returns the command that carries on a rollout. If the daemon does not know which nodes it was
 // limited to, the command only shows its plan.
 func (c commands) toContinue(u web.UpgradeInfo, dry bool) string {
-	if u.Software == "removal" && len(u.Nodes) > 0 {
+	if rollout.Of(u.Software).Removes && len(u.Nodes) > 0 {
 		return c.line([]string{"remove", u.Nodes[0].Node, "--cluster", u.Cluster, "--dry-run"})
 	}
 	r := *cmp.Or(u.Request, &web.UpgradeRequest{Cluster: u.Cluster})
+	kind, _ := r.Kind()
 	if begun := !u.Started.IsZero() && u.Finished.IsZero(); begun { // the stored rollout has its kind and its target
-		r.Continue, r.To, r.ToKubernetes, r.Reboot, r.Config = true, "", "", u.Software == "reboot", u.Software == "config"
+		r.Continue, r.To, r.ToKubernetes, kind = true, "", "", u.Software
 	}
-	return c.rollout(r, dry || u.Request == nil)
+	return c.rollout(rollout.Of(kind), r, dry || u.Request == nil)
 }
 
-func (c commands) rollout(r web.UpgradeRequest, dry bool) string {
-	verb, flags := "upgrade", []flag{
+func (c commands) rollout(kind rollout.Kind, r web.UpgradeRequest, dry bool) string {
+	flags := []flag{
 		{"node", r.Nodes}, {"selector", r.Selector}, {"exclude", r.Exclude}, {"canary", r.Canary}, {"order", r.Order}, {"max-unavailable", r.MaxUnavailable},
 	}
-	switch {
-	case r.Config:
-		verb = "config apply"
-	case r.Reboot:
-		verb = "reboot"
-	default:
+	if kind.Versioned() {
 		flags = append(flags, flag{"to", r.To}, flag{"kubernetes", r.ToKubernetes}, flag{"manifests", r.Manifests})
 		if r.Method != "disk" { // the default
 			flags = append(flags, flag{"method", r.Method})
 		}
 	}
-	words := append(strings.Fields(verb), "--cluster", r.Cluster)
+	words := append(strings.Fields(kind.Command), "--cluster", r.Cluster)
 	for _, option := range []struct {
 		name string
 		set  bool
-	}{{"--continue", r.Continue}, {"--dry-run", dry}, {"--stops", r.Stops && verb == "upgrade"}, {"--keep-emptydir", r.KeepEmptyDir}} {
+	}{{"--continue", r.Continue}, {"--dry-run", dry}, {"--stops", r.Stops && kind.Versioned()}, {"--keep-emptydir", r.KeepEmptyDir}} {
 		if option.set {
 			words = append(words, option.name)
 		}

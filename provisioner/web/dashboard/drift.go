@@ -1,11 +1,11 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -58,8 +58,6 @@ type driftChange struct {
 	Nodes   listed[string]
 }
 
-var rolloutNames = map[string]string{"talos": "Talos", "kubernetes": "Kubernetes", "config": "Machine config"}
-
 // driftOf returns the drift of a node, or of its whole cluster for "".
 func driftOf(now *snapshot, cluster, node string) drift {
 	d := drift{Cluster: cluster, Node: node}
@@ -72,12 +70,12 @@ func driftOf(now *snapshot, cluster, node string) drift {
 		}
 		for j, n := range nodes {
 			differing[n.Node] = true
-			if r.Kind == "talos" { // no reboot is planned for a held node, and it needs one all the same
+			if rollout.Of(r.Kind).Version == rollout.TalosVersion { // no reboot is planned for a held node, and it needs one all the same
 				nodes[j].Reboots = max(n.Reboots, 1)
 			}
 		}
 		d.Rollouts = append(d.Rollouts, driftRollout{
-			Name: cmp.Or(rolloutNames[r.Kind], r.Kind), Target: r.Target, Opens: r.Opens,
+			Name: rollout.Of(r.Kind).Heading, Target: r.Target, Opens: r.Opens,
 			Changes: changesOf(nodes), Obstacles: listOf(r.Obstacles), Notes: listOf(r.Notes),
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -60,7 +61,7 @@ func (n *nodeRow) seeRollout(u *web.UpgradeInfo, told web.UpgradeNode) {
 		n.Rollout = u
 	}
 	n.role.see(told.Role, told.Since)
-	software := map[string]*sighting{"": &n.talos, "kubernetes": &n.kubernetes}[u.Software]
+	software := map[string]*sighting{rollout.TalosVersion: &n.talos, rollout.KubernetesVersion: &n.kubernetes}[rollout.Of(u.Software).Version]
 	switch {
 	case software == nil: // it changes no version
 	case told.State == string(lifecycle.Upgraded):

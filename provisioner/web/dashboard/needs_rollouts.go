@@ -1,11 +1,11 @@
 package dashboard
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -24,9 +24,7 @@ func (l *needList) addRollouts(now *snapshot, c commands) {
 		case stopped(u): // nothing else begins until it has ended
 			l.addStopped(u, c)
 		default:
-			if explained := l.addObstacles(now.comparison(cluster), u.Blocked, c); u.Blocked != "" && !explained {
-				l.add(blockedNeed(u.Blocked, place{Cluster: cluster, Command: c.toContinue(u, true)}))
-			}
+			l.addObstacles(now.comparison(cluster), u, c)
 		}
 	}
 }
@@ -47,29 +45,24 @@ func (l *needList) addStopped(u web.UpgradeInfo, c commands) {
 	}
 }
 
-// addObstacles adds what keeps a cluster from its inventory. It reports whether a problem is among that.
-func (l *needList) addObstacles(found web.Comparison, problem string, c commands) (explained bool) {
+// addObstacles adds what keeps a cluster from its inventory, and what its requested rollout waits for.
+func (l *needList) addObstacles(found web.Comparison, u web.UpgradeInfo, c commands) {
 	told := map[string]bool{} // an unhealthy etcd is in the way of every kind of rollout
-	for _, r := range found.Rollouts {
-		for _, text := range r.Obstacles {
-			explained = explained || strings.Contains(problem, text)
-			if !told[text] && !strings.Contains(text, "(held) -> ") { // a hold has its own row
-				l.add(blockedNeed(text, place{Cluster: found.Cluster, Command: c.toPlan(found.Cluster, r)}))
+	add := func(p place, findings []web.Obstacle, texts ...string) {
+		for _, text := range texts {
+			if len(findings) == 0 && text != "" {
+				l.add(need{Kind: needBlocked, Cause: "the rollout of " + p.Cluster, Detail: text, Places: []place{p}, alike: text})
 			}
-			told[text] = true
+		}
+		for _, f := range findings {
+			if key := f.Code + f.Text; !told[key] && f.Code != string(upgrade.CodeHeld) { // a hold has its own row
+				told[key] = true
+				l.add(need{Kind: needBlocked, Cause: "the rollout of " + p.Cluster + ": " + f.Code, Detail: f.Text, Remedy: f.Hint, Places: []place{p}, alike: key})
+			}
 		}
 	}
-	return explained
-}
-
-// obstacle matches the text of an obstacle: its nodes, what is wrong, its code, and its remedy.
-var obstacle = regexp.MustCompile(`(?s)^(.*?) \(([^()]+)\) -> (.*)$`)
-
-// blockedNeed returns the need for an obstacle, or for any other problem of a rollout.
-func blockedNeed(text string, p place) need {
-	n := need{Kind: needBlocked, Cause: "the rollout of " + p.Cluster, Detail: text, Places: []place{p}, alike: text}
-	if parts := obstacle.FindStringSubmatch(text); parts != nil {
-		n.Cause, n.Detail, n.Remedy = n.Cause+": "+parts[2], parts[1], parts[3]
+	for _, r := range found.Rollouts {
+		add(place{Cluster: found.Cluster, Command: c.toPlan(found.Cluster, r)}, r.Findings, r.Obstacles...)
 	}
-	return n
+	add(place{Cluster: u.Cluster, Command: c.toContinue(u, true)}, u.Obstacles, u.Blocked)
 }

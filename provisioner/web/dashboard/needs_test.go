@@ -1,6 +1,7 @@
 package dashboard_test
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -115,7 +116,7 @@ func TestAHoldIsShownOnce(t *testing.T) {
 	data := prod(store.Node{Name: "n1", State: "Held", Cause: "held by a person", Error: "alice holds it: new fans", Hint: "release it"})
 	data.Holds = []store.Hold{{Cluster: "prod", Node: "n1", Reason: "new fans", By: "alice"}, {Cluster: "prod", Node: "n2", Reason: "removed", By: "bob", Removed: true}}
 	data.Comparisons = []web.Comparison{blockedBy(upgrade.Find(upgrade.CodeHeld, "n1", "alice holds it: new fans"))}
-	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of a problem", Blocked: data.Comparisons[0].Rollouts[0].Obstacles[0]}}
+	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of a problem", Blocked: data.Comparisons[0].Rollouts[0].Obstacles[0], Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	p := serve(t, data, nil)
 	p.needs([]string{"On hold new fans (alice)", "On hold removed (bob)"}, []string{"provision release n1 --cluster prod"})
 	data.Comparisons = nil
@@ -140,7 +141,7 @@ func TestABlockedRolloutIsOneRowWithItsRemedy(t *testing.T) {
 	data := prod()
 	data.Comparisons = []web.Comparison{blockedBy(f)}
 	problem := data.Comparisons[0].Rollouts[0].Obstacles[0]
-	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem}}
+	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem, Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	data.Health = []web.Check{{Name: "upgrade of prod", OK: true, Warns: true, What: problem}}
 	p := serve(t, data, nil)
 	p.needs([]string{"Blocked the rollout of prod: unreachable"}, []string{"provision upgrade --cluster prod --dry-run --stops --node 'n[1-2]'"})

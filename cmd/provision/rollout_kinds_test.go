@@ -1,0 +1,65 @@
+package main
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// withState calls use with the state of a site that no command has open.
+func (s upgradeSite) withState(use func(*store.Store) error) {
+	s.t.Helper()
+	state, err := store.Open(filepath.Join(filepath.Dir(s.ConfigFile()), "state", "state.db"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer func() { _ = state.Close() }()
+	if err := use(state); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	commands := map[upgrade.Software][]string{
+		upgrade.SoftwareTalos:      {"upgrade", "--to", after, "--no-drain"},
+		upgrade.SoftwareKubernetes: {"upgrade", "--kubernetes", "v1.36.3"},
+		upgrade.SoftwareReboot:     {"reboot", "--no-drain"},
+		upgrade.SoftwareConfig:     {"config", "apply", "--no-drain"},
+	}
+	site := []string{"--cluster", "prod", "--config", s.ConfigFile()}
+	for stored := range commands {
+		run := upgrade.Run{ID: "run-" + stored.String(), Cluster: "prod", Software: stored, Started: time.Now().UTC(), Stopped: "interrupted"}
+		past := store.Past{ID: run.ID, Cluster: "prod", Upgrade: true, Kind: string(stored), Started: run.Started, Outcome: store.PastStopped}
+		s.withState(func(state *store.Store) error { return state.SaveUpgradeRun("prod", run) })
+		s.withState(func(state *store.Store) error { return state.SavePast(past) })
+		for kind, command := range commands {
+			if kind != stored {
+				provision(t, slices.Concat(command, site, []string{"--continue", "--yes"})...).says(t, exitRefused, run.ID)
+			}
+			if kind != stored && command[0] != "upgrade" {
+				provision(t, slices.Concat(command, site, []string{"--abandon"})...).says(t, exitRefused, run.ID)
+			}
+		}
+		s.withState(func(state *store.Store) error {
+			var now upgrade.Run
+			if _, err := state.UpgradeRun("prod", &now); err != nil {
+				return err
+			}
+			history, err := state.History("prod")
+			if diff := cmp.Diff(run, now) + cmp.Diff([]store.Past{past}, history[:1]); diff != "" {
+				t.Errorf("the unfinished rollout of the kind %s has changed (-want +got):\n%s", stored, diff)
+			}
+			return err
+		})
+		s.command("--abandon").says(t, exitDone, run.ID)
+	}
+}

@@ -1,0 +1,85 @@
+// Package rollout has the table of the kinds of rollout. All other code reads a column of it instead of naming a kind.
+package rollout
+
+import (
+	"slices"
+	"strings"
+)
+
+// Kind describes a kind of rollout. Its texts may contain {cluster}, {from}, {to} and {reboots}.
+type Kind struct {
+	// Stored is its value in the state and in plans, and Name that in comparisons. The first releases only upgraded Talos,
+	// and stored nothing.
+	Stored, Name string
+	// Command carries it out, and FromInventory are the flags that take the target from the inventory.
+	Command, FromInventory string
+	// Version is the field of the inventory with its target. It is empty if it has no version.
+	Version string
+	// Configures is true if it changes machine configs. Removes is true if its node does not come back.
+	Configures, Removes bool
+	// Software names what it changes, and Heading does so in a list of differences.
+	Software, Heading string
+	// Noun names it in the history, and Title in a command's output. Verb and Done are its action on a node.
+	Noun, Title, Verb, Done string
+	// Question describes it when a person is asked to confirm.
+	Question string
+	// Cordon is written to the Node object, and Finished is the last message of a node.
+	Cordon, Finished string
+	// InContainer says what to do instead of its reboot, where a restart of the container is not enough.
+	InContainer string
+	// Columns are those of its plan that not every kind has.
+	Columns []string
+}
+
+// The values of Kind.Version.
+const (
+	TalosVersion      = "talosVersion"
+	KubernetesVersion = "kubernetesVersion"
+)
+
+// Kinds are all kinds of rollout.
+var Kinds = []Kind{{
+	Stored: "", Name: "talos", Command: "upgrade", FromInventory: "--stops", Version: TalosVersion, Software: "Talos", Heading: "Talos",
+	Noun: "upgrade", Title: "upgrade of {cluster} to Talos {to}", Verb: "upgrade", Done: "upgraded",
+	Question: "UPGRADED to Talos {to} and REBOOTED, in this order", Cordon: "upgrading to {to}", Finished: "upgraded from {from} to {to}",
+	InContainer: "create the container anew from the image of that version, with the same volumes; until then, leave talosVersion and the schematic as they run",
+	Columns:     []string{"FROM", "TO", "IMAGE", "API"},
+}, {
+	Stored: "kubernetes", Name: "kubernetes", Command: "upgrade", FromInventory: "--stops --kubernetes inventory", Version: KubernetesVersion,
+	Software: "Kubernetes", Heading: "Kubernetes", Noun: "upgrade of Kubernetes", Title: "upgrade of {cluster} to Kubernetes {to}", Verb: "upgrade", Done: "upgraded",
+	Question: "UPGRADED to Kubernetes {to} without a reboot. Each component goes through them in this order",
+	Cordon:   "upgrading to Kubernetes {to}", Finished: "upgraded from Kubernetes {from} to {to}", Columns: []string{"FROM", "TO", "COMPONENTS"},
+}, {
+	Stored: "config", Name: "config", Command: "config apply", Configures: true, Software: "config", Heading: "Machine config",
+	Noun: "change of configs", Title: "change of the configs of {cluster}", Verb: "change", Done: "changed",
+	Question: "given a NEW MACHINE CONFIG, with {reboots} REBOOTS, in this order", Cordon: "rebooting for a new machine config", Finished: "has its new machine config",
+	InContainer: "take the change back; or send the output of `provision config render` with `talosctl apply-config --mode staged`, " +
+		"and restart the container with its runtime, such as `docker restart`",
+	Columns: []string{"REBOOT"},
+}, {
+	Stored: "reboot", Name: "reboot", Command: "reboot", Software: "reboot", Noun: "reboot", Title: "reboot of {cluster}", Verb: "reboot", Done: "rebooted",
+	Question: "REBOOTED, in this order", Cordon: "rebooting", Finished: "rebooted", Columns: []string{"TALOS"},
+}, {
+	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
+	Verb: "remove", Done: "removed", Cordon: "it leaves the cluster", Finished: "has left the cluster",
+}}
+
+// Find returns the kind with a stored value or a name. A newer program may have stored one that this one does not know.
+func Find(name string) (kind Kind, known bool) {
+	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Stored == name || k.Name == name }); i >= 0 {
+		return Kinds[i], true
+	}
+	return Kind{Stored: name, Name: name, Command: "upgrade", Software: name, Heading: name, Noun: name, Title: name + " of {cluster}", Verb: "change", Done: "changed"}, false
+}
+
+// Of is like Find, for callers that only need words.
+func Of[S ~string](name S) Kind {
+	kind, _ := Find(string(name))
+	return kind
+}
+
+// Versioned reports whether it takes all nodes to one version.
+func (k Kind) Versioned() bool { return k.Version != "" }
+
+// Fill replaces the placeholders of a text. pairs are each placeholder, followed by its value.
+func Fill(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
