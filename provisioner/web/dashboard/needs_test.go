@@ -1,7 +1,6 @@
 package dashboard_test
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
