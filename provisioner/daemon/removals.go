@@ -5,8 +5,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,6 +45,12 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 	if err != nil {
 		cancel()
 		return web.RemovalInfo{}, err
+	}
+	if r, able := removal.(*cluster.Removal); able && !d.own {
+		r.Follow(func() source.Generation {
+			_, g := d.current()
+			return g
+		})
 	}
 	j := &job{
 		lane: removals, nodes: []string{r.Node}, cancel: cancel, work: removal.Run, remains: removal.Remains(),

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -16,7 +15,7 @@ func (r *Runner) Fitness(s Survey) []Finding {
 	p := planner{Options: r.o, Survey: s}
 	found := p.addressFindings()
 	for _, m := range s.Machines {
-		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" || m.InFlight {
+		if r.o.Excludes(m) || m.Held != "" || m.InFlight {
 			continue
 		}
 		found = append(append(found, checkPresence(p, m, nil)...), checkKubernetesNode(p, m, &PlanNode{})...)

@@ -55,6 +55,8 @@ type Machine struct {
 	Drift Drift
 	// ServesAPI is true if we reach the Kubernetes API at this node.
 	ServesAPI bool
+
+	leftOut bool
 }
 
 // version returns the version that runs, or false if the node does not report one.

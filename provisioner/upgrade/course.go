@@ -12,8 +12,8 @@ var courses = map[Disruption]map[State]handler{
 	DisruptionReboot: {
 		Gated:      guarded(cordon),
 		Cordoned:   guarded(drain),
-		Drained:    guarded(apply(Upgrading, "it is ready for its reboot")),
-		Upgrading:  guarded(orderReboot),
+		Drained:    whileHealthy(apply(Upgrading, "it is ready for its reboot")),
+		Upgrading:  whileHealthy(orderReboot),
 		Rebooting:  awaitReboot,
 		Verifying:  verifyReboot,
 		Uncordoned: finish,

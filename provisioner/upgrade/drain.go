@@ -40,7 +40,7 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
 		return transition{State: Drained, Message: "the drain was skipped"}, nil
 	}
-	if err := n.enterStep(ctx, stepDraining, "draining "+n.record.KubernetesName, nil); err != nil {
+	if err := n.enterStep(ctx, stepDraining, "draining "+n.record.KubernetesName+until(time.Now().Add(n.r.o.Timeouts.Drain)), nil); err != nil {
 		return transition{}, err
 	}
 	deadline := time.Now().Add(n.r.o.Timeouts.Drain)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -21,7 +22,9 @@ func (r *Runner) gate(ctx context.Context) (plan Plan, err error) {
 			return nil, false, err
 		}
 		if len(plan.tasks) > 0 {
-			if err := r.mayBegin(ctx, plan.tasks[0]); err != nil {
+			err := r.mayBegin(ctx, plan.tasks[0])
+			refused, is := errors.AsType[refusedError](err)
+			if explained := is && refused.Code == approval.CodeUnapproved && len(plan.Blocked()) > 0; err != nil && !explained {
 				return nil, false, err
 			}
 		}
@@ -68,7 +71,7 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 		}
 		if len(found) > 0 && !announced[found[0].Code] {
 			announced[found[0].Code] = true
-			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waits: " + textOf(found), Hint: found[0].Hint}); err != nil {
+			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waits: " + textOf(found) + until(deadline), Hint: found[0].Hint}); err != nil {
 				return nil, err
 			}
 		}
@@ -81,7 +84,7 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 // awaitHealthy waits until the cluster is healthy after the upgrade of a node.
 func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 	deadline := time.Now().Add(r.o.Timeouts.Gate)
-	for {
+	for told := false; ; told = true {
 		found, err := r.unhealthy(ctx, node)
 		if err != nil {
 			return err
@@ -91,6 +94,11 @@ func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 		}
 		if time.Now().After(deadline) {
 			return Failure(VerdictUnfit, "it has its change, but the cluster is not healthy: %s", textOf(found))
+		}
+		if !told {
+			if err := r.announce(ctx, []Record{r.recordOf(node)}, "waits: "+textOf(found)+until(deadline)); err != nil {
+				return err
+			}
 		}
 		if err := clock.Sleep(ctx, r.o.Timeouts.Poll); err != nil {
 			return err
@@ -200,10 +208,17 @@ func (r *Runner) surveyEtcdNow(ctx context.Context) (leader string, found []Find
 }
 
 // textOf joins findings for an error or an event.
-func textOf(found []Finding) string {
+func textOf(found []Finding) string { return strings.Join(textsOf(found), "; ") }
+
+func textsOf(found []Finding) []string {
 	texts := make([]string, 0, len(found))
 	for _, f := range found {
 		texts = append(texts, strings.TrimSpace(f.Node+" "+f.Text))
 	}
-	return strings.Join(texts, "; ")
+	return texts
+}
+
+// until ends the message of a wait with its deadline.
+func until(deadline time.Time) string {
+	return " (until " + deadline.UTC().Format("15:04:05 MST") + " at the latest)"
 }

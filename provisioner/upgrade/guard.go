@@ -1,10 +1,13 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -30,44 +33,76 @@ func (r *Runner) requireNotHeld(ctx context.Context, node string) error {
 	return nil
 }
 
-// requireWanted returns an error if nobody asks for the change of a node any more (I17).
-func (r *Runner) requireWanted(ctx context.Context, record Record) error {
-	if r.o.Wanted == nil {
-		return nil
-	}
-	if err := r.o.Wanted(ctx, record); err != nil {
-		return fmt.Errorf("upgrade %s: %w: %w", r.o.Cluster, ErrWithdrawn, err)
-	}
-	return nil
-}
-
-// mayBegin returns an error if a task is not wanted, or no window is open for it.
+// mayBegin returns an error if a task is not authorized.
 func (r *Runner) mayBegin(ctx context.Context, t Task) error {
-	if err := r.requireWanted(ctx, t.Record); err != nil || t.Dead {
-		return err
-	}
-	return r.requireWindow()
+	return r.authorize(ctx, t, time.Time{}, approval.Now{})
 }
 
-// objection returns the reason not to take the next step. A hold stops every step. A node whose change is not applied
-// yet must still be wanted, and an untouched one needs an open window.
+// objection returns the reason not to take the next step. A hold stops every step. A node whose change is applied must be
+// finished, and every other one needs an authorization.
 func (n *node) objection(ctx context.Context) error {
 	err := n.r.requireNotHeld(ctx, n.record.Node)
 	switch {
-	case err != nil:
+	case err != nil, n.record.applied():
 		return err
 	case !n.record.touched():
 		return n.r.mayBegin(ctx, n.task)
-	case !n.record.applied():
-		return n.r.requireWanted(ctx, n.record)
 	}
-	return nil
+	return n.r.authorize(ctx, Task{Record: n.record, Dead: n.task.Dead}, n.began, approval.Now{})
+}
+
+// regate asks the cluster's guards for a task that an earlier process has begun. It does not wait, because the node's own
+// drain may fail a check. The node is given back instead, and waits for a new turn.
+func (n *node) regate(ctx context.Context) error {
+	if !n.ungated || n.record.applied() || n.record.Repeated {
+		return nil
+	}
+	n.ungated = false
+	found, err := n.r.unhealthy(ctx, "")
+	if err != nil {
+		return err
+	}
+	now := approval.Now{Unhealthy: textsOf(found)}
+	for _, c := range n.r.failedChecks(ctx, []Record{n.record}) {
+		now.FailedChecks = append(now.FailedChecks, c.Finding().Text)
+	}
+	return n.r.authorize(ctx, n.task, n.began, now)
+}
+
+// whileHealthy lets a drained node go down only while the rest of the cluster is healthy, because the gate was long ago.
+// The user's checks are not repeated: a drain and the hooks may fail them on purpose.
+func whileHealthy(step handler) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		if n.record.State == Upgrading && !n.resumed { // it was asked right before the installation
+			return guarded(step)(ctx, n)
+		}
+		found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
+			if n.record.applied() {
+				if seen := n.r.inspect(ctx, n.record.Host); !seen.Reached || booted(n.record, seen) { // it has gone down already
+					return nil, false, nil
+				}
+			}
+			found, err := n.r.unhealthy(ctx, "")
+			return found, false, err
+		})
+		if err != nil {
+			return transition{}, err
+		}
+		if len(found) > 0 {
+			return n.stopFor(ctx, Parked(n.r.o.Cluster, found))
+		}
+		return guarded(step)(ctx, n)
+	}
 }
 
 // guarded looks for an objection right before a step that changes the node, because hooks, drains and waits take long.
 func guarded(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
-		if objection := n.objection(ctx); objection != nil {
+		objection := n.objection(ctx)
+		if objection == nil && n.ungated {
+			objection = cmp.Or(n.regate(ctx), n.objection(ctx))
+		}
+		if objection != nil {
 			return n.stopFor(ctx, objection)
 		}
 		return step(ctx, n)
@@ -79,14 +114,23 @@ func (n *node) stopFor(ctx context.Context, objection error) (transition, error)
 	switch {
 	case ctx.Err() != nil, lifecycle.IsStoreError(objection):
 		return transition{}, objection
-	case n.record.touched() && !errors.Is(objection, ErrWithdrawn):
+	case n.record.touched() && !n.mayGiveBack(objection):
 		n.over, n.stopped = true, objection
 		return transition{State: n.record.State, Step: lifecycle.Step(n.record.Step), Message: "stops here: " + objection.Error()}, nil
 	}
 	return n.giveBack(ctx, objection)
 }
 
-// giveBack ends the task of a node that is not changed yet. After a hold, the run goes on with the other nodes.
+// mayGiveBack reports whether a node that was cordoned takes pods again because of an objection. A held one stays as it is.
+func (n *node) mayGiveBack(objection error) bool {
+	if n.record.applied() || n.record.Repeated && !errors.Is(objection, ErrWithdrawn) {
+		return false
+	}
+	return errors.As(objection, new(refusedError)) || errors.As(objection, new(*parked))
+}
+
+// giveBack ends the task of a node that is not changed yet. After a hold or an exclusion, the run goes on with the other
+// nodes, and after a failed guard it waits at the gate.
 func (n *node) giveBack(ctx context.Context, objection error) (transition, error) {
 	if err := n.uncordon(ctx); err != nil {
 		return transition{}, err
@@ -98,6 +142,9 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	if held, ok := errors.AsType[*heldError](objection); ok {
 		return heldFor([]Finding{Find(CodeHeld, held.node, "%s", held.by)}), nil
 	}
-	n.stopped = objection
+	refused, is := errors.AsType[refusedError](objection)
+	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {
+		n.stopped = objection
+	}
 	return transition{State: Pending, Message: "stays as it is: " + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
 }

@@ -69,7 +69,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	var group errgroup.Group
 	group.SetLimit(k.r.o.Parallel)
 	for i := range s.Machines {
-		if m := &s.Machines[i]; m.Running.Reached && !slices.Contains(k.r.o.Exclude, m.Name) {
+		if m := &s.Machines[i]; m.Running.Reached && !k.r.o.Excludes(*m) {
 			group.Go(func() error {
 				m.Drift = k.r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version)
 				return nil

@@ -20,6 +20,9 @@ type node struct {
 	// resumed is true until this process has done something to the node. Until then, the stored step may or may
 	// not have had its effect.
 	resumed bool
+	// began is when this process gave the node its turn. ungated is true if an earlier one did, until the guards were asked.
+	began   time.Time
+	ungated bool
 }
 
 type (
@@ -93,6 +96,7 @@ func (n *node) retry(ctx context.Context) error {
 		at = stepOrdered
 	}
 	return n.enter(ctx, transition{State: state, Step: at, Message: "the upgrade continues", Change: func(r *Record) {
+		r.Repeated = r.Repeated || r.FailedIn == Rebooting || r.FailedIn == Verifying && r.Disruption == DisruptionReboot
 		r.FailedIn, r.FailedStep, r.Rescued = "", "", false
 		// The node may no longer run the version that it booted from the network, so it boots from there again.
 		r.NetBooted = r.NetBooted && state != Drained

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -64,6 +66,12 @@ type Options struct {
 	Windows maintenance.Windows
 	// OutsideWindow allows a beginning outside the windows.
 	OutsideWindow bool
+	// Policy returns what the newest inventory allows. If it is nil, Windows and Granted hold for the whole run.
+	Policy func() Policy
+	// Granted are the risks that the inventory accepts and no flag does. Accepted are those of flags that have no option here.
+	Granted, Accepted []approval.Risk
+	// Unattended is true if nobody has confirmed the plan that continues a run, so that the stored approval stays.
+	Unattended bool
 	// Continue resumes the unfinished run.
 	Continue bool
 
@@ -102,6 +110,9 @@ type Options struct {
 	Line func(node, line string)
 	Log  *slog.Logger
 }
+
+// Excludes reports whether a rollout leaves a machine out.
+func (o Options) Excludes(m Machine) bool { return m.leftOut || slices.Contains(o.Exclude, m.Name) }
 
 // Timeouts limit each phase. The comments name the defaults.
 type Timeouts struct {

@@ -180,7 +180,7 @@ func (p planner) planNode(m Machine) PlanNode {
 	n.Version, _ = m.version()
 	n.Keys, n.Config = m.Drift.Keys, m.Drift.Digest
 	switch {
-	case slices.Contains(p.Exclude, m.Name):
+	case p.Excludes(m):
 		n.Action = ActionExclude
 		return n
 	case m.InFlight:

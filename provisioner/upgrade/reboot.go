@@ -17,7 +17,7 @@ func (n *node) readyToGoDown(ctx context.Context) error {
 		return nil
 	}
 	deadline := time.Now().Add(n.r.o.Timeouts.Gate)
-	for {
+	for told := false; ; told = true {
 		leader, found, err := n.r.surveyEtcdNow(ctx)
 		if err == nil && len(found) > 0 {
 			err = fmt.Errorf("%s %s", found[0].Node, found[0].Text)
@@ -36,6 +36,11 @@ func (n *node) readyToGoDown(ctx context.Context) error {
 		}
 		if time.Now().After(deadline) {
 			return Failure(VerdictUnfit, "etcd cannot lose this node now: %w", err)
+		}
+		if !told {
+			if err := n.r.announce(ctx, []Record{n.record}, "waits for etcd: "+err.Error()+until(deadline)); err != nil {
+				return err
+			}
 		}
 		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
 			return err
@@ -73,7 +78,7 @@ func awaitReboot(ctx context.Context, n *node) (transition, error) {
 	case stepOrdering:
 		return n.reboot(ctx)
 	case stepPowerCycling:
-		return transition{State: Rebooting, Step: stepOrdered, Message: "waits for the node after the power cycle"}, n.powerCycle(ctx)
+		return transition{State: Rebooting, Step: stepOrdered, Message: "waits for the node after the power cycle" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}, n.powerCycle(ctx)
 	default:
 		return n.awaitBoot(ctx)
 	}
@@ -98,7 +103,7 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 // reboot gives the order. An earlier process may have given it already. Then reboot first waits for its effect, because
 // a second order could hit the new boot.
 func (n *node) reboot(ctx context.Context) (transition, error) {
-	ordered := transition{State: Rebooting, Step: stepOrdered, Message: "waits for its reboot"}
+	ordered := transition{State: Rebooting, Step: stepOrdered, Message: "waits for its reboot" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}
 	if n.resumed {
 		gone := func(r Record, seen talos.Running) bool { return !seen.Reached || booted(r, seen) }
 		if _, seen, err := n.watch(ctx, n.r.o.Timeouts.Grace, gone); err != nil || gone(n.record, seen) {

@@ -50,7 +50,7 @@ func (e *rollout) rollOut(ctx context.Context) ([]Finding, error) {
 		case len(plan.tasks) == 0:
 			return e.conclude(ctx, plan)
 		}
-		err = e.admit(ctx, e.choose(plan))
+		err = e.admit(ctx, plan, e.choose(plan))
 		if err := e.keepFilled(ctx, plan.tasks[0].Group != "", err); err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (e *rollout) keepFilled(ctx context.Context, refill bool, err error) error 
 		select {
 		case o := <-e.ended:
 			delete(e.running, o.record.Node)
-			e.finished[keyOf(o.record)] = o.record.State != Held && o.err == nil
+			e.finished[keyOf(o.record)] = o.record.State != Held && o.record.State != Pending && o.err == nil
 			if err == nil || errors.Is(o.err, ErrFailed) && !errors.Is(err, ErrFailed) {
 				err = o.err
 			}
@@ -157,11 +157,15 @@ func (e *rollout) fill(ctx context.Context) (waits bool, err error) {
 	if e.hasFailed() { // while the guards were asked
 		return false, nil
 	}
-	return false, e.admit(ctx, tasks)
+	return false, e.admit(ctx, plan, tasks)
 }
 
 // admit stores that some tasks begin, and starts them.
-func (e *rollout) admit(ctx context.Context, tasks []Task) error {
+func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
+	approved := e.currentRun().Approved
+	if approved == nil { // the caller has not asked for a plan, so the first one that passed the gate counts
+		approved = e.approve(plan, e.currentRun())
+	}
 	for _, t := range tasks {
 		if err := e.mayBegin(ctx, t); err != nil { // the pulls and the checks may have taken long
 			return err
@@ -171,7 +175,7 @@ func (e *rollout) admit(ctx context.Context, tasks []Task) error {
 			return fmt.Errorf("upgrade %s: %w: this run upgraded %s to %s, but the node now runs %s; find out who changes it", e.o.Cluster, ErrParked, old.Node, t.Record.Target, t.Record.From)
 		}
 	}
-	if err := e.saveRun(ctx, func(*Run) {}); err != nil {
+	if err := e.saveRun(ctx, func(run *Run) { run.Approved = approved }); err != nil {
 		return err
 	}
 	if err := e.tellSkips(ctx); err != nil {
@@ -182,7 +186,7 @@ func (e *rollout) admit(ctx context.Context, tasks []Task) error {
 	}
 	batch := make([]*node, 0, len(tasks))
 	for _, t := range tasks {
-		n := &node{r: e.Runner, task: t, record: t.Record}
+		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now()}
 		if err := n.enter(ctx, transition{State: Gated, Message: "its turn: " + t.Record.Message}); err != nil {
 			return err
 		}
@@ -215,11 +219,16 @@ func (e *rollout) finishBegun(ctx context.Context) error {
 	var begun []*node
 	for _, record := range e.records() {
 		if record.touched() && !slices.Contains(e.o.Exclude, record.Node) {
-			begun = append(begun, &node{r: e.Runner, task: Task{Record: record}, record: record, resumed: true})
+			begun = append(begun, &node{r: e.Runner, task: Task{Record: record}, record: record, resumed: true, ungated: true})
 			continue
 		}
 		// The node stays as it is, but a hook around it may have begun.
 		if _, err := e.runAfterHooks(ctx, record.Node); err != nil {
+			return err
+		}
+	}
+	if len(begun) > 0 { // the guards must know the role of every node
+		if _, err := e.Survey(ctx); err != nil {
 			return err
 		}
 	}

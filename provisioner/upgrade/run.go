@@ -73,11 +73,16 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 		return nil, fmt.Errorf("upgrade %s: %w; begin one without --continue", r.o.Cluster, ErrNothingToContinue)
 	case !unfinished:
 		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
-		r.run.Excluded = r.o.Exclude
+		r.run.Excluded, r.run.Approved = r.o.Exclude, r.shown
 		clear(r.latest)
 		return nil, nil
 	}
 	r.run = run
+	if r.shown != nil && (!r.o.Unattended || run.Approved == nil) {
+		if err := r.saveRun(ctx, func(run *Run) { run.Approved = r.shown }); err != nil {
+			return nil, err
+		}
+	}
 	return r.loadRecords(ctx, run)
 }
 

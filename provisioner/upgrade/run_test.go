@@ -124,8 +124,8 @@ func TestCanariesGoFirstEachAlone(t *testing.T) {
 	})
 }
 
-// home-operations/tuppr#248
-func TestNodesThatComeDuringARunAreTaken(t *testing.T) {
+// home-operations/tuppr#248. The plan did not have the node (I18), so an event names it.
+func TestANodeThatJoinsDuringARunIsLeftForTheNextOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
@@ -138,6 +138,14 @@ func TestNodesThatComeDuringARunAreTaken(t *testing.T) {
 			}
 		}
 		if _, err := w.upgrade(w.options("v1.13.9")); err != nil {
+			t.Fatal(err)
+		}
+		if w.boxes["w-9"].installs != 0 || len(w.told("", "leaves out w-9")) != 1 {
+			t.Errorf("w-9 was installed %d times, and the events are %+v", w.boxes["w-9"].installs, w.told("", ""))
+		}
+		next := w.options("v1.13.9")
+		next.RunID = "run-2"
+		if _, err := w.upgrade(next); err != nil {
 			t.Fatal(err)
 		}
 		w.upgradedTo("v1.13.9")

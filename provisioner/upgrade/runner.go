@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 )
 
 // Runner changes one cluster.
@@ -23,11 +24,14 @@ type Runner struct {
 	o    Options
 	kind Change // nil until Plan or Run is called
 
+	// shown is the approval of the last result of Plan.
+	shown *approval.Plan
+
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running
 
 	pulled map[string]bool // "host image" for each image that PullAhead has pulled
-	skips  sync.Map        // why the health check was skipped, and whether an event has said so
+	skips  sync.Map        // what was skipped or left out, and whether an event has said so
 
 	mu          sync.Mutex
 	roles       map[string]string // the last known role of each node
@@ -78,6 +82,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if err != nil {
 		return plan, err
 	}
+	r.shown = r.approve(plan, run)
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	if kind := run.Software.kind(); other {
@@ -122,10 +127,14 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	approved, policy := r.currentRun().Approved, r.policy()
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		m.Last = r.recordOf(m.Name)
 		m.InFlight = m.Last.Node != "" && m.Last.touched() && m.Name != finishing
+		if m.leftOut = leftOut(approved, policy, *m); m.leftOut && !slices.Contains(r.o.Exclude, m.Name) {
+			r.skips.LoadOrStore("leaves out "+m.Name+", which the approved plan does not have, or the inventory has excluded since", false)
+		}
 	}
 	plan, tasks, err := r.kind.Plan(ctx, s)
 	plan.survey, plan.tasks = s, tasks
@@ -166,6 +175,13 @@ func (r *Runner) controlPlanes() int {
 		}
 	}
 	return count
+}
+
+// knowsAllRoles reports whether no node may be a further control plane.
+func (r *Runner) knowsAllRoles() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !slices.Contains(slices.Collect(maps.Values(r.roles)), "")
 }
 
 // track remembers how far a node is.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -129,6 +130,8 @@ type Record struct {
 	Cordoned bool `json:"cordoned"`
 	// Rescued is true if the BMC was told to power cycle the node, or may have been told so.
 	Rescued bool `json:"rescued,omitempty"`
+	// Repeated is true if its turn is repeated after a failed reboot, so that it may not be fit for pods.
+	Repeated bool `json:"repeated,omitempty"`
 	// Lines are the last lines of its installer.
 	Lines []string `json:"lines,omitempty"`
 }
@@ -185,4 +188,6 @@ type Run struct {
 	Excluded []string `json:"excluded,omitempty"`
 	// Snapshot is the file with the snapshot of etcd that the run has taken.
 	Snapshot string `json:"snapshot,omitempty"`
+	// Approved is what the run may do (I18). The runs of released versions have none.
+	Approved *approval.Plan `json:"approved,omitempty"`
 }

@@ -21,6 +21,9 @@ func restarting(step handler) handler {
 		if !n.resumed || n.record.Tried.IsZero() {
 			return step(ctx, n)
 		}
+		if err := n.enterStep(ctx, lifecycle.Step(n.record.Step), "waits until Talos has undone the interrupted trial"+until(n.undone()), nil); err != nil {
+			return transition{}, err
+		}
 		host, err := n.awaitUndo(ctx)
 		return transition{State: Gated, Message: "its change is tried again", Change: func(r *Record) { r.Host, r.Tried = host, time.Time{} }}, err
 	}
@@ -32,7 +35,7 @@ func beginTrial(ctx context.Context, n *node) (transition, error) {
 	if err := n.enterStep(ctx, stepInstalling, message, func(r *Record) { r.Tried = time.Now().UTC() }); err != nil {
 		return transition{}, err
 	}
-	return apply(Verifying, "waits whether it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host))(ctx, n)
+	return apply(Verifying, "waits whether it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.undone()))(ctx, n)
 }
 
 // endTrial keeps the change, or waits until the node has undone it.
@@ -55,7 +58,7 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case err == nil && objection == nil:
 		return transition{State: Uncordoned, Message: "it keeps the change", Change: func(r *Record) { r.Host, r.Tried = host, time.Time{} }}, nil
 	}
-	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waits until it has undone the change: %v", cmp.Or(err, objection)), nil); err != nil {
+	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waits until it has undone the change: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
 		return transition{}, err
 	}
 	back, errUndo := n.awaitUndo(ctx)
@@ -113,11 +116,16 @@ func (n *node) ailment(ctx context.Context, host string) string {
 	return ""
 }
 
+// undone returns when the timer of the trial has certainly run out.
+func (n *node) undone() time.Time {
+	return n.record.Tried.Add(n.r.o.Timeouts.Try + n.r.o.Timeouts.Poll)
+}
+
 // awaitUndo waits until the timer has run out, and returns where the node answers then. That is its new address only if
 // the change was kept.
 func (n *node) awaitUndo(ctx context.Context) (host string, err error) {
 	limits := n.r.o.Timeouts
-	if err := clock.Sleep(ctx, time.Until(n.record.Tried.Add(limits.Try+limits.Poll))); err != nil {
+	if err := clock.Sleep(ctx, time.Until(n.undone())); err != nil {
 		return "", err
 	}
 	for deadline := time.Now().Add(limits.Verify); ; {

@@ -59,9 +59,9 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
 	for {
 		found = nil
-		impatient := false
+		var patience []time.Duration
 		for _, c := range r.failedChecks(ctx, nodes) {
-			found, impatient = append(found, c.Finding()), impatient || time.Since(since) >= c.Patience
+			found, patience = append(found, c.Finding()), append(patience, c.Patience)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -70,11 +70,11 @@ func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Recor
 			return nil, waited, nil
 		case r.othersUnavailable(namesOf(nodes)):
 			since = time.Now() // the other node may be the reason
-		case impatient:
+		case time.Since(since) >= slices.Min(patience):
 			return found, waited, r.hold(ctx, nodes, found[0])
 		}
 		if !waited {
-			if err := r.announce(ctx, nodes, "waits: "+textOf(found)); err != nil {
+			if err := r.announce(ctx, nodes, "waits: "+textOf(found)+until(since.Add(slices.Min(patience)))); err != nil {
 				return nil, waited, err
 			}
 		}

@@ -50,7 +50,7 @@ func TestACheckThatFailsBeforeANodeIsWaitedFor(t *testing.T) {
 		w.upgradedTo("v1.13.9")
 		w.sound()
 		waits := w.told("w-1", "waits: ")
-		if len(waits) != 1 || waits[0].Message != "waits: the check ceph does not pass: HEALTH_ERR" || waits[0].State != "Pending" {
+		if len(waits) != 1 || waits[0].Message != "waits: the check ceph does not pass: HEALTH_ERR (until 00:10:00 UTC at the latest)" || waits[0].State != "Pending" {
 			t.Errorf("%+v", waits)
 		}
 	})

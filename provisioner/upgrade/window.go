@@ -15,7 +15,7 @@ func (r *Runner) Opens() time.Time {
 	if r.o.OutsideWindow {
 		return time.Time{}
 	}
-	_, opens := r.o.Windows.At(time.Now())
+	_, opens := r.policy().Windows.At(time.Now())
 	return opens
 }
 

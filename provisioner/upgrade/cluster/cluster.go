@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -71,19 +72,23 @@ type Upgrade struct {
 	// follows is true if the target came from the inventory. newest returns the newest inventory, and may be nil.
 	follows bool
 	newest  func() source.Generation
-	canary  []string
-	exclude []string
-	noBMC   bool   // only Talos is asked
-	runner  runner // nil until Plan was called
-	runID   string
-	fleet   *observation.Fleet
-	clients clients.Set
+	// automatic is true if no person asked for it. granted are the risks that only the inventory accepts.
+	automatic bool
+	granted   []approval.Risk
+	canary    []string
+	exclude   []string
+	noBMC     bool   // only Talos is asked
+	runner    runner // nil until Plan was called
+	runID     string
+	fleet     *observation.Fleet
+	clients   clients.Set
 
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
 	kubernetes *kubernetes.Cluster
 	// nodes are those of the whole inventory, as it was last read.
-	nodes []inventory.Node
+	nodes    []inventory.Node
+	reloaded *inventory.Tree
 	// observed are the machines of the cluster's nodes when the plan was made, by the node's ID.
 	observed map[string]*observation.Machine
 	// moved has the addresses that a change of their configs has given to nodes, by their names.

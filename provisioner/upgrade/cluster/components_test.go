@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -10,13 +11,16 @@ import (
 func TestAnUpgradeOfKubernetesRefusesWhatNeedsARebootOrADrain(t *testing.T) {
 	t.Parallel()
 	for flag, request := range map[string]web.UpgradeRequest{
-		"--to": {To: "v1.14.1"}, "--method pxe": {Method: MethodPXE}, "--api": {API: "legacy"}, "--no-drain": {NoDrain: true},
+		"--method pxe": {Method: MethodPXE}, "--api": {API: "legacy"}, "--no-drain": {NoDrain: true},
 		"--bmc-rescue": {BMCRescue: true}, "--powercycle": {PowerCycle: true}, "--running-kubernetes": {KubernetesVersion: "v1.35.0"},
 	} {
 		u := &Upgrade{Options: Options{Request: request}}
 		if err := u.checkKubernetesFlags(); err == nil || !strings.HasPrefix(err.Error(), flag+":") {
 			t.Errorf("%s: %v", flag, err)
 		}
+	}
+	if _, err := (web.UpgradeRequest{To: "v1.14.1", ToKubernetes: "v1.36.3"}).Kind(); !errors.Is(err, web.ErrInvalid) {
+		t.Errorf("--to: %v", err)
 	}
 	if err := (&Upgrade{Options: Options{Request: web.UpgradeRequest{Method: MethodDisk, Stops: true, NoHealth: true}}}).checkKubernetesFlags(); err != nil {
 		t.Errorf("what fits is refused: %v", err)

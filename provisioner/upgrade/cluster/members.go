@@ -158,6 +158,7 @@ func (u *Upgrade) reload(ctx context.Context) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.reloaded = tree
 	if slices.EqualFunc(u.nodes, tree.Nodes, inventory.Node.Equal) {
 		return
 	}

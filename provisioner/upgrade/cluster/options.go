@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -25,10 +25,15 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		return upgrade.Options{}, web.Invalid(err, "")
 	}
 	o := upgrade.Options{
-		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(), OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
+		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
 		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom,
 		Holder: u.Holder, RunID: lifecycle.NewRunID(time.Now()), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
+	if u.Request.EvictBarePods {
+		o.Accepted = append(o.Accepted, approval.EvictBarePods)
+	}
+	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
+	o.Unattended = u.newest != nil && u.Request.Digest == "" && !u.automatic
 	if u.Config.Snapshots != "" {
 		o.Snapshots = snapshots{u}
 	}
@@ -36,18 +41,6 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		o.Wanted = u.wanted
 	}
 	return o, nil
-}
-
-// applyPolicy adds to the request what the cluster's section `upgrade` allows. A flag comes first.
-func (u *Upgrade) applyPolicy() {
-	r, p := &u.Request, u.Tree.Policy(u.Request.Cluster)
-	r.MaxUnavailable = cmp.Or(r.MaxUnavailable, p.MaxUnavailable)
-	if u.kind().Version == rollout.KubernetesVersion {
-		r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
-		return
-	}
-	r.SingleNode, r.BMCRescue = r.SingleNode || p.SingleNode, r.BMCRescue || p.BMCRescue
-	r.PowerCycle, r.EvictBarePods = r.PowerCycle || p.PowerCycle, r.EvictBarePods || p.EvictBarePods
 }
 
 // options turns the request and the configuration into the options of a run.
@@ -86,14 +79,6 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 		return o, nil
 	}
 	return o, u.reachKubernetes(ctx, &o)
-}
-
-// windows returns the windows of the cluster. If it has none, it returns those of provision.yaml.
-func (u *Upgrade) windows() maintenance.Windows {
-	if own := u.Tree.Policy(u.Request.Cluster).Windows; len(own) > 0 {
-		return own
-	}
-	return u.Config.Windows
 }
 
 // timeouts returns the configured timeouts, with the changes that the request asks for.

@@ -141,7 +141,7 @@ func (s removalStore) Run(_ context.Context, cluster string) (run upgrade.Run, f
 
 func (s removalStore) SaveRun(_ context.Context, run upgrade.Run) (err error) {
 	var text []byte
-	if run.Snapshot = ""; len(run.Begun) > 0 {
+	if run.Snapshot, run.Approved = "", nil; len(run.Begun) > 0 {
 		if text, err = json.Marshal(run); err != nil {
 			return err
 		}

@@ -40,7 +40,7 @@ func (r *Runner) plan(s survey) plan {
 	for _, m := range s.excluded {
 		n := r.planNode(s, m, stop, stops)
 		n.Action = upgrade.ActionExclude
-		if m.Held != "" && !slices.Contains(r.o.Exclude, m.Name) {
+		if m.Held != "" && !r.o.Excludes(m.Machine) {
 			held := upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held)
 			if m.InFlight {
 				held.Blocks = upgrade.ScopeRun // it would come first, but must not be touched

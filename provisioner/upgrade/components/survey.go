@@ -102,7 +102,7 @@ func (r *Runner) withComponents(ctx context.Context, seen upgrade.Survey) (surve
 	slices.SortFunc(all, func(a, b machine) int { return cmp.Compare(a.Name, b.Name) })
 	s := survey{Survey: seen}
 	for _, m := range all {
-		if slices.Contains(r.o.Exclude, m.Name) || m.Held != "" {
+		if r.o.Excludes(m.Machine) || m.Held != "" {
 			s.excluded = append(s.excluded, m)
 			continue
 		}

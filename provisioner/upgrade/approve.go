@@ -1,0 +1,159 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+)
+
+// Policy is what an inventory allows a rollout.
+type Policy struct {
+	Windows maintenance.Windows
+	// Exclude names the nodes that it excludes, and did not exclude when the rollout was planned.
+	Exclude []string
+	// Granted are the risks that it accepts.
+	Granted []approval.Risk
+}
+
+// policy returns what the newest inventory allows.
+func (r *Runner) policy() Policy {
+	if r.o.Policy == nil {
+		return Policy{Windows: r.o.Windows, Granted: r.o.Granted}
+	}
+	return r.o.Policy()
+}
+
+// risks returns those that the options accept, by a flag or by the inventory.
+func (o Options) risks() []approval.Risk {
+	risks := slices.Concat(o.Accepted, o.Granted)
+	for risk, taken := range map[approval.Risk]bool{
+		approval.OutsideWindow: o.OutsideWindow, approval.SingleNode: o.SingleNode, approval.NoDrain: o.NoDrain, approval.NoHealth: o.NoHealth,
+		approval.Downgrade: o.Downgrade, approval.BMCRescue: o.BMCRescue, approval.PowerCycle: o.PowerCycle,
+	} {
+		if taken {
+			risks = append(risks, risk)
+		}
+	}
+	slices.Sort(risks)
+	return slices.Compact(risks)
+}
+
+// approve returns what a plan allows. before is the unfinished run that the plan continues, or zero.
+func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
+	kind, earlier := r.o.Software.kind(), cmp.Or(before.Approved, &approval.Plan{})
+	p := &approval.Plan{Target: r.o.Target.String(), Granted: r.o.Granted}
+	p.Accepted = slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return slices.Contains(p.Granted, risk) })
+	// The plan of a run that continues does not ask for it again. A run of a released version has no approval, but was asked.
+	if !r.o.SingleNode && r.o.Continue && (before.Approved == nil || slices.Contains(earlier.Accepted, approval.SingleNode)) {
+		p.Accepted = append(p.Accepted, approval.SingleNode)
+	}
+	for _, m := range plan.survey.Machines {
+		n, _ := plan.node(m.Name)
+		if m.Held != "" && !m.InFlight { // a release does not add it to the rollout
+			continue
+		}
+		entry := approval.Machine{Node: m.Name, ID: cmp.Or(m.Running.Facts.UUID, m.Last.UUID)}
+		manifests := kind.Version == kinds.KubernetesVersion && n.Action == ActionDone && n.Role == ControlPlane // they are the last task of one
+		if n.Action == ActionUpgrade || n.Action == ActionResume || heldByPods(n) || manifests {
+			known, _ := earlier.Find(entry.Node, entry.ID) // a silent node does not tell what it would get
+			entry.Target = cmp.Or(targetOf(kind, n.Config, n.TargetSchematic), targetOf(kind, m.Last.Config, m.Last.Schematic), known.Target)
+			entry.Changes = changesOf(kind, kind.Version != kinds.KubernetesVersion && (!kind.Configures || len(n.Stops) > 0 || m.InFlight))
+		}
+		p.Machines = append(p.Machines, entry)
+	}
+	for _, t := range plan.tasks {
+		if _, listed := plan.node(t.Record.Node); !listed { // the kind has no plan for people
+			p.Machines = slices.DeleteFunc(p.Machines, func(m approval.Machine) bool { return m.Node == t.Record.Node })
+			p.Machines = append(p.Machines, entryOf(r.stepOf(t.Record)))
+		}
+	}
+	return p
+}
+
+// targetOf returns the part of a target that each node has for itself.
+func targetOf(kind kinds.Kind, config, schematic string) string {
+	if kind.Version == kinds.TalosVersion {
+		return schematic
+	}
+	return config
+}
+
+func changesOf(kind kinds.Kind, reboots bool) []approval.Change {
+	changes := []approval.Change{approval.Change(kind.Name)}
+	if reboots {
+		changes = append(changes, approval.Reboot)
+	}
+	return slices.Compact(changes)
+}
+
+func entryOf(s approval.Step) approval.Machine {
+	return approval.Machine{Node: s.Node, ID: s.ID, Changes: s.Changes, Target: s.MachineTarget}
+}
+
+// stepOf describes the task of a record.
+func (r *Runner) stepOf(record Record) approval.Step {
+	kind, reboots := r.o.Software.kind(), record.Disruption == DisruptionReboot
+	s := approval.Step{
+		Node: record.Node, ID: record.UUID, Changes: changesOf(kind, reboots), Target: r.o.Target.String(), MachineTarget: targetOf(kind, record.Config, record.Schematic),
+		Risks: slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return risk == approval.SingleNode || risk == approval.BMCRescue }),
+	}
+	if reboots && record.Role == ControlPlane && r.controlPlanes() == 1 && r.knowsAllRoles() {
+		s.Risks = append(s.Risks, approval.SingleNode)
+	}
+	return s
+}
+
+// leftOut reports whether a run that has begun must leave a machine alone, because its plan did not have it, or a commit
+// has excluded it since.
+func leftOut(approved *approval.Plan, policy Policy, m Machine) bool {
+	if approved == nil || m.InFlight {
+		return false
+	}
+	_, listed := approved.Find(m.Name, m.Running.Facts.UUID)
+	return !listed && m.Held == "" || slices.Contains(policy.Exclude, m.Name)
+}
+
+// refusedError is the error for a step that was not authorized.
+type refusedError struct {
+	cluster string
+	*approval.Refusal
+}
+
+func (e refusedError) Error() string {
+	return fmt.Sprintf("upgrade %s: %v: %s", e.cluster, e.Unwrap(), e.Text)
+}
+
+// Unwrap returns ErrWithdrawn unless the run can be continued as it is. The next plan then shows what is left.
+func (e refusedError) Unwrap() error {
+	return cmp.Or(map[approval.Code]error{approval.CodeClosed: ErrClosed, approval.CodeUnhealthy: ErrParked, approval.CodeCheck: ErrParked}[e.Code], ErrWithdrawn)
+}
+
+// authorize returns an error unless a task may take its next step (I18). now has what the caller has found in the cluster.
+// A task that has begun in a window may outlast it, so began is its start in this process, or zero.
+func (r *Runner) authorize(ctx context.Context, t Task, began time.Time, now approval.Now, risks ...approval.Risk) error {
+	if r.o.Wanted != nil {
+		if err := r.o.Wanted(ctx, t.Record); err != nil {
+			now.Withdrawn = err.Error()
+		}
+	}
+	policy, step := r.policy(), r.stepOf(t.Record)
+	now.Excluded, now.Granted, step.Risks = slices.Contains(policy.Exclude, step.Node), policy.Granted, append(step.Risks, risks...)
+	wasOpen, _ := policy.Windows.At(began)
+	if open, opens := policy.Windows.At(time.Now()); !open && !t.Dead && !t.Record.Repeated && (began.IsZero() || !wasOpen) {
+		now.Closed = "the next one opens at " + opens.Format(time.RFC3339)
+	}
+	approved := r.currentRun().Approved
+	if approved == nil { // nobody was shown a plan, and the gate has not made one yet
+		approved = r.approve(Plan{tasks: []Task{t}}, r.currentRun())
+	}
+	if refusal := approval.Authorize(*approved, step, now); refusal != nil {
+		return refusedError{r.o.Cluster, refusal}
+	}
+	return nil
+}

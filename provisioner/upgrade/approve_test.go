@@ -1,0 +1,133 @@
+package upgrade_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// installed returns the nodes whose installer has run.
+func (w *world) installed() (names []string) {
+	for name, b := range w.boxes {
+		if b.installs > 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// confirmed plans a rollout before it runs it, as a command and the daemon do.
+func (w *world) confirmed(o upgrade.Options) error {
+	_, err := w.carryOut(func() (*upgrade.Runner, error) {
+		r, err := upgrade.New(o)
+		if err == nil {
+			_, err = r.Plan(w.t.Context())
+		}
+		return r, err
+	})
+	return err
+}
+
+// onceAt calls f right before the first call with a name.
+func (w *world) onceAt(call string, f func()) {
+	w.onCall = func(name, _ string) {
+		if name == call && f != nil {
+			f()
+			f = nil
+		}
+	}
+}
+
+func TestI18AContinuedTurnPassesTheGuardsAgain(t *testing.T) {
+	t.Parallel()
+	for name, trouble := range map[string]func(w *world, on bool){
+		"a dead node":     func(w *world, on bool) { w.boxes["w-2"].away = on },
+		"a failing check": func(w *world, on bool) { w.habits.sick = func([]string) bool { return on } },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.9")
+			w.withHabits(&o)
+			w.onceAt("Drain", func() { w.killAt = w.calls + 1 })
+			if err := w.confirmed(o); !errors.Is(err, errKilled) || w.cordons() != 1 {
+				t.Fatalf("%s: the first process ended with %v and %d cordons", name, err, w.cordons())
+			}
+			trouble(w, true)
+			o.Continue = true
+			if err := w.confirmed(o); !errors.Is(err, upgrade.ErrParked) || w.installed() != nil || w.cordons() != 0 {
+				t.Errorf("%s: it ended with %v, installed %v, and left %d cordons", name, err, w.installed(), w.cordons())
+			}
+			trouble(w, false)
+			if err := w.confirmed(o); err != nil {
+				t.Fatal(name, err)
+			}
+			w.upgradedTo("v1.13.9")
+		})
+	}
+}
+
+func TestI18ANodeIsNotRebootedIfAnotherOneDiesDuringItsDrain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 2, "v1.13.4")
+		w.onceAt("Drain", func() { w.boxes["w-2"].away = true })
+		if err := w.confirmed(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrParked) || w.installed() != nil || w.cordons() != 0 {
+			t.Errorf("it ended with %v, installed %v, and left %d cordons", err, w.installed(), w.cordons())
+		}
+	})
+}
+
+func TestI18ACommitDuringARolloutLimitsIt(t *testing.T) {
+	t.Parallel()
+	var june maintenance.Window
+	if err := errors.Join(june.Cron.UnmarshalText([]byte("0 0 1 6 *")), june.Duration.UnmarshalText([]byte("1h"))); err != nil {
+		t.Fatal(err)
+	}
+	granted := []approval.Risk{approval.SingleNode}
+	for name, c := range map[string]struct {
+		commit    upgrade.Policy
+		err       error
+		installed []string
+	}{
+		"nothing":                    {upgrade.Policy{Granted: granted}, nil, []string{"cp-1", "w-1", "w-2"}},
+		"a later node is excluded":   {upgrade.Policy{Granted: granted, Exclude: []string{"w-2"}}, nil, []string{"cp-1", "w-1"}},
+		"a drained node is excluded": {upgrade.Policy{Granted: granted, Exclude: []string{"w-1"}}, nil, []string{"cp-1", "w-2"}},
+		"another window":             {upgrade.Policy{Granted: granted, Windows: maintenance.Windows{june}}, upgrade.ErrClosed, nil},
+		"singleNode is revoked":      {upgrade.Policy{}, upgrade.ErrWithdrawn, []string{"w-1", "w-2"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, policy := newWorld(t, 1, 2, "v1.13.4"), upgrade.Policy{Granted: granted}
+			o := w.options("v1.13.9")
+			o.SingleNode, o.Granted, o.Policy = true, granted, func() upgrade.Policy { return policy }
+			w.onceAt("Drain", func() { policy = c.commit })
+			if err := w.confirmed(o); !errors.Is(err, c.err) || !slices.Equal(w.installed(), c.installed) || w.cordons() != 0 {
+				t.Errorf("%s: it ended with %v, installed %v, and left %d cordons", name, err, w.installed(), w.cordons())
+			}
+		})
+	}
+}
+
+func TestI18OnlyAPersonAddsANodeToAnUnfinishedRollout(t *testing.T) {
+	t.Parallel()
+	for _, unattended := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o := w.options("v1.13.9")
+			w.onceAt("Drain", func() { w.killAt = w.calls + 1 })
+			if err := w.confirmed(o); !errors.Is(err, errKilled) {
+				t.Fatal(err)
+			}
+			w.add("w-9", "10.0.1.9", upgrade.Worker, "v1.13.4")
+			o.Continue, o.Unattended = true, unattended
+			if err := w.confirmed(o); err != nil || slices.Contains(w.installed(), "w-9") == unattended || len(w.installed()) < 4 {
+				t.Errorf("unattended %v: it ended with %v, and installed %v", unattended, err, w.installed())
+			}
+		})
+	}
+}

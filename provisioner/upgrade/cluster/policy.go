@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
+)
+
+// permission is a risk that a flag or the cluster's section `upgrade` can accept.
+type permission struct {
+	risk    approval.Risk
+	flag    *bool
+	granted bool
+}
+
+func (u *Upgrade) permissions(tree *inventory.Tree) []permission {
+	r, p := &u.Request, tree.Policy(u.Request.Cluster)
+	if u.kind().Version == rollout.KubernetesVersion {
+		return []permission{{approval.Prune, new(r.Manifests != "" && !u.automatic), p.Manifests == maintenance.Manifests(components.ManifestsPrune)}}
+	}
+	return []permission{
+		{approval.SingleNode, &r.SingleNode, p.SingleNode}, {approval.BMCRescue, &r.BMCRescue, p.BMCRescue},
+		{approval.PowerCycle, &r.PowerCycle, p.PowerCycle}, {approval.EvictBarePods, &r.EvictBarePods, p.EvictBarePods},
+	}
+}
+
+// applyPolicy adds to the request what the cluster's section `upgrade` allows. A flag comes first.
+func (u *Upgrade) applyPolicy() {
+	for _, p := range u.permissions(u.Tree) {
+		if p.granted && !*p.flag {
+			*p.flag, u.granted = true, append(u.granted, p.risk)
+		}
+	}
+	r, p := &u.Request, u.Tree.Policy(u.Request.Cluster)
+	r.MaxUnavailable = cmp.Or(r.MaxUnavailable, p.MaxUnavailable)
+	if u.kind().Version == rollout.KubernetesVersion {
+		r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
+	}
+}
+
+// newestTree returns the newest inventory and its folder. Without a daemon, listMembers has just read it again.
+func (u *Upgrade) newestTree() (*inventory.Tree, string) {
+	if u.newest != nil {
+		g := u.newest()
+		return g.Tree, g.Folder
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return cmp.Or(u.reloaded, u.Tree), u.Inventory
+}
+
+// policy returns what the newest inventory allows (I18).
+func (u *Upgrade) policy() upgrade.Policy {
+	tree, _ := u.newestTree()
+	policy := upgrade.Policy{Windows: u.windows(tree)}
+	for _, p := range u.permissions(tree) {
+		if p.granted {
+			policy.Granted = append(policy.Granted, p.risk)
+		}
+	}
+	if !u.kind().Removes { // a removal names its node
+		before := u.excludedBy(u.Tree) // which --exclude may have replaced
+		policy.Exclude = slices.DeleteFunc(u.excludedBy(tree), func(name string) bool { return slices.Contains(before, name) })
+	}
+	return policy
+}
+
+// excludedBy returns the nodes that upgrade.exclude of an inventory names.
+func (u *Upgrade) excludedBy(tree *inventory.Tree) (names []string) {
+	patterns, _ := inventory.ParseHostlist(tree.Policy(u.Request.Cluster).Exclude) // the inventory was validated
+	for _, pattern := range patterns {
+		nodes, _ := tree.Select(inventory.Selection{Cluster: u.Request.Cluster, Nodes: []string{pattern}}) // it may match none
+		for _, n := range nodes {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// windows returns the windows of the cluster. If it has none, it returns those of provision.yaml.
+func (u *Upgrade) windows(tree *inventory.Tree) maintenance.Windows {
+	if own := tree.Policy(u.Request.Cluster).Windows; len(own) > 0 {
+		return own
+	}
+	return u.Config.Windows
+}
+
+// Follow makes the removal ask newest for what is allowed, instead of the folder that it was made from.
+func (r *Removal) Follow(newest func() source.Generation) { r.u.newest = newest }
