@@ -51,9 +51,13 @@ func askDaemon[T any](ctx context.Context, s *session, ask func(client) ([]T, er
 func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
 	remote, err := s.config.Daemon(ctx)
 	if err == nil && remote == nil {
-		err = &statusError{exitFailed, "no daemon answers: see `systemctl status provision`, or name one with --server URL"}
+		err = errNoDaemon()
 	}
 	return remote, err
+}
+
+func errNoDaemon() error {
+	return &statusError{exitFailed, "no daemon answers: see `systemctl status provision`, or name one with --server URL"}
 }
 
 // tellLooking says who looks at machines, because a plan takes a while.

@@ -151,6 +151,9 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 		t.Errorf("the request of an unknown machine for a script is answered %d", status)
 	}
 	resume := s.fleet.Machines()[0].PauseKernel()
+	if _, err := s.daemon.Suspend(t.Context(), "demo", "a person's run still works"); err != nil {
+		t.Fatal(err)
+	}
 	s.daemon.begin()
 	var during scraped
 	s.daemon.until("nodes to be on their way", func() bool {
@@ -244,6 +247,7 @@ func checkRun(t *testing.T, s scraped, up float64) {
 		{expect{"provision_nodes", []string{"state=Failed"}}, 1},
 		{expect{"provision_nodes", []string{"state=Held"}}, 1},
 		{expect{"provision_nodes_held_by_a_person", nil}, 1},
+		{expect{"provision_cluster_suspended", []string{"cluster=demo", "cause=suspend"}}, 1},
 		{expect{"provision_inventory_nodes", nil}, up + 2},
 		{expect{"provision_site_leader", nil}, 1},
 		{expect{"provision_state_reachable", nil}, 1},

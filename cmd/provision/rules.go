@@ -60,6 +60,8 @@ var rules = map[string]rule{
 	"reboot":     boardRule,
 	"remove":     {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
 	"stop":       {selects: clusterFlag, uses: daemonFlags, argument: aCluster, daemons: true},
+	"suspend":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
+	"resume":     {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"status":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide", "name"), argument: clusterOrNodes, daemons: true},
 	"describe":   {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
 	"watch":      boardRule,

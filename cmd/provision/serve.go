@@ -207,7 +207,7 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 	}
 	return daemon.Settings{
 		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade, AutoConfigure: c.Serve.AutoConfigure,
-		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
+		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(), RebootsPerDay: c.Budgets.RebootsPerDay,
 	}, nil
 }
 

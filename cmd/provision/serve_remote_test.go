@@ -122,6 +122,7 @@ func TestTheDaemonIsUsedFromAnotherHost(t *testing.T) {
 	for _, args := range [][]string{
 		{"--cluster", "demo", "--yes"}, {"hold", "node-01", "--cluster", "demo", "--reason", "none"},
 		{"release", "node-01", "--cluster", "demo"}, {"stop", "--cluster", "demo"},
+		{"suspend", "--cluster", "demo"}, {"resume", "--cluster", "demo"},
 	} {
 		if r := as(s.reader, args...); r.status != exitFailed || !strings.Contains(r.err, "this token is read-only") {
 			t.Errorf("%v with the reading token: status %d, %s", args, r.status, r.err)

@@ -45,7 +45,8 @@ for a state in a file and in etcd. An existing FILE is not overwritten.` + exitO
 			Long: `The state that --state names must not exist. Move an existing file aside first. A
 prefix of etcd must be empty. You can restore a backup of a file into etcd, and the
 other way round. restore lists the work that was unfinished when the backup was made. No
-daemon continues it until you give its command again.
+daemon continues it until you give its command again. Every cluster is suspended until
+` + "`provision resume`" + `.
 
 Exit status: 0 done; 1 the backup or the state cannot be read or written; 2 usage or
 configuration error; 3 a state exists already.`,
@@ -151,9 +152,9 @@ func requestBackup(ctx context.Context, c settings.File, w io.Writer) error {
 	return nil
 }
 
-// lostByRestore names what kept a daemon away from a node or a cluster, and is missing from a restored state.
-const lostByRestore = "holds set after the backup are lost, and the daemon does not know which rollouts were stopped or abandoned. " +
-	"Before you start it, switch off serve.autoUpgrade and serve.autoConfigure until you have checked `provision hold` and the inventory"
+// lostByRestore says why a restored state suspends every cluster, and what to do.
+const lostByRestore = "holds and stops from after the backup are lost, so every cluster is suspended. " +
+	"Check `provision hold` and `provision plan`, then allow automatic work with `provision resume --cluster NAME`"
 
 func (a *app) restore(ctx context.Context, file string) error {
 	asJSON, c, err := a.reading()

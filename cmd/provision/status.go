@@ -28,9 +28,9 @@ func statusCommand(a *app) *cobra.Command {
 		Short: "Show the last known state of every node",
 		Long: `status shows what the state, or the daemon that uses it, knows of every node: its state,
 since when, and after how many attempts. Below the table, it says what to do about each
-failure. It asks no machine. With -o wide, it also shows the machine, and how long
-machines of that model usually stay in the state. With --unknown, it shows
-the machines that asked for a boot script and are not in the inventory.` + exitOfState,
+failure, and why a cluster is suspended. It asks no machine. With -o wide, it also shows
+the machine, and how long machines of that model usually stay in the state. With
+--unknown, it shows the machines that asked for a boot script and are not in the inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -95,7 +95,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := s.statusNodes(ctx, picked)
+	nodes, suspensions, err := s.statusNodes(ctx, picked)
 	if err != nil {
 		return err
 	}
@@ -117,13 +117,16 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if err := format.print(a.out, nodes, forPeople && !f.noHeaders); err != nil {
 		return err
 	}
-	if !f.watch {
-		if forPeople && !f.noHeaders {
-			printRemedies(a.out, nodes)
-		}
-		return nil
+	if f.watch {
+		a.printSuspensions(a.errOut, suspensions)
+		return s.watchStatus(ctx, format, picked, nodes)
 	}
-	return s.watchStatus(ctx, format, picked, nodes)
+	if forPeople && !f.noHeaders {
+		printRemedies(a.out, nodes)
+		say(a.out, "%s", strings.Repeat("\n", min(len(suspensions), 1)))
+		a.printSuspensions(a.out, suspensions)
+	}
+	return nil
 }
 
 // withNodesNotRun adds the picked nodes of the inventory that the state does not have.
@@ -146,19 +149,26 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 	return nodes
 }
 
-// statusNodes returns the picked nodes, with their holds.
-func (s *session) statusNodes(ctx context.Context, picked func(cluster, node string) bool) ([]heldNode, error) {
-	return askDaemon(ctx, s, func(d client) ([]heldNode, error) {
+// statusNodes returns the picked nodes with their holds, and the suspensions of the selected cluster or of all.
+func (s *session) statusNodes(ctx context.Context, picked func(cluster, node string) bool) (all []heldNode, suspensions []web.Suspension, err error) {
+	all, err = askDaemon(ctx, s, func(d client) ([]heldNode, error) {
 		if !d.own() {
 			s.tellWarnings(ctx, d.remote)
 		}
 		nodes, err := d.Nodes(ctx, s.flags.cluster)
+		if err == nil {
+			suspensions, err = d.suspensions(ctx, s.flags.cluster)
+		}
 		if err != nil {
 			return nil, err
 		}
 		holds, err := d.Holds(ctx)
 		return slices.DeleteFunc(withHolds(nodes, holds), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
 	})
+	for i := range all {
+		all[i].Suspensions = suspensionsOf(suspensions, all[i].Cluster)
+	}
+	return all, suspensions, err
 }
 
 // tellWarnings prints the warnings of the daemon, each only once.
@@ -181,6 +191,8 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 type heldNode struct {
 	store.Node
 	Hold *store.Hold `json:"hold,omitempty"`
+	// Suspensions are those of its cluster.
+	Suspensions []web.Suspension `json:"suspensions,omitempty"`
 }
 
 // withHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.

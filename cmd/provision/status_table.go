@@ -108,7 +108,7 @@ func (s *session) watchStatus(ctx context.Context, format statusFormat, picked f
 			return nil // Ctrl-C ends the watching
 		case <-ticker.C:
 		}
-		nodes, err := s.statusNodes(ctx, picked)
+		nodes, _, err := s.statusNodes(ctx, picked)
 		switch {
 		case ctx.Err() != nil:
 			return nil

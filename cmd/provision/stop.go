@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -15,7 +17,11 @@ func stopCommand(a *app) *cobra.Command {
 		Short: "Stop a run, an upgrade or a removal at a point where it can be continued",
 		Long: `stop ends the work on a cluster, whether a service or a command in another terminal carries
 it out. Each machine is first brought to a state from which the same command can continue
-later.` + exitOfState,
+later. It also suspends the cluster until ` + "`provision resume`" + `, even if nothing runs. After a
+stopped rollout, a commit that changes its target ends the suspension too.
+
+Exit status: 0 stopped; 1 no daemon answers, or the state is unavailable; 2 nothing was
+active, or a usage or configuration error.`,
 		Example: `  provision stop --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -23,14 +29,26 @@ later.` + exitOfState,
 			if err != nil {
 				return err
 			}
-			remote, err := s.runningDaemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer remote.Close()
-			return webStatus(stopWork(cmd.Context(), remote, a.flags.cluster))
+			return s.withDaemon(cmd.Context(), s.needToSuspend(), s.stop)
 		},
 	}
+}
+
+// stop has the exit statuses on which scripts rely, also where it only suspends the cluster.
+func (s *session) stop(ctx context.Context, d client) (err error) {
+	if own, is := d.Client.(*daemon.Own); is { // a daemon that starts later must stay away
+		if err = own.Stop(web.OnBehalfOf(ctx, userName()), s.flags.cluster); errors.Is(err, web.ErrNotFound) {
+			err = errNoDaemon()
+		}
+	} else {
+		err = stopWork(ctx, d.remote, s.flags.cluster)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the daemon of a command ends with its work
+	defer cancel()
+	if all, errList := d.suspensions(ctx, s.flags.cluster); errList == nil {
+		s.printSuspensions(s.errOut, all)
+	}
+	return err
 }
 
 // stopWork stops the run of a cluster, or its upgrade if it has no run.

@@ -130,6 +130,9 @@ func TestI8AnUpgradeOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	resume()
 	s.throughDaemon("--single-node", "--yes").says(t, exitRefused, "is unfinished")
 	s.throughDaemon("--single-node", "--yes", "--continue").says(t, exitDone, "2 upgraded, 0 failed")
+	if got := suspensionCauses(t, provision(t, "resume", "--config", s.ConfigFile(), "--cluster", "prod", "-o", "json")); got != "prod stop" {
+		t.Errorf("after the stop of a command's upgrade, the suspensions were %q", got)
+	}
 }
 
 // All flags that a user gives reach the daemon.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/inventory"
@@ -127,11 +128,16 @@ func markName(m machines.Found) string {
 	return m.ID
 }
 
-// mustWait reports whether another run of the cluster comes first. A person may have stopped it, or a
-// command may have left it unfinished. Then a person must continue it.
+// mustWait reports whether the cluster is suspended, or another run comes first. A person may have stopped
+// it, or a command may have left it unfinished. Then a person must continue it.
 func (d *Daemon) mustWait(cluster string) (bool, error) {
 	if d.hasRun(cluster) || d.pauses(cluster) {
 		return true, nil
+	}
+	if err := d.refuseSuspended(cluster); errors.Is(err, errSuspended) {
+		return true, nil
+	} else if err != nil {
+		return true, err
 	}
 	_, unfinished, err := d.opts.Store.UnfinishedRun(cluster, d.opts.Site)
 	return unfinished, err
@@ -179,7 +185,7 @@ func (d *Daemon) install(l *leading, settings Settings, cluster string, nodes []
 		marks[markName(known.Find(n, identity.Facts{}))] = markOf(n)
 		names = append(names, n.Name)
 	}
-	j, err := d.launch(l, plan, "a change of the inventory", marks)
+	j, err := d.launch(l, plan, "a change of the inventory", true, marks)
 	if err != nil {
 		return fmt.Errorf("begin a run of %v in cluster %s: %w", names, cluster, err)
 	}

@@ -38,6 +38,8 @@ type Settings struct {
 	MaxFailures lifecycle.Share
 	Power       provisioner.Power
 	Budgets     provisioner.Budgets
+	// RebootsPerDay limits the reboots of a machine by automatic rollouts. 0 means DefaultRebootsPerDay.
+	RebootsPerDay int
 }
 
 // allows reports whether the daemon may begin a rollout without a request.

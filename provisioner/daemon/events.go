@@ -13,6 +13,7 @@ const eventPoll = 2 * time.Second
 // published gets every event of this daemon after it was stored, and wakes its readers.
 func (d *Daemon) published(e store.Event) {
 	d.pace.Event(e)
+	d.countReboot(e)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if j := d.jobs[e.Run]; j != nil && j.lane == installs {

@@ -31,17 +31,22 @@ type job struct {
 	past store.Past // its ID, cluster, kind and caller, and in the end its outcome
 	// refused is true if it will only report why it cannot begin. It then has the ID of the unfinished rollout, whose history stays.
 	refused bool
-	nodes   []string // the nodes that it works on, if they are known
-	after   uint64   // the number of the last event before the job
-	cancel  context.CancelFunc
-	ended   chan struct{} // closed at the end
-	work    func(context.Context) error
+	// automatic is true if no person has requested it. A suspension forbids such a job.
+	automatic bool
+	nodes     []string // the nodes that it works on, if they are known
+	after     uint64   // the number of the last event before the job
+	cancel    context.CancelFunc
+	ended     chan struct{} // closed at the end
+	work      func(context.Context) error
 	// begun is called before the work, and concluded after its end. Both may be nil.
 	begun, concluded func()
 
 	installation
 	request web.UpgradeRequest
 	stops   []string // the versions on the way, with the target as the last one
+	changes stopped  // what a stop or a failure of it suspends
+	// machines has the IDs by the names of the nodes if its reboots count against the budget.
+	machines map[string]string
 
 	// The following fields are valid when ended is closed.
 	outcome string
@@ -67,12 +72,25 @@ func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
 	go func() {
 		defer l.jobs.Done()
 		defer j.cancel()
-		d.conclude(ctx, j, surviving(func() error { return j.work(ctx) }))
+		d.conclude(ctx, j, surviving(func() error { return d.carryOut(ctx, j) }))
 		if j.concluded != nil {
 			j.concluded()
 		}
 	}()
 	return nil
+}
+
+// carryOut does the work of a job that is registered. A suspension from before is found here, and a later one finds the job (I19).
+func (d *Daemon) carryOut(ctx context.Context, j *job) error {
+	if j.automatic {
+		if err := d.refuseSuspended(j.past.Cluster); err != nil {
+			j.cancel()
+			return err
+		}
+	}
+	err := j.work(ctx)
+	d.suspendForFailure(j, err)
+	return err
 }
 
 func (d *Daemon) register(l *leading, j *job) (err error) {

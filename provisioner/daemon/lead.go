@@ -27,6 +27,7 @@ type leading struct {
 	// installsSeen identifies what autoInstall has completely handled.
 	installsSeen string
 	compared     map[string]*comparison // by cluster
+	suspensions  []store.Suspension     // as watchSuspensions has last seen them
 }
 
 func (l *leading) wake() {
@@ -214,6 +215,7 @@ func (d *Daemon) work(l *leading) error {
 	close(l.resumed)
 	for {
 		if err := d.opts.Store.Alive(); err == nil {
+			d.watchSuspensions(l)
 			d.resumeRuns(l)
 			d.autoInstall(l)
 			d.reconcile(l)

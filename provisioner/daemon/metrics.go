@@ -14,7 +14,7 @@ import (
 type metrics struct {
 	d *Daemon
 
-	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked *prometheus.Desc
+	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
 }
 
 // Collector returns the metrics of the daemon. The labels are clusters, states and severities, so their
@@ -24,25 +24,26 @@ func (d *Daemon) Collector() prometheus.Collector {
 		return prometheus.NewDesc("provision_"+name, help, labels, nil)
 	}
 	return metrics{
-		d:        d,
-		leads:    desc("site_leader", "Whether this controller leads its site (1) or stands by (0).", "site"),
-		alive:    desc("state_reachable", "Whether the state store is within reach."),
-		refused:  desc("inventory_refused", "Whether the newest inventory is refused (1), so that the last good one goes on."),
-		findings: desc("inventory_findings", "Findings of the newest inventory, by severity.", "severity"),
-		install:  desc("inventory_install_nodes", "Nodes of the inventory in use that are marked install: true.", "cluster"),
-		nodes:    desc("inventory_nodes", "Nodes of the inventory in use.", "cluster"),
-		runs:     desc("runs_active", "Runs that go on in this controller."),
-		states:   desc("nodes", "Nodes by the state that they were last known in.", "cluster", "state"),
-		ages:     desc("node_longest_in_state_seconds", "For how long a node of a run that goes on has been in its state, of those in the state the longest. Nodes that have reached their goal or were given up do not count.", "cluster", "state"),
-		unknown:  desc("unknown_machines", "Machines that asked for a boot script and were no node of the inventory, or not to be told apart; at most 1,000 are kept."),
-		blocked:  desc("upgrade_blocked", "Whether the upgrade that a cluster needs cannot go on (1). A closed maintenance window does not count.", "cluster"),
-		holds:    desc("nodes_held_by_a_person", "Nodes that a person holds.", "cluster"),
+		d:         d,
+		leads:     desc("site_leader", "Whether this controller leads its site (1) or stands by (0).", "site"),
+		alive:     desc("state_reachable", "Whether the state store is within reach."),
+		refused:   desc("inventory_refused", "Whether the newest inventory is refused (1), so that the last good one goes on."),
+		findings:  desc("inventory_findings", "Findings of the newest inventory, by severity.", "severity"),
+		install:   desc("inventory_install_nodes", "Nodes of the inventory in use that are marked install: true.", "cluster"),
+		nodes:     desc("inventory_nodes", "Nodes of the inventory in use.", "cluster"),
+		runs:      desc("runs_active", "Runs that go on in this controller."),
+		states:    desc("nodes", "Nodes by the state that they were last known in.", "cluster", "state"),
+		ages:      desc("node_longest_in_state_seconds", "For how long a node of a run that goes on has been in its state, of those in the state the longest. Nodes that have reached their goal or were given up do not count.", "cluster", "state"),
+		unknown:   desc("unknown_machines", "Machines that asked for a boot script and were no node of the inventory, or not to be told apart; at most 1,000 are kept."),
+		blocked:   desc("upgrade_blocked", "Whether the upgrade that a cluster needs cannot go on (1). A closed maintenance window does not count.", "cluster"),
+		suspended: desc("cluster_suspended", "1 for each cause for which the automatic work on a cluster is suspended.", "cluster", "cause"),
+		holds:     desc("nodes_held_by_a_person", "Nodes that a person holds.", "cluster"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked} {
+	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended} {
 		to <- desc
 	}
 }
@@ -83,6 +84,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	if alive { // otherwise each request would wait for its timeout, and Prometheus would give up
 		m.state(to, gauge, plans)
+		m.suspensions(to, gauge)
 	}
 }
 
@@ -136,6 +138,20 @@ func (m metrics) state(to chan<- prometheus.Metric, gauge setGauge, plans map[st
 	}
 	for cluster, count := range held {
 		gauge(m.holds, float64(count), cluster)
+	}
+}
+
+func (m metrics) suspensions(to chan<- prometheus.Metric, gauge setGauge) {
+	all, err := m.d.suspensions()
+	if err != nil {
+		to <- prometheus.NewInvalidMetric(m.suspended, err)
+	}
+	causes := map[[2]string]bool{}
+	for _, s := range all {
+		causes[[2]string{s.Cluster, s.Cause}] = true
+	}
+	for key := range causes {
+		gauge(m.suspended, 1, key[0], key[1])
 	}
 }
 

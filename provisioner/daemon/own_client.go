@@ -100,6 +100,16 @@ func (o *Own) WaitUpgrade(ctx context.Context, _, id string) (web.UpgradeInfo, e
 	return info, err
 }
 
+// AbandonUpgrade implements Client.
+func (o *Own) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
+	return o.Daemon.AbandonUpgrade(web.OnBehalfOf(ctx, o.user), cluster)
+}
+
+// AbandonKind implements web.KindAbandoner.
+func (o *Own) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
+	return o.Daemon.AbandonKind(web.OnBehalfOf(ctx, o.user), cluster, kind)
+}
+
 // PlanRemoval implements Client.
 func (o *Own) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalPlanAnswer, error) {
 	return o.Daemon.PlanRemoval(web.OnBehalfOf(ctx, o.user), r)

@@ -3,18 +3,13 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -94,12 +89,6 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 	c.working = false
 }
 
-// errDeclined means that a person does not want the upgrade that the inventory asks for.
-var errDeclined = errors.New("a person has stopped or abandoned its upgrade: begin one with `provision upgrade`, or change the versions in the inventory")
-
-// errConfigDeclined is errDeclined for machine configs.
-var errConfigDeclined = errors.New("a person has stopped or abandoned its rollout: change its machine configs with `provision config apply`, or with the next commit")
-
 // compare requests the next upgrade that a cluster needs, and withdraws one that it does not need any
 // more. It leaves alone the upgrade of a person, and one that has begun.
 func (d *Daemon) compare(ctx context.Context, name string) error {
@@ -107,32 +96,37 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	d.mu.Lock()
 	old := d.requested[name]
 	d.mu.Unlock()
+	err := d.settleSuspensions(g, name)
 	_, candidates := d.differences(ctx, g, name)
-	if !settings.AutoUpgrade && !settings.AutoConfigure {
-		return nil
+	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure {
+		return err
 	}
 	if old != nil {
 		if request, _ := d.nextRequest(old); !old.Automatic || request.Continue {
 			return nil
 		}
 	}
-	marks, err := d.opts.Store.Marks()
-	if err != nil {
+	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
+	if err := d.adoptDeclined(g, name, candidates); err != nil {
 		return err
 	}
-	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
-	for i, c := range candidates {
-		if config := rollout.Of(c.plan.Software).Configures; len(c.plan.Differing()) > 0 && marks[declinedMark(name, config)] == declinedIn(g, name, config) {
-			candidates[i].err = map[bool]error{false: errDeclined, true: errConfigDeclined}[config]
-		}
-	}
+	return d.request(ctx, name, old, candidates)
+}
+
+// request replaces the automatic upgrade that waits by the one that the candidates call for. old may be nil.
+func (d *Daemon) request(ctx context.Context, name string, old *requestedUpgrade, candidates []candidate) error {
 	next, found, err := nextDifference(candidates)
+	suspended := d.refuseSuspended(name)
 	d.mu.Lock()
 	replaced := d.requested[name] != old
 	d.mu.Unlock()
 	switch {
 	case replaced || ctx.Err() != nil: // a person has asked for something meanwhile, or the daemon stops
 		return ctx.Err()
+	case found && suspended != nil && old != nil:
+		return errors.Join(suspended, d.dropRequested(name))
+	case found && suspended != nil:
+		return suspended
 	case found && (old == nil || old.Request != next):
 		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true}, nil)
 	case found:
@@ -159,44 +153,6 @@ func nextDifference(candidates []candidate) (next web.UpgradeRequest, found bool
 		}
 	}
 	return next, found, failure
-}
-
-// declinedMark names the mark with the versions or the configs that a person did not want a cluster to be taken to.
-func declinedMark(cluster string, config bool) string {
-	if config {
-		return "config declined: " + cluster
-	}
-	return "upgrade declined: " + cluster
-}
-
-// declinedIn returns the value of a declinedMark. Any commit may change a config.
-func declinedIn(g source.Generation, name string, config bool) string {
-	if config {
-		return "in " + g.ID
-	}
-	return versionsOf(g.Tree, name)
-}
-
-// decline keeps the daemon from beginning an upgrade again, until the inventory names other versions.
-func (d *Daemon) decline(name string) error {
-	_, g := d.current()
-	if g.Tree == nil {
-		return nil
-	}
-	return d.opts.Store.SetMarks(map[string]string{declinedMark(name, false): declinedIn(g, name, false), declinedMark(name, true): declinedIn(g, name, true)})
-}
-
-// versionsOf returns a digest of the versions and schematics that occur in a cluster's inventory.
-func versionsOf(tree *inventory.Tree, name string) string {
-	var all []string
-	for _, n := range tree.Nodes {
-		if n.Cluster == name {
-			all = append(all, n.TalosVersion+" "+n.SchematicID+" "+n.KubernetesVersion)
-		}
-	}
-	slices.Sort(all)
-	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(all), "\n")))
-	return hex.EncodeToString(sum[:8])
 }
 
 // ownClusters names the clusters that this controller upgrades. If a cluster has nodes in several

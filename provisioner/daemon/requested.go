@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -145,6 +146,9 @@ func (d *Daemon) retryUpgrades() {
 // upgrade has not begun.
 func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	request, err := d.nextRequest(r)
+	if err == nil && r.Automatic {
+		err = d.refuseSuspended(request.Cluster)
+	}
 	if err != nil {
 		return err
 	}
@@ -162,7 +166,16 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		d.wait(r, nil, plan.Opens)
 		return nil
 	}
-	j := d.rolloutJob(u, request, plan, r.By, cancel)
+	return d.runRequested(ctx, l, r, d.rolloutJob(u, request, plan, r.By, cancel), plan)
+}
+
+// runRequested carries out the job of a requested upgrade. After an error, it has not begun.
+func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, j *job, plan upgrade.Plan) (err error) {
+	if j.automatic = r.Automatic; j.automatic {
+		if j.machines, err = d.budgetReboots(plan); err != nil {
+			return err
+		}
+	}
 	j.begun = func() {
 		if err := d.saveRun(r, j.past.ID); err != nil {
 			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.past.ID, "error", err)
@@ -247,7 +260,7 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 		d.retryUpgrades() // the next plan says when the maintenance window opens
 		return
 	case err != nil && r.Automatic && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn):
-		d.retryLater(r, err)
+		d.retryLater(r, cmp.Or(d.refuseSuspended(r.Request.Cluster), err))
 		return
 	}
 	// The upgrade is complete, or a person must look at the failure.
@@ -308,12 +321,13 @@ func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
 
 // announce stores an event about a whole cluster.
 func (d *Daemon) announce(cluster, run string, state lifecycle.State, text string, err error) {
-	e := store.Event{Time: time.Now().UTC(), Run: run, Cluster: cluster, State: string(state), Message: text}
-	if err != nil {
-		e.Error = err.Error()
-	}
+	d.tell(store.Event{Run: run, Cluster: cluster, State: string(state), Message: text, Error: errorText(err)})
+}
+
+func (d *Daemon) tell(e store.Event) {
+	e.Time = time.Now().UTC()
 	if err := d.opts.Store.Tell(e); err != nil {
-		d.opts.Log.Error("an event is not stored", "cluster", cluster, "event", text, "error", err)
+		d.opts.Log.Error("an event is not stored", "cluster", e.Cluster, "event", e.Message, "error", err)
 		return
 	}
 	d.published(e)

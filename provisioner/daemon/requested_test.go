@@ -79,18 +79,20 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 		if u.r.Nodes != "" && !slices.Contains(strings.Split(u.r.Nodes, ","), n.Name) {
 			continue
 		}
-		runs, wanted := cmp.Or(u.h.talos[n.Name], "v1.13.9"), n.TalosVersion
+		runs, wanted := cmp.Or(u.h.talos[n.Name], "v1.13.9"), cmp.Or(u.r.To, n.TalosVersion)
 		if u.r.ToKubernetes != "" {
 			runs, wanted, plan.Software = u.h.kubernetes, n.KubernetesVersion, upgrade.SoftwareKubernetes
 		}
 		p := upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionUpgrade}
 		p.Version, _ = upgrade.ParseVersion(runs)
 		plan.Target, _ = upgrade.ParseVersion(wanted)
+		p.Stops = []upgrade.Version{plan.Target}
 		switch order := p.Version.Compare(plan.Target); {
 		case n.Name == u.h.held:
 			p.Action, p.Findings = upgrade.ActionHold, []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, n.Name, "mei holds it")}
 		case order == 0:
 			p.Action = upgrade.ActionDone
+		case order > 0 && u.r.Downgrade:
 		case order > 0:
 			p.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeDowngrade, n.Name, "it is ahead")}
 		case u.r.ToKubernetes == "" && u.h.kubernetes != "" && upgrade.RunsKubernetes(plan.Target, u.h.kubernetes) != nil:
@@ -145,7 +147,7 @@ func untilStopped(ctx context.Context) error {
 func versions(id string, of ...string) source.Generation {
 	nodes := make([]inventory.Node, 0, len(of))
 	for i, v := range of {
-		nodes = append(nodes, inventory.Node{Name: fmt.Sprintf("node-%d", i+1), TalosVersion: v, Serial: fmt.Sprint("S", i)})
+		nodes = append(nodes, inventory.Node{Name: fmt.Sprintf("node-%d", i+1), TalosVersion: v, Serial: fmt.Sprint("S", i), BoardSerial: fmt.Sprint("BOARD-", i)})
 	}
 	return generation(id, nodes...)
 }
@@ -338,13 +340,13 @@ func TestAnAbandonedUpgradeIsNotBegunAgainUntilTheVersionsChange(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrFailed })
 	start(t, d, versions("g1", "v1.14.1"))
-	until(t, "the failed upgrade to block", func() bool { return d.blockedUpgrades()["demo"] != "" })
+	until(t, "the failure", func() bool { return h.executed() != "" && ended(d)() })
 	h.set(func() { h.run = done })
 	if _, err := d.AbandonUpgrade(t.Context(), "demo"); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the daemon to say why it does nothing", func() bool {
-		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return e.Error == errDeclined.Error() })
+		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return strings.Contains(e.Error, resumeCommand("demo")) })
 	})
 	d.Apply(versions("g2", "v1.14.2"))
 	until(t, "the next upgrade", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
@@ -450,13 +452,13 @@ func TestAnUpgradeThatIsNotFitIsTriedAgainAndAFailedOneIsNot(t *testing.T) {
 	h.set(func() { h.run = func(context.Context) error { return errors.Join(upgrade.ErrFailed) } })
 	until(t, "the second, which fails and is left to a person", func() bool {
 		d.retryUpgrades()
-		return strings.HasSuffix(d.blockedUpgrades()["demo"], errManual.Error()) && len(told(t, d)) == 3
+		return len(told(t, d)) == 4
 	})
-	events := make([]string, 0, 3)
+	events := make([]string, 0, 4)
 	for _, e := range told(t, d) {
 		events = append(events, e.Subject()+" "+e.State)
 	}
-	if got := strings.Join(events, "; "); got != "demo Held; demo Failed; demo Held" {
+	if got := strings.Join(events, "; "); got != "demo Held; demo Held; demo Failed; demo Held" || causes(t, d) != "demo failure" {
 		t.Errorf("told %q", got)
 	}
 }

@@ -22,7 +22,8 @@ func (d *Daemon) resumeRuns(l *leading) {
 		return
 	}
 	for _, r := range runs {
-		if r.Daemon && r.Finished.IsZero() && !r.Stopped && r.Site == d.opts.Site && !d.hasRun(r.Cluster) && !d.pauses(r.Cluster) {
+		due := r.Daemon && r.Finished.IsZero() && !r.Stopped && r.Site == d.opts.Site && !d.hasRun(r.Cluster) && !d.pauses(r.Cluster)
+		if due && (!r.Automatic || d.refuseSuspended(r.Cluster) == nil) {
 			d.resumeRun(l, r)
 		}
 	}
@@ -82,7 +83,7 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 		plan, err = l.controller.Plan(l.ctx, request)
 	}
 	if err == nil {
-		_, err = d.launch(l, plan, "this daemon, which continues it", nil)
+		_, err = d.launch(l, plan, "this daemon, which continues it", r.Automatic, nil)
 	}
 	switch {
 	case err == nil:

@@ -41,7 +41,7 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 			return web.RunInfo{}, err
 		}
 	}
-	j, err := d.launch(l, plan, web.Caller(ctx), nil)
+	j, err := d.launch(l, plan, web.Caller(ctx), false, nil)
 	if err != nil {
 		return web.RunInfo{}, err
 	}
@@ -49,10 +49,10 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 }
 
 // launch starts a run.
-func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, marks map[string]string) (*job, error) {
+func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, automatic bool, marks map[string]string) (*job, error) {
 	ctx, cancel := context.WithCancel(l.ctx)
 	j := &job{
-		lane: installs, past: store.Past{ID: plan.RunID(), Cluster: plan.Cluster, By: by}, cancel: cancel,
+		lane: installs, past: store.Past{ID: plan.RunID(), Cluster: plan.Cluster, By: by}, cancel: cancel, automatic: automatic,
 		installation: installation{plan: plan, marks: marks, enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{}},
 	}
 	for _, n := range plan.Nodes {
@@ -104,22 +104,26 @@ func (d *Daemon) settleRun(j *job, err error, failed bool) {
 }
 
 // Stop ends a run or a removal so that it can be continued, and returns when it has ended. The daemon
-// does not continue it without a request.
+// does not continue it without a request. It suspends the cluster even if nothing runs.
 func (d *Daemon) Stop(ctx context.Context, cluster string) error {
 	d.mu.Lock()
 	run, removal := d.active(installs, cluster), d.active(removals, cluster)
 	if run != nil {
 		run.stopped = true
 	}
+	rollsOut := d.active(rollouts, cluster) != nil || d.requested[cluster] != nil
 	d.mu.Unlock()
-	switch {
-	case run != nil:
-		if err := d.markStopped(run); err != nil {
+	if j := cmp.Or(run, removal); j != nil {
+		err := d.suspendFor(ctx, store.SuspendedByStop, cluster, stopped{})
+		if j == run {
+			err = errors.Join(err, d.markStopped(run))
+		}
+		return errors.Join(err, j.stop(ctx))
+	}
+	if !rollsOut { // a rollout is left to StopUpgrade
+		if err := d.StopUpgrade(ctx, cluster); !errors.Is(err, web.ErrNotFound) {
 			return err
 		}
-		return run.stop(ctx)
-	case removal != nil:
-		return removal.stop(ctx)
 	}
 	return web.NotFound("no run of %s is active", cluster)
 }

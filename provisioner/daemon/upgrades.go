@@ -140,7 +140,7 @@ func refuseChangedUpgrade() error {
 // rolloutJob returns the job that carries out a plan.
 func (d *Daemon) rolloutJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, by string, cancel context.CancelFunc) *job {
 	j := &job{
-		lane: rollouts, request: r, cancel: cancel, refused: plan.Continues != "" && cluster.Admit(plan, r.Continue) != nil,
+		lane: rollouts, request: r, changes: stoppedPlan(plan), cancel: cancel, refused: plan.Continues != "" && cluster.Admit(plan, r.Continue) != nil,
 		past: store.Past{ID: u.RunID(), Cluster: plan.Cluster, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: by},
 	}
 	for _, n := range plan.Nodes {
@@ -152,28 +152,28 @@ func (d *Daemon) rolloutJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, 
 		j.stops = append(j.stops, stop.String())
 	}
 	j.work = func(ctx context.Context) (err error) {
-		j.result, err = u.Run(ctx, plan)
-		if kind := rollout.Of(j.result.Software); err == nil && (kind.Versioned() || kind.Configures) { // whoever declined an upgrade has carried one out since
-			err = d.opts.Store.SetMarks(map[string]string{declinedMark(plan.Cluster, kind.Configures): ""})
+		if err = d.suspendForDowngrade(j, plan); err == nil {
+			j.result, err = u.Run(ctx, plan)
 		}
 		return err
 	}
 	return j
 }
 
-// StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended.
+// StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended. It suspends the cluster
+// even if there is none.
 func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
+	what, _, errRead := d.unfinishedRollout(cluster)
 	d.mu.Lock()
 	active, requested := d.active(rollouts, cluster), d.requested[cluster] != nil
 	d.mu.Unlock()
-	if active != nil || requested {
-		if err := errors.Join(d.decline(cluster), d.dropRequested(cluster)); err != nil {
-			return err
-		}
-	}
+	what.job = active
+	err := errors.Join(errRead, d.dropRequested(cluster), d.suspendFor(ctx, store.SuspendedByStop, cluster, what))
 	switch {
 	case active != nil:
-		return active.stop(ctx)
+		return errors.Join(err, active.stop(ctx))
+	case err != nil:
+		return err
 	case requested: // it was waiting
 		return nil
 	}
@@ -196,7 +196,7 @@ func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.Upg
 	return d.AbandonUpgrade(ctx, cluster)
 }
 
-// AbandonUpgrade ends an unfinished upgrade that is not active.
+// AbandonUpgrade ends an unfinished upgrade that is not active, and suspends the cluster.
 func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
 	l, err := d.leader()
 	if err != nil {
@@ -212,7 +212,11 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	if err := errors.Join(d.decline(cluster), d.dropRequested(cluster)); err != nil {
+	what, found, err := d.unfinishedRollout(cluster)
+	if err == nil && found {
+		err = errors.Join(d.suspendFor(ctx, store.SuspendedByAbandon, cluster, what), d.dropRequested(cluster))
+	}
+	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
 	result, err := u.Abandon(ctx)

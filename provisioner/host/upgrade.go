@@ -31,6 +31,11 @@ func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g s
 	return removal, nil
 }
 
+// Fingerprint returns a text that changes with the machine config of a node.
+func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) {
+	return machineconfig.Source{Inventory: g.Folder}.Fingerprint(n)
+}
+
 // clusterOptions are for everything that changes a running cluster.
 func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, publish func(store.Event)) cluster.Options {
 	u := h.opts.Upgrades

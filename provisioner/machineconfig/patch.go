@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -26,6 +27,9 @@ type patch struct {
 func (s Source) patches(n inventory.Node) ([]patch, error) {
 	var patches []patch
 	for _, r := range n.Patches() {
+		if s.static && secret.IsCommand(r.Written) {
+			continue
+		}
 		more, err := s.patchesOf(n, r)
 		if p, isProblem := errors.AsType[*Problem](err); isProblem && r.Origin.File != "" { // several files may add to the list
 			p.Finding.File, p.Finding.Line, p.Finding.Column = r.Origin.File, r.Origin.Line, r.Origin.Column

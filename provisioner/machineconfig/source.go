@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -19,6 +20,7 @@ type Source struct {
 	// Registry is where a generated config has its installer from. "" means the public Image Factory.
 	Registry string
 
+	static   bool     // patches that a command prints are left out
 	installs bool     // the config gets the inventory's version of Kubernetes, whatever its files say
 	leftOut  *leftOut // set when a check does without the secrets that are not available
 	trace    *trace   // set when many nodes are checked
@@ -52,6 +54,23 @@ func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
 func (s Source) Read(n inventory.Node) (c Config, ok bool, err error) {
 	c, parts, err := s.readKeeping(n)
 	return c, len(parts) > 0 && err == nil, err
+}
+
+// Fingerprint returns a text that changes when an edit of the inventory or its files changes the config of a node. A
+// command may print something new each time, so only its line counts. The text must not be logged.
+func (s Source) Fingerprint(n inventory.Node) (string, error) {
+	if secret.IsCommand(n.MachineConfig) {
+		return n.MachineConfig, nil
+	}
+	s.static = true
+	c, _, err := s.read(n)
+	text := c.Digest()
+	for _, r := range n.Patches() {
+		if secret.IsCommand(r.Written) {
+			text += "\n" + r.Written
+		}
+	}
+	return text, err
 }
 
 // read returns the config with its files. A node without a config has none.

@@ -96,6 +96,7 @@ func TestABackupIsRestoredFromEitherIntoEither(t *testing.T) {
 				t.Fatal(err)
 			}
 			restored := connect(t, target, store.Options{})
+			endRestoreSuspension(t, restored)
 			if diff := cmp.Diff(want, everything(t, restored)); diff != "" {
 				t.Errorf("restored into %s: %s", target, diff)
 			}
@@ -367,4 +368,19 @@ func TestI6WhatDoesNotDecodeIsAnErrorWhereItIsRead(t *testing.T) {
 			}
 		}
 	})
+}
+
+// endRestoreSuspension checks that a restore has suspended every cluster (I19), and ends that.
+func endRestoreSuspension(t *testing.T, s *store.Store) {
+	t.Helper()
+	all, err := s.Suspensions()
+	if err != nil || len(all) != 1 || all[0].Cause != store.SuspendedByRestore || all[0].Cluster != "" {
+		t.Fatalf("the suspensions are %+v, error %v", all, err)
+	}
+	for _, want := range []bool{true, false} { // the second call has an outdated one, and must write nothing
+		others := map[bool][]store.Suspension{false: all}[want]
+		if replaced, err := s.ReplaceSuspension(&all[0], others...); err != nil || replaced != want {
+			t.Fatalf("replaced %t, want %t; error %v", replaced, want, err)
+		}
+	}
 }

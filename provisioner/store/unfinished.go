@@ -75,17 +75,27 @@ func (s *Store) unfinishedRuns() ([]Work, error) {
 	return all, err
 }
 
-// suspendWork leaves everything that a backup was in the middle of to a person. A daemon looks for
+// suspendWork leaves everything that a backup was in the middle of to a person, and suspends every cluster,
+// because the backup lacks the later stops and holds (I19). A daemon looks for
 // nodes to install as it does at its first start, because the marks would make old changes look new. A machine
 // that had not come up may have been installed since.
 func suspendWork(tx *bbolt.Tx) error {
 	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {
 		return err
 	}
-	if _, err := tx.CreateBucket([]byte(bucketMarks)); err != nil {
+	marks, err := tx.CreateBucket([]byte(bucketMarks))
+	if err != nil {
 		return err
 	}
-	err := rewrite(tx.Bucket([]byte(bucketRuns)), func(r *Run) bool {
+	all := Suspension{ID: SuspendedByRestore, Cause: SuspendedByRestore, Since: time.Now().UTC()}
+	raw, err := encodeMark(all)
+	if err == nil {
+		err = marks.Put([]byte(suspensionMark+all.ID), raw)
+	}
+	if err != nil {
+		return err
+	}
+	err = rewrite(tx.Bucket([]byte(bucketRuns)), func(r *Run) bool {
 		r.Stopped = true
 		return r.Finished.IsZero()
 	})

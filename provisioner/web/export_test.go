@@ -26,9 +26,10 @@ var (
 
 // Types whose JSON is part of the API and that no user of the package needs.
 type (
-	HoldRequest  = holdRequest
-	LoginRequest = loginRequest
-	StreamEnd    = streamEnd
+	HoldRequest    = holdRequest
+	LoginRequest   = loginRequest
+	SuspendRequest = suspendRequest
+	StreamEnd      = streamEnd
 )
 
 // RouteInfo is what the document says of a route.

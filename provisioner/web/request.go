@@ -108,6 +108,10 @@ func (r holdRequest) check() error {
 	if reason == "" {
 		return Invalid(errors.New("a hold needs a reason"), "give --reason, for people who wonder later why the node is on hold")
 	}
+	return checkReason(reason)
+}
+
+func checkReason(reason string) error {
 	if utf8.RuneCountInString(reason) > maxReason {
 		return Invalid(fmt.Errorf("the reason has more than %d characters", maxReason), "shorten it")
 	}

@@ -29,7 +29,7 @@ type route struct {
 
 // routes returns the whole API, by subject.
 func routes() []route {
-	return slices.Concat(daemonRoutes(), nodeRoutes(), runRoutes(), upgradeRoutes())
+	return slices.Concat(daemonRoutes(), nodeRoutes(), runRoutes(), upgradeRoutes(), suspensionRoutes())
 }
 
 func daemonRoutes() []route {
@@ -117,7 +117,7 @@ func runRoutes() []route {
 		id: "run", summary: "One run.", result: "The run.",
 	}, {
 		method: "POST", path: Prefix + "/runs/{cluster}/stop", role: roleAdmin, handler: does((*Server).stop),
-		id: "stop", summary: "Stop the runs of a cluster at a point where they can be continued.", result: "The runs stop.",
+		id: "stop", summary: "Stop the runs of a cluster at a point where they can be continued, and suspend it. 404 means that none was active; the cluster is still suspended, unless it has an upgrade to stop.", result: "The runs stop.",
 	}, {
 		method: "GET", path: Prefix + "/history", role: roleRead, handler: readsCluster(Controller.History),
 		id: "history", query: []parameter{queryParameter("cluster", "string", "Only those of this cluster.")},
@@ -155,10 +155,10 @@ func upgradeRoutes() []route {
 		id: "startUpgrade", summary: "Start the rolling upgrade of a confirmed plan.", result: "The upgrade has started.",
 	}, {
 		method: "POST", path: Prefix + "/upgrades/{cluster}/stop", role: roleAdmin, handler: does((*Server).stopUpgrade),
-		id: "stopUpgrade", summary: "Stop the upgrade of a cluster at a point where it can be continued.", result: "The upgrade has stopped.",
+		id: "stopUpgrade", summary: "Stop the upgrade of a cluster at a point where it can be continued, and suspend the cluster, even if the answer is 404.", result: "The upgrade has stopped.",
 	}, {
 		method: "POST", path: Prefix + "/upgrades/{cluster}/abandon", role: roleAdmin, handler: returns((*Server).abandonUpgrade),
-		id: "abandonUpgrade", summary: "Give up an unfinished upgrade. Cordoned nodes stay cordoned.", result: "The upgrade in its last state.",
+		id: "abandonUpgrade", summary: "Give up an unfinished upgrade, and suspend the cluster. Cordoned nodes stay cordoned.", result: "The upgrade in its last state.",
 		query: []parameter{queryParameter("kind", "string", "Refuse unless it is of this kind: talos, kubernetes, config or reboot.")},
 	}, {
 		method: "GET", path: Prefix + "/comparisons", role: roleRead, handler: returns((*Server).comparisons),
@@ -176,5 +176,18 @@ func upgradeRoutes() []route {
 		method: "POST", path: Prefix + "/removals", role: roleAdmin, handler: accepts((*Server).startRemoval), status: http.StatusAccepted, slow: true,
 		id: "startRemoval", summary: "Start to take a node out of its cluster: drain it, take it out of etcd, wipe it and switch it off.",
 		result: "The removal has started.",
+	}}
+}
+
+func suspensionRoutes() []route {
+	return []route{{
+		method: "GET", path: Prefix + "/suspensions", role: roleRead, handler: returns((*Server).suspensions),
+		id: "suspensions", summary: "Why the daemon does not work on clusters by itself.", result: "The suspensions by cluster, the oldest first.",
+	}, {
+		method: "POST", path: Prefix + "/clusters/{cluster}/suspend", role: roleAdmin, handler: accepts((*Server).suspend),
+		id: "suspend", summary: "Interrupt and forbid all automatic work on a cluster.", result: "The stored suspension.",
+	}, {
+		method: "POST", path: Prefix + "/clusters/{cluster}/resume", role: roleAdmin, handler: returns((*Server).resume),
+		id: "resume", summary: "End all suspensions of a cluster.", result: "The suspensions that have ended.",
 	}}
 }

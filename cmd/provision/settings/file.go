@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -106,6 +107,9 @@ type Budgets struct {
 	Attempts int `yaml:"attempts"`
 	// MinRebootInterval is the least time between two power cycles of a node, over all runs.
 	MinRebootInterval time.Duration `yaml:"minRebootInterval"`
+	// RebootsPerDay is how often the daemon's automatic rollouts may reboot a machine in 24 hours. One that needs more
+	// waits, unless the machine had none. Commands neither count nor wait.
+	RebootsPerDay int `yaml:"rebootsPerDay"`
 	// BootTimeout is how long each stage of a boot may take. `bootTimeout` in the inventory replaces it for a node.
 	BootTimeout time.Duration `yaml:"bootTimeout"`
 	// InstallTimeout is how long a node may take from its machine config to an answer from its own disk.
@@ -144,7 +148,7 @@ func Default() File {
 		IPXEDir:   systemIPXE,
 		Assets:    Assets{Factory: "https://factory.talos.dev", Cache: "/var/cache/provision"},
 		Power:     Power{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second, RackLabel: "rack"},
-		Budgets:   Budgets{Attempts: 3, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
+		Budgets:   Budgets{Attempts: 3, RebootsPerDay: daemon.DefaultRebootsPerDay, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
 		Talos:     Talos{Delivery: string(provisioner.DeliverByAPI)},
 		Upgrade:   cluster.DefaultConfig(),
 	}
@@ -206,6 +210,9 @@ func (c *File) check() error {
 	}
 	if _, err := lifecycle.ParseShare(c.Budgets.MaxFailures); err != nil {
 		return fmt.Errorf("budgets.maxFailures: %w", err)
+	}
+	if c.Budgets.RebootsPerDay < 1 {
+		return fmt.Errorf("budgets.rebootsPerDay: %d is less than 1; `provision suspend` forbids all automatic work", c.Budgets.RebootsPerDay)
 	}
 	if err := c.Admin.check(); err != nil {
 		return err

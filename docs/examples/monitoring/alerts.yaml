@@ -60,6 +60,15 @@ groups:
       summary: 'The upgrade of {{ $labels.cluster }} cannot go on'
       description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked
+  - alert: ProvisionClusterSuspended
+    expr: max by (cluster, cause) (provision_cluster_suspended) == 1
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.cluster }} is suspended ({{ $labels.cause }})'
+      description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster {{ $labels.cluster }}` shows why. When that is settled, run `provision resume --cluster {{ $labels.cluster }}`.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclustersuspended
 - name: provision-nodes
   rules:
   - alert: ProvisionNodesFailed

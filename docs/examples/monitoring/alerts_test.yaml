@@ -151,6 +151,26 @@ tests:
         summary: 'The upgrade of prod cannot go on'
         description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster prod` names the nodes, the cause and the remedy.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked'
+- name: a cluster that stays suspended
+  interval: 1m
+  input_series:
+  - series: 'provision_cluster_suspended{cause="stop",cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x70'
+  alert_rule_test:
+  - eval_time: 50m
+    alertname: ProvisionClusterSuspended
+    exp_alerts: []
+  - eval_time: 65m
+    alertname: ProvisionClusterSuspended
+    exp_alerts:
+    - exp_labels:
+        cause: 'stop'
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'prod is suspended (stop)'
+        description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster prod` shows why. When that is settled, run `provision resume --cluster prod`.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclustersuspended'
 - name: an inventory that was mended
   interval: 1m
   input_series:

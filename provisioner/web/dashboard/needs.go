@@ -30,6 +30,7 @@ var (
 	needBlocked   = needKind{groupFailed, "Blocked", "/runs"}
 	needFailed    = needKind{groupFailed, "Failed", "/nodes?show=failed"}
 	needPerson    = needKind{groupHeld, "Waits for you", "/nodes"}
+	needSuspended = needKind{groupHeld, "Suspended", ""}
 	needConflict  = needKind{groupHeld, "In conflict", "/collisions"}
 	needHeld      = needKind{groupHeld, "Held", "/nodes?show=held"}
 	needLate      = needKind{groupHeld, "Takes long", "/nodes?show=late"}
@@ -40,7 +41,7 @@ var (
 
 // needKinds has the order of the page, with the most urgent kind first.
 var needKinds = []needKind{
-	needUnhealthy, needRefused, needStopped, needBlocked, needFailed, needPerson, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
+	needUnhealthy, needRefused, needStopped, needBlocked, needFailed, needPerson, needSuspended, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
 }
 
 // need is one cause for which a person is needed, with all the nodes that have it.
@@ -118,6 +119,7 @@ func needsOf(now *snapshot, c commands) []need {
 	l := &needList{at: map[[3]string]int{}}
 	l.addDaemon(now)
 	l.addRollouts(now, c)
+	l.addSuspensions(now, c)
 	l.addRuns(now, c)
 	l.addNodes(now)
 	var all []need

@@ -127,6 +127,13 @@ func TestAHoldIsShownOnce(t *testing.T) {
 	}
 }
 
+func TestASuspensionIsShownWithItsCauseAndTheCommandThatResumes(t *testing.T) {
+	t.Parallel()
+	data := prod()
+	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: store.SuspendedByRequest, By: "alice", Reason: "new switches", Since: moment}}
+	serve(t, data, nil).needs([]string{"Suspended prod is suspended on request (alice): new switches"}, []string{"provision resume --cluster prod"})
+}
+
 // blockedBy returns the comparison that a daemon makes of a plan with a finding.
 func blockedBy(f upgrade.Finding) web.Comparison {
 	r := cluster.Summary(upgrade.Plan{Findings: []upgrade.Finding{f}})

@@ -22,6 +22,7 @@ type snapshot struct {
 	inventory   *web.InventoryInfo // nil if none is loaded
 	health      []web.Check
 	comparisons []web.Comparison
+	suspensions []web.Suspension
 }
 
 // comparison returns the last comparison of a cluster, or the zero one.
@@ -114,6 +115,12 @@ func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
 		func() (err error) {
 			if keeper, able := c.(comparisonKeeper); able {
 				s.comparisons, err = keeper.Comparisons(ctx)
+			}
+			return err
+		},
+		func() (err error) {
+			if keeper, able := c.(suspensionKeeper); able {
+				s.suspensions, err = keeper.Suspensions(ctx)
 			}
 			return err
 		},

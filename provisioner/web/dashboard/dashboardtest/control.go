@@ -30,6 +30,7 @@ type Data struct {
 	Err        error
 
 	Comparisons []web.Comparison
+	Suspensions []web.Suspension
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.
@@ -89,6 +90,11 @@ func (c *Control) Nodes(_ context.Context, cluster string) ([]store.Node, error)
 		c.asked++
 		return slices.DeleteFunc(slices.Clone(d.Nodes), func(n store.Node) bool { return cluster != "" && n.Cluster != cluster })
 	})
+}
+
+// Suspensions returns why clusters are suspended.
+func (c *Control) Suspensions(context.Context) ([]web.Suspension, error) {
+	return read(c, func(d *Data) []web.Suspension { return slices.Clone(d.Suspensions) })
 }
 
 // Comparisons returns the last comparison of each cluster with the inventory.

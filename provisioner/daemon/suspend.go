@@ -1,0 +1,225 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var (
+	_ web.Suspender = (*web.Client)(nil)
+	_ web.Suspender = (*Own)(nil)
+)
+
+// Suspensions implements web.Suspender.
+func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) { return d.suspensions() }
+
+func (d *Daemon) suspensions() ([]web.Suspension, error) {
+	_, g := d.current()
+	found, err := d.readSuspensions(g)
+	if err != nil {
+		return nil, err
+	}
+	var all []web.Suspension
+	for _, s := range found.stored {
+		for _, name := range found.clustersOf(s) {
+			all = append(all, shownSuspension(s, name))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b web.Suspension) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	return all, nil
+}
+
+func shownSuspension(s store.Suspension, cluster string) web.Suspension {
+	return web.Suspension{Cluster: cluster, Cause: s.Cause, Reason: s.Reason, By: s.By, Since: s.Since, Kind: s.Kind}
+}
+
+// Suspend implements web.Suspender. It does not wait until the interrupted work has ended.
+func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
+	if _, g := d.current(); len(nodesIn(g, cluster)) == 0 {
+		return web.Suspension{}, refuseCluster(cluster)
+	}
+	s, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: web.Caller(ctx)}, stopped{})
+	return shownSuspension(s, cluster), err
+}
+
+func refuseCluster(name string) error { return web.NotFound("the inventory has no cluster %s", name) }
+
+// suspend is the only way in which a suspension begins (I19). It replaces one with the same cause and kind, and interrupts
+// the automatic jobs. The targets are stored afterwards, because it takes time to render many configs.
+func (d *Daemon) suspend(s store.Suspension, what stopped) (store.Suspension, error) {
+	_, g := d.current()
+	defer g.Pin()()
+	found, err := d.readSuspensions(g)
+	if err != nil {
+		return s, err
+	}
+	members, err := d.members(g, s.Cluster)
+	if err != nil {
+		return s, err
+	}
+	s.ID, s.Since, s.Kind, s.Committed, s.Machines = rand.Text(), time.Now().UTC(), what.kindName(), committed(g), untargeted(members)
+	if _, err := d.opts.Store.ReplaceSuspension(nil, s); err != nil {
+		return s, err
+	}
+	d.interruptAutomatic(s.Cluster)
+	if what.job != nil {
+		what.job.cancel()
+	}
+	repeated := false
+	for _, old := range found.of(s.Cluster) {
+		if old.Cause == s.Cause && old.Kind == s.Kind {
+			_, errEnd := d.endSuspension(found, old, s.Cluster)
+			err, repeated = errors.Join(err, errEnd), old.By == s.By && old.Reason == s.Reason
+		}
+	}
+	if shown := shownSuspension(s, s.Cluster); !repeated {
+		d.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(resumeCommand(s.Cluster))})
+	}
+	if s.Kind != "" {
+		targeted := s
+		targeted.Machines = d.stoppedTargets(g, members, what)
+		_, errTargets := d.opts.Store.ReplaceSuspension(&s, targeted)
+		err = errors.Join(err, errTargets)
+	}
+	return s, err
+}
+
+func resumeCommand(cluster string) string { return "provision resume --cluster " + cluster }
+
+// interruptAutomatic cancels the jobs of a cluster that no person has requested. They continue after the suspension.
+func (d *Daemon) interruptAutomatic(cluster string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.changes[cluster]++
+	for _, j := range d.jobs {
+		if j.automatic && j.past.Cluster == cluster {
+			j.cancel()
+		}
+	}
+}
+
+// Resume implements web.Suspender.
+func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
+	_, g := d.current()
+	if err := d.forgetDeclined(cluster); err != nil {
+		return nil, err
+	}
+	var ended []web.Suspension
+	for { // another controller may rewrite a suspension between the read and the write
+		found, err := d.readSuspensions(g)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(found.stored, func(s store.Suspension) bool { return found.covers(s, cluster) || found.wasOf(s, cluster) })
+		if i < 0 {
+			break
+		}
+		if done, err := d.endSuspension(found, found.stored[i], cluster); err != nil {
+			return nil, err
+		} else if done {
+			ended = append(ended, shownSuspension(found.stored[i], cluster))
+		}
+	}
+	switch {
+	case len(ended) > 0:
+		d.announce(cluster, "", lifecycle.Pending, cluster+" is resumed by "+cmp.Or(web.Caller(ctx), "a person"), nil)
+		d.lookAgain()
+	case len(nodesIn(g, cluster)) == 0:
+		return nil, refuseCluster(cluster)
+	}
+	return ended, nil
+}
+
+// lookAgain makes the work due that a suspension may have held back.
+func (d *Daemon) lookAgain() {
+	d.retryUpgrades()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name := range d.comparisons {
+		d.changes[name]++
+	}
+	if d.leading != nil {
+		d.leading.wake()
+	}
+}
+
+// errSuspended is wrapped by the error that refuses automatic work.
+var errSuspended = errors.New("automatic work is suspended")
+
+type suspendedError struct{ web.Suspension }
+
+func (suspendedError) Unwrap() error { return errSuspended }
+func (s suspendedError) Error() string {
+	return s.Text() + "; " + s.Remedy(resumeCommand(s.Cluster))
+}
+
+// refuseSuspended returns an error if the daemon may not work on a cluster by itself, or cannot find out (I14).
+func (d *Daemon) refuseSuspended(cluster string) error {
+	_, g := d.current()
+	found, err := d.readSuspensions(g)
+	if all := found.of(cluster); err == nil && len(all) > 0 {
+		return suspendedError{shownSuspension(all[0], cluster)}
+	}
+	return err
+}
+
+// watchSuspensions applies what other controllers and commands have written to a shared state.
+func (d *Daemon) watchSuspensions(l *leading) {
+	stored, err := d.opts.Store.Suspensions()
+	if err != nil || slices.EqualFunc(stored, l.suspensions, func(a, b store.Suspension) bool { return a.ID == b.ID && len(a.Machines) == len(b.Machines) }) {
+		return
+	}
+	all, err := d.suspensions()
+	if err != nil {
+		return
+	}
+	for _, s := range all {
+		d.interruptAutomatic(s.Cluster)
+	}
+	l.suspensions = stored
+	d.lookAgain()
+}
+
+// settleSuspensions brings the suspensions of a cluster up to date with a generation, and ends those whose target it changes.
+func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
+	defer g.Pin()()
+	found, err := d.readSuspensions(g)
+	if err != nil {
+		return err
+	}
+	for _, s := range found.of(cluster) {
+		switch now, changed := d.followSuspension(g, found, s, cluster); {
+		case s.Cluster == "":
+			err = errors.Join(err, d.expandSuspension(found, s, ""))
+		case changed:
+			done, errEnd := d.endSuspension(found, s, cluster)
+			if err = errors.Join(err, errEnd); done {
+				d.announce(cluster, "", lifecycle.Pending, "a commit has changed the target, so this has ended: "+shownSuspension(s, cluster).Text(), nil)
+				d.retryUpgrades()
+			}
+		case !sameSuspension(s, now):
+			_, errSave := d.opts.Store.ReplaceSuspension(&s, now)
+			err = errors.Join(err, errSave)
+		}
+	}
+	return err
+}
+
+// Suspend implements web.Suspender.
+func (o *Own) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
+	return o.Daemon.Suspend(web.OnBehalfOf(ctx, o.user), cluster, reason)
+}
+
+// Resume implements web.Suspender.
+func (o *Own) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
+	return o.Daemon.Resume(web.OnBehalfOf(ctx, o.user), cluster)
+}

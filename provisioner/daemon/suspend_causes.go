@@ -1,0 +1,142 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func stoppedPlan(plan upgrade.Plan) stopped {
+	return stopped{kind: rollout.Of(plan.Software), nodes: plan.Differing()}
+}
+
+// suspendFor suspends a cluster because a person has ended some work. A cluster that the inventory lacks has no automatic work.
+func (d *Daemon) suspendFor(ctx context.Context, cause, cluster string, what stopped) error {
+	if _, g := d.current(); len(nodesIn(g, cluster)) == 0 {
+		return nil
+	}
+	_, err := d.suspend(store.Suspension{Cluster: cluster, Cause: cause, By: web.Caller(ctx)}, what)
+	return err
+}
+
+// unfinishedRollout returns the rollout of a cluster that is active, waits, or was left unfinished.
+func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, err error) {
+	var run upgrade.Run
+	if found, err = d.opts.Store.UpgradeRun(cluster, &run); err != nil {
+		return what, false, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	last, r := d.newestJobs(rollouts)[cluster], d.requested[cluster]
+	switch unfinished := found && run.Finished.IsZero(); {
+	case last != nil && !last.refused && (last.active() || unfinished && last.past.ID == run.ID):
+		return last.changes, true, nil
+	case unfinished:
+		what.kind = rollout.Of(run.Software)
+	case r != nil:
+		kind, _ := r.Request.Kind() // it was checked when it was requested
+		what.kind = rollout.Of(kind)
+	default:
+		return what, false, nil
+	}
+	for _, differs := range d.comparisons[cluster].Rollouts {
+		for _, n := range differs.Nodes {
+			if differs.Kind == what.kind.Name {
+				what.nodes = append(what.nodes, n.Node)
+			}
+		}
+	}
+	return what, true, nil
+}
+
+// suspendForDowngrade is called before the first node goes back, because the daemon would upgrade it again at once.
+func (d *Daemon) suspendForDowngrade(j *job, plan upgrade.Plan) error {
+	back := slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
+		return n.Action == upgrade.ActionUpgrade && n.Version.Compare(plan.Target) > 0
+	})
+	if !j.request.Downgrade || j.refused || !back {
+		return nil
+	}
+	what := j.changes
+	_, g := d.current()
+	for _, n := range nodesIn(g, plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
+		if version, err := upgrade.ParseVersion(n.TalosVersion); err == nil && version.Compare(plan.Target) > 0 {
+			what.nodes = append(slices.Clip(what.nodes), n.Name)
+		}
+	}
+	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: j.past.By}, what)
+	return err
+}
+
+// suspendForFailure keeps the next node from what has just failed on one.
+func (d *Daemon) suspendForFailure(j *job, failure error) {
+	if !errors.Is(failure, upgrade.ErrFailed) {
+		return
+	}
+	reason := "in the " + rollout.Of(j.past.Kind).Noun + " " + j.past.ID
+	if i := slices.IndexFunc(j.result.Nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
+		reason = j.result.Nodes[i].Node + " (" + string(j.result.Nodes[i].Verdict) + ") " + reason
+	}
+	if _, err := d.suspend(store.Suspension{Cluster: j.past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, j.changes); err != nil {
+		d.opts.Log.Error("the cluster is not suspended after a failed node: run `provision suspend`", "cluster", j.past.Cluster, "run", j.past.ID, "error", err)
+	}
+}
+
+// declinedMark names the mark with which earlier releases noted a stop or an abandon.
+func declinedMark(cluster string, config bool) string {
+	if config {
+		return "config declined: " + cluster
+	}
+	return "upgrade declined: " + cluster
+}
+
+// declinedIn returns the value with which a declinedMark applies to a generation.
+func declinedIn(g source.Generation, cluster string, config bool) string {
+	if config {
+		return "in " + g.ID
+	}
+	nodes := nodesIn(g, cluster)
+	all := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		all = append(all, n.TalosVersion+" "+n.SchematicID+" "+n.KubernetesVersion)
+	}
+	slices.Sort(all)
+	return digestOf(strings.Join(slices.Compact(all), "\n"))
+}
+
+// adoptDeclined turns a declinedMark into a suspension when it holds back a rollout. Until then it has no effect, and an old
+// one must not suspend a cluster that works.
+func (d *Daemon) adoptDeclined(g source.Generation, cluster string, candidates []candidate) error {
+	marks, err := d.opts.Store.Marks()
+	if err != nil {
+		return err
+	}
+	adopted := map[string]string{}
+	for _, c := range candidates {
+		what := stoppedPlan(c.plan)
+		if name := declinedMark(cluster, what.kind.Configures); len(what.nodes) > 0 && marks[name] == declinedIn(g, cluster, what.kind.Configures) {
+			if _, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "noted by an earlier release"}, what); err != nil {
+				return err
+			}
+			adopted[name] = ""
+		}
+	}
+	return d.opts.Store.SetMarks(adopted)
+}
+
+func (d *Daemon) forgetDeclined(cluster string) error {
+	marks, err := d.opts.Store.Marks()
+	for _, name := range []string{declinedMark(cluster, false), declinedMark(cluster, true)} {
+		if err == nil && marks[name] != "" {
+			err = d.opts.Store.SetMarks(map[string]string{name: ""})
+		}
+	}
+	return err
+}

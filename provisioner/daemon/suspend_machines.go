@@ -1,0 +1,146 @@
+package daemon
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// suspensions are the stored suspensions, together with where an inventory has their machines now (I11).
+type suspensions struct {
+	stored []store.Suspension
+	// nodes has the node of each known machine by its ID, and members the IDs of each cluster of the inventory.
+	nodes   map[string]inventory.Node
+	members map[string][]string
+}
+
+// readSuspensions only reads the machines if there is a suspension. Without an inventory, the stored names count.
+func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
+	stored, err := d.opts.Store.Suspensions()
+	found := suspensions{stored: stored, nodes: map[string]inventory.Node{}, members: map[string][]string{}}
+	if err != nil || len(stored) == 0 || g.Tree == nil {
+		return found, err
+	}
+	known, err := machines.Load(d.opts.Store)
+	if err != nil {
+		return found, err
+	}
+	for _, n := range g.Tree.Nodes {
+		m, ids := known.Find(n, identity.Facts{}), found.members[n.Cluster]
+		if !m.New {
+			found.nodes[m.ID], ids = n, append(ids, m.ID)
+		}
+		for _, other := range m.Maybe {
+			if _, placed := found.nodes[other.ID]; !placed {
+				found.nodes[other.ID] = n
+			}
+			ids = append(ids, other.ID)
+		}
+		found.members[n.Cluster] = ids
+	}
+	return found, nil
+}
+
+// clustersOf names the clusters that a suspension applies to: those that have its machines, and the one with its name.
+func (f suspensions) clustersOf(s store.Suspension) []string {
+	if s.Cluster == "" && len(f.members) > 0 {
+		return slices.Sorted(maps.Keys(f.members))
+	}
+	names := map[string]bool{}
+	for id := range s.Machines {
+		if n, listed := f.nodes[id]; listed {
+			names[n.Cluster] = true
+		}
+	}
+	if _, exists := f.members[s.Cluster]; exists || len(names) == 0 {
+		names[s.Cluster] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func (f suspensions) covers(s store.Suspension, cluster string) bool {
+	return slices.Contains(f.clustersOf(s), cluster)
+}
+
+// wasOf reports whether a name is the former one of a suspension's cluster. A command that has no inventory shows it.
+func (f suspensions) wasOf(s store.Suspension, cluster string) bool {
+	return s.Cluster == cluster && len(f.clustersOf(s)) == 1
+}
+
+// of returns the suspensions that apply to a cluster.
+func (f suspensions) of(cluster string) []store.Suspension {
+	return slices.DeleteFunc(slices.Clone(f.stored), func(s store.Suspension) bool { return !f.covers(s, cluster) })
+}
+
+// endSuspension ends a suspension for one cluster. It stays for the others, to which some of its machines may have moved.
+func (d *Daemon) endSuspension(f suspensions, s store.Suspension, cluster string) (ended bool, err error) {
+	others := slices.DeleteFunc(f.clustersOf(s), func(name string) bool { return name == cluster })
+	switch {
+	case len(others) == 0 || f.wasOf(s, cluster):
+		return d.opts.Store.ReplaceSuspension(&s)
+	case s.Cluster == "":
+		return true, d.expandSuspension(f, s, cluster)
+	}
+	rest := s
+	rest.Machines = maps.Clone(s.Machines)
+	maps.DeleteFunc(rest.Machines, func(id string, _ store.StoppedTarget) bool { return f.nodes[id].Cluster == cluster })
+	if s.Cluster == cluster {
+		rest.Cluster = others[0]
+	}
+	return d.opts.Store.ReplaceSuspension(&s, rest)
+}
+
+// expandSuspension replaces the suspension of a restore by one for each cluster of the inventory, except one. A restore
+// cannot name them, because the backup may be older than a cluster. The original ends last, so none is free meanwhile.
+func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except string) error {
+	for name, ids := range f.members {
+		if name == except {
+			continue
+		}
+		one := all
+		one.ID, one.Cluster, one.Machines = all.ID+" of "+name, name, map[string]store.StoppedTarget{}
+		for _, id := range ids {
+			one.Machines[id] = store.StoppedTarget{}
+		}
+		if still, err := d.opts.Store.ReplaceSuspension(&all, all, one); err != nil || !still {
+			return err
+		}
+	}
+	_, err := d.opts.Store.ReplaceSuspension(&all)
+	return err
+}
+
+// members returns the nodes of a cluster by the IDs of their machines. It stores the new machines, because otherwise they
+// would not be recognised after a rename.
+func (d *Daemon) members(g source.Generation, cluster string) (map[string]inventory.Node, error) {
+	known, err := machines.Load(d.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+	members := map[string]inventory.Node{}
+	var unknown []store.Machine
+	for _, n := range nodesIn(g, cluster) {
+		m := known.Find(n, identity.Facts{})
+		if members[markName(m)] = n; m.New && len(m.Maybe) == 0 {
+			unknown = append(unknown, m.Machine)
+		}
+	}
+	return members, d.opts.Store.SaveMachines(unknown...)
+}
+
+func nodesIn(g source.Generation, cluster string) (nodes []inventory.Node) {
+	if g.Tree == nil {
+		return nil
+	}
+	for _, n := range g.Tree.Nodes {
+		if n.Cluster == cluster {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,170 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The causes of a suspension.
+const (
+	SuspendedByRequest   = "suspend"   // provision suspend
+	SuspendedByStop      = "stop"      // provision stop
+	SuspendedByAbandon   = "abandon"   // a rollout was abandoned
+	SuspendedByFailure   = "failure"   // a node failed in a rollout, or undid a config
+	SuspendedByDowngrade = "downgrade" // a person took nodes back to an older version
+	SuspendedByRestore   = "restore"   // the state is from a backup
+)
+
+// Suspension forbids automatic work on a cluster (I19). A cluster may have several, and each ends by itself.
+type Suspension struct {
+	ID string `json:"id"`
+	// Cluster is the last name of the cluster. It is empty after a restore, until an inventory says which clusters exist.
+	Cluster string    `json:"cluster"`
+	Cause   string    `json:"cause"`
+	Reason  string    `json:"reason,omitempty"`
+	By      string    `json:"by,omitempty"`
+	Since   time.Time `json:"since"`
+	// Kind names the kind of rollout whose target was stopped. If it is empty, no commit ends the suspension.
+	Kind string `json:"kind,omitempty"`
+	// Committed is the time of the commit that the targets are from. It is zero for a folder.
+	Committed time.Time `json:"committed,omitzero"`
+	// Machines are those of the cluster, by ID. The suspension follows them (I11).
+	Machines map[string]StoppedTarget `json:"machines,omitempty"`
+}
+
+// StoppedTarget is what a machine was to get. It is empty for a machine that the stopped rollout did not concern.
+type StoppedTarget struct {
+	// Digest identifies the target. Basis identifies the other inputs of Digest, such as the name in a machine config.
+	Digest string `json:"digest,omitempty"`
+	Basis  string `json:"basis,omitempty"`
+}
+
+// Suspensions and reboots are marks, so that they need no new schema.
+const (
+	suspensionMark = "suspension: "
+	rebootsMark    = "reboots: "
+)
+
+// Suspensions returns all suspensions, the oldest first.
+func (s *Store) Suspensions() ([]Suspension, error) {
+	var all []Suspension
+	err := s.db.view(func(tx reader) error {
+		all = nil
+		return tx.walk(bucketMarks, []byte(suspensionMark), nil, func(_, raw []byte) error {
+			all = append(all, Suspension{})
+			return decodeMark(raw, &all[len(all)-1])
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the suspensions of the state %s: %w", s.path, err)
+	}
+	slices.SortStableFunc(all, func(a, b Suspension) int { return a.Since.Compare(b.Since) })
+	return all, nil
+}
+
+// ReplaceSuspension removes old and writes others in one transaction. old may be nil. If old has changed or ended since it
+// was read, nothing is written, and replaced is false.
+func (s *Store) ReplaceSuspension(old *Suspension, others ...Suspension) (replaced bool, err error) {
+	err = s.db.update(func(tx writer) (err error) {
+		if replaced, err = removeSuspension(tx, old); err != nil || !replaced {
+			return err
+		}
+		for _, other := range others {
+			raw, err := encodeMark(other)
+			if err == nil {
+				err = tx.put(bucketMarks, []byte(suspensionMark+other.ID), raw)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return false, fmt.Errorf("write a suspension to the state %s: %w", s.path, err)
+	}
+	return replaced, nil
+}
+
+func removeSuspension(tx writer, old *Suspension) (bool, error) {
+	if old == nil {
+		return true, nil
+	}
+	key := []byte(suspensionMark + old.ID)
+	raw, err := tx.get(bucketMarks, key)
+	if err != nil || raw == nil {
+		return false, err
+	}
+	var stored Suspension // a newer program may have added fields
+	if err := decodeMark(raw, &stored); err != nil {
+		return false, err
+	}
+	is, err := encodeMark(stored)
+	if err != nil {
+		return false, err
+	}
+	was, err := encodeMark(old)
+	if err != nil || !bytes.Equal(is, was) {
+		return false, err
+	}
+	return true, tx.del(bucketMarks, key)
+}
+
+// Reboots returns when a daemon has rebooted a machine by itself after a time, the oldest first.
+func (s *Store) Reboots(machine string, after time.Time) (times []time.Time, err error) {
+	err = s.db.view(func(tx reader) (err error) {
+		times, err = rebootsAfter(tx.get, machine, after)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the reboots of a machine from the state %s: %w", s.path, err)
+	}
+	return times, nil
+}
+
+// NoteReboot adds a reboot to those of a machine, and forgets those that are older than keep.
+func (s *Store) NoteReboot(machine string, at time.Time, keep time.Duration) error {
+	err := s.db.update(func(tx writer) error {
+		times, err := rebootsAfter(tx.get, machine, at.Add(-keep))
+		if err != nil {
+			return err
+		}
+		raw, err := encodeMark(append(times, at.UTC()))
+		if err != nil {
+			return err
+		}
+		return tx.put(bucketMarks, []byte(rebootsMark+machine), raw)
+	})
+	if err != nil {
+		return fmt.Errorf("write a reboot of a machine to the state %s: %w", s.path, err)
+	}
+	return nil
+}
+
+func rebootsAfter(get func(bucket string, key []byte) ([]byte, error), machine string, after time.Time) (times []time.Time, err error) {
+	raw, err := get(bucketMarks, []byte(rebootsMark+machine))
+	if err == nil && raw != nil {
+		err = decodeMark(raw, &times)
+	}
+	return slices.DeleteFunc(times, func(t time.Time) bool { return !t.After(after) }), err
+}
+
+// encodeMark returns the JSON of a value as a mark, which is a string in JSON.
+func encodeMark(value any) ([]byte, error) {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(string(text))
+}
+
+func decodeMark(raw []byte, into any) error {
+	var text string
+	if err := json.Unmarshal(raw, &text); err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), into)
+}

@@ -1,0 +1,115 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// Suspension forbids a daemon to work on a cluster by itself. A cluster may have several.
+type Suspension struct {
+	Cluster string `json:"cluster"`
+	// Cause is suspend, stop, abandon, failure, downgrade or restore.
+	Cause  string    `json:"cause"`
+	Reason string    `json:"reason,omitempty"`
+	By     string    `json:"by,omitempty"`
+	Since  time.Time `json:"since"`
+	// Kind is talos, kubernetes or config if a commit that changes this target ends the suspension.
+	Kind string `json:"kind,omitempty"`
+}
+
+// suspensionCauses has the words for each cause.
+var suspensionCauses = map[string]string{
+	store.SuspendedByRequest:   "on request",
+	store.SuspendedByStop:      "by a stop",
+	store.SuspendedByAbandon:   "by an abandoned rollout",
+	store.SuspendedByFailure:   "by a failed node",
+	store.SuspendedByDowngrade: "by a downgrade",
+	store.SuspendedByRestore:   "by a restore of the state",
+}
+
+// Text says which cluster is suspended, and why.
+func (s Suspension) Text() string {
+	text := cmp.Or(s.Cluster, "every cluster") + " is suspended " + cmp.Or(suspensionCauses[s.Cause], "("+s.Cause+")")
+	if s.By != "" {
+		text += " (" + s.By + ")"
+	}
+	if s.Reason != "" {
+		text += ": " + s.Reason
+	}
+	return text
+}
+
+// Remedy says what ends the suspension. resume is the command line that does.
+func (s Suspension) Remedy(resume string) string {
+	text := "the daemon installs, upgrades and configures nothing there until `" + resume + "`"
+	if s.Kind != "" {
+		text += ", or until a commit gives all nodes of the stopped rollout another " + cmp.Or(rollout.Of(s.Kind).Version, "machine config")
+	}
+	return text
+}
+
+// Suspender is a Controller or a client that can suspend the automatic work on clusters.
+type Suspender interface {
+	// Suspensions returns the suspensions by cluster, the oldest first.
+	Suspensions(ctx context.Context) ([]Suspension, error)
+	// Suspend interrupts the automatic work on a cluster, and forbids more until Resume.
+	Suspend(ctx context.Context, cluster, reason string) (Suspension, error)
+	// Resume ends all suspensions of a cluster, and returns them. A cluster without any is no error.
+	Resume(ctx context.Context, cluster string) ([]Suspension, error)
+}
+
+// suspendRequest is the body of a suspension.
+type suspendRequest struct {
+	Reason string `json:"reason,omitempty"`
+}
+
+func (r suspendRequest) check() error { return checkReason(r.Reason) }
+
+func errCannotSuspend() error { return NotFound("this daemon cannot suspend clusters") }
+
+func (s *Server) suspensions(c *call) ([]Suspension, error) {
+	suspender, able := s.control.(Suspender)
+	if !able {
+		return []Suspension{}, nil
+	}
+	all, err := suspender.Suspensions(c.Context())
+	return orEmpty(all), err
+}
+
+func (s *Server) suspend(c *call, r suspendRequest) (Suspension, error) {
+	suspender, able := s.control.(Suspender)
+	if !able {
+		return Suspension{}, errCannotSuspend()
+	}
+	return suspender.Suspend(c.Context(), c.PathValue("cluster"), strings.TrimSpace(r.Reason))
+}
+
+func (s *Server) resume(c *call) ([]Suspension, error) {
+	suspender, able := s.control.(Suspender)
+	if !able {
+		return nil, errCannotSuspend()
+	}
+	ended, err := suspender.Resume(c.Context(), c.PathValue("cluster"))
+	return orEmpty(ended), err
+}
+
+// Suspensions implements Suspender.
+func (c *Client) Suspensions(ctx context.Context) ([]Suspension, error) {
+	return get[[]Suspension](ctx, c, "/suspensions", nil)
+}
+
+// Suspend implements Suspender.
+func (c *Client) Suspend(ctx context.Context, cluster, reason string) (Suspension, error) {
+	return post[Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/suspend", suspendRequest{reason})
+}
+
+// Resume implements Suspender.
+func (c *Client) Resume(ctx context.Context, cluster string) ([]Suspension, error) {
+	return post[[]Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/resume", nil)
+}
