@@ -86,7 +86,8 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss) error
 	if action&(preflight.Reinstall|preflight.Wipe) != 0 {
 		next.Changes = []approval.Change{approval.Reinstall}
 	}
-	if action == preflight.Configure && (n.reinstall || n.snapshot().Reinstall) {
+	// A hold replaces the record of a reinstallation, and only ToldToWipe outlives that.
+	if r := n.snapshot(); action == preflight.Configure && (n.reinstall || r.Reinstall || !r.ToldToWipe.IsZero()) {
 		for i, l := range losses {
 			next.Losses[i].Survivor = slices.ContainsFunc(l.Volumes, func(v talos.Volume) bool { return v.Kind != talos.SystemVolume })
 		}

@@ -86,6 +86,8 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 	}
 	switch {
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
+	case m.System == observation.Silent && m.Known.ConfiguredBy != "" && m.Record.ConfiguredBy == "" && !m.Record.Reinstall:
+		// Other work has found it installed since, so the run no longer explains its silence (I2).
 	case !c.overtaken(p, m):
 		return c.judgeInterrupted(p, m, request)
 	case p.Reinstall && m.Record.FormerSystem == "":

@@ -47,7 +47,7 @@ func (n *node) observe(ctx context.Context, t observation.Target) (*observation.
 
 // check observes the machine for an action. An action with the BMC leaves its session open.
 func (n *node) check(ctx context.Context, action preflight.Action) (*observation.Machine, error) {
-	t := observation.Target{Loss: action == preflight.Reinstall || action == preflight.Wipe}
+	t := observation.Target{Loss: action == preflight.Reinstall || action == preflight.Wipe || action == preflight.Reboot && n.begun}
 	if action == n.cycleAction() && !n.manual {
 		t.BMC = func(ctx context.Context, _ inventory.Node) (bmc.Identity, error) {
 			if err := n.openBMC(ctx); err != nil {

@@ -148,6 +148,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I14: it is taken for dead, or for the node", a == Remove && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
 		{"I15: it is another installation", is(Reinstall|Remove) && m.System == observation.Configured && c.Installation == ""},
 		{"I13: etcd needs it", inEtcd && (a == Remove && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
+		{"I13: etcd needs it since its first boot", a == Reboot && c.Begun && inEtcd && !c.DataLoss && !spare && !m.Etcd.Last},
 		{"I13: one copy is left", a == Remove && m.Etcd.Left == 1 && !c.DataLoss},
 		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
 		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove)},

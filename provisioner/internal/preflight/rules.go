@@ -44,6 +44,7 @@ var rules = []struct {
 	{wipes | Remove, CodeEtcd, etcdNeedsIt},
 	{Reinstall, CodeEtcd, controlPlaneAbsent},
 	{Wipe, CodeEtcd, stillInEtcd},
+	{Reboot, CodeEtcd, etcdNeedsItSince},
 	{Remove, CodeEtcdTwo, leavesOneCopy},
 	{Bootstrap, CodeEtcd, etcdMayExist},
 
@@ -194,6 +195,14 @@ func etcdNeedsIt(r request) (text, hint string) {
 		against = append(against, strings.TrimSpace(f.Node+" "+f.Text))
 	}
 	return cmp.Or(strings.Join(against, "; "), "etcd was not asked"), dataLossHint
+}
+
+// etcdNeedsItSince guards a further attempt to boot a node, which may run unseen. Its rollout asked etcd only before the first.
+func etcdNeedsItSince(r request) (text, hint string) {
+	if r.consent.Begun {
+		text, _ = etcdNeedsIt(r)
+	}
+	return text, "check this node's console and address, bring the other control planes back, and continue the rollout"
 }
 
 func controlPlaneAbsent(r request) (text, hint string) {
