@@ -9,8 +9,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // withState calls use with the state of a site that no command has open.
@@ -61,5 +63,30 @@ func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.
 			return err
 		})
 		s.command("--abandon").says(t, exitDone, run.ID)
+	}
+}
+
+// The daemon has pinned the inventory of the plan, and gets a commit while the first node has its turn.
+func TestI18ACommitExcludesANodeAndRevokesSingleNodeDuringARollout(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "upgrades machines through a daemon")
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}, Kubernetes: true})
+	gate := filepath.Join(t.TempDir(), "gate")
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {autoUpgrade: true}\nupgrade:\n  hooks:\n  - {name: wait, around: node, before: {program: [sh, -c, "+
+		`'until [ -e `+gate+` ]; do sleep 0.1; done'`+"]}}\n")
+	s.policy("{singleNode: true}")
+	s.dropDefaults("machineConfig") // they name the installer
+	edit(t, s.Fleet, "nodes/_defaults.yaml", before, "v1.13.9")
+	d := startDaemon(t, s.Fleet)
+	d.until("the turn of the first node", func() bool { return len(d.upgrade().Nodes) > 0 })
+	planned := d.generation()
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "{singleNode: true}", "{exclude: node-03}")
+	d.until("the commit", func() bool { return d.generation() != planned })
+	writeFile(t, gate, "")
+	d.until("the control plane to be refused", func() bool {
+		return slices.ContainsFunc(d.upgrade().Obstacles, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeSingleNode) })
+	})
+	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9", "node-03": before}, s.running()); diff != "" || len(s.cordoned()) > 0 {
+		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
 	}
 }
