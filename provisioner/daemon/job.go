@@ -89,7 +89,7 @@ func (d *Daemon) carryOut(ctx context.Context, j *job) error {
 		}
 	}
 	err := j.work(ctx)
-	d.suspendForFailure(j, err)
+	d.suspendForFailure(ctx, j, err)
 	return err
 }
 

@@ -75,9 +75,11 @@ func (d *Daemon) suspendForDowngrade(j *job, plan upgrade.Plan) error {
 	return err
 }
 
-// suspendForFailure keeps the next node from what has just failed on one.
-func (d *Daemon) suspendForFailure(j *job, failure error) {
-	if !errors.Is(failure, upgrade.ErrFailed) {
+// suspendForFailure keeps the next node from what has just failed on one. A failed installation does not count: no running
+// node was harmed, and the daemon tries it again only after its entry has changed.
+func (d *Daemon) suspendForFailure(ctx context.Context, j *job, failure error) {
+	_, outcome := withOutcome(j.past, failure)
+	if halfRemoved := j.lane == removals && outcome == web.UpgradeFailed && ctx.Err() == nil; !halfRemoved && !errors.Is(failure, upgrade.ErrFailed) {
 		return
 	}
 	reason := "in the " + rollout.Of(j.past.Kind).Noun + " " + j.past.ID

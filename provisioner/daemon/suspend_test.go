@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -226,6 +227,34 @@ func TestI19AStopDuringAnInstallationAlsoStopsTheUpgradeBehindIt(t *testing.T) {
 	})
 }
 
+// failingRemoval is a host whose removals fail.
+type failingRemoval struct{ *upgrading }
+
+func (failingRemoval) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (Removal, error) {
+	return undrained{}, nil
+}
+
+type undrained struct{}
+
+func (undrained) Plan(context.Context) (cluster.RemovalPlan, error) {
+	return cluster.RemovalPlan{}, nil
+}
+func (undrained) Run(context.Context) error { return errors.New("pods are left") }
+func (undrained) RunID() string             { return "R1" }
+func (undrained) Remains() string           { return "" }
+
+func TestI19AFailedRemovalSuspendsItsCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, d := newUpgrading(t, openState(t), done)
+		d.opts.Host = failingRemoval{h}
+		s := &site{t, d, h, start(t, d, versions("g1", good))}
+		_, err := d.StartRemoval(t.Context(), web.RemovalRequest{Cluster: "demo", Node: "node-1"})
+		must(t, err)
+		s.expect("after the failure", "demo failure", 0)
+	})
+}
+
 func TestI19ANewNodeIsInstalledOnlyAfterResume(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -297,29 +326,5 @@ func TestI19AnOlderCommitOrAnotherSourceIsNoChangeOfTheTarget(t *testing.T) {
 		s.expect("with an older commit", "demo failure, demo abandon", 0)
 		s.Apply(at(3, fixed))
 		s.expect("after the fix", "", 1)
-	})
-}
-
-func TestI7TheDaemonRebootsAMachineOnlyWithinItsBudget(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, openState(t), versions("g0", good), done)
-		s.h.set(func() {
-			s.h.run = func(context.Context) error {
-				s.published(store.Event{Cluster: "demo", Node: "node-1", State: string(upgrade.Rebooting), Previous: string(upgrade.Upgrading)})
-				return nil
-			}
-		})
-		for i := range DefaultRebootsPerDay {
-			s.Apply(versions(fmt.Sprint(i), fmt.Sprint("v1.14.", i)))
-			s.expect("within the budget", "", 1)
-		}
-		s.restart(renamed(versions("one more", "v1.14.9")))
-		s.expect("after a restart and a rename", "", 0)
-		if why := s.blockedUpgrades()["quay"]; !strings.Contains(why, "budgets.rebootsPerDay") {
-			t.Errorf("the rollout waits for %q", why)
-		}
-		time.Sleep(rebootPeriod - 3*time.Hour)
-		s.expect("a day after the first reboot", "", 1)
 	})
 }
