@@ -40,6 +40,10 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 		w.events.Follow = follow
 		return d.StreamEvents(ctx, w.events, func(e web.Event) error {
 			w.events.After = e.Seq
+			if s.asJSON && e.Run == "" && e.Node == "" { // such as a suspension. Scripts take the last event for the end of the work
+				say(s.errOut, "%s\n", e.Message)
+				return nil
+			}
 			s.tell(e.Event)
 			return nil
 		})

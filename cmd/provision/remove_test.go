@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -108,7 +109,7 @@ func TestI8AKilledRemovalGoesOn(t *testing.T) {
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, POST: 300 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
 	for _, at := range []string{"draining node-03", "remove it from etcd, through node-02", "let Talos wipe /dev/vda and switch it off", "delete the Node object node-03"} {
 		p := startCommand(t, "remove", "node-03", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
-		p.await(at, func(e store.Event) bool { return e.Message == at })
+		p.await(at, func(e store.Event) bool { return strings.HasPrefix(e.Message, at) })
 		if err := p.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +190,7 @@ func TestI6ARemovalOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startCommand(t, "remove", "node-02", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
-	p.await("the drain", func(e store.Event) bool { return e.Message == "draining node-02" })
+	p.await("the drain", func(e store.Event) bool { return strings.HasPrefix(e.Message, "draining node-02") })
 	provision(t, "stop", "--config", s.ConfigFile(), "--cluster", "prod").says(t, exitDone)
 	if status := p.end(); status != exitInterrupted {
 		t.Errorf("the removal ends with status %d, want %d", status, exitInterrupted)

@@ -114,6 +114,7 @@ func TestTheDaemonIsUsedFromAnotherHost(t *testing.T) {
 		t.Errorf("status: %v\n%s%s", err, r.out, r.err)
 	}
 	as(s.reader, "status", "--unknown").says(t, exitDone, "no unknown machine")
+	want[""] = "Held" // the stop has suspended the cluster
 	if diff := cmp.Diff(want, states(lastEvents(t, as(s.reader, "events", "--cluster", "demo", "-o", "json").out))); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
