@@ -117,6 +117,8 @@ type peer struct {
 	// runs, connecting that it has not reached another one yet, and serves that it takes part.
 	etcd                         uint64
 	etcdRuns, connecting, serves bool
+	// etcdMinor is the minor version of the etcd of this boot, and etcdStorage that of its data, or 0.
+	etcdMinor, etcdStorage int
 	// peerAddress is where the other members expect it.
 	peerAddress       string
 	fault             MemberFault
@@ -143,6 +145,8 @@ type cluster struct {
 	index      uint64
 	alarms     []alarm
 	removed    []uint64 // former members
+	// etcdDowngrade is the minor version to which a downgrade is enabled, or 0.
+	etcdDowngrade int
 	// forming marks the change that shows a node to this process for the first time. If it is a
 	// member already, it has no part in an outage.
 	forming    bool
@@ -159,6 +163,7 @@ func (c *cluster) change(do func()) {
 	do()
 	c.connect()
 	c.elect()
+	c.migrateEtcd()
 	c.electVIP()
 	c.index++
 	close(c.changed)

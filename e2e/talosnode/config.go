@@ -60,6 +60,8 @@ type Config struct {
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
 	// boot.
 	PullEtcd func(context.Context) error
+	// Manifests are the external manifests that the node can download, by URL.
+	Manifests map[string]string
 	// Firewall, if set, can cut the node off from its clients.
 	Firewall *Firewall
 

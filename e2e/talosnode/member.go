@@ -1,6 +1,7 @@
 package talosnode
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
@@ -73,6 +74,10 @@ func (s *system) join() {
 		p.etcd, p.undiscovered = disk.EtcdMember, !s.discovers()
 		if slices.Contains(s.cluster.removed, p.etcd) {
 			p.etcd, s.etcdCrash = 0, removedMember
+		}
+		if controlPlane {
+			crash := p.startsEtcd(s.etcdMinor())
+			s.etcdCrash = cmp.Or(s.etcdCrash, crash)
 		}
 		if p.object == nil && s.node.cfg.NodeObjects {
 			p.object = new(NodeObject)

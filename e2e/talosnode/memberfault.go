@@ -1,6 +1,11 @@
 package talosnode
 
-import "github.com/siderolabs/talos/pkg/machinery/api/machine"
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+)
 
 // MemberFault describes a fault of one etcd member, apart from the faults of its node.
 type MemberFault struct {
@@ -40,7 +45,8 @@ func (c *Clusters) ClearAlarms(cluster string) {
 // status returns the status that a member reports about itself. The caller holds the lock.
 func (c *cluster) status(p *peer) *machine.EtcdMemberStatus {
 	s := &machine.EtcdMemberStatus{
-		ProtocolVersion: "3.6.12", StorageVersion: "3.6.0", DbSize: 5 << 20, DbSizeInUse: 2 << 20,
+		ProtocolVersion: fmt.Sprintf("3.%d.0", p.etcdMinor), StorageVersion: fmt.Sprintf("3.%d.0", cmp.Or(p.etcdStorage, p.etcdMinor)),
+		DbSize: 5 << 20, DbSizeInUse: 2 << 20,
 		MemberId: p.etcd, Leader: c.leader, RaftIndex: c.index, RaftAppliedIndex: c.index, RaftTerm: c.term,
 		IsLearner: p.fault.Learner, Errors: append([]string(nil), p.fault.Errors...),
 	}

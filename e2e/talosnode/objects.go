@@ -34,9 +34,7 @@ func (s *system) publishObjects(cfg config.Provider) {
 	s.publishNodeSpecs(objects)
 	if cfg.Machine().Type().IsControlPlane() {
 		manifests := manifestsOf(cfg)
-		for _, inline := range cfg.K8sInlineManifestConfigs() {
-			manifests["99-"+inline.Name()] = parseManifest(inline.Contents())
-		}
+		s.addExtraManifests(cfg, manifests)
 		ids := slices.Sorted(maps.Keys(manifests))
 		for _, id := range ids {
 			modify(s, k8s.NewManifest(k8s.ControlPlaneNamespaceName, id), func(r *k8s.Manifest) { r.TypedSpec().Items = manifests[id] })
@@ -66,20 +64,20 @@ func (s *system) publishNodeSpecs(objects *Objects) {
 	s.keepOnly(k8s.NewNodeTaintSpec(""), slices.Collect(maps.Keys(objects.Taints)))
 }
 
-// parseManifest returns nothing for a text with a mistake. Like Talos (adapters/k8s/manifest.go), it takes
+// parseManifest returns false for a text with a mistake. Like Talos (adapters/k8s/manifest.go), it takes
 // a document that begins with a brace for JSON.
-func parseManifest(text string) (items []k8s.SingleManifest) {
+func parseManifest(text string) (items []k8s.SingleManifest, valid bool) {
 	for reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); ; {
 		document, err := reader.Read()
 		if errors.Is(err, io.EOF) {
-			return items
+			return items, true
 		}
 		if err == nil {
 			document, err = yaml.ToJSON(document)
 		}
 		var item k8s.SingleManifest
 		if err != nil || json.Unmarshal(document, &item.Object) != nil {
-			return nil
+			return nil, false
 		}
 		if len(item.Object) > 0 {
 			items = append(items, item)

@@ -256,6 +256,9 @@ func TestLegacyUpgradeDoesEverythingByItself(t *testing.T) {
 		t.Errorf("runs %s", tag)
 	}
 	before = mustBootID(t, m)
+	if _, err := m.admin.EtcdDowngradeEnable(t.Context(), &machine.EtcdDowngradeEnableRequest{Version: "3.6"}); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := m.admin.MachineClient.Rollback(t.Context(), &machine.RollbackRequest{}); err != nil {
 		t.Fatal(err)
 	}
