@@ -171,7 +171,7 @@ func TestEtcdCallsReadWhatEtcdSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantStatus := talos.MemberStatus{MemberID: 7, Leader: 8, DBSize: 2000, DBInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"}}
+	wantStatus := talos.MemberStatus{MemberID: 7, Leader: 8, DBSize: 2000, DBInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"}, StorageVersion: "3.6.0"}
 	if diff := cmp.Diff(wantStatus, status); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}

@@ -41,6 +41,9 @@ type MemberStatus struct {
 	Errors []string
 	// Learner means that the member does not vote yet.
 	Learner bool
+	// StorageVersion is that of its data, such as "3.6.0". No older etcd can open it. Older versions of Talos
+	// do not report it.
+	StorageVersion string
 }
 
 // Alarm is an alarm that an etcd member raised.
@@ -92,7 +95,7 @@ func (a Admin) EtcdStatus(ctx context.Context, host string) (MemberStatus, error
 			status = MemberStatus{
 				MemberID: s.GetMemberId(), Leader: s.GetLeader(), DBSize: s.GetDbSize(), DBInUse: s.GetDbSizeInUse(),
 				RaftIndex: s.GetRaftIndex(), RaftTerm: s.GetRaftTerm(), RaftAppliedIndex: s.GetRaftAppliedIndex(),
-				Errors: s.GetErrors(), Learner: s.GetIsLearner(),
+				Errors: s.GetErrors(), Learner: s.GetIsLearner(), StorageVersion: s.GetStorageVersion(),
 			}
 		}
 		return nil

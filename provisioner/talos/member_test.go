@@ -77,7 +77,7 @@ func (m *member) EtcdMemberList(context.Context, *machine.EtcdMemberListRequest)
 
 func (m *member) EtcdStatus(context.Context, *emptypb.Empty) (*machine.EtcdStatusResponse, error) {
 	return &machine.EtcdStatusResponse{Messages: []*machine.EtcdStatus{{MemberStatus: &machine.EtcdMemberStatus{
-		MemberId: 7, Leader: 8, DbSize: 2000, DbSizeInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"},
+		MemberId: 7, Leader: 8, DbSize: 2000, DbSizeInUse: 1000, RaftIndex: 30, RaftTerm: 2, RaftAppliedIndex: 29, Errors: []string{"x"}, StorageVersion: "3.6.0",
 	}}}}, nil
 }
 

@@ -15,7 +15,7 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkAPI, chooseInstaller, checkNetBoot, checkKubernetesNode,
+	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkNetBoot, checkKubernetesNode,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
@@ -146,29 +146,6 @@ func checkConfig(_ planner, m Machine, n *PlanNode) []Finding {
 	for _, stop := range n.Stops {
 		if stop.Compare(firstRefusing) >= 0 {
 			return []Finding{Find(CodeConfigRefused, m.Name, "its machine config has extraKernelArgs together with grubUseUKICmdline, which Talos %s refuses", stop)}
-		}
-	}
-	return nil
-}
-
-var (
-	// strictEtcd is the first version that starts etcd with flags that etcd 3.5 does not know: siderolabs/talos,
-	// internal/app/machined/pkg/system/services/etcd.go, and the notes of release 1.14.
-	strictEtcd = Version{Major: 1, Minor: 14}
-	firstEtcd  = Version{Major: 3, Minor: 6}
-)
-
-// checkEtcdImage checks that each stop can start the etcd that the machine config names. If it names none, Talos
-// chooses one.
-func checkEtcdImage(_ planner, m Machine, n *PlanNode) []Finding {
-	name, _, _ := strings.Cut(m.Details.EtcdImage, "@")
-	etcd, err := ParseVersion(name[strings.LastIndexByte(name, ':')+1:])
-	if m.Running.Role != ControlPlane || err != nil || etcd.compareMinor(firstEtcd) >= 0 {
-		return nil
-	}
-	for _, stop := range n.Stops {
-		if stop.compareMinor(strictEtcd) >= 0 {
-			return []Finding{Find(CodeEtcdImage, m.Name, "its machine config names %s, but Talos %s only starts etcd 3.6 and newer", m.Details.EtcdImage, stop)}
 		}
 	}
 	return nil

@@ -121,6 +121,10 @@ var refusals = []struct {
 	{upgrade.CodeEtcdImage, upgrade.ScopeRun, "cp-1", func(o *upgrade.Options, s *upgrade.Survey) {
 		o.Target, s.Machines[0].Details.EtcdImage = upgrade.Version{Major: 1, Minor: 14, Patch: 1}, "registry.k8s.io/etcd:v3.5.21@sha256:00"
 	}},
+	{upgrade.CodeEtcdDowngrade, upgrade.ScopeRun, "cp-1", func(o *upgrade.Options, s *upgrade.Survey) {
+		o.Downgrade, s.Machines[0].Running.Version = true, "v1.14.1"
+		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.StorageVersion = "3.7.0" })
+	}},
 	{upgrade.CodeNetBoot, upgrade.ScopeNode, "w-1", func(o *upgrade.Options, _ *upgrade.Survey) {
 		o.NetBoot = noNetBoot{"w-1", errors.New("it has no BMC")}
 	}},

@@ -74,7 +74,8 @@ const (
 	CodeKernelArgs       Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
 	CodeKernelArgsDrop   Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
 	CodeConfigRefused    Code = "config-refused"             // a stop (1.13.4 or newer) refuses the machine config of the node, which would then boot without a config
-	CodeEtcdImage        Code = "etcd-image"                 // `cluster.etcd.image` names an etcd before 3.6, which a stop (1.14 or newer) does not start
+	CodeEtcdImage        Code = "etcd-image"                 // `cluster.etcd.image` names an etcd that a stop does not start: one before 3.6 on Talos 1.14 or newer, or one after 3.6 on older versions
+	CodeEtcdDowngrade    Code = "etcd-downgrade"             // a stop would start an etcd that is older than the storage version of its data, and so cannot open it
 	CodeEtcdUnreachable  Code = "etcd-unreachable"           // etcd does not report its members, or a member does not report its status
 	CodeEtcdMembers      Code = "etcd-members"               // the members of etcd are not the control planes
 	CodeEtcdTwo          Code = "etcd-two-members"           // etcd has two members, and stops when one of them reboots
@@ -169,7 +170,8 @@ var reasons = map[Code]reason{
 	CodeKernelArgs:       {ScopeNote, "put the arguments into the schematic, because Talos will remove the legacy API"},
 	CodeKernelArgsDrop:   {ScopeNode, "put the arguments into the schematic, or leave out --api"},
 	CodeConfigRefused:    {ScopeNode, "before the upgrade, put the arguments into the schematic, or set grubUseUKICmdline: false in the machine config"},
-	CodeEtcdImage:        {ScopeRun, "before the upgrade, remove cluster.etcd.image from the machine config or name an etcd 3.6 there, and wait until etcd runs it"},
+	CodeEtcdImage:        {ScopeRun, "before the upgrade, remove cluster.etcd.image from the machine config or name an etcd 3.6 there, and wait until etcd runs it; to go back from 3.7, first run `talosctl etcd downgrade enable 3.6`"},
+	CodeEtcdDowngrade:    {ScopeRun, "lower the storage version first with `talosctl etcd downgrade enable`; on the way to Talos 1.10, you can pin cluster.etcd.image instead"},
 	CodeEtcdUnreachable:  {ScopeRun, "wait until `talosctl etcd members` answers on a control plane"},
 	CodeEtcdMembers:      {ScopeRun, "only the control planes may be members, and all of them must be: look at `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
 	CodeEtcdTwo:          {ScopeRun, "two members cannot lose one: add a third control plane, or remove one with `talosctl etcd leave`"},
