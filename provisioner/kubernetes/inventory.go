@@ -36,7 +36,8 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 		listed[key] = ""
 	}
 	for _, key := range slices.Sorted(maps.Keys(inventory.Data)) {
-		if applied[key] {
+		if applied[key] || o.Partial {
+			listed[key] = ""
 			continue
 		}
 		gone, err := c.pruneObject(ctx, known, key, o, tell)

@@ -33,6 +33,8 @@ type SyncOptions struct {
 	DryRun bool
 	// NoPrune deletes nothing. The objects stay in the inventory, so that a later upgrade can delete them.
 	NoPrune bool
+	// Partial means that some manifests are missing, so it is unknown what is obsolete. It implies NoPrune.
+	Partial bool
 }
 
 // done returns the words for something that is done, or that would be done.

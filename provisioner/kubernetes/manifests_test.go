@@ -74,6 +74,9 @@ func TestManifestsAreAppliedAndWhatTalosMakesNoMoreIsDeleted(t *testing.T) {
 	}))
 	// Neither the rehearsal nor this takes away what the next call has to do.
 	must(t, l.cluster.SyncManifests(t.Context(), []map[string]any{role}, kubernetes.SyncOptions{NoPrune: true}, func(string) {}))
+	must(t, l.cluster.SyncManifests(t.Context(), []map[string]any{role}, kubernetes.SyncOptions{Partial: true}, func(line string) {
+		t.Errorf("while a manifest is missing: %s", line)
+	}))
 	apply(next...)
 	if slices.Sort(rehearsed); !slices.Equal(rehearsed, told) {
 		t.Errorf("the rehearsal told %q", rehearsed)

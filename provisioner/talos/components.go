@@ -163,25 +163,6 @@ func withImage(cfg config.Provider, component Component, image string) ([]byte, 
 	return changed.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 }
 
-// Manifests returns the Kubernetes objects that Talos creates when a cluster is bootstrapped, as
-// this control plane would create them. Each is an object of the Kubernetes API.
-func (a Admin) Manifests(ctx context.Context, host string) ([]map[string]any, error) {
-	var objects []map[string]any
-	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		list, err := safe.StateListAll[*k8s.Manifest](ctx, c.COSI)
-		if err != nil {
-			return callError(ctx, "reading the bootstrap manifests", host, err)
-		}
-		for manifest := range list.All() {
-			for _, item := range manifest.TypedSpec().Items {
-				objects = append(objects, item.Object)
-			}
-		}
-		return nil
-	})
-	return objects, err
-}
-
 // ImageVersion returns the tag of an image without the suffixes -slim and -fat, which a kubelet's
 // version may have.
 func ImageVersion(image string) string {

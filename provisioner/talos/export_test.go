@@ -1,5 +1,10 @@
 package talos
 
+import "github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+
+// ManifestName returns the name that is shown for one of cluster.extraManifests.
+func ManifestName(url string) string { return manifestName(k8s.ExtraManifest{Name: url, URL: url}) }
+
 // Clean returns the part of a node's message about a config that is kept.
 func Clean(config []byte, text string) string { return newRedactor(config).clean(text) }
 

@@ -21,7 +21,8 @@ type Nodes interface {
 	// SetComponent changes the image of a component in the machine config.
 	SetComponent(ctx context.Context, host string, component talos.Component, image string) error
 	PullComponent(ctx context.Context, host string, component talos.Component, image string, progress func(string)) error
-	// Manifests returns the objects that Talos creates in every cluster. Only a control plane has them.
+	// Manifests returns the objects that Talos creates in every cluster. Only a control plane has them. With a
+	// *talos.MissingManifestsError, it returns the others.
 	Manifests(ctx context.Context, host string) ([]map[string]any, error)
 }
 

@@ -2,9 +2,11 @@ package components
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -25,18 +27,32 @@ type ManifestSyncer interface {
 
 // syncManifests applies the manifests of a control plane, and returns a line for each object that changes or goes.
 func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (lines []string, err error) {
-	objects, err := r.o.Nodes.Manifests(ctx, host)
+	objects, missing, err := r.manifests(ctx, host)
 	if err != nil {
 		return nil, err
 	}
 	tell := func(line string) { lines = append(lines, line) }
-	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply}
-	if syncer, ok := r.o.API.(ManifestSyncer); ok {
+	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply, Partial: missing != nil}
+	if o.Partial {
+		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` there says why")
+	}
+	switch syncer, ok := r.o.API.(ManifestSyncer); {
+	case ok:
 		err = syncer.SyncManifests(ctx, objects, o, tell)
-	} else if o == (kubernetes.SyncOptions{}) {
+	case o == kubernetes.SyncOptions{}:
 		err = r.o.API.ApplyManifests(ctx, objects, tell)
+	case o == kubernetes.SyncOptions{Partial: true}: // this API cannot apply without pruning
+		err = missing
 	}
 	return lines, err
+}
+
+// manifests returns the objects of a control plane. missing is not nil if they are not all that its config asks for (I20).
+func (r *Runner) manifests(ctx context.Context, host string) (objects []map[string]any, missing *talos.MissingManifestsError, err error) {
+	if objects, err = r.o.Nodes.Manifests(ctx, host); errors.As(err, &missing) {
+		err = nil
+	}
+	return objects, missing, err
 }
 
 // applyManifests publishes an event for each object that it changes or deletes.

@@ -71,7 +71,7 @@ func (n node) checkMirrorPods(ctx context.Context) error {
 
 // checkManifests looks at the pods that the bootstrap manifests create, such as those of the proxy.
 func (n node) checkManifests(ctx context.Context) error {
-	objects, err := n.r.o.Nodes.Manifests(ctx, n.record.Host)
+	objects, _, err := n.r.manifests(ctx, n.record.Host)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,53 @@
+package talos_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+func TestI20AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
+	t.Parallel()
+	const host, version = "127.77.3.43", "v1.14.1"
+	const documents = `
+---
+{apiVersion: v1alpha1, kind: KubeExternalManifestConfig, name: cni, url: "https://example.test/moved.yaml"}
+---
+{apiVersion: v1alpha1, kind: KubeExternalManifestConfig, name: csi, url: "https://example.test/csi.yaml"}
+`
+	made, cfg := newCluster(t), config(version)
+	cfg.Address, cfg.FromDisk, cfg.Clusters, cfg.ReadyTime = host, true, new(talosnode.Clusters), time.Millisecond
+	cfg.Manifests = map[string]string{"https://example.test/csi.yaml": "apiVersion: storage.k8s.io/v1\nkind: CSIDriver\nmetadata: {name: csi}\n"}
+	cfg.Disk = talosnode.NewDisk(talosnode.DiskState{
+		Device: "/dev/vda", Version: version, Schematic: schematic, EtcdMember: 1,
+		MachineConfig: append(made.config(t, machinetype.TypeControlPlane), documents...),
+	}, nil)
+	startNode(t, talosnode.Start, cfg)
+	admin := made.admin(t)
+	inspectUntilReady(t, admin, host, "")
+	objects, err := admin.Manifests(t.Context(), host)
+	if missing, ok := errors.AsType[*talos.MissingManifestsError](err); !ok || !slices.Equal(missing.Names, []string{"cni"}) {
+		t.Errorf("the error is %v", err)
+	}
+	if !slices.ContainsFunc(objects, func(o map[string]any) bool { return o["kind"] == "CSIDriver" }) {
+		t.Errorf("the downloaded manifest is not among %v", objects)
+	}
+}
+
+func TestI9AMissingManifestIsNamedWithoutItsToken(t *testing.T) {
+	t.Parallel()
+	for url, want := range map[string]string{
+		"https://mei:secret@example.test/cni.yaml?token=secret": "https://example.test/cni.yaml",
+		"mei:secret@example.test":                               "one whose URL is not valid",
+	} {
+		if got := talos.ManifestName(url); got != want {
+			t.Errorf("%s is named %q, want %q", url, got, want)
+		}
+	}
+}

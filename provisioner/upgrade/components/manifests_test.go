@@ -1,0 +1,55 @@
+package components
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// manifestLab is a control plane with one object, and the API that gets it.
+type manifestLab struct {
+	Nodes
+	API
+	err     error
+	synced  []kubernetes.SyncOptions
+	objects int
+}
+
+func (l *manifestLab) Manifests(context.Context, string) ([]map[string]any, error) {
+	return []map[string]any{{"kind": "DaemonSet"}}, l.err
+}
+
+func (l *manifestLab) SyncManifests(_ context.Context, objects []map[string]any, o kubernetes.SyncOptions, _ func(string)) error {
+	l.synced, l.objects = append(l.synced, o), l.objects+len(objects)
+	return nil
+}
+
+func (*manifestLab) RolledOut(context.Context, []map[string]any) error { return nil }
+
+func TestI20NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
+	t.Parallel()
+	const cni = "https://example.test/cni.yaml"
+	for _, err := range []error{nil, &talos.MissingManifestsError{Host: "cp-1", Names: []string{cni}}} {
+		l, missing := &manifestLab{err: err}, err != nil
+		r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute}}}}
+		found := r.manifestFindings(t.Context(), upgrade.Plan{Nodes: []upgrade.PlanNode{{Node: "cp-1", Role: upgrade.ControlPlane}}})
+		if named := slices.ContainsFunc(found, func(f upgrade.Finding) bool { return strings.Contains(f.Text, cni) }); named != missing {
+			t.Errorf("missing %t: the plan has %v", missing, found)
+		}
+		if _, err := r.syncManifests(t.Context(), "cp-1", false); err != nil {
+			t.Error(err)
+		}
+		if want := []kubernetes.SyncOptions{{DryRun: true, Partial: missing}, {Partial: missing}}; !slices.Equal(l.synced, want) || l.objects != 2 {
+			t.Errorf("missing %t: %d objects were synced with %+v", missing, l.objects, l.synced)
+		}
+		if err := (node{r: r}).checkManifests(t.Context()); err != nil {
+			t.Errorf("missing %t: the upgrade does not end: %v", missing, err)
+		}
+	}
+}
