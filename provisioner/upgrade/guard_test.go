@@ -21,15 +21,18 @@ type kind struct {
 	software upgrade.Software
 	runner   func(w *world, o upgrade.Options) (*upgrade.Runner, error)
 	done     func(b *box) bool
+	// removes is the node of a removal, which package cluster carries out in place of runner.
+	removes string
 }
 
 // rolloutKinds get every test in this file. A new kind adds a row.
 var rolloutKinds = []kind{
-	{"Talos", upgrade.SoftwareTalos, talosRunner, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }},
-	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }},
-	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }},
-	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }},
-	{"removal", upgrade.SoftwareRemoval, removalRunner, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }},
+	{"Talos", upgrade.SoftwareTalos, talosRunner, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }, ""},
+	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }, ""},
+	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }, ""},
+	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }, ""},
+	{"removal", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1"},
+	{"removal of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2"},
 }
 
 func talosRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }
@@ -48,12 +51,6 @@ func kubernetesRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
 func rebootRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) {
 	o.Software, o.Target = upgrade.SoftwareReboot, upgrade.Version{}
 	return upgrade.New(o)
-}
-
-func removalRunner(w *world, o upgrade.Options) (r *upgrade.Runner, err error) {
-	o.Software, o.Target, o.Change = upgrade.SoftwareRemoval, upgrade.Version{}, leaving{w, func() *upgrade.Runner { return r }}
-	r, err = upgrade.New(o)
-	return r, err
 }
 
 // trial is one rollout in which something happens at one step.
@@ -118,7 +115,11 @@ func loseMember(t *trial) {
 	lost.away = true
 }
 
-func findMembers(t *trial) { t.boxes["cp-2"].away, t.boxes["cp-3"].away = false, false }
+func findMembers(t *trial) {
+	for _, b := range t.boxes {
+		b.away = false
+	}
+}
 
 var troubles = []trouble{
 	{"a hold", holdAll("mei holds it"), holdAll(""), func(upgrade.Record, string) bool { return false }},
@@ -135,17 +136,20 @@ var troubles = []trouble{
 }
 
 // changes are the calls that change a node.
-var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "Remove", "Send"}
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "PowerOff", "Send"}
 
 // I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
 func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
 	t.Parallel()
 	for _, k := range rolloutKinds {
 		for i, tr := range troubles {
+			if k.removes != "" && tr.name == "a revert" { // a person orders a removal, and no commit names it
+				continue
+			}
 			t.Run(k.name+"/"+tr.name, func(t *testing.T) {
 				t.Parallel()
 				first, stride := i%5, 5
-				if os.Getenv("CHAOS_SEEDS") == "all" || k.name == "removal" {
+				if os.Getenv("CHAOS_SEEDS") == "all" || k.removes != "" {
 					first, stride = 0, 1
 				}
 				for step, reached := first, true; reached && !t.Failed(); step += stride {
@@ -220,6 +224,9 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 }
 
 func (r *trial) roll(k kind) error {
+	if k.removes != "" {
+		return r.live(func(ctx context.Context) error { return r.inRack().remove(ctx, r.o, k.removes) })
+	}
 	_, err := r.carryOut(func() (*upgrade.Runner, error) { return k.runner(r.world, r.o) })
 	return err
 }
@@ -244,6 +251,9 @@ func (r *trial) finish(k kind, where string, stopped error) {
 		if !k.done(b) {
 			r.t.Errorf("%s: %s runs %s after %d boots, with the new %v", where, name, b.version, b.boot, b.replaced)
 		}
+	}
+	if len(r.strangers) > 0 {
+		r.t.Errorf("%s: the Node objects %v are left", where, r.strangers)
 	}
 	if r.cordons() > 0 || len(r.habits.left()) > 0 || len(r.unsound) > 0 {
 		r.t.Errorf("%s: %d cordons and the hooks %q are left; %q", where, r.cordons(), r.habits.left(), r.unsound)

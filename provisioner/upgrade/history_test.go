@@ -102,7 +102,7 @@ var acts = []struct {
 
 // TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot (I8, I13, I17) mixes every kind of rollout with commits, reverts, holds,
 // faults and kills. The daemon and the loop are the real ones. The model stands for package cluster: it reads the target
-// from the request, compares it with the daemon's newest inventory, and removes a worker in one step.
+// from the request and compares it with the daemon's newest inventory. The removal is the real one.
 func TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {

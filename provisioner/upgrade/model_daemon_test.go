@@ -115,10 +115,9 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 const removalHolder = "the removal"
 
 func (s *site) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (daemon.Removal, error) {
-	j := s.newJob(removalStore{s.world})
-	j.o.Software, j.o.Holder = upgrade.SoftwareRemoval, removalHolder
+	j := s.newJob(nil)
 	var unfinished bool
-	if s.with(func() { j.o.Continue, unfinished = s.removal.ID != "", s.unfinished() }); unfinished {
+	if s.with(func() { unfinished = s.unfinished() }); unfinished {
 		return nil, cluster.Refused(cluster.CodeUnfinished)
 	}
 	return removalJob{j}, nil
@@ -190,11 +189,12 @@ func (removalJob) Plan(context.Context) (cluster.RemovalPlan, error) {
 func (removalJob) Remains() string { return "" }
 
 func (j removalJob) Run(ctx context.Context) error {
-	err := j.prepare()
-	if err == nil {
-		_, err = j.runner.Run(ctx)
+	unlock, err := j.w.Lock(ctx, j.o.Cluster, removalHolder)
+	if err != nil {
+		return err
 	}
-	return err
+	err = j.w.inRack().remove(ctx, j.o, "w-1")
+	return errors.Join(err, unlock(context.WithoutCancel(ctx)))
 }
 
 // upgradeStore also writes the run to where the daemon reads it.
@@ -208,28 +208,4 @@ func (s upgradeStore) SaveRun(ctx context.Context, run upgrade.Run) error {
 		s.run = run
 		return s.state.SaveUpgradeRun(run.Cluster, run)
 	})
-}
-
-// removalStore keeps no records, and the run only while it owes a hook, as that of package cluster does.
-type removalStore struct{ *world }
-
-func (s removalStore) Run(ctx context.Context, _ string) (run upgrade.Run, found bool, err error) {
-	err = s.do(ctx, "Run", "", func() error {
-		run, found = s.removal, s.removal.ID != ""
-		return nil
-	})
-	return run, found, err
-}
-
-func (s removalStore) SaveRun(ctx context.Context, run upgrade.Run) error {
-	return s.do(ctx, "SaveRun", "", func() error {
-		if s.removal = run; len(run.Begun) == 0 {
-			s.removal = upgrade.Run{}
-		}
-		return nil
-	})
-}
-
-func (s removalStore) Record(ctx context.Context, _ upgrade.Record, e store.Event) error {
-	return s.Tell(ctx, e)
 }

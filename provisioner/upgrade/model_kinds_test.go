@@ -3,7 +3,6 @@ package upgrade_test
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -77,34 +76,3 @@ func (p parts) ApplyManifests(ctx context.Context, _ []map[string]any, tell func
 }
 
 func (parts) RolledOut(context.Context, []map[string]any) error { return nil }
-
-// leaving removes the worker w-1. It stands for the removal of package cluster, whose steps need a state and a BMC.
-type leaving struct {
-	*world
-	runner func() *upgrade.Runner
-}
-
-func (l leaving) Plan(_ context.Context, s upgrade.Survey) (upgrade.Plan, []upgrade.Task, error) {
-	i := slices.IndexFunc(s.Machines, func(m upgrade.Machine) bool { return m.Name == "w-1" })
-	if i < 0 {
-		return upgrade.Plan{}, nil, nil
-	}
-	if m := s.Machines[i]; m.Held != "" {
-		return upgrade.Plan{}, nil, upgrade.Parked("prod", []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held)})
-	}
-	record := l.runner().NewRecord(s.Machines[i])
-	record.Disruption = upgrade.DisruptionRemoval
-	return upgrade.Plan{}, []upgrade.Task{{Record: record}}, nil
-}
-
-func (l leaving) Apply(ctx context.Context, w *upgrade.Work) error {
-	return l.do(ctx, "Remove", w.Record().Host, func() error {
-		if b := l.boxes["w-1"]; b != nil {
-			l.takenDown(b)
-		}
-		delete(l.boxes, "w-1")
-		return nil
-	})
-}
-
-func (leaving) Verify(context.Context, *upgrade.Work) error { return nil }

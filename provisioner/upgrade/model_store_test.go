@@ -2,6 +2,7 @@ package upgrade_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -125,18 +126,30 @@ func (w *world) upgrade(o upgrade.Options) (upgrade.Result, error) {
 	return w.carryOut(func() (*upgrade.Runner, error) { return upgrade.New(o) })
 }
 
-func (w *world) carryOut(newRunner func() (*upgrade.Runner, error)) (upgrade.Result, error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	w.cancel, w.dead = cancel, false
+func (w *world) carryOut(newRunner func() (*upgrade.Runner, error)) (result upgrade.Result, err error) {
 	runner, err := newRunner()
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	result, err := runner.Run(ctx)
-	if w.dead {
-		w.dead, w.locked, w.killAt = false, "", 0
-		return upgrade.Result{}, errKilled
+	err = w.live(func(ctx context.Context) (err error) {
+		result, err = runner.Run(ctx)
+		return err
+	})
+	if errors.Is(err, errKilled) {
+		result = upgrade.Result{}
 	}
 	return result, err
+}
+
+// live is one process of a controller. It returns errKilled if that has died.
+func (w *world) live(work func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	w.cancel, w.dead = cancel, false
+	err := work(ctx)
+	if w.dead {
+		w.dead, w.locked, w.killAt = false, "", 0
+		return errKilled
+	}
+	return err
 }

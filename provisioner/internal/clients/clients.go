@@ -37,6 +37,8 @@ type Set struct {
 	Observer func() *observation.Observer
 	// Kubernetes is nil if the API is to be reached with a kubeconfig.
 	Kubernetes upgrade.Kubernetes
+	// Custom is nil if the checks and hooks are those of the configuration.
+	Custom upgrade.Custom
 }
 
 type key struct{}

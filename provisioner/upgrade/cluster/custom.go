@@ -13,7 +13,10 @@ const checkCalls = 4
 
 // custom returns the checks and hooks from provision.yaml, which are for all clusters, and those from the files of this
 // cluster.
-func (u *Upgrade) custom(limits upgrade.Timeouts) (*custom.Set, error) {
+func (u *Upgrade) custom(limits upgrade.Timeouts) (upgrade.Custom, error) {
+	if u.clients.Custom != nil {
+		return u.clients.Custom, nil
+	}
 	own := u.Tree.Policy(u.Request.Cluster).In(u.Inventory)
 	set := &custom.Set{
 		Cluster: u.Request.Cluster, Kubernetes: u.connect,

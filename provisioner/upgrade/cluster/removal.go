@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -103,10 +104,12 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
-	if s.works() {
-		plan.Findings = append(plan.Findings, r.guardFindings(ctx)...)
+	if !s.alive() {
+		return plan, nil
 	}
-	return plan, nil
+	found, err := r.guardFindings(ctx)
+	plan.Findings = append(plan.Findings, found...)
+	return plan, err
 }
 
 // reach connects to the Kubernetes API once, and asks the BMCs for their machines.
@@ -126,6 +129,10 @@ func (r *Removal) Run(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(r.u.ctx, cancel)()
 	if err := r.reach(ctx); err != nil { // one of the locks is in the Kubernetes API
+		return err
+	}
+	// A check may fail because of a hook that a killed removal has left in force. The loop repeats a step that fails.
+	if err := r.u.EndRemovalHooks(ctx); err != nil && !errors.Is(err, upgrade.ErrHook) {
 		return err
 	}
 	options, err := r.rollout(ctx)
@@ -170,9 +177,6 @@ type situation struct {
 
 // alive says whether the node can leave the cluster by itself.
 func (s situation) alive() bool { return s.System == observation.Configured }
-
-// works says whether the node may still do work for the cluster.
-func (s situation) works() bool { return s.alive() && !s.begun }
 
 // drains says whether the node can be cordoned and drained.
 func (s situation) drains() bool { return s.alive() && s.object != nil }

@@ -53,7 +53,7 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	if s.Etcd.Member == observation.Yes {
 		record.Role = upgrade.ControlPlane
 	}
-	return empty, []upgrade.Task{{Record: record, Dead: !s.works()}}, nil
+	return empty, []upgrade.Task{{Record: record, Dead: !s.alive()}}, nil
 }
 
 // Apply takes the steps after the drain. Each one asks the preflight for its own permit.

@@ -78,8 +78,9 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 	return found
 }
 
-// guardFindings shows in the plan what the loop will ask: the windows, and the user's checks.
-func (r *Removal) guardFindings(ctx context.Context) []upgrade.Finding {
+// guardFindings shows in the plan what the loop will ask: the windows, and the user's checks. The checks are
+// left to the loop while an interrupted removal has hooks in force.
+func (r *Removal) guardFindings(ctx context.Context) ([]upgrade.Finding, error) {
 	var found []upgrade.Finding
 	if open, opens := r.options.Windows.At(time.Now()); !open && !r.OutsideWindow {
 		found = append(found, upgrade.Finding{
@@ -87,10 +88,13 @@ func (r *Removal) guardFindings(ctx context.Context) []upgrade.Finding {
 			Hint: "--outside-window begins at once",
 		})
 	}
+	if _, owes, err := (removalStore{runStore: runStore{r.u}}).Run(ctx, r.node.Cluster); err != nil || owes {
+		return found, err
+	}
 	for _, c := range r.options.Custom.Look(ctx, []string{r.node.Name}) {
 		found = append(found, c.Finding())
 	}
-	return found
+	return found, nil
 }
 
 // withPrefix puts a prefix before a text, unless the text is empty.

@@ -1,0 +1,303 @@
+package upgrade_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// rack lets the real package cluster work on a world. It has the inventory and the state that this needs.
+type rack struct {
+	*world
+	nodes []inventory.Node
+	state *store.Store
+	dir   string
+}
+
+func uuidOf(name string) string {
+	return fmt.Sprintf("4c4c4544-0031-4010-8035-%012x", memberID(name)&0xffffffffffff)
+}
+
+// inRack returns the rack of the world, which the first call makes.
+func (w *world) inRack() *rack {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.rack != nil {
+		return w.rack
+	}
+	r := &rack{world: w, dir: w.t.TempDir()}
+	var err error
+	if r.state, err = store.Open(filepath.Join(r.dir, "state.db")); err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(func() { r.check(r.state.Close()) })
+	for _, name := range slices.Sorted(maps.Keys(w.boxes)) {
+		r.nodes = append(r.nodes, inventory.Node{
+			Cluster: "prod", Name: name, IP: w.boxes[name].Host, UUID: uuidOf(name), Install: true,
+			BMC: inventory.BMC{Address: name + ".bmc.example"}, Labels: map[string]string{"role": w.boxes[name].role},
+		})
+	}
+	w.rack = r
+	return r
+}
+
+func (r *rack) check(err error) {
+	if err != nil {
+		r.t.Error(err)
+	}
+}
+
+// clusterOptions returns options whose inventory cannot be read again, so that the first one stays.
+func (r *rack) clusterOptions(o upgrade.Options) cluster.Options {
+	config := cluster.DefaultConfig()
+	config.Windows = o.Windows
+	access := &talos.Access{NotAfter: time.Now().AddDate(1, 0, 0)}
+	return cluster.Options{
+		Config: config, Inventory: filepath.Join(r.dir, "absent"), Tree: &inventory.Tree{Nodes: r.nodes}, State: r.state, Holder: "test",
+		Access: func(inventory.Node) (*talos.Access, error) { return access, nil }, Publish: r.publish, Log: slog.New(slog.DiscardHandler),
+	}
+}
+
+// reach returns a context in which package cluster reaches the world.
+func (r *rack) reach(ctx context.Context) context.Context {
+	set := clients.Set{
+		Dial: func(_ context.Context, n inventory.Node) (power.Client, error) {
+			return rackBMC{w: r.world, node: n}, nil
+		},
+		Talos: func(_ inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+			return rackTalos{parts{r.world}, confirm}
+		},
+		Observer: func() *observation.Observer {
+			return &observation.Observer{
+				Probe:  r.probe,
+				Admin:  func(inventory.Node) observation.Admin { return rackTalos{parts: parts{r.world}} },
+				Config: func(inventory.Node) (machineconfig.Config, bool) { return machineconfig.Config{}, false },
+			}
+		},
+		Kubernetes: rackKube{kube{r.world}},
+	}
+	if r.habits != nil {
+		set.Custom = rackHooks{r.habits, r}
+	}
+	return clients.With(ctx, set)
+}
+
+// probe waits for a silent address as the real one does, because a subnet does not refuse for it.
+func (r *rack) probe(ctx context.Context, host string) talos.Observation {
+	seen := talos.Observation{Host: host, State: talos.Configured}
+	switch seen.Err = r.node(ctx, "Probe", host, func(*box) error { return nil }); {
+	case errors.Is(seen.Err, talos.ErrInMaintenance):
+		seen.State = talos.Maintenance
+	case seen.Err != nil:
+		seen.State = talos.Unreachable
+		select {
+		case <-ctx.Done():
+		case <-time.After(5 * time.Second):
+		}
+	}
+	return seen
+}
+
+// remove runs the real removal of a node.
+func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error {
+	r.exchange()
+	defer r.exchange()
+	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), web.RemovalRequest{Cluster: "prod", Node: node}, "mei")
+	if err != nil {
+		return err
+	}
+	return removal.Run(ctx)
+}
+
+// publish shows a step of a removal to the watchers of the world.
+func (r *rack) publish(e store.Event) {
+	record := upgrade.Record{Node: e.Node, State: upgrade.State(e.State), Message: e.Message, Disruption: upgrade.DisruptionRemoval}
+	if strings.HasPrefix(e.Message, "cordoning ") { // an event does not have the step
+		record.Step = "cordoning"
+	}
+	_ = r.do(context.Background(), "Record", e.Node, func() error { // a kill ends the context of the removal
+		if open, _ := r.windows.At(time.Now()); record.State == upgrade.Gated && e.Previous == string(upgrade.Pending) && !open {
+			r.blame("%s begins at %s, outside of every window", e.Node, time.Now())
+		}
+		if r.events = append(r.events, e); r.onRecord != nil && e.Node != "" {
+			r.onRecord(record)
+		}
+		return nil
+	})
+	r.exchange()
+}
+
+// exchange writes the holds of the world to the state, and reads from there which hooks a removal owes.
+func (r *rack) exchange() {
+	marks, err := r.state.Marks()
+	r.check(err)
+	held := map[string]string{}
+	r.with(func() {
+		for name, b := range r.boxes {
+			held[name] = b.Held
+		}
+		r.removal = upgrade.Run{}
+		if text := marks["removal in prod"]; text != "" {
+			r.check(json.Unmarshal([]byte(text), &r.removal))
+		}
+	})
+	for _, n := range r.nodes {
+		found, err := machines.At(r.state, n)
+		r.check(err)
+		switch byPerson := found.Hold != nil && !found.Hold.Removed; {
+		case held[n.Name] != "" && !byPerson:
+			r.check(machines.Hold(r.state, n, store.Hold{By: "mei", Reason: held[n.Name]}))
+		case held[n.Name] == "" && byPerson:
+			_, err := machines.Release(r.state, n)
+			r.check(err)
+		}
+	}
+}
+
+// rackHooks are the hooks of the world, which must see what the removal has stored.
+type rackHooks struct {
+	upgrade.Custom
+	r *rack
+}
+
+func (h rackHooks) Before(ctx context.Context, hook, node string) error {
+	h.r.exchange()
+	defer h.r.exchange()
+	return h.Custom.Before(ctx, hook, node)
+}
+
+func (h rackHooks) After(ctx context.Context, hook, node string) error {
+	h.r.exchange()
+	return h.Custom.After(ctx, hook, node)
+}
+
+// rackTalos adds the calls of a removal to the model's Talos.
+type rackTalos struct {
+	parts
+	confirm func(identity.Facts) error
+}
+
+func (t rackTalos) Inspect(ctx context.Context, host string) talos.Running {
+	r := t.parts.Inspect(ctx, host)
+	if name, found := strings.CutPrefix(r.Facts.UUID, "uuid-"); found {
+		r.Facts.UUID, r.Hostname, r.SystemVolume = uuidOf(name), name, "state-"+name
+	}
+	return r
+}
+
+func (rackTalos) Volumes(context.Context, string) ([]talos.Volume, error) {
+	return []talos.Volume{{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}}, nil
+}
+
+func (rackTalos) Kubeconfig(context.Context, string) ([]byte, error) {
+	return nil, errors.ErrUnsupported
+}
+func (rackTalos) VIPs(context.Context, string) ([]talos.VIP, error) { return nil, nil }
+func (rackTalos) ResignVIPs(context.Context, string) error          { return errors.ErrUnsupported }
+
+func (t rackTalos) EtcdRemove(ctx context.Context, host string, member uint64) error {
+	return t.node(ctx, "EtcdRemove", host, func(*box) error {
+		for _, b := range t.controlPlanes() {
+			if memberID(b.Name) == member {
+				t.takenDown(b)
+				b.leftEtcd = true
+			}
+		}
+		return nil
+	})
+}
+
+// Reset leaves only the Node object of a machine.
+func (t rackTalos) Reset(ctx context.Context, host string) error {
+	var facts identity.Facts
+	if facts = t.Inspect(ctx, host).Facts; t.confirm(facts) != nil {
+		return talos.ErrNotConfirmed
+	}
+	return t.node(ctx, "Reset", host, func(b *box) error {
+		if slices.Contains(t.controlPlanes(), b) {
+			t.blame("%s is wiped while it is a member of etcd", b.Name)
+		}
+		if !b.k.Unschedulable && !b.unregistered {
+			t.blame("%s is wiped without a cordon", b.Name)
+		}
+		if b.role = upgrade.Worker; !b.unregistered {
+			b.k.Ready = false
+			t.strangers = append(t.strangers, b.k)
+		}
+		t.takenDown(b)
+		delete(t.boxes, b.Name)
+		return nil
+	})
+}
+
+// rackKube adds the calls of a removal to the model's Kubernetes.
+type rackKube struct{ kube }
+
+func (k rackKube) Cordon(ctx context.Context, node, run, why string) (bool, error) {
+	var wiped bool
+	if k.with(func() { wiped = k.box(node) == nil }); wiped {
+		return true, nil
+	}
+	return k.kube.Cordon(ctx, node, run, why)
+}
+
+func (k rackKube) DeleteNode(ctx context.Context, node string) error {
+	return k.do(ctx, "DeleteNode", node, func() error {
+		if k.box(node) != nil {
+			k.blame("the Node object %s is deleted while its kubelet runs", node)
+		}
+		k.strangers = slices.DeleteFunc(k.strangers, func(n upgrade.KubernetesNode) bool { return n.Name == node })
+		return nil
+	})
+}
+
+// rackBMC reports a machine as off after its reset.
+type rackBMC struct {
+	power.Client
+	w    *world
+	node inventory.Node
+}
+
+func (c rackBMC) Identify(ctx context.Context) (bmc.Identity, error) {
+	id := bmc.Identity{Facts: identity.Facts{UUID: c.node.UUID}, PowerState: bmc.On}
+	err := c.w.do(ctx, "Identify", c.node.Name, func() error {
+		if c.w.boxes[c.node.Name] == nil {
+			id.PowerState = bmc.Off
+		}
+		return nil
+	})
+	return id, err
+}
+
+func (c rackBMC) PowerOff(ctx context.Context) error {
+	return c.w.do(ctx, "PowerOff", c.node.Name, func() error {
+		if c.w.boxes[c.node.Name] != nil {
+			c.w.blame("%s is switched off without being wiped", c.node.Name)
+		}
+		return nil
+	})
+}
+
+func (rackBMC) Disarm(context.Context) error { return nil }
+func (rackBMC) Close(context.Context) error  { return nil }
