@@ -48,8 +48,11 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 			defer request.Looking.asking(n)()
 			return check.identify(ctx, n)
 		}
+		if observation.Removed(known, n) { // it is held, and its BMC may be unplugged already
+			identify = nil
+		}
 		targets = append(targets, observation.Target{
-			Node: n, BMC: identify, Answers: func() { check.answers.Store(true) }, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
+			Node: n, BMC: identify, NoBMC: identify == nil, Answers: func() { check.answers.Store(true) }, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
 			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) },
 		})
 	}

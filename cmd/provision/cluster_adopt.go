@@ -13,8 +13,10 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
 	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 type adoptFlags struct {
@@ -102,18 +104,20 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
-	cluster, err := reader.Read(ctx)
+	running, err := reader.Read(ctx)
 	if err != nil {
 		return err
 	}
-	o, err := s.adoptOptions(ctx, cmp.Or(name, cluster.Name), f)
+	o, err := s.adoptOptions(ctx, cmp.Or(name, running.Name), f)
 	if err != nil {
 		return err
 	}
 	var plan *adopt.Plan
-	s.meanwhile(func() string { return "making and trying the patches of " + o.Name }, func() { plan, err = cluster.Plan(ctx, o) })
+	s.meanwhile(func() string { return "making and trying the patches of " + o.Name }, func() { plan, err = running.Plan(ctx, o) })
 	if s.printFindings(plan.Findings); err == nil && !f.dryRun {
-		err = plan.Write()
+		if err = plan.Write(); err == nil {
+			s.recordAdoption(ctx, plan)
+		}
 	}
 	switch {
 	case err != nil:
@@ -125,6 +129,18 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 		}{plan, !f.dryRun})
 	}
 	return printAdoption(s.out, plan, f.dryRun)
+}
+
+// recordAdoption stores that the nodes are installed. The files are written by then, so a failure is only a note.
+func (s *session) recordAdoption(ctx context.Context, plan *adopt.Plan) {
+	state, err := s.openState(ctx, need{duty: daemon.Holds})
+	if err == nil {
+		err = errors.Join(cluster.NoteAdopted(state, plan.Adopted), state.Close())
+	}
+	if err != nil {
+		s.log.DebugContext(ctx, "cannot record the adopted nodes", "error", err)
+		plan.Notes = append(plan.Notes, "The state is in use or cannot be written, so it does not know yet that the nodes are installed. A daemon records that when it has read the new files.")
+	}
 }
 
 // adoptOptions says where the files go, and asks the BMCs.

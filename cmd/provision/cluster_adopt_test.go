@@ -18,6 +18,8 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -144,6 +146,13 @@ func TestARunningClusterIsAdoptedWithItsBMCsAndNotTouched(t *testing.T) {
 		t.Fatalf("the result is %s", r.out)
 	}
 	for i, n := range s.isAdopted() {
+		s.withState(func(state *store.Store) error {
+			found, err := machines.At(state, n)
+			if found.Installed() == "" || found.Role != s.Machines()[i].Role {
+				t.Errorf("the state does not know that %s is installed: %+v", n.Name, found.Machine)
+			}
+			return err
+		})
 		if want := []string{bmcs[1], "", bmcs[0]}[i]; n.BMC.Address != want {
 			t.Errorf("%s has the BMC %q, want %q", n.Name, n.BMC.Address, want)
 		}

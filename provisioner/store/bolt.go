@@ -14,6 +14,11 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
+// IsReadOnly reports whether a write has failed because there is no state, or it was opened to be read only.
+func IsReadOnly(err error) bool {
+	return errors.Is(err, errReadOnly) || errors.Is(err, bbolterrors.ErrDatabaseReadOnly)
+}
+
 // lockTimeout is how long to wait for another process that uses the file.
 const lockTimeout = 2 * time.Second
 

@@ -65,6 +65,7 @@ type box struct {
 	netBoots              int
 	maintenance           bool
 	unready               bool
+	leftEtcd              bool
 	secureBoot            bool
 	args                  []string
 	fault                 fault
@@ -121,6 +122,7 @@ type world struct {
 	onCall     func(name, host string)
 	onRecord   func(upgrade.Record)
 	manifests  int     // how often they were applied
+	rack       *rack   // nil until package cluster works on the world
 	habits     *habits // nil where the user has added nothing
 }
 
@@ -151,13 +153,13 @@ func (b *box) up() bool { return !b.away && !time.Now().Before(b.upAt) && b.acti
 
 // votes says whether its etcd member is a healthy voter.
 func (b *box) votes() bool {
-	return b.role == upgrade.ControlPlane && b.up() && !b.maintenance && time.Now().After(b.upAt.Add(10*time.Second))
+	return b.role == upgrade.ControlPlane && !b.leftEtcd && b.up() && !b.maintenance && time.Now().After(b.upAt.Add(10*time.Second))
 }
 
 func (w *world) controlPlanes() []*box {
 	var found []*box
 	for _, name := range slices.Sorted(maps.Keys(w.boxes)) {
-		if w.boxes[name].role == upgrade.ControlPlane {
+		if w.boxes[name].role == upgrade.ControlPlane && !w.boxes[name].leftEtcd {
 			found = append(found, w.boxes[name])
 		}
 	}

@@ -154,7 +154,13 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 	}
 	// The BMC and the node are asked at the same time. Otherwise the timeouts of a silent one would add up.
 	atIP := make(chan []sighting, 1)
-	go func() { atIP <- o.askAtIP(ctx, t) }()
+	away := o.staysAway(ctx, t)
+	if away {
+		t.NoBMC = true
+		close(atIP)
+	} else {
+		go func() { atIP <- o.askAtIP(ctx, t) }()
+	}
 	if t.BMC != nil {
 		o.askBMC(ctx, m, t.BMC)
 	}
@@ -163,12 +169,7 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 	if needsBMC && t.BMC == nil && !t.NoBMC && o.Identify != nil {
 		o.askBMC(ctx, m, o.Identify)
 	}
-	if m.Facts = m.BMC.Facts; m.BMCErr != nil {
-		m.Facts = o.Fleet.Reported(n.ID())
-	}
-	if m.Manual() && m.Facts.Empty() && len(seen) > 0 && o.Fleet.IsNode(n, seen[0].facts()) {
-		m.Facts = seen[0].facts() // the state then knows the machine by more than its file says (I11)
-	}
+	m.Facts = o.factsOf(m, seen)
 	m.Known = o.Known.Find(n, m.Facts)
 	if m.Record, err = m.Known.Record(o.State); err != nil {
 		return nil, nil, err
@@ -177,7 +178,23 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 		m.Facts = m.Known.Facts
 		o.Fleet.Learn(n.ID(), m.Facts)
 	}
-	return m, o.search(ctx, m, t, seen), nil
+	if !away {
+		seen = o.search(ctx, m, t, seen)
+	}
+	return m, seen, nil
+}
+
+// factsOf returns the newest report of a machine's BMC. Without a BMC, it returns what its Talos shows, so
+// that the state knows the machine by more than its file says (I11).
+func (o *Observer) factsOf(m *Machine, seen []sighting) identity.Facts {
+	if m.BMCErr == nil {
+		return m.BMC.Facts
+	}
+	facts := o.Fleet.Reported(m.Node.ID())
+	if m.Manual() && facts.Empty() && len(seen) > 0 && o.Fleet.IsNode(m.Node, seen[0].facts()) {
+		return seen[0].facts()
+	}
+	return facts
 }
 
 func (o *Observer) askAtIP(ctx context.Context, t Target) []sighting {

@@ -126,7 +126,7 @@ func (o *Observer) seeds(cluster string, lister memberLister) []string {
 	var first, rest []string
 	for _, n := range o.Fleet.cluster(cluster) {
 		switch host := cmp.Or(n.IP, o.Known.Find(n, identity.Facts{}).Address); {
-		case host == "":
+		case host == "", Removed(o.Known, n):
 		case o.plannedRole(n) == ControlPlane:
 			first = append(first, host)
 		default:

@@ -138,11 +138,15 @@ func (u *Upgrade) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.identify(ctx); err != nil {
 		return upgrade.Plan{}, err
 	}
+	if err := u.checkAddresses(); err != nil {
+		return upgrade.Plan{}, err
+	}
 	return u.plan(ctx)
 }
 
 // Compare returns a plan that only shows what differs, and must not be carried out. It asks no BMC, so it is cheap
-// enough to be repeated. The plan is empty if no node of the cluster is known to be installed.
+// enough to be repeated. The plan is empty if no node of the cluster is known to be installed. It records the
+// installations that the state does not know yet.
 func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.chooseTarget(ctx); err != nil {
 		return upgrade.Plan{}, err
@@ -151,13 +155,12 @@ func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.identify(ctx); err != nil || !u.anyInstalled() {
 		return upgrade.Plan{}, err
 	}
-	return u.plan(ctx)
+	u.noteNew(ctx)
+	plan, err := u.plan(ctx)
+	return u.withUnlocated(plan), err
 }
 
 func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
-	if err := u.checkAddresses(); err != nil {
-		return upgrade.Plan{}, err
-	}
 	options, err := u.options(ctx)
 	if err != nil {
 		return upgrade.Plan{}, err

@@ -96,20 +96,23 @@ func (u *Upgrade) kubeconfig(ctx context.Context) ([]byte, error) {
 }
 
 // likelyControlPlanes returns the nodes that may be control planes, by their machine configs. Nodes without a readable
-// config come last.
+// config come after these, and last those that were silent, because each costs a timeout.
 func (u *Upgrade) likelyControlPlanes() []inventory.Node {
-	var sure, unknown []inventory.Node
+	var sure, unknown, silent []inventory.Node
 	source := machineconfig.Source{Inventory: u.Inventory}
 	for _, n := range u.members() {
+		m := u.machineOf(n)
 		switch config, ok, err := source.Read(n); {
-		case n.IP == "":
+		case n.IP == "", m != nil && !m.Member(), err == nil && ok && !config.ControlPlane():
+		case m != nil && !m.RunsConfig():
+			silent = append(silent, n)
 		case err != nil || !ok:
 			unknown = append(unknown, n)
-		case config.ControlPlane():
+		default:
 			sure = append(sure, n)
 		}
 	}
-	return slices.Concat(sure, unknown)
+	return slices.Concat(sure, unknown, silent)
 }
 
 // apiHost returns the address of the node at which we reach the Kubernetes API. It is empty if that address belongs to

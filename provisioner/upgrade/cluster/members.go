@@ -67,14 +67,29 @@ func (u *Upgrade) checkAccess() error {
 	return nil
 }
 
+// unlocated returns the members whose address is not known.
+func (u *Upgrade) unlocated() []inventory.Node {
+	return slices.DeleteFunc(u.members(), func(n inventory.Node) bool {
+		m := u.machineOf(n)
+		return n.IP != "" || slices.Contains(u.exclude, n.Name) || m != nil && !m.Member()
+	})
+}
+
 // checkAddresses returns an error if it is not known where a member is.
 func (u *Upgrade) checkAddresses() error {
-	for _, n := range u.members() {
-		if m := u.machineOf(n); n.IP == "" && !slices.Contains(u.exclude, n.Name) && (m == nil || m.Member()) {
-			return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or leave the node out with --exclude %s", n.ID(), n.Name), "")
-		}
+	if lost := u.unlocated(); len(lost) > 0 {
+		return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or leave the node out with --exclude %s", lost[0].ID(), lost[0].Name), "")
 	}
 	return nil
+}
+
+// withUnlocated adds such members to a comparison as silent nodes, so that the others are still compared.
+func (u *Upgrade) withUnlocated(plan upgrade.Plan) upgrade.Plan {
+	for _, n := range u.unlocated() {
+		f := upgrade.Find(upgrade.CodeUnreachable, n.Name, "the inventory has no ip for it, and it was not found elsewhere")
+		plan.Nodes = append(plan.Nodes, upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionHold, Stops: []upgrade.Version{}, Findings: []upgrade.Finding{f}})
+	}
+	return plan
 }
 
 // listed returns the cluster's nodes, as the inventory was last read.

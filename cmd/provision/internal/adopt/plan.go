@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 // Options say where the files of a cluster go.
@@ -34,6 +35,8 @@ type Plan struct {
 	Notes []string `json:"notes,omitempty"`
 	// Findings are those of validation. They are also set if the plan is refused because of them.
 	Findings inventory.Findings `json:"-"`
+	// Adopted are the nodes for the state.
+	Adopted []cluster.Adopted `json:"-"`
 
 	options Options
 	changes []discovery.Change
@@ -96,6 +99,9 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	}
 	if err := p.try(nodes, derived.Nodes); err != nil {
 		return p, err
+	}
+	for i, n := range nodes {
+		p.Adopted = append(p.Adopted, cluster.Adopted{Node: n, Running: c.members[i].Running})
 	}
 	for _, change := range p.changes {
 		p.Files = append(p.Files, File{Path: filepath.Join(o.Inventory, change.File)})

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// noteNew stores the installations that a comparison has met and the state does not know (I2). It leaves the
+// other machines alone, because it has no lock, and a job may be changing their records. A failure does not
+// spoil the comparison.
+func (u *Upgrade) noteNew(ctx context.Context) {
+	var met []*observation.Machine
+	for _, n := range u.listed() {
+		if m := u.machineOf(n); m != nil && m.RunsConfig() && m.Known.Installed() == "" {
+			met = append(met, m)
+		}
+	}
+	if len(met) == 0 {
+		return
+	}
+	if err := observation.Note(u.State, lifecycle.NewRunID(time.Now()), met...); err != nil && !store.IsReadOnly(err) {
+		u.Log.WarnContext(ctx, "cannot record which nodes are installed", "cluster", u.Request.Cluster, "error", err)
+	}
+}
+
+// Adopted is a node of the inventory, and what its Talos has reported.
+type Adopted struct {
+	Node    inventory.Node
+	Running talos.Running
+}
+
+// NoteAdopted stores that the machines of some nodes are installed, so that they are not taken for empty when
+// they are silent (I2).
+func NoteAdopted(state *store.Store, nodes []Adopted) error {
+	met := make([]*observation.Machine, 0, len(nodes))
+	for _, n := range nodes {
+		met = append(met, &observation.Machine{Node: n.Node, System: observation.Configured, Host: n.Running.Host, Running: n.Running})
+	}
+	return observation.Note(state, lifecycle.NewRunID(time.Now()), met...)
+}
