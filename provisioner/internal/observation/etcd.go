@@ -41,6 +41,7 @@ func (o *Observer) readEtcd(ctx context.Context, m *Machine) error {
 		return nil
 	}
 	peers, err := o.peers(ctx, m)
+	m.Refusing = refusing(m, peers)
 	admin := o.Admin(m.Node)
 	if m.Etcd.Last = len(peers) == 0; err != nil || admin == nil {
 		m.Etcd.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeEtcdUnreachable, "", "etcd cannot be asked, because the inventory names no talosconfig")}
@@ -67,6 +68,18 @@ func (o *Observer) readEtcd(ctx context.Context, m *Machine) error {
 		m.Role = Worker
 	}
 	return ctx.Err()
+}
+
+func refusing(m *Machine, peers []*Machine) (names []string) {
+	if m.Running.Reached || slices.ContainsFunc(peers, func(p *Machine) bool { return p.System == Configured }) {
+		return nil
+	}
+	for _, p := range peers {
+		if p.Role == ControlPlane && p.System == Unproven && p.Running.WrongPKI {
+			names = append(names, p.Node.Name)
+		}
+	}
+	return names
 }
 
 // peers returns the other machines of the cluster that are control planes, or may be.

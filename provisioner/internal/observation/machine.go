@@ -105,6 +105,9 @@ type Machine struct {
 	Declared    []string
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
+	// Refusing are the other control planes that refuse the cluster's talosconfig, if none accepts it and neither does
+	// the machine. It is only read with Target.Loss.
+	Refusing []string
 }
 
 // Manual reports whether the machine has no BMC, so that only a person can switch it.

@@ -71,6 +71,7 @@ var (
 	etcds = dimension{
 		unchanged,
 		func(m *machine, _ *Consent) { m.Role = observation.Worker },
+		func(m *machine, _ *Consent) { m.Role, m.Refusing = observation.Worker, []string{"b"} },
 		controlPlane(observation.Etcd{}),
 		controlPlane(observation.Etcd{Empty: observation.Yes}),
 		controlPlane(observation.Etcd{Last: true}),
@@ -149,6 +150,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I15: it is another installation", is(Reinstall|Remove) && m.System == observation.Configured && c.Installation == ""},
 		{"I13: etcd needs it", inEtcd && (a == Remove && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
 		{"I13: etcd needs it since its first boot", a == Reboot && c.Begun && inEtcd && !c.DataLoss && !spare && !m.Etcd.Last},
+		{"I12: it would get the secrets of another cluster", a == Reinstall && m.Refusing != nil && !c.DataLoss},
 		{"I13: one copy is left", a == Remove && m.Etcd.Left == 1 && !c.DataLoss},
 		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
 		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove)},

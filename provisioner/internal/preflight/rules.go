@@ -39,6 +39,7 @@ var rules = []struct {
 	{Remove, CodeUnreachable, silentButNotDead},
 	{Remove, CodeAlive, deadButAnswers},
 	{Remove, CodeWrongCluster, unproven},
+	{Reinstall, CodeWrongCluster, secretsRefused},
 
 	{wipes | Remove, CodeSingleNode, onlyControlPlane},
 	{wipes | Remove, CodeEtcd, etcdNeedsIt},
@@ -168,6 +169,13 @@ func unproven(r request) (text, hint string) {
 			cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), "give the node its uuid or mac in the inventory")
 	}
 	return when(r.System == observation.Unproven, "a node answers, but we cannot log in: %v", r.Running.Err), "correct its address in the inventory, or the talosconfig of its cluster"
+}
+
+// secretsRefused finds the secrets of another cluster. With them, the node's volumes cannot be read, and it would get keys
+// with which it cannot join.
+func secretsRefused(r request) (text, hint string) {
+	return when(len(r.Refusing) > 0 && !r.consent.DataLoss, "the control planes of its cluster refuse the secrets of the inventory: %s", strings.Join(r.Refusing, ", ")),
+		"correct secretsBundle or talosconfig of the cluster; to replace the whole cluster with these secrets, use --accept-data-loss"
 }
 
 const dataLossHint = "bring the other control planes back first; --accept-data-loss reinstalls it all the same, and may lose the cluster's data for good"
