@@ -31,6 +31,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 		if err != nil {
 			return nil, err
 		}
+		r.notePlannedWork(n, p)
 		nodes = append(nodes, n)
 	}
 	r.size = len(nodes)

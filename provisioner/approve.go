@@ -15,12 +15,12 @@ import (
 
 // approve stores what a run may do, before it touches a machine (I18). nodes are those of plan.included.
 func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
-	var before, approved approval.Plan
-	if r.Approved != nil {
-		before = *r.Approved
-	}
+	before, approved := r.approval(), approval.Plan{}
 	// The inventory approves an automatic run each time.
 	limited := plan.request.Continued && !plan.request.Automatic && r.Approved != nil
+	if approved.Accepted = plan.request.accepted(); limited {
+		approved.Accepted = before.Accepted
+	}
 	others := slices.Clone(before.Machines)
 	for i, p := range plan.included() {
 		n := nodes[i]
@@ -45,6 +45,17 @@ func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
 	r.Approved = &approved
 	_, _, err := c.opts.Store.BeginRun(r.Run)
 	return err
+}
+
+// accepted returns the risks that the flags of a request accept.
+func (r Request) accepted() (risks []approval.Risk) {
+	if r.AcceptDataLoss {
+		risks = append(risks, approval.DataLoss)
+	}
+	if r.OutsideWindow {
+		risks = append(risks, approval.OutsideWindow)
+	}
+	return risks
 }
 
 // approved returns what confirming the plan allows for the node. before is its entry in the unfinished run, if found.
@@ -77,14 +88,24 @@ func approvalLosses(losses []preflight.Loss) (converted []approval.Loss) {
 	return converted
 }
 
-// authorize returns the failure that holds the node, unless a step lies within the approved plan.
-func (n *node) authorize(action preflight.Action, losses []preflight.Loss) error {
+func (r *run) approval() approval.Plan {
+	if r.Approved == nil {
+		return approval.Plan{}
+	}
+	return *r.Approved
+}
+
+// refusal returns the reason against a step, or nil. now is what the cluster's guards say.
+func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now approval.Now) *approval.Refusal {
 	if n.bootedOver {
 		return nil // a step of a rollout, which has its own plan
 	}
 	next := approval.Step{Node: n.Name, ID: n.machine.ID, Changes: []approval.Change{approval.Install}, Losses: approvalLosses(losses)}
 	if action&(preflight.Reinstall|preflight.Wipe) != 0 {
 		next.Changes = []approval.Change{approval.Reinstall}
+		next.Risks = Request{
+			AcceptDataLoss: n.run.AcceptDataLoss && n.controlPlane && !n.foundEmpty, OutsideWindow: n.run.outsideWindow && now.Closed != "",
+		}.accepted()
 	}
 	// A hold replaces the record of a reinstallation, and only ToldToWipe outlives that.
 	if r := n.snapshot(); action == preflight.Configure && (n.reinstall || r.Reinstall || !r.ToldToWipe.IsZero()) {
@@ -92,16 +113,21 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss) error
 			next.Losses[i].Survivor = slices.ContainsFunc(l.Volumes, func(v talos.Volume) bool { return v.Kind != talos.SystemVolume })
 		}
 	}
-	var approved approval.Plan
-	if n.run.Approved != nil {
-		approved = *n.run.Approved
-	}
-	refusal := approval.Authorize(approved, next, approval.Now{Withdrawn: n.withdrawn()})
-	if refusal == nil {
+	now.Withdrawn = n.withdrawn()
+	return approval.Authorize(n.run.approval(), next, now)
+}
+
+// authorize returns the failure that holds the node, unless a step lies within the approved plan and passes the guards.
+func (n *node) authorize(action preflight.Action, losses []preflight.Loss, now approval.Now) error {
+	refusal := n.refusal(action, losses, now)
+	switch {
+	case refusal == nil:
 		return nil
+	case guardHints[refusal.Code] != "":
+		return guardFailure(refusal)
 	}
 	f := held(CauseHeld, "%w", refusal)
-	if _, listed := approved.Find(next.Node, next.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
+	if _, listed := n.run.approval().Find(n.Name, n.machine.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
 		f.Cause = CauseVolumes
 	}
 	f.Hint = fmt.Sprintf("review and confirm a new plan: provision install --cluster %s --node %s", n.Cluster, n.Name)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 )
 
@@ -41,10 +42,10 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 				c.endRun(r)
 				n.run = r
 			}
-			if err := n.authorize(preflight.Configure, disk("/dev/sda", "A")); causeOf(err) != tt.want {
+			if err := n.authorize(preflight.Configure, disk("/dev/sda", "A"), approval.Now{}); causeOf(err) != tt.want {
 				t.Errorf("%v, want cause %q", err, tt.want)
 			}
-			if err := n.authorize(preflight.Wipe, nil); causeOf(err) != CauseHeld {
+			if err := n.authorize(preflight.Wipe, nil, approval.Now{}); causeOf(err) != CauseHeld {
 				t.Errorf("a wipe without --reinstall: %v", err)
 			}
 		})
@@ -55,11 +56,11 @@ func TestTheNewestInventoryWithdrawsWorkThatHasNotBegun(t *testing.T) {
 	t.Parallel()
 	c, n, _ := inLife(t, &site{}, Pending, stepNone)
 	c.inventory.Nodes[0].Install = false
-	if err := n.authorize(preflight.Install, nil); causeOf(err) != CauseHeld {
+	if err := n.authorize(preflight.Install, nil, approval.Now{}); causeOf(err) != CauseHeld {
 		t.Errorf("before it has begun: %v", err)
 	}
 	n.begun = true
-	if err := n.authorize(preflight.Install, nil); err != nil {
+	if err := n.authorize(preflight.Install, nil, approval.Now{}); err != nil {
 		t.Errorf("after it has begun: %v", err)
 	}
 }

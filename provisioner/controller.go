@@ -92,6 +92,9 @@ type Inventory struct {
 	// error if the inventory names no talosconfig. Calls that change a machine first ask confirm,
 	// over the same connection, whether the machine is the node (I5).
 	Access func(n inventory.Node, confirm func(identity.Facts) error) (Admin, error)
+	// Guards returns the windows, checks, hooks and maxUnavailable that protect the working nodes of a cluster, with the
+	// store for its hooks. It is nil in all generations, or in none. Then nothing delays a reinstallation.
+	Guards func(ctx context.Context, cluster string) (upgrade.Options, error)
 }
 
 // Options are what a Controller works with. Dial and Prober are required. Run also needs Store, and
@@ -157,6 +160,7 @@ type Controller struct {
 	saveRecord func(store.Node, store.Event, ...store.Machine) error
 
 	refreshing sync.Mutex // held by refreshFleet
+	beginning  sync.Mutex // held by beginRun and EndDeparted
 	publishing sync.Mutex // held by publish
 
 	// mu protects the fields below, and opts.Power and opts.Budgets.

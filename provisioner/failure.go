@@ -58,6 +58,7 @@ const (
 	CauseInUse             Cause = "may be in use"                 // the machine is on, silent and unknown. Either the run is automatic, or the machine that was tried first did not come up in maintenance. It was not touched
 	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a volume of yours, or a new installation would take over an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
+	CauseGuard             Cause = "cluster guard"                 // a working node was not reinstalled, because of a maintenance window, a check, a hook or `maxUnavailable`
 	CauseInternal          Cause = "internal"                      // the program has a bug
 )
 
@@ -106,6 +107,7 @@ var hints = map[Cause]string{
 	CauseInUse:             "see what the machines run: name those that are in use with --exclude, or mend the network to them; if none is in use, --all-at-once installs all without a trial",
 	CauseVolumes:           "save the data of the volumes, and name them with --wipe-volumes",
 	CauseInstaller:         "correct talosVersion, the schematic or the installer image of the machine config, or the node's way to the registry; the node keeps running",
+	CauseGuard:             "correct what is named above, and name the node with --reinstall again; it keeps running",
 	CauseInternal:          "this is a bug: please report it with the log",
 }
 

@@ -84,6 +84,7 @@ type node struct {
 	resumeStep step
 	// lastObstacle says why the node did not go on when it was last asked.
 	lastObstacle string
+	guards       guarded
 	silence      silence
 	recording    recording
 	waiting      waiting
@@ -204,6 +205,7 @@ type (
 // live takes the node from state to state until its run or ctx ends. Then it gives back everything
 // that the node has taken. It returns only errors of the state store.
 func (n *node) live(ctx context.Context) error {
+	defer n.leaveGuards(ctx)
 	defer n.run.trial.leave(n)
 	defer n.freeCycleSlot()
 	defer n.endEtcdTurn()

@@ -20,7 +20,7 @@ import (
 var refusalCauses = map[preflight.Code]Cause{
 	preflight.CodeHeld: CauseHeld, preflight.CodeWrongMachine: CauseIdentity, preflight.CodeBMC: CauseBMC,
 	preflight.CodeInstalled: CauseConfigured, preflight.CodeInUse: CauseInUse, preflight.CodeVolumes: CauseVolumes,
-	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd,
+	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd, preflight.CodeWrongCluster: CauseWrongPKI,
 }
 
 // failureOf returns the failure that holds a node for a refusal.
@@ -66,6 +66,12 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 		n.noteInstallation()
 	}
 	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
+	if action == preflight.Reinstall && m.System == observation.Configured && n.goal.Installs() {
+		// Disks may have been added, filled or renamed since the plan.
+		if refusal, _ := n.c.findInstallDisk(ctx, n.config, m); refusal != nil {
+			return nil, refusal
+		}
+	}
 	return m, nil
 }
 
@@ -75,15 +81,19 @@ func (n *node) preflight(ctx context.Context, action preflight.Action) (prefligh
 	if err != nil {
 		return preflight.Permit{}, err
 	}
-	return n.decide(m, action)
+	return n.decide(ctx, m, action)
 }
 
-func (n *node) decide(m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
+func (n *node) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
 	permit, refusals := preflight.Check(m, action, n.consent(m))
 	if refusals != nil {
 		return permit, failureOf(refusals[0])
 	}
-	return permit, n.authorize(action, preflight.Losses(m, action))
+	v, err := n.askGuards(ctx, m, action)
+	if err != nil {
+		return permit, err
+	}
+	return permit, n.authorize(action, preflight.Losses(m, action), v.Now)
 }
 
 // cycleAction returns what the node's power cycle is for.
@@ -102,6 +112,12 @@ func (n *node) permitCycle(ctx context.Context) (err error) {
 	if n.permit, err = n.preflight(ctx, n.cycleAction()); err != nil {
 		return err
 	}
+	if !n.guards.hooked && n.needsGuards(n.permit.Machine(), n.cycleAction()) { // as when a run is continued
+		if err := n.beginHooks(ctx); err != nil {
+			return err
+		}
+		return n.permitCycle(ctx)
+	}
 	return n.mayGoOn()
 }
 
@@ -116,7 +132,7 @@ func (n *node) permitRearm(ctx context.Context) error {
 		return err
 	}
 	m.Known.Hold = nil
-	n.permit, err = n.decide(m, n.cycleAction())
+	n.permit, err = n.decide(ctx, m, n.cycleAction())
 	return err
 }
 

@@ -145,7 +145,7 @@ func (p Plan) Digest() string {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 	}
-	_, _ = fmt.Fprintf(sum, "%q %q %t %t %q\n", p.Resumes, p.request.MaxFailures, p.request.AcceptDataLoss, p.request.AllAtOnce, p.request.WipeVolumes)
+	_, _ = fmt.Fprintf(sum, "%q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.request.AllAtOnce, p.request.WipeVolumes)
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
@@ -205,6 +205,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := group.Wait(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
+	c.judgeGuards(ctx, plan)
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

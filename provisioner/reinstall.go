@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -31,16 +33,22 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 	if refusal, unknown = c.checkCardsBeforeWipe(ctx, p.node, p.config, m); refusal != nil {
 		return refusal, ""
 	}
-	disks, err := c.adminOf(p.node).Disks(ctx, m.Host)
+	refusal, unread := c.findInstallDisk(ctx, p.config, m)
+	return refusal, cmp.Or(unread, unknown)
+}
+
+// findInstallDisk notes in m the disks of a configured node, and the one that a machine config selects.
+func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
+	disks, err := c.adminOf(m.Node).Disks(ctx, m.Host)
 	if err != nil {
 		return nil, fmt.Sprintf("its disks cannot be checked before: %v", err)
 	}
-	target, err := p.config.SelectDisk(wiped(disks))
+	target, err := config.SelectDisk(wiped(disks))
 	if err != nil {
-		return c.withDiskHint(p.node, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+		return c.withDiskHint(m.Node, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
 	m.Disks, m.InstallDisk = disks, target.DevPath
-	return nil, unknown
+	return nil, ""
 }
 
 // wiped returns the disks as they will be after the wipe, without a system.

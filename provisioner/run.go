@@ -27,6 +27,8 @@ type Request struct {
 	// AcceptDataLoss allows reinstalling control planes even if the cluster may lose its data
 	// (I13).
 	AcceptDataLoss bool
+	// OutsideWindow allows reinstalling working nodes while no maintenance window is open.
+	OutsideWindow bool
 	// WipeVolumes are the names of the user's volumes that may be lost (I16).
 	WipeVolumes []string
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
@@ -58,11 +60,14 @@ var ErrBusy = errors.New("another run works on it")
 // run is a run that has not ended.
 type run struct {
 	store.Run
-	maxFailures lifecycle.Share
-	observer    *observation.Observer
-	trial       trial
-	size        int          // how many nodes it works on
-	failures    atomic.Int64 // how many of them failed since it began
+	maxFailures   lifecycle.Share
+	observer      *observation.Observer
+	trial         trial
+	away          away
+	hooks         runHooks
+	outsideWindow bool         // as in the request
+	size          int          // how many nodes it works on
+	failures      atomic.Int64 // how many of them failed since it began
 	// waitedForPerson is when one of its control planes last waited to be switched on, or nil.
 	waitedForPerson atomic.Pointer[time.Time]
 }
@@ -105,7 +110,11 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if err := c.approve(r, plan, nodes); err != nil {
 		return Summary{}, err
 	}
-	return c.carryOut(ctx, r, plan, nodes)
+	summary, err := c.carryOut(ctx, r, plan, nodes)
+	if failed := c.endHooks(ctx, r, ""); failed != nil {
+		err = errors.Join(err, failed)
+	}
+	return summary, err
 }
 
 // errClaimLost ends the work on nodes that another controller may claim now.
@@ -209,9 +218,11 @@ func recordID(r store.Node) string { return r.Cluster + "/" + r.Name }
 
 // beginRun stores the run of a plan. A cluster can have one run at a time.
 func (c *Controller) beginRun(plan Plan) (*run, error) {
+	c.beginning.Lock()
+	defer c.beginning.Unlock()
 	c.mu.Lock()
 	other := c.running[plan.Cluster]
-	r := &run{maxFailures: plan.request.MaxFailures}
+	r := &run{maxFailures: plan.request.MaxFailures, outsideWindow: plan.request.OutsideWindow, away: away{door: make(chan struct{}, 1)}}
 	if other == nil {
 		c.running[plan.Cluster] = r
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -29,14 +30,14 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		return "", nil
 	}
 	if len(n.volumes) == 0 {
-		return "", n.authorize(preflight.Configure, nil)
+		return "", n.authorize(preflight.Configure, nil, approval.Now{})
 	}
 	m, err := n.check(ctx, preflight.Sweep)
 	if err != nil {
 		return "", err
 	}
 	if n.goal.Installs() {
-		if _, err := n.decide(m, preflight.Configure); err != nil {
+		if _, err := n.decide(ctx, m, preflight.Configure); err != nil {
 			return "", err
 		}
 		if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
@@ -54,7 +55,7 @@ func (n *node) sweep(ctx context.Context, m *observation.Machine) error {
 	if len(losses) == 0 {
 		return nil
 	}
-	permit, err := n.decide(m, preflight.Sweep)
+	permit, err := n.decide(ctx, m, preflight.Sweep)
 	if err != nil {
 		return err
 	}

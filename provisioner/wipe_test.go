@@ -226,6 +226,7 @@ func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 	c, n, _ := inLife(t, &site{}, PowerCycled, stepNone)
 	c.opts.Delivery, n.reinstall, n.record.LastPowerOn = DeliverByURL, true, time.Now().Add(-time.Minute)
 	n.run.AcceptDataLoss = true
+	n.run.Approved.Accepted = Request{AcceptDataLoss: true}.accepted()
 	n.renewToken()
 	request := httpboot.Request{Facts: board1, Arch: "amd64", Platform: "efi", Source: netip.MustParseAddr("10.0.0.1")}
 	type answer struct {

@@ -105,6 +105,7 @@ type flags struct {
 	// acceptDataLoss allows reinstalling control planes even if etcd loses its data.
 	acceptDataLoss bool
 	wipeVolumes    string
+	outsideWindow  bool
 	allAtOnce      bool
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.

@@ -40,6 +40,7 @@ inventory error; 3 a node is held for safety. Rollouts do not change the status.
 	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
 	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")
+	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a run with --outside-window")
 	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a run with --all-at-once")
 	return c
 }

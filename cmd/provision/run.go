@@ -48,6 +48,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and installed again although they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
+	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall working nodes although no maintenance window is open")
 	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
 }
 
@@ -65,7 +66,7 @@ func (a *app) provision(ctx context.Context) error {
 		return usageError("--max-failures: %v", err)
 	}
 	request := web.RunRequest{
-		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude,
+		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude, OutsideWindow: f.outsideWindow,
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose}, func(ctx context.Context, d client) error {

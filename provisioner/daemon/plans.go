@@ -79,7 +79,7 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	}
 	return provisioner.Request{
 		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
-		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce,
+		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
 	}, nil
 }
 

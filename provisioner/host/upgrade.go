@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -34,6 +35,13 @@ func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g s
 // Fingerprint returns a text that changes with the machine config of a node.
 func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) {
 	return machineconfig.Source{Inventory: g.Folder}.Fingerprint(n)
+}
+
+// guards returns what protects the working nodes of a generation from a reinstallation.
+func (h *Host) guards(g source.Generation) func(context.Context, string) (upgrade.Options, error) {
+	return func(ctx context.Context, name string) (upgrade.Options, error) {
+		return cluster.ReinstallGuards(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
+	}
 }
 
 // clusterOptions are for everything that changes a running cluster.

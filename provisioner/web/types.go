@@ -20,6 +20,8 @@ type RunRequest struct {
 	// AcceptDataLoss allows the reinstallation of control planes even if the data of the cluster may
 	// be lost.
 	AcceptDataLoss bool `json:"acceptDataLoss,omitempty"`
+	// OutsideWindow allows the reinstallation of working nodes outside of the maintenance windows.
+	OutsideWindow bool `json:"outsideWindow,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.

@@ -189,3 +189,13 @@ func (o *Observer) StrangeControlPlane(ctx context.Context, n inventory.Node) st
 	}
 	return ""
 }
+
+// Workers counts the nodes of a cluster that the inventory does not call control planes.
+func (o *Observer) Workers(cluster string) (count int) {
+	for _, n := range o.Fleet.cluster(cluster) {
+		if o.plannedRole(n) != ControlPlane {
+			count++
+		}
+	}
+	return count
+}
