@@ -96,6 +96,9 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		return err
 	}
 	nodes, suspensions, err := s.statusNodes(ctx, picked)
+	if err == nil && s.readTreeForDeparted(nodes) {
+		nodes, suspensions, err = s.statusNodes(ctx, picked)
+	}
 	if err != nil {
 		return err
 	}
@@ -127,6 +130,25 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		a.printSuspensions(a.out, suspensions)
 	}
 	return nil
+}
+
+// readTreeForDeparted reads the inventory if a node may have left it in the middle of a run, and reports whether it did.
+// Without a daemon, only that tells a deleted node from a renamed one.
+func (s *session) readTreeForDeparted(nodes []heldNode) bool {
+	names, err := inventory.Names(s.config.Inventory)
+	listed := make(map[inventory.Name]bool, len(names))
+	for _, name := range names {
+		listed[name] = true
+	}
+	if err != nil || !slices.ContainsFunc(nodes, func(n heldNode) bool { return !listed[inventory.Name{Cluster: n.Cluster, Node: n.Name}] }) {
+		return false
+	}
+	tree, findings, err := inventory.Load(s.config.Inventory)
+	if err != nil || findings.HasErrors() {
+		return false
+	}
+	s.tree = tree
+	return true
 }
 
 // withNodesNotRun adds the picked nodes of the inventory that the state does not have.

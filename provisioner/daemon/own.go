@@ -72,6 +72,9 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 	var ended error
 	err = o.lead(attending, leadership, func(l *leading) error {
 		defer cancel() // no work goes on unseen after the command has returned
+		if duty == Boots {
+			o.endDeparted(l)
+		}
 		if ended = o.settleState(l.ctx, duty); ended == nil {
 			close(l.resumed)
 			ended = command(l.ctx)

@@ -16,6 +16,7 @@ import (
 // resumeRuns continues the unfinished runs of this site. They are from a daemon that died, or from this
 // one before the state became unavailable.
 func (d *Daemon) resumeRuns(l *leading) {
+	d.endDeparted(l)
 	runs, err := d.opts.Store.Runs()
 	if err != nil {
 		d.opts.Log.Warn("unfinished runs cannot be read", "error", err)

@@ -1,0 +1,42 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+func (d *Daemon) endDeparted(l *leading) {
+	if err := l.controller.EndDeparted(); err != nil {
+		d.opts.Log.Warn("nodes that have left the inventory could not be taken out of their runs", "error", err)
+	}
+}
+
+// Nodes leaves out what the next controller of the site will take out of a stopped run, because a command that only reads
+// cannot do that.
+func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
+	nodes, err := o.Daemon.Nodes(ctx, cluster)
+	_, g := o.current()
+	if _, notLeading := o.leader(); err != nil || g.Tree == nil || notLeading == nil {
+		return nodes, err
+	}
+	runs, err := o.opts.Store.Runs()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range runs {
+		if who, _, _ := o.opts.Store.Leader(r.Site); who != "" && !r.Stopped {
+			continue // it may be active, with a newer inventory
+		}
+		departed, _, err := provisioner.Departed(o.opts.Store, r, g.Tree.Nodes)
+		if err != nil {
+			return nil, err
+		}
+		nodes = slices.DeleteFunc(nodes, func(n store.Node) bool {
+			return slices.ContainsFunc(departed, func(d store.Node) bool { return d.Cluster == n.Cluster && d.Name == n.Name })
+		})
+	}
+	return nodes, nil
+}
