@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
 // ReinstallGuards returns the guards of a removal, for the reinstallation of working nodes (I17). Hooks are stored as those
@@ -21,12 +22,10 @@ func ReinstallGuards(ctx context.Context, o Options) (upgrade.Options, error) {
 	if err != nil {
 		return guards, err
 	}
-	checks, err := u.custom(guards.Timeouts)
-	if err != nil {
-		return guards, err
+	if set, configured := guards.Custom.(*custom.Set); configured {
+		set.Kubernetes = u.findKubernetes
 	}
-	checks.Kubernetes = u.findKubernetes
-	guards.Custom, guards.Store = checks, removalStore{runStore: runStore{u}}
+	guards.Store = removalStore{runStore: runStore{u}}
 	if guards.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable)); err != nil {
 		return guards, fmt.Errorf("upgrade.maxUnavailable: %w", err)
 	}
