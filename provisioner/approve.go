@@ -60,7 +60,7 @@ func (r Request) accepted() (risks []approval.Risk) {
 
 // approved returns what confirming the plan allows for the node. before is its entry in the unfinished run, if found.
 func (p PlanNode) approved(before approval.Machine, found bool) approval.Machine {
-	m := approval.Machine{Changes: []approval.Change{approval.Install}, Losses: approvalLosses(p.losses)}
+	m := approval.Machine{Changes: []approval.Change{approval.Install}, Losses: preflight.ForApproval(p.losses)}
 	if p.Reinstall {
 		m.Changes = append(m.Changes, approval.Reinstall)
 	}
@@ -72,20 +72,6 @@ func (p PlanNode) approved(before approval.Machine, found bool) approval.Machine
 		m.Losses = append(m.Losses, approval.Loss{Unread: true})
 	}
 	return m
-}
-
-func approvalLosses(losses []preflight.Loss) (converted []approval.Loss) {
-	for _, l := range losses {
-		loss := approval.Loss{Disk: approval.Disk{WWID: l.WWID, Serial: l.Serial, Path: l.Disk}, Whole: l.Whole}
-		// The volumes of a whole disk have other names in maintenance, and the preflight guards the user's.
-		if !l.Whole {
-			for _, v := range l.Volumes {
-				loss.Volumes = append(loss.Volumes, v.Name)
-			}
-		}
-		converted = append(converted, loss)
-	}
-	return converted
 }
 
 func (r *run) approval() approval.Plan {
@@ -100,7 +86,7 @@ func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now app
 	if n.bootedOver {
 		return nil // a step of a rollout, which has its own plan
 	}
-	next := approval.Step{Node: n.Name, ID: n.machine.ID, Changes: []approval.Change{approval.Install}, Losses: approvalLosses(losses)}
+	next := approval.Step{Node: n.Name, ID: n.machine.ID, Changes: []approval.Change{approval.Install}, Losses: preflight.ForApproval(losses)}
 	if action&(preflight.Reinstall|preflight.Wipe) != 0 {
 		next.Changes = []approval.Change{approval.Reinstall}
 		next.Risks = Request{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -70,6 +71,21 @@ func Losses(m *observation.Machine, action Action) (losses []Loss) {
 		}
 	}
 	return losses
+}
+
+// ForApproval returns losses as an approved plan stores them.
+func ForApproval(losses []Loss) (converted []approval.Loss) {
+	for _, l := range losses {
+		loss := approval.Loss{Disk: approval.Disk{WWID: l.WWID, Serial: l.Serial, Path: l.Disk}, Whole: l.Whole}
+		// The volumes of a whole disk have other names in maintenance, and the preflight guards the user's.
+		if !l.Whole {
+			for _, v := range l.Volumes {
+				loss.Volumes = append(loss.Volumes, v.Name)
+			}
+		}
+		converted = append(converted, loss)
+	}
+	return converted
 }
 
 // wholeDisks returns the disks that an action wipes whole.

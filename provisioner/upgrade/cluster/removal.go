@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -224,6 +225,14 @@ func (r *Removal) permit(ctx context.Context, planned situation, identify observ
 	permit, refusals := preflight.Check(m, preflight.Remove, r.consent(planned))
 	if refusals != nil {
 		return permit, refusals[0]
+	}
+	// The loop has authorized the removal. Only here is it known what its step would destroy (I18).
+	losses := func(m *observation.Machine) []approval.Loss {
+		return preflight.ForApproval(preflight.Losses(m, preflight.Remove))
+	}
+	approved := approval.Plan{Machines: []approval.Machine{{Node: r.node.Name, Losses: losses(planned.Machine)}}}
+	if refusal := approval.Authorize(approved, approval.Step{Node: r.node.Name, Losses: losses(m)}, approval.Now{}); refusal != nil {
+		return preflight.Permit{}, fmt.Errorf("%w; run this again, and look at the new plan", refusal)
 	}
 	return permit, nil
 }
