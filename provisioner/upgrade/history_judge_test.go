@@ -16,10 +16,11 @@ import (
 // named says whether git names the target of the upgrade. It is true for a kind without a target.
 func (h *history) named(r upgrade.Record) bool {
 	d, found := declarationOf(h.run.Software)
-	return !found || d.in(h.git.Tree) == cmp.Or(h.run.Target.String(), r.Config)
+	return !found || !h.run.Follows || d.in(h.git.Tree) == cmp.Or(h.run.Target.String(), r.Config)
 }
 
 func (h *history) noteRecord(r upgrade.Record) {
+	h.noteTurn(r)
 	switch {
 	case strings.HasPrefix(r.Message, "its turn"):
 		h.ordered[r.Node] = false
@@ -38,8 +39,14 @@ func (h *history) judgeCall(call, where string) {
 	if b == nil {
 		b = kube{h.world}.box(where)
 	}
+	if b != nil && call == "Cordon" { // it has a turn again
+		b.leftCordoned = false
+	}
 	if b == nil || call == "Cordon" && b.k.Unschedulable { // only the reason of the cordon changes
 		return
+	}
+	if h.locked != removalHolder {
+		h.judgeWill(call, b)
 	}
 	if b.Held != "" {
 		h.blame("%s: %s of %s, which is held", time.Now().Format(time.TimeOnly), call, b.Name)
@@ -80,6 +87,7 @@ var reasons = []struct {
 	{string(upgrade.CodeControlPlaneLeftOut), func(h *history, _ difference) bool {
 		return slices.ContainsFunc(h.controlPlanes(), func(b *box) bool { return b.Held != "" })
 	}},
+	{"provision resume", func(h *history, _ difference) bool { return h.will.mayBeSuspended }},
 	{"--continue", func(h *history, _ difference) bool { return h.unfinished() && h.run.Stopped != "" }},
 	{"downgrade)", func(h *history, d difference) bool {
 		return d.software != upgrade.SoftwareConfig && version(h.t, d.runs).Compare(version(h.t, d.named)) > 0
@@ -92,11 +100,11 @@ var reasons = []struct {
 // judgeReasons demands that the daemon's last word about a cluster that differs from git gives a reason that is true.
 func (h *history) judgeReasons() {
 	differences, last := h.differences(), store.Event{}
-	if told := h.told(); len(told) > 0 {
+	if told := slices.DeleteFunc(h.told(), func(e store.Event) bool { return e.Cluster != h.o.Cluster }); len(told) > 0 {
 		last = told[len(told)-1]
 	}
 	for _, r := range reasons {
-		if strings.Contains(last.Message+last.Error, r.says) && slices.ContainsFunc(differences, func(d difference) bool { return r.holds(h, d) }) {
+		if strings.Contains(last.Message+last.Error+last.Hint, r.says) && slices.ContainsFunc(differences, func(d difference) bool { return r.holds(h, d) }) {
 			return
 		}
 	}

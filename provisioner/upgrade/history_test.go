@@ -6,14 +6,15 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -78,6 +79,8 @@ type history struct {
 	changed time.Time // when a node was last changed
 	removes bool      // somebody has asked for the removal
 	diary   []store.Event
+	will    will
+	backup  []byte
 }
 
 // acts are what may happen next, each with its weight.
@@ -98,6 +101,19 @@ var acts = []struct {
 		h.with(func() { h.killAt, h.killBefore = h.calls+1+h.random.IntN(300), h.random.IntN(2) == 0 })
 	}},
 	{"a repair", 5, (*history).attend},
+	{"an unrelated commit", 2, func(h *history) { h.commit(h.newest()) }},
+	{"another policy", 3, (*history).changePolicy},
+	{"a rename of a node", 1, (*history).renameNode},
+	{"a rename of the cluster", 1, (*history).renameCluster},
+	{"a stop", 2, (*history).stop},
+	{"an abandon", 1, (*history).abandon},
+	{"a downgrade", 1, (*history).downgrade},
+	{"a suspend", 1, (*history).suspend},
+	{"a resume", 4, (*history).resume},
+	{"a backup or a restore", 1, (*history).backUpOrRestore},
+	{"a failing check", 1, (*history).failCheck},
+	{"a dead node", 1, (*history).loseNode},
+	{"a recovery", 4, (*history).endTroubles},
 }
 
 // TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot (I8, I13, I17) mixes every kind of rollout with commits, reverts, holds,
@@ -105,16 +121,28 @@ var acts = []struct {
 // from the request and compares it with the daemon's newest inventory. The removal is the real one.
 func TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
-		// In history 36, a commit changes the config of a node that the running rollout has finished.
-		if seed >= 4 && seed != 36 && os.Getenv("CHAOS_SEEDS") != "all" {
-			continue
-		}
+	for _, seed := range historySeeds() {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { newHistory(t, rand.New(rand.NewPCG(seed, 10))).live() }) //nolint:gosec // a test is to be repeatable
 		})
 	}
+}
+
+// historySeeds returns a few seeds, or as many as MODEL_SEEDS says, or the one in MODEL_SEED.
+func historySeeds() []uint64 {
+	if seed, err := strconv.ParseUint(os.Getenv("MODEL_SEED"), 10, 32); err == nil {
+		return []uint64{seed}
+	}
+	count, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32)
+	if err != nil {
+		count = 6
+	}
+	seeds := make([]uint64, 0, count)
+	for seed := range count {
+		seeds = append(seeds, seed)
+	}
+	return seeds
 }
 
 func newHistory(t *testing.T, random *rand.Rand) *history {
@@ -125,18 +153,11 @@ func newHistory(t *testing.T, random *rand.Rand) *history {
 	}
 	o.Timeouts.Poll = 15 * time.Second
 	w.withHabits(&o)
-	state, err := store.Open(filepath.Join(t.TempDir(), "state.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := state.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	h := &history{site: &site{world: w, o: o, state: state}, random: random, ordered: map[string]bool{}}
-	w.onCall, w.onRecord = h.judgeCall, h.noteRecord
-	var first inventory.Node
+	h := &history{site: &site{world: w, o: o}, random: random, ordered: map[string]bool{}, will: newWill()}
+	h.openState(nil)
+	t.Cleanup(h.closeState)
+	w.onCall, w.onRecord, h.onRun, h.beforeStart = h.judgeCall, h.noteRecord, h.noteJob, func() {}
+	first := inventory.Node{Upgrade: &maintenance.Policy{Windows: o.Windows, BMCRescue: o.BMCRescue}}
 	for _, d := range declared {
 		*d.field(&first) = d.runs(w.boxes["cp-1"])[0]
 	}
@@ -166,6 +187,7 @@ func (h *history) live() {
 		h.killAt = 0
 		clear(h.habits.broken)
 	})
+	h.endTroubles()
 	h.repairAll()
 	h.settle()
 	h.judgeReasons()
@@ -180,6 +202,7 @@ func (h *history) live() {
 	h.pause(time.Second)
 	for range 5 {
 		h.repairAll()
+		h.resume()
 		h.attend()
 		if h.settle(); len(h.differences()) == 0 && !h.unfinished() && !h.isLeaving() {
 			break
@@ -226,8 +249,10 @@ func (h *history) anyBox() *box {
 	return h.boxes[names[h.random.IntN(len(names))]]
 }
 
+func (h *history) newest() inventory.Node { return h.commits[len(h.commits)-1] }
+
 func (h *history) commitAny() {
-	next, d := h.commits[len(h.commits)-1], declared[h.random.IntN(len(declared))]
+	next, d := h.newest(), declared[h.random.IntN(len(declared))]
 	*d.field(&next) = d.values[h.random.IntN(len(d.values))]
 	h.commit(next)
 }
@@ -237,10 +262,11 @@ func (h *history) commit(n inventory.Node) {
 	g := source.Generation{ID: fmt.Sprint(len(h.commits)), Tree: &inventory.Tree{}}
 	h.with(func() {
 		for _, name := range slices.Sorted(maps.Keys(h.boxes)) {
-			n.Cluster, n.Name, n.Serial = h.o.Cluster, name, "serial-"+name
+			n.Cluster, n.Name, n.BMC.Address = h.o.Cluster, name, "bmc-"+h.boxes[name].Host
 			g.Tree.Nodes = append(g.Tree.Nodes, n)
 		}
-		h.git = g
+		h.git, h.windows = g, n.Upgrade.Windows
+		h.noteCommit()
 	})
 	for _, d := range declared {
 		h.note("git names " + d.software.String() + " " + d.in(g.Tree))
@@ -261,18 +287,6 @@ func (h *history) release() {
 func (h *history) breakHook() {
 	half := []string{"before", "after"}[h.random.IntN(2)]
 	h.with(func() { h.habits.broken[half+" noout "+h.anyBox().Name] = 1 + h.random.IntN(3) })
-}
-
-// ask is a person who confirms any plan that a command would offer. The daemon may refuse, or be dead.
-func (h *history) ask(r web.UpgradeRequest) {
-	r.Cluster, r.Stops = h.o.Cluster, true
-	answer, err := h.daemon.PlanUpgrade(h.t.Context(), r)
-	if r.Digest = answer.Digest; err == nil && r.Continue == h.unfinished() {
-		_, err = h.daemon.StartUpgrade(h.t.Context(), r)
-	}
-	if err != nil {
-		h.note("refused: " + err.Error())
-	}
 }
 
 func (h *history) remove() {

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/power"
@@ -33,6 +34,8 @@ type rack struct {
 	nodes []inventory.Node
 	state *store.Store
 	dir   string
+	// newest is nil unless a daemon has the inventory.
+	newest func() source.Generation
 }
 
 func uuidOf(name string) string {
@@ -54,7 +57,7 @@ func (w *world) inRack() *rack {
 	w.t.Cleanup(func() { r.check(r.state.Close()) })
 	for _, name := range slices.Sorted(maps.Keys(w.boxes)) {
 		r.nodes = append(r.nodes, inventory.Node{
-			Cluster: "prod", Name: name, IP: w.boxes[name].Host, UUID: uuidOf(name), Install: true,
+			Cluster: "prod", Name: name, IP: w.boxes[name].Host, UUID: uuidOf(strings.TrimPrefix(w.boxes[name].ownUUID, "uuid-")), Install: true,
 			BMC: inventory.BMC{Address: name + ".bmc.example"}, Labels: map[string]string{"role": w.boxes[name].role},
 		})
 	}
@@ -127,6 +130,7 @@ func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error
 	if err != nil {
 		return err
 	}
+	removal.Follow(r.newest)
 	return removal.Run(ctx)
 }
 

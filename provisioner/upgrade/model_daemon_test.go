@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -28,11 +30,16 @@ type site struct {
 	git    source.Generation
 	daemon *daemon.Daemon
 	made   int // rollouts
+	// onRun is called when a job begins, and the function that it returns when the job has ended.
+	onRun func(*job) func(error)
+	// beforeStart is called while no daemon runs.
+	beforeStart func()
 }
 
 // serve runs a daemon until ctx ends, and another one some time after each kill.
 func (s *site) serve(ctx context.Context) {
 	for ctx.Err() == nil {
+		s.with(s.beforeStart)
 		d, err := daemon.New(daemon.Options{Store: s.state, Host: s, Settings: daemon.Settings{AutoUpgrade: true, AutoConfigure: true}})
 		if err != nil {
 			s.t.Error(err)
@@ -92,23 +99,53 @@ func (s *site) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*
 }
 
 func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (daemon.Upgrade, error) {
+	if r.Cluster != g.Tree.Nodes[0].Cluster {
+		return nil, errors.New("the inventory has no cluster " + r.Cluster)
+	}
 	j := s.newJob(upgradeStore{s.world, s.state})
-	j.o.Continue, j.o.Stops = r.Continue, r.Stops
+	j.request, j.o.Cluster, j.o.Continue, j.o.Stops, j.o.Downgrade = r, r.Cluster, r.Continue, r.Stops, r.Downgrade
+	j.obey(g.Tree)
 	j.o.Configs = configsOf(s.world, g.Tree.Nodes[0].MachineConfig)
 	var run upgrade.Run
 	s.with(func() { run = s.run })
 	switch {
 	case r.Reboot:
-		j.o.Software = upgrade.SoftwareReboot
+		j.o.Software, j.o.Target = upgrade.SoftwareReboot, upgrade.Version{}
 	case r.Config:
 		j.o.Software, j.o.Target = upgrade.SoftwareConfig, upgrade.Version{}
 	case r.Continue:
-		j.o.Software, j.o.Target = run.Software, run.Target
+		j.o.Software, j.o.Target, j.explicit = run.Software, run.Target, !run.Follows
+	case r.To != "":
+		j.o.Software, j.o.Target, j.explicit = upgrade.SoftwareTalos, version(s.t, r.To), true
 	default:
 		d := declared[slices.IndexFunc(declared, func(d declaration) bool { return d.asks(r) })]
 		j.o.Software, j.o.Target = d.software, version(s.t, d.in(g.Tree))
 	}
+	if d, found := declarationOf(j.o.Software); found {
+		if j.named = d.in(g.Tree); r.Continue && !j.explicit {
+			j.named = cmp.Or(j.o.Target.String(), j.named)
+		}
+	}
 	return j, nil
+}
+
+// obey takes the options from the section upgrade of an inventory.
+func (j *job) obey(tree *inventory.Tree) {
+	p := tree.Nodes[0].Upgrade
+	j.o.Windows, j.o.BMCRescue, j.o.Exclude, j.o.Granted = p.Windows, p.BMCRescue, strings.Fields(p.Exclude), policyOf(tree, nil).Granted
+}
+
+// policyOf returns what an inventory allows a rollout that was planned without some nodes.
+func policyOf(tree *inventory.Tree, leftOut []string) upgrade.Policy {
+	p := tree.Nodes[0].Upgrade
+	policy := upgrade.Policy{Windows: p.Windows}
+	if p.Exclude != "" && !slices.Contains(leftOut, p.Exclude) {
+		policy.Exclude = []string{p.Exclude}
+	}
+	if p.BMCRescue {
+		policy.Granted = []approval.Risk{approval.BMCRescue}
+	}
+	return policy
 }
 
 // removalHolder has the lock of the world during a removal.
@@ -125,23 +162,30 @@ func (s *site) Removal(context.Context, web.RemovalRequest, string, source.Gener
 
 // job is a rollout that the daemon has asked for.
 type job struct {
-	w      *world
-	o      upgrade.Options
-	runner *upgrade.Runner
+	w       *site
+	o       upgrade.Options
+	runner  *upgrade.Runner
+	request web.UpgradeRequest
+	// explicit means that its target is not that of git. named is the target of git that it is about.
+	explicit bool
+	named    string
 }
 
 func (s *site) newJob(runs upgrade.Store) *job {
-	j := &job{w: s.world, o: s.o}
+	j := &job{w: s}
 	s.with(func() {
 		s.made++
+		j.o = s.o
 		j.o.Store, j.o.RunID = runs, fmt.Sprint("run-", s.made)
 	})
 	return j
 }
 
 // Follow asks the daemon, and not the world, so that a daemon with an old inventory would show.
-func (j *job) Follow(newest func() source.Generation, _ bool) {
-	if d, found := declarationOf(j.o.Software); found {
+func (j *job) Follow(newest func() source.Generation, automatic bool) {
+	j.o.Policy = func() upgrade.Policy { return policyOf(newest().Tree, j.o.Exclude) }
+	j.o.Unattended = j.request.Digest == "" && !automatic
+	if d, found := declarationOf(j.o.Software); found && !j.explicit {
 		j.o.Wanted = func(_ context.Context, r upgrade.Record) error {
 			if named := d.in(newest().Tree); named != cmp.Or(j.o.Target.String(), r.Config) {
 				return errors.New("the inventory names " + named)
@@ -153,7 +197,7 @@ func (j *job) Follow(newest func() source.Generation, _ bool) {
 
 func (j *job) prepare() (err error) {
 	k := rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == j.o.Software })]
-	j.runner, err = k.runner(j.w, j.o)
+	j.runner, err = k.runner(j.w.world, j.o)
 	return err
 }
 
@@ -172,11 +216,17 @@ func (j *job) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error
 	if err := cluster.Admit(plan, j.o.Continue); err != nil {
 		return upgrade.Result{}, fmt.Errorf("%w: %w", upgrade.ErrParked, err)
 	}
-	return j.runner.Run(ctx)
+	ended := j.w.onRun(j)
+	result, err := j.runner.Run(ctx)
+	ended(err)
+	return result, err
 }
 
-func (*job) Abandon(context.Context) (upgrade.Result, error) {
-	return upgrade.Result{}, errors.ErrUnsupported
+func (j *job) Abandon(ctx context.Context) (upgrade.Result, error) {
+	if err := j.prepare(); err != nil {
+		return upgrade.Result{}, err
+	}
+	return j.runner.Abandon(ctx)
 }
 
 func (j *job) RunID() string { return j.o.RunID }
@@ -193,7 +243,17 @@ func (j removalJob) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = j.w.inRack().remove(ctx, j.o, "w-1")
+	r := j.w.inRack()
+	j.o.Windows, r.newest = nil, func() source.Generation {
+		nodes := slices.Clone(r.nodes)
+		r.with(func() {
+			for i := range nodes {
+				nodes[i].Upgrade = j.w.git.Tree.Nodes[0].Upgrade
+			}
+		})
+		return source.Generation{Tree: &inventory.Tree{Nodes: nodes}}
+	}
+	err = r.remove(ctx, j.o, "w-1")
 	return errors.Join(err, unlock(context.WithoutCancel(ctx)))
 }
 

@@ -69,7 +69,7 @@ func (k kube) Cordon(ctx context.Context, node, _, why string) (ours bool, err e
 func (k kube) checkCordons(b *box) {
 	workers := 0
 	for _, o := range k.boxes {
-		if !o.k.Ours || o.role != b.role {
+		if !o.k.Ours || o.role != b.role || o.leftCordoned {
 			continue
 		}
 		workers++

@@ -69,7 +69,8 @@ type box struct {
 	secureBoot            bool
 	args                  []string
 	fault                 fault
-	uuid                  string
+	uuid, ownUUID         string
+	leftCordoned          bool // a person has excluded it in the middle of its turn
 	k                     upgrade.KubernetesNode
 	why                   string
 	budgets               []string
@@ -145,7 +146,7 @@ func (w *world) add(name, host, role, version string) {
 	w.boxes[name] = &box{
 		Member: upgrade.Member{Name: name, Host: host}, role: role, version: version, schematic: schematicA,
 		versions: map[talos.Component]string{},
-		uuid:     "uuid-" + name, k: upgrade.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
+		uuid:     "uuid-" + name, ownUUID: "uuid-" + name, k: upgrade.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
 	}
 }
 

@@ -93,7 +93,7 @@ func (w *world) repair(b *box) {
 		b.version = "v1.13.4"
 	}
 	b.fault, b.away, b.maintenance, b.unready, b.budgets = noFault, false, false, false, nil
-	b.uuid, b.flips = "uuid-"+b.Name, nil
+	b.uuid, b.flips = b.ownUUID, nil
 }
 
 // siderolabs/talos#14146

@@ -1,0 +1,240 @@
+package upgrade_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// This file compares each change of a node with what people have approved and stopped (I18, I19). It reads neither the
+// stored approval nor the stored suspension.
+
+// will is the oracle's own copy of what people want. The world's mutex guards it.
+type will struct {
+	// orders are the requests of people, by their tag. shown has the plans that they have confirmed, by run.
+	orders map[string]*order
+	shown  map[string]*shownPlan
+	stops  []*stop
+	// mayBeSuspended means that something was stopped since the last resume.
+	mayBeSuspended bool
+
+	job    *job // the latest one
+	began  time.Time
+	active bool
+	turns  map[string]turn
+	// since says when each objection to a step began.
+	since map[objection]time.Time
+	// died has the boot in which a node died by itself.
+	died map[*box]int
+}
+
+func newWill() will {
+	return will{
+		orders: map[string]*order{}, shown: map[string]*shownPlan{}, turns: map[string]turn{},
+		since: map[objection]time.Time{}, died: map[*box]int{},
+	}
+}
+
+// order is a request of a person.
+type order struct {
+	plan shownPlan
+	// void says what has ended it, so that no daemon may go on with it.
+	void string
+	// downgrade is the stop that counts as soon as the order takes a node back.
+	downgrade *stop
+}
+
+type shownPlan struct {
+	software upgrade.Software
+	target   upgrade.Version
+	boxes    []*box
+}
+
+// stop forbids automatic work.
+type stop struct {
+	cause string
+	at    time.Time
+	// targets are what git named for the work that was stopped. A commit that changes one ends the stop.
+	targets map[upgrade.Software]string
+	pending bool
+}
+
+// turn is the task of a node. committed is when it was stored as past the point that an uncordon undoes.
+type turn struct {
+	began, committed time.Time
+	changed          bool
+}
+
+type objection struct {
+	what string
+	node string
+}
+
+const (
+	isExcluded = "git excludes it"
+	isClosed   = "git has no window before July"
+	checkFails = "the check fails"
+	isDead     = "another node is dead"
+)
+
+// stopOf returns a stop of the work of a job. Without one, the stop is of whatever git asks for.
+func (h *history) stopOf(cause string, j *job) *stop {
+	s := &stop{cause: cause, at: time.Now(), targets: map[upgrade.Software]string{}}
+	for _, d := range declared {
+		s.targets[d.software] = d.in(h.git.Tree)
+	}
+	if j != nil && j.named != "" && j.named == s.targets[j.o.Software] {
+		s.targets = map[upgrade.Software]string{j.o.Software: j.named}
+	}
+	return s
+}
+
+func (h *history) noteStop(s *stop) {
+	h.will.stops, h.will.mayBeSuspended = append(h.will.stops, s), true
+}
+
+// voidOrders notes that no request of a person goes on without a new one.
+func (h *history) voidOrders(cause string) {
+	for _, o := range h.will.orders {
+		o.void = cause
+	}
+}
+
+// noteCommit ends the stops whose target has changed, and notes what the policy forbids.
+func (h *history) noteCommit() {
+	h.will.stops = slices.DeleteFunc(h.will.stops, func(s *stop) bool {
+		return slices.ContainsFunc(declared, func(d declaration) bool {
+			stopped, found := s.targets[d.software]
+			return found && stopped != d.in(h.git.Tree)
+		})
+	})
+	policy := h.git.Tree.Nodes[0].Upgrade
+	for name := range h.boxes {
+		h.object(objection{isExcluded, name}, policy.Exclude == name)
+	}
+	open, next := policy.Windows.At(time.Now())
+	h.object(objection{what: isClosed}, !open && time.Until(next) > 24*time.Hour)
+}
+
+// object notes whether an objection holds.
+func (h *history) object(o objection, holds bool) {
+	if !holds {
+		delete(h.will.since, o)
+	} else if h.will.since[o].IsZero() {
+		h.will.since[o] = time.Now()
+	}
+}
+
+// noteJob notes that a job begins, and returns what notes its end.
+func (h *history) noteJob(j *job) func(error) {
+	h.with(func() {
+		h.will.job, h.will.began, h.will.active = j, time.Now(), true
+		for _, b := range h.boxes {
+			b.leftCordoned = b.k.Ours && (b.leftCordoned || slices.Contains(j.o.Exclude, b.Name))
+		}
+		o, shown := h.will.orders[tagOf(j.request)], h.will.shown[j.o.RunID]
+		switch {
+		case o != nil && shown != nil:
+			shown.boxes = slices.Concat(shown.boxes, o.plan.boxes)
+		case o != nil && !j.o.Continue:
+			h.will.shown[j.o.RunID] = new(o.plan)
+		}
+	})
+	return func(err error) {
+		h.with(func() {
+			h.will.active = false
+			failed := errors.Is(err, upgrade.ErrFailed)
+			h.will.mayBeSuspended = h.will.mayBeSuspended || failed
+			if s := h.stopOf("a failed node", j); failed && !h.dead && (len(s.targets) == 1 || j.named == "") {
+				h.noteStop(s)
+			}
+		})
+	}
+}
+
+func (h *history) noteTurn(r upgrade.Record) {
+	switch t := h.will.turns[r.Node]; {
+	case strings.HasPrefix(r.Message, "its turn"):
+		h.will.turns[r.Node] = turn{began: time.Now()}
+	case t.committed.IsZero() && (r.Step == "installing" || r.State == upgrade.Upgrading):
+		t.committed = time.Now()
+		h.will.turns[r.Node] = t
+	}
+}
+
+// judgeWill judges a call that changes a node.
+func (h *history) judgeWill(call string, b *box) {
+	blame := func(format string, args ...any) {
+		h.blame("%s: %s of %s: %s", time.Now().Format(time.TimeOnly), call, b.Name, fmt.Sprintf(format, args...))
+	}
+	j, t := h.will.job, h.will.turns[b.Name]
+	h.judgeStops(call, b, blame)
+	if shown := h.will.shown[j.o.RunID]; shown != nil && (!slices.Contains(shown.boxes, b) || shown.software != j.o.Software || shown.target != j.o.Target) {
+		blame("I16, I18: the plan that was shown has no %s for it", j.o.Software.At(j.o.Target))
+	}
+	if call == "PowerCycle" && !h.git.Tree.Nodes[0].Upgrade.BMCRescue {
+		blame("I18: git does not allow bmcRescue")
+	}
+	if call == "Cordon" || t.changed {
+		return
+	}
+	for _, o := range h.objections(b, t) {
+		blame("I18: %s since %s", o.what, h.will.since[o].Format(time.TimeOnly))
+	}
+	t.changed = true
+	h.will.turns[b.Name] = t
+}
+
+// judgeStops judges who is behind a call.
+func (h *history) judgeStops(call string, b *box, blame func(string, ...any)) {
+	j := h.will.job
+	if o := h.will.orders[tagOf(j.request)]; o != nil {
+		if o.void != "" {
+			blame("I19: %s has ended the request", o.void)
+		}
+		if o.downgrade != nil && call == "Upgrade" && version(h.t, b.version).Compare(j.o.Target) > 0 {
+			o.downgrade.pending = false
+		}
+		return
+	}
+	for _, s := range h.will.stops {
+		if !s.pending {
+			blame("I19: it is automatic work after %s at %s", s.cause, s.at.Format(time.TimeOnly))
+		}
+	}
+}
+
+// objections returns what forbids the first step of a turn that an uncordon cannot undo. What began after that step was
+// stored does not count, because a process that continues cannot tell whether it was taken. A check cannot be asked
+// between the hooks of a node, so it counts if it failed before the turn or the job began.
+func (h *history) objections(b *box, t turn) []objection {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(h.will.since)), func(o objection) bool {
+		since := h.will.since[o]
+		if !t.committed.IsZero() && !since.Before(t.committed) {
+			return true
+		}
+		switch o.what {
+		case isExcluded:
+			return o.node != b.Name
+		case checkFails:
+			return !since.Before(t.began) && !since.Before(h.will.began)
+		case isDead:
+			return !h.countsAsDead(h.boxes[o.node], b)
+		}
+		return false
+	})
+}
+
+// countsAsDead reports whether a node is still dead, and nobody has told the job to go on without it.
+func (h *history) countsAsDead(dead, changed *box) bool {
+	if dead == nil || dead == changed || !dead.away || dead.boot != h.will.died[dead] {
+		return false
+	}
+	leftOut := slices.Concat(h.will.job.o.Exclude, h.run.Excluded, []string{h.git.Tree.Nodes[0].Upgrade.Exclude})
+	return dead.Held == "" && !slices.Contains(leftOut, dead.Name)
+}
