@@ -146,6 +146,10 @@ func (d *Daemon) retryUpgrades() {
 // upgrade has not begun.
 func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	request, err := d.nextRequest(r)
+	if _, g := d.current(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
+		d.announce(request.Cluster, "", lifecycle.Pending, "the upgrade that waited is dropped, because the inventory no longer has the cluster", nil)
+		return d.dropRequested(request.Cluster)
+	}
 	if err == nil && r.Automatic {
 		err = d.refuseSuspended(request.Cluster)
 	}

@@ -1,0 +1,20 @@
+package daemon
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestAnUpgradeThatWaitsIsDroppedWithItsCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, openState(t), versions("g1", good), done)
+		must(t, s.saveRequested(&requestedUpgrade{Request: web.UpgradeRequest{Cluster: "former"}, Automatic: true}, nil))
+		idle()
+		if left, err := s.openRequests(); err != nil || len(left) != 0 || len(s.blockedUpgrades()) != 0 {
+			t.Errorf("stored %v, blocked %v: %v", left, s.blockedUpgrades(), err)
+		}
+	})
+}
