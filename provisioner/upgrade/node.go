@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -92,6 +93,9 @@ func (n *node) retry(ctx context.Context) error {
 		// With the legacy API, only a new order to install leads to a reboot. The first one may have written the disk, so a
 		// revert must not give the node back.
 		state, at = Drained, stepInstalling
+	case (r.Verdict == VerdictWrongVersion || r.Verdict == VerdictWrongSchematic) && n.r.o.Software.kind().Version != kinds.TalosVersion:
+		state, at = Verifying, stepNone
+		n.acceptRunning(ctx)
 	case state == Rebooting:
 		at = stepOrdered
 	}
@@ -101,6 +105,15 @@ func (n *node) retry(ctx context.Context) error {
 		// The node may no longer run the version that it booted from the network, so it boots from there again.
 		r.NetBooted = r.NetBooted && state != Drained
 	}})
+}
+
+// acceptRunning is for a rollout that installs no Talos, so that no further reboot would bring the former one back. An
+// abandoned upgrade may have left another one on the disk.
+func (n *node) acceptRunning(ctx context.Context) {
+	seen := n.r.inspect(ctx, n.record.Host)
+	if runs, err := ParseVersion(seen.Version); err == nil {
+		n.record.From, n.record.Target, n.record.Schematic = runs, runs, seen.Schematic
+	}
 }
 
 // update stores a changed record together with its event.

@@ -174,6 +174,9 @@ func (p planner) planNode(m Machine) PlanNode {
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Schematic: m.Running.Schematic, SecureBoot: m.SecureBoot,
 		TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []Version{}, Findings: []Finding{}, machine: m,
 	}
+	if n.TargetSchematic == "" && m.InFlight { // it may have booted a wrong one
+		n.TargetSchematic = m.Last.Schematic
+	}
 	if n.TargetSchematic == "" {
 		n.TargetSchematic = m.Running.Schematic
 	}

@@ -55,7 +55,7 @@ var remedies = map[Verdict]remedy{
 	VerdictMaintenance:    {"its config or its disk is lost: look at the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
 	VerdictGone:           {"look at the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
 	VerdictNotReady:       {"look at `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
-	VerdictWrongVersion:   {"somebody else installed this version, or the node booted it from the network: look at its boot order; --continue installs again", Drained},
+	VerdictWrongVersion:   {"somebody else or an abandoned upgrade installed this version, or the node booted it from the network: look at its boot order; --continue installs again in an upgrade, and otherwise accepts it", Drained},
 	VerdictWrongSchematic: {"the node got another image than the one that was ordered: look at the registry or its mirror; --continue installs again", Drained},
 	VerdictWrongCluster:   {"another machine has taken its address, or somebody reinstalled it with other secrets; --continue looks again", Verifying},
 	VerdictOtherMachine:   {"another machine has taken its address: look at DHCP and the inventory; --continue looks again", Verifying},
