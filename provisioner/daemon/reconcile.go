@@ -80,6 +80,9 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 	due := d.isDue(r)
 	d.mu.Unlock()
 	if due {
+		if !r.Automatic { // its events come after what was told
+			c.told = ""
+		}
 		if err := surviving(func() error { return d.continueUpgrade(l, r) }); err != nil && l.ctx.Err() == nil {
 			d.retryLater(r, err)
 		}

@@ -30,6 +30,9 @@ type requestedUpgrade struct {
 	// Run is the ID of the upgrade after it has begun. An unfinished upgrade of the cluster with another
 	// ID belongs to a person.
 	Run string `json:"run,omitempty"`
+	// Confirmed has the changesOf the plan that a person has confirmed. An upgrade only stores its approval when its first
+	// node begins, which may be windows later. It is nil for automatic requests and those of earlier releases.
+	Confirmed map[string]string `json:"confirmed"`
 
 	// The following fields belong to this process.
 	waits string // the reason for the wait, for people
@@ -164,6 +167,10 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	switch {
 	case err != nil:
 		return err
+	case !request.Continue && r.unconfirmed(plan) != "":
+		d.announce(request.Cluster, r.Run, lifecycle.Held, "the upgrade that waited is dropped, because it would now change "+r.unconfirmed(plan)+
+			" in a way that was not confirmed: request it again", nil)
+		return d.dropRequested(request.Cluster)
 	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
 		return blockedPlan{plan}
 	case !plan.Opens.IsZero() && !urgent:
