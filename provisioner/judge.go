@@ -86,8 +86,7 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 	}
 	switch {
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
-	case m.System == observation.Silent && m.Known.ConfiguredBy != "" && m.Record.ConfiguredBy == "" && !m.Record.Reinstall:
-		// Other work has found it installed since, so the run no longer explains its silence (I2).
+	case foundInstalledSince(m):
 	case !c.overtaken(p, m):
 		return c.judgeInterrupted(p, m, request)
 	case p.Reinstall && m.Record.FormerSystem == "":
@@ -109,6 +108,12 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		return judgeConfigured(p, m)
 	}
 	return c.judgeSilent(p, m, request)
+}
+
+// foundInstalledSince reports whether other work has found a silent machine installed after its run was interrupted. The run
+// then no longer explains its silence (I2).
+func foundInstalledSince(m *observation.Machine) bool {
+	return m.System == observation.Silent && m.Known.ConfiguredBy != "" && m.Record.ConfiguredBy == "" && !m.Record.Reinstall
 }
 
 // overtaken reports whether a machine runs another installation than the one that an interrupted run was

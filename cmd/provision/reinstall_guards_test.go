@@ -28,7 +28,7 @@ func TestI16AnInstallDiskWithCephIsOverwrittenOnlyIfItIsNamed(t *testing.T) {
 	})
 	m := s.machine("node-02")
 	edit(t, s.Fleet, "configs/prod/node-02.yaml", "disk: /dev/vda", "disk: /dev/vdb")
-	old, reinstall := partitions(m), []string{"--node", "node-02", "--reinstall", "node-02", "--yes"}
+	old, reinstall := partitions(m), strings.Fields("--node node-02 --reinstall node-02 --yes")
 	s.provision(reinstall...).says(t, exitRefused, "ceph-data on /dev/vdb")
 	if diff := cmp.Diff(old, partitions(m)); diff != "" {
 		t.Errorf("partitions (-want +got):\n%s", diff)
@@ -51,7 +51,7 @@ func TestI17AReinstallationPassesWindowsChecksAndHooks(t *testing.T) {
   checks: [{name: storage, program: [test, '!', -e, SICK]}]
   hooks: [{name: noout, around: node, before: {program: [sh, -c, 'echo set >>LOG']}, after: {program: [sh, -c, 'echo unset >>LOG']}}]`))
 	writeFile(t, sick, "")
-	reinstall := []string{"--node", "node-[02-03]", "--reinstall", "node-[02-03]", "--yes"}
+	reinstall := strings.Fields("--node node-[02-03] --reinstall node-[02-03] --yes")
 	s.provision(reinstall...).says(t, exitRefused, "--outside-window", "storage")
 	reinstall = append(reinstall, "--outside-window")
 	s.provision(reinstall...).says(t, exitRefused, "storage")

@@ -34,10 +34,10 @@ func (w *world) confirmed(o upgrade.Options) error {
 	return err
 }
 
-// onceAt calls f right before the first call with a name.
-func (w *world) onceAt(call string, f func()) {
+// atFirstDrain calls f right before the first node is drained.
+func (w *world) atFirstDrain(f func()) {
 	w.onCall = func(name, _ string) {
-		if name == call && f != nil {
+		if name == "Drain" && f != nil {
 			f()
 			f = nil
 		}
@@ -54,7 +54,7 @@ func TestI18AContinuedTurnPassesTheGuardsAgain(t *testing.T) {
 			w := newWorld(t, 3, 2, "v1.13.4")
 			o := w.options("v1.13.9")
 			w.withHabits(&o)
-			w.onceAt("Drain", func() { w.killAt = w.calls + 1 })
+			w.atFirstDrain(func() { w.killAt = w.calls + 1 })
 			if err := w.confirmed(o); !errors.Is(err, errKilled) || w.cordons() != 1 {
 				t.Fatalf("%s: the first process ended with %v and %d cordons", name, err, w.cordons())
 			}
@@ -76,7 +76,7 @@ func TestI18ANodeIsNotRebootedIfAnotherOneDiesDuringItsDrain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
-		w.onceAt("Drain", func() { w.boxes["w-2"].away = true })
+		w.atFirstDrain(func() { w.boxes["w-2"].away = true })
 		if err := w.confirmed(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrParked) || w.installed() != nil || w.cordons() != 0 {
 			t.Errorf("it ended with %v, installed %v, and left %d cordons", err, w.installed(), w.cordons())
 		}
@@ -105,7 +105,7 @@ func TestI18ACommitDuringARolloutLimitsIt(t *testing.T) {
 			w, policy := newWorld(t, 1, 2, "v1.13.4"), upgrade.Policy{Granted: granted}
 			o := w.options("v1.13.9")
 			o.SingleNode, o.Granted, o.Policy = true, granted, func() upgrade.Policy { return policy }
-			w.onceAt("Drain", func() { policy = c.commit })
+			w.atFirstDrain(func() { policy = c.commit })
 			if err := w.confirmed(o); !errors.Is(err, c.err) || !slices.Equal(w.installed(), c.installed) || w.cordons() != 0 {
 				t.Errorf("%s: it ended with %v, installed %v, and left %d cordons", name, err, w.installed(), w.cordons())
 			}
@@ -119,7 +119,7 @@ func TestI18OnlyAPersonAddsANodeToAnUnfinishedRollout(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 1, "v1.13.4")
 			o := w.options("v1.13.9")
-			w.onceAt("Drain", func() { w.killAt = w.calls + 1 })
+			w.atFirstDrain(func() { w.killAt = w.calls + 1 })
 			if err := w.confirmed(o); !errors.Is(err, errKilled) {
 				t.Fatal(err)
 			}

@@ -59,8 +59,9 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
 	for {
 		found = nil
-		var patience []time.Duration
-		for _, c := range r.failedChecks(ctx, nodes) {
+		failed := r.failedChecks(ctx, nodes)
+		patience := make([]time.Duration, 0, len(failed))
+		for _, c := range failed {
 			found, patience = append(found, c.Finding()), append(patience, c.Patience)
 		}
 		switch {
