@@ -62,15 +62,23 @@ func awaitInstall(ctx context.Context, n *node) (transition, error) {
 	return n.watch(ctx, remaining(n.snapshot().Since, n.c.budgets().InstallTimeout), n.lookInstalled, func() (transition, error) { return n.installFailed(ctx) })
 }
 
+func (n *node) tellReturn() error {
+	if !n.newReturn() {
+		return nil
+	}
+	return n.tell("boots from the network again: its own disk was offered to it")
+}
+
 // lookInstalled asks the node once. The zero transition means that it is not installed yet.
 func (n *node) lookInstalled(ctx context.Context) (transition, error) {
-	if n.newReturn() {
-		if err := n.tell("boots from the network again: its own disk was offered to it"); err != nil {
-			return transition{}, err
-		}
+	if err := n.tellReturn(); err != nil {
+		return transition{}, err
 	}
 	for _, host := range n.hosts() {
 		running := n.admin.Inspect(ctx, host)
+		if err := n.tellReturn(); err != nil { // it may have booted during a slow call
+			return transition{}, err
+		}
 		switch {
 		case running.Reached && n.c.fleet.IsNode(n.Node, running.Facts):
 			return n.judgeInstalled(ctx, host, running)

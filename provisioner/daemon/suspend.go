@@ -203,7 +203,7 @@ func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
 		case changed:
 			done, errEnd := d.endSuspension(found, s, cluster)
 			if err = errors.Join(err, errEnd); done {
-				d.announce(cluster, "", lifecycle.Pending, "a commit has changed the target, so this has ended: "+shownSuspension(s, cluster).Text(), nil)
+				d.announce(cluster, "", lifecycle.Pending, "a commit has changed the target, so this has ended: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
 				d.retryUpgrades()
 			}
 		case !sameSuspension(s, now):

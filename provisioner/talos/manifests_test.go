@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-func TestI20AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
+func TestI14AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
 	t.Parallel()
 	const host, version = "127.77.3.43", "v1.14.1"
 	const documents = `

@@ -95,8 +95,13 @@ func checkKubernetesVersion(p planner, m Machine, n *PlanNode) []Finding {
 	if len(versions) == 0 {
 		return []Finding{Find(CodeKubernetesUnsure, m.Name, "its version of Kubernetes is unknown")}
 	}
-	for _, stop := range n.Stops {
-		for _, v := range versions {
+	for i, stop := range n.Stops {
+		needed := versions
+		// A worker that was held may lag behind its cluster. On the way it only runs its kubelet, and the cluster cannot go back.
+		if m.Running.Role == Worker && i < len(n.Stops)-1 {
+			needed = versions[len(versions)-1:]
+		}
+		for _, v := range needed {
 			if err := RunsKubernetes(stop, v); err != nil {
 				return []Finding{Find(CodeKubernetes, m.Name, "%v", err)}
 			}

@@ -371,3 +371,14 @@ func TestThePlansJSONIsStable(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestAWorkerThatLagsBehindKubernetesMayPassAStopThatOnlySupportsItsKubelet(t *testing.T) {
+	t.Parallel()
+	s := goodSurvey(3, 1, "v1.13.9")
+	s.Kubernetes, s.Machines[3].Running.Version = "v1.36.3", "v1.12.9"
+	releases := []upgrade.Version{version(t, "v1.12.12"), version(t, "v1.13.9")}
+	plan := upgrade.MakePlan(upgrade.Options{Target: releases[1], Stops: true, Releases: releases}, s)
+	if stops := plan.Nodes[3].Stops; len(stops) != 2 || len(plan.Blocked()) > 0 {
+		t.Errorf("the stops are %v, and the plan is blocked by %v", stops, plan.Blocked())
+	}
+}

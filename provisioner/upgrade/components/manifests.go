@@ -47,7 +47,7 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 	return lines, err
 }
 
-// manifests returns the objects of a control plane. missing is not nil if they are not all that its config asks for (I20).
+// manifests returns the objects of a control plane. missing is not nil if they are not all that its config asks for (I14).
 func (r *Runner) manifests(ctx context.Context, host string) (objects []map[string]any, missing *talos.MissingManifestsError, err error) {
 	if objects, err = r.o.Nodes.Manifests(ctx, host); errors.As(err, &missing) {
 		err = nil

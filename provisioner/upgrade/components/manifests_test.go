@@ -32,7 +32,7 @@ func (l *manifestLab) SyncManifests(_ context.Context, objects []map[string]any,
 
 func (*manifestLab) RolledOut(context.Context, []map[string]any) error { return nil }
 
-func TestI20NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
+func TestI14NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
 	t.Parallel()
 	const cni = "https://example.test/cni.yaml"
 	for _, err := range []error{nil, &talos.MissingManifestsError{Host: "cp-1", Names: []string{cni}}} {
