@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -207,9 +208,9 @@ func TestAClusterOfTalosctlIsAdoptedAndThenFollowsItsCommits(t *testing.T) {
 	reboots := map[string]string{"configs/prod/all/60-file.sops.yaml": "machine: {files: [{path: /var/key, op: create, content: " + laterSecret + "}]}\n"}
 	reboots["configs/prod/all/70-firewall.yaml"] = closedFirewall
 	o.commit(reboots)
-	d.until("the refusal of the bad patch", func() bool {
-		u := d.upgrade()
-		return strings.Contains(u.Waits, "config-undone") && strings.Contains(u.Blocked, "config-undone") && u.Request != nil && u.Request.Config
+	d.until("the suspension after the bad patch", func() bool {
+		all, err := d.Suspensions(t.Context())
+		return err == nil && len(all) == 1 && all[0].Cause == store.SuspendedByFailure && all[0].Kind == "config"
 	})
 	if got := o.sentTo("NetworkDefaultActionConfig"); len(got) != 1 || len(o.sentTo(laterSecret)) > 0 || len(o.running()) != 3 {
 		t.Fatalf("the bad patch reached %q, the staged one %q, and %v run", got, o.sentTo(laterSecret), o.running())

@@ -38,7 +38,8 @@ talosconfig:`, "LOG", log))
 	r.says(t, exitRefused, saw)
 	told := ""
 	for _, e := range events {
-		told += e.Node + " " + e.Message + ": " + e.Error + "\n"
+		message, _, _ := strings.Cut(e.Message, " (until ")
+		told += e.Node + " " + message + ": " + e.Error + "\n"
 	}
 	if want := "node-02 waits: " + saw + ": \nnode-02 the upgrade does not continue: " + saw + "\n"; told != want {
 		t.Errorf("events:\n%s\nwant:\n%s", told, want)

@@ -130,7 +130,7 @@ func runsACluster(t *testing.T, version, before string) {
 	ctl.prints(t, "bootstrap")
 	ctl.prints(t, "health --server --wait-timeout 2m --control-plane-nodes "+address+" --worker-nodes 127.31.2.2", "all k8s nodes to report ready: OK")
 	ctl.prints(t, "etcd members", address+":2380")
-	ctl.prints(t, "etcd status", "3.6.0")
+	ctl.prints(t, "etcd status", map[string]string{"v1.13.9": "3.6.0", "v1.14.1": "3.7.0"}[version])
 	ctl.prints(t, "get members", "controlplane", "worker", "127.31.2.2")
 	ctl.prints(t, "get disks", "vda")
 	ctl.prints(t, "get systeminformation", "cp")
