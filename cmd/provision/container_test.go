@@ -185,6 +185,10 @@ func TestI11AHoldFollowsANodeIDAcrossARename(t *testing.T) {
 
 func TestI16ANodeThatInheritsAHoldByItsNameStaysHeldDuringTheRun(t *testing.T) {
 	s := newContainerSite(t, fleet.Config{})
+	// With the records of the adoption, the hold would only follow its own machine.
+	if err := os.Remove(filepath.Join(s.dir, "state", "state.db")); err != nil {
+		t.Fatal(err)
+	}
 	s.provision("hold", "node-02", "--cluster", "prod", "--reason", "debugging").says(t, exitDone)
 	folder := filepath.Join(s.dir, "nodes", "prod")
 	for _, move := range [][2]string{{"node-02.yaml", "renamed.yaml"}, {"node-03.yaml", "node-02.yaml"}} {
