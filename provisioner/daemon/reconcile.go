@@ -131,7 +131,7 @@ func (d *Daemon) request(ctx context.Context, name string, old *requestedUpgrade
 	case found && suspended != nil:
 		return suspended
 	case found && (old == nil || old.Request != next):
-		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true}, nil)
+		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true})
 	case found:
 		return nil
 	case old != nil && err == nil:

@@ -104,15 +104,14 @@ func (d *Daemon) forgetRequested() {
 	}
 }
 
-// saveRequested stores a requested upgrade together with other marks. The upgrade then continues until
+// saveRequested stores a requested upgrade. The upgrade then continues until
 // it has ended, even if this process dies.
-func (d *Daemon) saveRequested(r *requestedUpgrade, others map[string]string) error {
+func (d *Daemon) saveRequested(r *requestedUpgrade) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 	marks := map[string]string{d.requestMark(r.Request.Cluster): string(text)}
-	maps.Copy(marks, others)
 	if err := d.opts.Store.SetMarks(marks); err != nil {
 		return err
 	}
@@ -225,7 +224,7 @@ func (d *Daemon) saveRun(r *requestedUpgrade, run string) error {
 	if !d.isRequested(r) {
 		return nil
 	}
-	return d.saveRequested(r, nil)
+	return d.saveRequested(r)
 }
 
 // isRequested returns false if a person has stopped the upgrade meanwhile.

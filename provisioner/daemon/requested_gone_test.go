@@ -11,7 +11,7 @@ func TestAnUpgradeThatWaitsIsDroppedWithItsCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good), done)
-		must(t, s.saveRequested(&requestedUpgrade{Request: web.UpgradeRequest{Cluster: "former"}, Automatic: true}, nil))
+		must(t, s.saveRequested(&requestedUpgrade{Request: web.UpgradeRequest{Cluster: "former"}, Automatic: true}))
 		idle()
 		if left, err := s.openRequests(); err != nil || len(left) != 0 || len(s.blockedUpgrades()) != 0 {
 			t.Errorf("stored %v, blocked %v: %v", left, s.blockedUpgrades(), err)

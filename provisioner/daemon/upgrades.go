@@ -115,7 +115,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 	var errSave error
 	j.begun = func() {
 		requested.Run = j.past.ID
-		errSave = d.saveRequested(requested, nil)
+		errSave = d.saveRequested(requested)
 	}
 	j.concluded = func() {
 		err := errors.Join(j.err, errSave)
