@@ -21,7 +21,9 @@ func hasSysctl(c *taloslab.Cluster, n *taloslab.Node) bool {
 // adopt takes a cluster over, and checks that git then describes it without drift.
 func adopt(l *taloslab.Lab, c *taloslab.Cluster) {
 	enter(l, "provision cluster adopt "+c.Name+" --talosconfig "+c.Talosconfig)
-	enter(l, "provision inventory validate && provision config diff --cluster "+c.Name+" && provision cluster health "+c.Name)
+	enter(l, "provision inventory validate && provision config diff --cluster "+c.Name)
+	// Kubernetes may report the nodes as Ready before Talos sees all static pods ready.
+	enter(l, "until provision cluster health "+c.Name+"; do sleep 2; done")
 }
 
 func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
