@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 )
 
 // ErrInUse is returned if another process uses the state file.
@@ -42,6 +43,8 @@ type Store struct {
 	db database
 	// path is the location for messages. It contains no secret.
 	path string
+	// suspensions are those of the last read. A daemon polls them, and each one lists all machines of its cluster.
+	suspensions atomic.Pointer[[]decodedSuspension]
 }
 
 // Open opens the state file at path. If there is none, it creates the file and its folder. It

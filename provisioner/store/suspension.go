@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -48,18 +49,37 @@ const (
 	rebootsMark    = "reboots: "
 )
 
-// Suspensions returns all suspensions, the oldest first.
+// decodedSuspension is a suspension together with its stored form. It is never changed.
+type decodedSuspension struct {
+	raw []byte
+	Suspension
+}
+
+// Suspensions returns all suspensions, the oldest first. It always reads the state, but decodes only what has changed.
 func (s *Store) Suspensions() ([]Suspension, error) {
-	var all []Suspension
+	var known, read []decodedSuspension
+	if last := s.suspensions.Load(); last != nil {
+		known = *last
+	}
 	err := s.db.view(func(tx reader) error {
-		all = nil
+		read = nil
 		return tx.walk(bucketMarks, []byte(suspensionMark), nil, func(_, raw []byte) error {
-			all = append(all, Suspension{})
-			return decodeMark(raw, &all[len(all)-1])
+			if i := len(read); i < len(known) && bytes.Equal(known[i].raw, raw) {
+				read = append(read, known[i])
+				return nil
+			}
+			read = append(read, decodedSuspension{raw: bytes.Clone(raw)})
+			return decodeMark(raw, &read[len(read)-1].Suspension)
 		})
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the suspensions of the state %s: %w", s.path, err)
+	}
+	s.suspensions.Store(&read)
+	all := slices.Grow([]Suspension(nil), len(read))
+	for _, one := range read {
+		one.Machines = maps.Clone(one.Machines)
+		all = append(all, one.Suspension)
 	}
 	slices.SortStableFunc(all, func(a, b Suspension) int { return a.Since.Compare(b.Since) })
 	return all, nil
