@@ -70,7 +70,7 @@ func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
 	for _, t := range plan.tasks {
 		if _, listed := plan.node(t.Record.Node); !listed { // the kind has no plan for people
 			p.Machines = slices.DeleteFunc(p.Machines, func(m approval.Machine) bool { return m.Node == t.Record.Node })
-			p.Machines = append(p.Machines, entryOf(r.stepOf(t.Record)))
+			p.Machines = append(p.Machines, entryOf(r.stepOf(t)))
 		}
 	}
 	return p
@@ -93,15 +93,16 @@ func changesOf(kind kinds.Kind, reboots bool) []approval.Change {
 }
 
 func entryOf(s approval.Step) approval.Machine {
-	return approval.Machine{Node: s.Node, ID: s.ID, Changes: s.Changes, Target: s.MachineTarget}
+	return approval.Machine{Node: s.Node, ID: s.ID, Changes: s.Changes, Target: s.MachineTarget, Losses: s.Losses}
 }
 
-// stepOf describes the task of a record.
-func (r *Runner) stepOf(record Record) approval.Step {
-	kind, reboots := r.o.Software.kind(), record.Disruption == DisruptionReboot
+// stepOf describes a task.
+func (r *Runner) stepOf(t Task) approval.Step {
+	record, kind, reboots := t.Record, r.o.Software.kind(), t.Record.Disruption == DisruptionReboot
 	s := approval.Step{
 		Node: record.Node, ID: record.UUID, Changes: changesOf(kind, reboots), Target: r.o.Target.String(), MachineTarget: targetOf(kind, record.Config, record.Schematic),
-		Risks: slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return risk == approval.SingleNode || risk == approval.BMCRescue }),
+		Risks:  slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return risk == approval.SingleNode || risk == approval.BMCRescue }),
+		Losses: t.Losses,
 	}
 	if reboots && record.Role == ControlPlane && r.controlPlanes() == 1 && r.knowsAllRoles() {
 		s.Risks = append(s.Risks, approval.SingleNode)
@@ -136,24 +137,40 @@ func (e refusedError) Unwrap() error {
 
 // authorize returns an error unless a task may take its next step (I18). now has what the caller has found in the cluster.
 // A task that has begun in a window may outlast it, so began is its start in this process, or zero.
-func (r *Runner) authorize(ctx context.Context, t Task, began time.Time, now approval.Now, risks ...approval.Risk) error {
+func (r *Runner) authorize(ctx context.Context, t Task, began time.Time, now approval.Now) error {
 	if r.o.Wanted != nil {
 		if err := r.o.Wanted(ctx, t.Record); err != nil {
 			now.Withdrawn = err.Error()
 		}
 	}
-	policy, step := r.policy(), r.stepOf(t.Record)
-	now.Excluded, now.Granted, step.Risks = slices.Contains(policy.Exclude, step.Node), policy.Granted, append(step.Risks, risks...)
+	policy, step := r.policy(), r.stepOf(t)
+	now.Excluded, now.Granted = slices.Contains(policy.Exclude, step.Node), policy.Granted
 	wasOpen, _ := policy.Windows.At(began)
 	if open, opens := policy.Windows.At(time.Now()); !open && !t.Dead && !t.Record.Repeated && (began.IsZero() || !wasOpen) {
 		now.Closed = "the next one opens at " + opens.Format(time.RFC3339)
 	}
-	approved := r.currentRun().Approved
-	if approved == nil { // nobody was shown a plan, and the gate has not made one yet
-		approved = r.approve(Plan{tasks: []Task{t}}, r.currentRun())
-	}
-	if refusal := approval.Authorize(*approved, step, now); refusal != nil {
+	if refusal := approval.Authorize(r.approvedFor(t), step, now); refusal != nil {
 		return refusedError{r.o.Cluster, refusal}
+	}
+	return nil
+}
+
+// approvedFor returns the stored plan. If nobody was shown one and the gate has not made one yet, the task is the plan.
+func (r *Runner) approvedFor(t Task) approval.Plan {
+	run := r.currentRun()
+	if run.Approved != nil {
+		return *run.Approved
+	}
+	return *r.approve(Plan{tasks: []Task{t}}, run)
+}
+
+// mayFinish authorizes a further step on a node that is out of service already. Windows, exclusions and checks would only
+// keep it down, so the step needs no more than its losses and risks.
+func (n *node) mayFinish(losses []approval.Loss, risks ...approval.Risk) error {
+	step := n.r.stepOf(Task{Record: n.record, Losses: losses})
+	step.Risks = risks
+	if refusal := approval.Authorize(n.r.approvedFor(Task{Record: n.record}), step, approval.Now{Granted: n.r.policy().Granted}); refusal != nil {
+		return refusal
 	}
 	return nil
 }

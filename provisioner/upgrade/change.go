@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -34,6 +35,8 @@ type Task struct {
 	Pulls []Pull
 	// Dead is true if the machine does no work. Windows, checks and hooks protect work, so they do not delay the task.
 	Dead bool
+	// Losses are what the task destroys on the machine.
+	Losses []approval.Loss
 }
 
 // Disruption is what a task means for the work of its node.
@@ -69,6 +72,9 @@ func (w *Work) Recheck(ctx context.Context) error {
 	w.objection = w.n.objection(ctx)
 	return w.objection
 }
+
+// MayDestroy returns an error unless the approved plan names all the losses of the next step (I16).
+func (w *Work) MayDestroy(losses []approval.Loss) error { return w.n.mayFinish(losses) }
 
 // kind returns the row of the table of kinds.
 func (s Software) kind() kinds.Kind { return kinds.Of(s) }

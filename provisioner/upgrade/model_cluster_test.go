@@ -36,6 +36,8 @@ type rack struct {
 	dir   string
 	// newest is nil unless a daemon has the inventory.
 	newest func() source.Generation
+	// volumes are on every node, beside STATE.
+	volumes []talos.Volume
 }
 
 func uuidOf(name string) string {
@@ -211,8 +213,8 @@ func (t rackTalos) Inspect(ctx context.Context, host string) talos.Running {
 	return r
 }
 
-func (rackTalos) Volumes(context.Context, string) ([]talos.Volume, error) {
-	return []talos.Volume{{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}}, nil
+func (t rackTalos) Volumes(context.Context, string) ([]talos.Volume, error) {
+	return append([]talos.Volume{{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}}, t.inRack().volumes...), nil
 }
 
 func (rackTalos) Kubeconfig(context.Context, string) ([]byte, error) {

@@ -23,7 +23,7 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 	case !n.r.o.BMCRescue:
 		return transition{}, Failure(VerdictGone, "it did not come back; its power is %s: %w", power, seen.Err)
 	}
-	if err := cmp.Or(n.r.requireNotHeld(ctx, n.record.Node), n.mayRescue()); err != nil { // the holder may have switched the machine off
+	if err := cmp.Or(n.r.requireNotHeld(ctx, n.record.Node), n.mayFinish(nil, approval.BMCRescue)); err != nil { // the holder may have switched the machine off
 		return transition{}, Failure(VerdictGone, "it did not come back, and is not power cycled; its power is %s: %w", power, err)
 	}
 	return transition{
@@ -39,18 +39,6 @@ func (n *node) powerCycle(ctx context.Context) error {
 	}
 	if err := n.r.o.BMC.PowerCycle(ctx, n.record.Node); err != nil {
 		return Failure(VerdictGone, "it did not come back, and its BMC does not power cycle it: %w", err)
-	}
-	return nil
-}
-
-// mayRescue returns an error if a commit has revoked the permission. Nothing else keeps a node that is down from its rescue.
-func (n *node) mayRescue() error {
-	step := n.r.stepOf(n.record)
-	step.Risks = []approval.Risk{approval.BMCRescue}
-	approved := *cmp.Or(n.r.currentRun().Approved, n.r.approve(Plan{}, Run{}))
-	approved.Machines = []approval.Machine{entryOf(step)}
-	if refusal := approval.Authorize(approved, step, approval.Now{Granted: n.r.policy().Granted}); refusal != nil {
-		return refusal
 	}
 	return nil
 }

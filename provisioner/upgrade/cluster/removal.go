@@ -174,6 +174,9 @@ type situation struct {
 
 	vips   []talos.VIP
 	vipErr error
+
+	// work is nil until the loop carries out the steps.
+	work *upgrade.Work
 }
 
 // alive says whether the node can leave the cluster by itself.
@@ -226,15 +229,14 @@ func (r *Removal) permit(ctx context.Context, planned situation, identify observ
 	if refusals != nil {
 		return permit, refusals[0]
 	}
-	// The loop has authorized the removal. Only here is it known what its step would destroy (I18).
-	losses := func(m *observation.Machine) []approval.Loss {
-		return preflight.ForApproval(preflight.Losses(m, preflight.Remove))
-	}
-	approved := approval.Plan{Machines: []approval.Machine{{Node: r.node.Name, Losses: losses(planned.Machine)}}}
-	if refusal := approval.Authorize(approved, approval.Step{Node: r.node.Name, Losses: losses(m)}, approval.Now{}); refusal != nil {
-		return preflight.Permit{}, fmt.Errorf("%w; run this again, and look at the new plan", refusal)
+	if err := planned.work.MayDestroy(lossesOf(m)); err != nil {
+		return preflight.Permit{}, fmt.Errorf("%w; run this again, and look at the new plan", err)
 	}
 	return permit, nil
+}
+
+func lossesOf(m *observation.Machine) []approval.Loss {
+	return preflight.ForApproval(preflight.Losses(m, preflight.Remove))
 }
 
 func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {

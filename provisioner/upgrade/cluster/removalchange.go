@@ -53,11 +53,12 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	if s.Etcd.Member == observation.Yes {
 		record.Role = upgrade.ControlPlane
 	}
-	return empty, []upgrade.Task{{Record: record, Dead: !s.alive()}}, nil
+	return empty, []upgrade.Task{{Record: record, Dead: !s.alive(), Losses: lossesOf(s.Machine)}}, nil
 }
 
 // Apply takes the steps after the drain. Each one asks the preflight for its own permit.
 func (c *removalChange) Apply(ctx context.Context, w *upgrade.Work) error {
+	c.planned.work = w
 	for _, step := range c.r.steps(c.planned) {
 		if step.do == nil {
 			continue
@@ -123,7 +124,8 @@ func (r *Removal) ended(result upgrade.Result, err error) error {
 }
 
 // removalStore keeps a removal apart from the upgrade of its cluster. Node and cluster show which steps are left, so
-// only the run is stored, and only while it owes the step "after" of a hook.
+// only the run is stored, and only while it owes the step "after" of a hook. Its approval ends with the process: nothing
+// continues a removal but a person who confirms a new plan.
 type removalStore struct {
 	runStore
 	r *Removal // nil after its process has ended
