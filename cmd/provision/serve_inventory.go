@@ -38,8 +38,11 @@ func (s *session) inventorySource(d *daemon.Daemon) (*source.Source, error) {
 
 // checkReach returns what a commit names on this host without permission. folder is its inventory.
 func checkReach(g settings.Git, folder string, nodes []inventory.Node) inventory.Findings {
-	if g.URL == "" || len(g.VerifyKeys) > 0 {
+	switch {
+	case g.URL == "":
 		return nil
+	case len(g.VerifyKeys) > 0:
+		return reach.Allowed(g.Allow).Misdirected(nodes)
 	}
 	repository := strings.TrimSuffix(folder, filepath.Join("/", g.Path))
 	return reach.Allowed(g.Allow).Refusals(repository, folder, nodes)

@@ -131,7 +131,7 @@ type Git struct {
 	// VerifyKeys are files with OpenPGP keys or SSH allowed signers. One of them must have signed the commit.
 	VerifyKeys []string `yaml:"verifyKeys"`
 	// Allow lists, by field of the inventory, the programs, Jobs, variables and files of this host that commits may
-	// name without `verifyKeys`.
+	// name without `verifyKeys`. Its entries for `bmc.address` and the `url` of a check limit every commit.
 	Allow map[string][]string `yaml:"allow"`
 	// AllowRewind accepts a branch whose history was rewritten.
 	AllowRewind bool `yaml:"allowRewind"`

@@ -23,6 +23,7 @@ type field struct {
 // fields lists all of them. A test fails for a field of the inventory that is neither here nor known
 // to be harmless.
 var fields = []field{
+	{"bmc.address", host, bmcHost},
 	{"bmc.caFile", file, func(n node) []value { return plain(n.BMC.CAFile) }},
 	{"bmc.passwordCommand", program, func(n node) []value { return command(n.BMC.PasswordCommand) }},
 	{"bmc.passwordEnv", variable, func(n node) []value { return plain(n.BMC.PasswordEnv) }},
@@ -39,6 +40,7 @@ var fields = []field{
 	{"upgrade.checks.prometheus.caFile", file, checks(func(n node, c maintenance.Check) []value { return n.policyFile(c.Prometheus.CAFile) })},
 	{"upgrade.checks.prometheus.tokenEnv", variable, checks(func(_ node, c maintenance.Check) []value { return plain(c.Prometheus.TokenEnv) })},
 	{"upgrade.checks.prometheus.tokenFile", file, checks(func(n node, c maintenance.Check) []value { return n.policyFile(c.Prometheus.TokenFile) })},
+	{"upgrade.checks.prometheus.url", server, checks(func(_ node, c maintenance.Check) []value { return plain(string(c.Prometheus.URL)) })},
 	{"upgrade.hooks.after.jobFile", job, hooks(func(n node, h maintenance.Hook) []value { return n.policyFile(h.After.JobFile) })},
 	{"upgrade.hooks.after.program", program, hooks(func(_ node, h maintenance.Hook) []value { return command(h.After.Program) })},
 	{"upgrade.hooks.before.jobFile", job, hooks(func(n node, h maintenance.Hook) []value { return n.policyFile(h.Before.JobFile) })},
@@ -80,6 +82,12 @@ func plain(text string) []value {
 		return nil
 	}
 	return []value{{written: text, words: []string{text}}}
+}
+
+// bmcHost takes the host from the BMC's key, which has it in its canonical form.
+func bmcHost(n node) []value {
+	name, _, _ := strings.Cut(n.BMC.Key(), " ")
+	return plain(name)
 }
 
 func command(argv []string) []value {

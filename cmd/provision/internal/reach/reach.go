@@ -1,6 +1,6 @@
 // Package reach has the rule for what a commit that is not verified may name: a program, a Job, a
 // variable or a file outside of the repository only if provision.yaml allows it. Otherwise everybody
-// who may push could use the secrets of the controller's host.
+// who may push could use the secrets of the controller's host. provision.yaml may also limit the servers that get them.
 package reach
 
 import (
@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,6 +29,9 @@ type kind struct {
 	name, example string
 	// path means that values are files. harmlessInside means that the repository's own need no permission.
 	path, harmlessInside bool
+	// destination means that values get a secret. Without entries all are allowed. Entries limit verified commits too,
+	// because a typo is signed like everything else.
+	destination bool
 }
 
 var (
@@ -38,6 +42,9 @@ var (
 	key = kind{name: "the host's keys for", example: `"*"`}
 	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
 	job = kind{name: "the Job", example: "/PATH/OF/A/COPY/ON/THE/HOST", path: true}
+
+	host   = kind{name: "the host", example: "a network or a host", destination: true}
+	server = kind{name: "the server", example: "its URL", destination: true}
 )
 
 // Check returns an error for an entry that can allow nothing. It begins with the entry's field.
@@ -55,6 +62,9 @@ func (a Allowed) Check() error {
 			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) {
 				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
 			}
+			if _, err := netip.ParsePrefix(entry); fields[i].kind == host && err != nil && strings.Contains(entry, "/") {
+				return fmt.Errorf("%s has %q: write a network such as 10.0.9.0/24, an IP address or a host name", path, entry)
+			}
 		}
 	}
 	return nil
@@ -64,6 +74,15 @@ func (a Allowed) Check() error {
 // file of the host. The inventory is in folder, which is in the checkout repository. A checkout has no symbolic
 // link that leads out of it, so paths can be compared as text.
 func (a Allowed) Refusals(repository, folder string, nodes []inventory.Node) inventory.Findings {
+	return a.refusals(fields, repository, folder, nodes)
+}
+
+// Misdirected is Refusals for a verified commit. It only judges where secrets are sent.
+func (a Allowed) Misdirected(nodes []inventory.Node) inventory.Findings {
+	return a.refusals(slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return !f.kind.destination }), "", "", nodes)
+}
+
+func (a Allowed) refusals(fields []field, repository, folder string, nodes []inventory.Node) inventory.Findings {
 	var findings inventory.Findings
 	reported := map[inventory.Finding]bool{} // many nodes share one default
 	encrypted := map[string]bool{}
@@ -88,12 +107,25 @@ func (k kind) permits(v value, repository string, entries []string) bool {
 	switch {
 	case v.err != nil:
 		return false
-	case slices.Contains(entries, anything), k.harmlessInside && v.relative && within(repository, v.words[0]):
+	case slices.Contains(entries, anything), k.harmlessInside && v.relative && within(repository, v.words[0]), k.destination && len(entries) == 0:
 		return true
+	case k == host:
+		return slices.ContainsFunc(entries, func(entry string) bool { return covers(entry, v.words[0]) })
 	case k.path:
 		return slices.ContainsFunc(entries, func(folder string) bool { return within(folder, v.words[0]) })
 	}
 	return slices.ContainsFunc(entries, func(line string) bool { return slices.Equal(strings.Fields(line), v.words) })
+}
+
+// covers reports whether an entry is a host, or a network that has it. A name is not resolved, so it is in no network.
+func covers(entry, host string) bool {
+	address, err := netip.ParseAddr(host)
+	if err != nil {
+		return strings.EqualFold(entry, host)
+	}
+	network, _ := netip.ParsePrefix(entry) // an invalid one contains nothing
+	single, _ := netip.ParseAddr(entry)
+	return single == address || network.Contains(address)
 }
 
 // within reports whether a path is that of a file or folder, or is below the folder. After a symbolic
@@ -115,10 +147,15 @@ func (f field) refusal(n node, v value) inventory.Finding {
 		return problem.Finding
 	}
 	o := cmp.Or(v.origin, f.origin(n))
-	return inventory.Finding{
+	refusal := inventory.Finding{
 		Severity: inventory.Error, Rule: inventory.RuleNotAllowed, File: o.File, Line: o.Line, Column: o.Column, Field: f.path,
 		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
 		Hint: fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or write `%s: [%s]` below serve.git.allow if everybody who may push may use it",
 			f.path, f.kind.example),
 	}
+	if f.kind.destination {
+		refusal.Message = fmt.Sprintf("%s names %s %q, which serve.git.allow does not list", f.path, f.kind.name, v.written)
+		refusal.Hint = fmt.Sprintf("correct it, or add %s to `%s` below serve.git.allow in provision.yaml", f.kind.example, f.path)
+	}
+	return refusal
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
 // harmless are the fields that name no program, Job, variable or file. A new field belongs here or
@@ -20,7 +21,7 @@ var harmless = strings.Fields(`
 	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
 	clusterEndpoint networkFrom nodeID versionContract schematicID secureBoot serial talosVersion uuid
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
-	bmc.address bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
+	bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
 	bmc.neverOff bmc.timeout
 	schematic.owner schematic.overlay.image schematic.overlay.name schematic.overlay.options
 	schematic.customization.bootloader schematic.customization.diskImage.sectorSize
@@ -34,7 +35,7 @@ var harmless = strings.Fields(`
 	upgrade.checks.name upgrade.checks.timeout
 	upgrade.checks.object.apiVersion upgrade.checks.object.expression upgrade.checks.object.kind
 	upgrade.checks.object.name upgrade.checks.object.namespace upgrade.checks.object.selector
-	upgrade.checks.prometheus.alert upgrade.checks.prometheus.query upgrade.checks.prometheus.url
+	upgrade.checks.prometheus.alert upgrade.checks.prometheus.query
 	upgrade.hooks.around upgrade.hooks.name upgrade.hooks.timeout
 `)
 
@@ -124,8 +125,8 @@ func refusals(t *testing.T, a Allowed, field, value string) inventory.Findings {
 func TestEachFieldNeedsAPermissionOfItsOwn(t *testing.T) {
 	t.Parallel()
 	for _, f := range fields {
-		if f.kind == key {
-			continue // it needs files
+		if f.kind == key || f.kind.destination {
+			continue // they have tests of their own
 		}
 		value := "SECRET"
 		if f.kind.path {
@@ -187,6 +188,42 @@ func TestAValueIsJudgedByWhatItLeadsTo(t *testing.T) {
 		if found.HasErrors() != tt.refused {
 			t.Errorf("%s: %s with %q allowed: found %v, want it refused: %t", tt.field, tt.value, tt.allowed, found, tt.refused)
 		}
+	}
+}
+
+func TestASecretOnlyGoesToAListedDestination(t *testing.T) {
+	t.Parallel()
+	const url = "upgrade.checks.prometheus.url"
+	for _, tt := range []struct {
+		field, value, allowed string
+		refused               bool
+	}{
+		{"bmc.address", "10.90.0.7", "", false},
+		{"bmc.address", "10.9.0.7", "10.8.0.0/24 10.9.0.0/24", false},
+		{"bmc.address", "10.90.0.7", "10.9.0.0/24", true},
+		{"bmc.address", "ipmi://10.9.0.7:6230", "10.9.0.7", false},
+		{"bmc.address", "https://[fd00:0::7]:8443", "fd00::/64", false},
+		{"bmc.address", "BMC-1.example.com", "bmc-1.example.com", false},
+		{"bmc.address", "10.9.0.7.example.com", "10.9.0.0/24", true},
+		{url, "https://prometheus.test", "", false},
+		{url, "https://prometheus.test", "https://prometheus.test", false},
+		{url, "http://prometheus.test", "https://prometheus.test", true},
+		{url, "https://prometheus.test.example.com", "https://prometheus.test", true},
+	} {
+		nodes := []inventory.Node{{BMC: inventory.BMC{Address: tt.value}}}
+		if tt.field == url {
+			nodes = []inventory.Node{{Upgrade: &maintenance.Policy{Checks: []maintenance.Check{{Prometheus: maintenance.Prometheus{URL: maintenance.Address(tt.value)}}}}}}
+		}
+		a := Allowed{tt.field: strings.Fields(tt.allowed)}
+		if err := a.Check(); err != nil {
+			t.Error(err)
+		}
+		if unverified, verified := a.Refusals("/repository", "/repository/nodes", nodes), a.Misdirected(nodes); unverified.HasErrors() != tt.refused || verified.HasErrors() != tt.refused {
+			t.Errorf("%s: %s with %q allowed: found %v and %v, want it refused: %t", tt.field, tt.value, tt.allowed, unverified, verified, tt.refused)
+		}
+	}
+	if err := (Allowed{"bmc.address": {"https://10.9.0.7"}}).Check(); err == nil {
+		t.Error("an entry that no host can match is accepted")
 	}
 }
 
