@@ -167,9 +167,11 @@ func (r *Runner) approvedFor(t Task) approval.Plan {
 // mayFinish authorizes a further step on a node that is out of service already. Windows, exclusions and checks would only
 // keep it down, so the step needs no more than its losses and risks.
 func (n *node) mayFinish(losses []approval.Loss, risks ...approval.Risk) error {
-	step := n.r.stepOf(Task{Record: n.record, Losses: losses})
-	step.Risks = risks
-	if refusal := approval.Authorize(n.r.approvedFor(Task{Record: n.record}), step, approval.Now{Granted: n.r.policy().Granted}); refusal != nil {
+	approved, step := n.r.approvedFor(Task{Record: n.record}), n.r.stepOf(Task{Record: n.record, Losses: losses})
+	// The step installs nothing, so it does not matter if --continue has approved a newer schematic or config.
+	entry, _ := approved.Find(step.Node, step.ID)
+	step.Risks, step.MachineTarget = risks, entry.Target
+	if refusal := approval.Authorize(approved, step, approval.Now{Granted: n.r.policy().Granted}); refusal != nil {
 		return refusal
 	}
 	return nil

@@ -131,3 +131,19 @@ func TestI18OnlyAPersonAddsANodeToAnUnfinishedRollout(t *testing.T) {
 		})
 	}
 }
+
+func TestI18ANodeIsRescuedAlthoughItsSchematicWasEditedMeanwhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 1, "v1.13.4")
+		b, o := w.boxes["w-1"], w.options("v1.13.9")
+		b.fault = hangs
+		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) {
+			t.Fatal(err)
+		}
+		b.Schematic, o.Continue, o.BMCRescue = schematicB, true, true
+		if err := w.confirmed(o); b.cycles == 0 {
+			t.Errorf("w-1 was not power cycled: %v", err)
+		}
+	})
+}
