@@ -42,6 +42,16 @@ func TestOnlyCommitsThatAreNotVerifiedNeedAPermission(t *testing.T) {
 	}
 }
 
+func TestASignedCommitOnlyNamesListedBMCs(t *testing.T) {
+	t.Parallel()
+	git := settings.Git{URL: "https://git.example/nodes", VerifyKeys: []string{"keys"}, Allow: map[string][]string{"bmc.address": {"10.9.0.0/24"}}}
+	for address, refused := range map[string]bool{"10.9.0.7": false, "10.90.0.7": true} {
+		if found := checkReach(git, "/tree", []inventory.Node{{Name: "n1", BMC: inventory.BMC{Address: address}}}); found.HasErrors() != refused {
+			t.Errorf("%s: found %v, want it refused: %t", address, found, refused)
+		}
+	}
+}
+
 func TestAPermissionThatCannotBeMeantIsToldByItsLine(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "provision.yaml")
@@ -60,7 +70,8 @@ func TestTheDaemonRefusesACommitThatReachesForItsHost(t *testing.T) {
 	if err := os.Rename(filepath.Join(folderOf(f), "nodes"), filepath.Join(r.dir, "nodes")); err != nil {
 		t.Fatal(err)
 	}
-	edit(t, f, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', path: nodes, poll: 100ms, allow: {%s}}\ntalos:\n", r.dir, allowBMCFiles(f)))
+	allow := allowBMCFiles(f) + ", bmc.address: [127.0.0.0/8], upgrade.checks.prometheus.url: ['http://prometheus.test']"
+	edit(t, f, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', path: nodes, poll: 100ms, allow: {%s}}\ntalos:\n", r.dir, allow))
 	good := r.commit("the first nodes", false)
 	d := startDaemon(t, f)
 	refusal := func(defaults string) (string, []inventory.Finding) {
@@ -80,6 +91,7 @@ func TestTheDaemonRefusesACommitThatReachesForItsHost(t *testing.T) {
 	writeFile(t, filepath.Join(r.dir, "job.yaml"), aJob)
 	for field, defaults := range map[string]string{
 		"upgrade.checks.prometheus.tokenFile": "upgrade: {checks: [{name: a, prometheus: {url: 'http://prometheus.test', alert: A, tokenFile: " + secret + "}}]}",
+		"upgrade.checks.prometheus.url":       "upgrade: {checks: [{name: a, prometheus: {url: 'http://other.test', alert: A}}]}",
 		"upgrade.hooks.before.jobFile":        "upgrade: {hooks: [{name: a, around: node, before: {jobFile: ../../job.yaml}}]}",
 		"machineConfig":                       "machineConfig: " + secret,
 	} {

@@ -62,7 +62,7 @@ func (a Allowed) Check() error {
 			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) {
 				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
 			}
-			if _, err := netip.ParsePrefix(entry); fields[i].kind == host && err != nil && strings.Contains(entry, "/") {
+			if fields[i].kind == host && !isHostOrNetwork(entry) {
 				return fmt.Errorf("%s has %q: write a network such as 10.0.9.0/24, an IP address or a host name", path, entry)
 			}
 		}
@@ -115,6 +115,13 @@ func (k kind) permits(v value, repository string, entries []string) bool {
 		return slices.ContainsFunc(entries, func(folder string) bool { return within(folder, v.words[0]) })
 	}
 	return slices.ContainsFunc(entries, func(line string) bool { return slices.Equal(strings.Fields(line), v.words) })
+}
+
+// isHostOrNetwork is false for a URL, and for a host with a port.
+func isHostOrNetwork(entry string) bool {
+	_, errNetwork := netip.ParsePrefix(entry)
+	_, errAddress := netip.ParseAddr(entry)
+	return errNetwork == nil || errAddress == nil || !strings.ContainsAny(entry, "/:")
 }
 
 // covers reports whether an entry is a host, or a network that has it. A name is not resolved, so it is in no network.

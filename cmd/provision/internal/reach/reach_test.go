@@ -222,8 +222,10 @@ func TestASecretOnlyGoesToAListedDestination(t *testing.T) {
 			t.Errorf("%s: %s with %q allowed: found %v and %v, want it refused: %t", tt.field, tt.value, tt.allowed, unverified, verified, tt.refused)
 		}
 	}
-	if err := (Allowed{"bmc.address": {"https://10.9.0.7"}}).Check(); err == nil {
-		t.Error("an entry that no host can match is accepted")
+	for _, entry := range []string{"https://10.9.0.7", "10.9.0.7:443", "10.9.0.0/33"} {
+		if err := (Allowed{"bmc.address": {entry}}).Check(); err == nil {
+			t.Errorf("%s can match no host, and is accepted", entry)
+		}
 	}
 }
 
