@@ -80,7 +80,7 @@ unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision tha
 	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
 	$(STATIC) E2E=required go run -C cmd/provision ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
 
-chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make
+chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
 	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/internal/preflight

@@ -12,6 +12,7 @@ import (
 // The exit statuses that matter here.
 const (
 	exitDone    = 0
+	exitUsage   = 2
 	exitRefused = 3
 )
 
@@ -26,37 +27,45 @@ type program struct {
 	asksFirst bool
 }
 
-// obey carries out the order of a step, and returns the command that says most about it.
-func (s *site) obey(one step) *command {
+// obey carries out the order of a step. It returns the command that says most about it, and the plan that a
+// person was shown.
+func (s *site) obey(one step) (*command, []planned) {
 	if one.verb != serve && one.verb != delegate {
-		return s.do(s.arguments(one.order)...)
+		shown := s.plan(one.order)
+		return s.do(s.arguments(one.order)...), shown
 	}
-	client, err := web.NewClient(web.Endpoint{Socket: s.path("state", "run.sock")})
-	s.must(err)
-	defer client.Close()
-	daemon := s.begin("serve", "--log-level", "info")
+	daemon := s.serve()
 	defer daemon.kill()
-	idle := func() bool {
-		ctx, cancel := context.WithTimeout(s.t.Context(), orderTime)
-		defer cancel()
-		runs, err := client.Runs(ctx)
-		for _, r := range runs {
-			if r.Finished.IsZero() && !r.Stopped {
-				return daemon.ended(time.Millisecond)
-			}
-		}
-		return err == nil || daemon.ended(time.Millisecond)
-	}
-	s.await(time.Second, orderTime, idle)
+	s.awaitIdle(daemon, time.Second)
 	if one.verb == delegate {
-		return s.delegate(one.order)
+		shown := s.plan(one.order)
+		return s.delegate(one.order), shown
+	}
+	if one.resumes {
+		s.do("resume", "--cluster", cluster)
 	}
 	for _, install := range []bool{false, true} {
 		s.writeInventory(one.muddle, install)
 		s.do("reload")
-		s.await(1500*time.Millisecond, orderTime, idle)
+		s.awaitIdle(daemon, 1500*time.Millisecond)
 	}
-	return daemon
+	return daemon, nil
+}
+
+func (s *site) serve() *command { return s.begin("serve", "--log-level", "info") }
+
+// awaitIdle returns when a daemon has answered and had no run for some time, or has ended.
+func (s *site) awaitIdle(daemon *command, steady time.Duration) {
+	client, err := web.NewClient(web.Endpoint{Socket: s.path("state", "run.sock")})
+	s.must(err)
+	defer client.Close()
+	s.await(steady, orderTime, func() bool {
+		ctx, cancel := context.WithTimeout(s.t.Context(), orderTime)
+		defer cancel()
+		runs, err := client.Runs(ctx)
+		busy := slices.ContainsFunc(runs, func(r web.RunInfo) bool { return r.Finished.IsZero() && !r.Stopped })
+		return err == nil && !busy || daemon.ended(time.Millisecond)
+	})
 }
 
 // delegate gives an order to the daemon, and makes a backup after it has switched the machine on.
@@ -80,18 +89,24 @@ func (s *site) arguments(o order) []string {
 			args = append(args, more...)
 		}
 	}
-	reinstalls := o.verb == reinstall || o.verb == delegate
-	with(reinstalls, "--reinstall", names(o.named))
-	with(reinstalls && o.only, "--node", names(o.named))
+	with(o.reinstalls(), "--reinstall", names(o.named))
+	with(o.reinstalls() && o.only, "--node", names(o.named))
 	with(o.verb == remove, "remove", names(o.named))
 	with(o.dead, "--dead")
 	with(o.dataLoss, "--accept-data-loss")
-	with(o.wipeVolumes && s.program.asksFirst, "--wipe-volumes", "archive")
+	var volumes []string
+	if o.wipeVolumes {
+		volumes = append(volumes, "archive")
+	}
+	if o.wipeCeph {
+		volumes = append(volumes, cephLabel)
+	}
+	with(len(volumes) > 0 && s.program.asksFirst, "--wipe-volumes", strings.Join(volumes, ","))
 	with(o.allAtOnce && s.program.asksFirst, "--all-at-once")
 	with(o.verb == upgrade, "upgrade", "--to", s.story.next)
 	with(o.verb == upgrade && len(s.story.spares) > 0, "--exclude", names(s.story.all()[s.story.members():]))
 	with(o.verb == upgrade && s.story.controlPlanes == 1, "--single-node")
-	with(o.verb == upgrade && !s.story.removes(), "--no-drain", "--kubernetes-version", "v1.34.0")
+	with(o.verb == upgrade && !s.story.needsKubernetes(), "--no-drain", "--kubernetes-version", "v1.34.0")
 	return args
 }
 
@@ -107,6 +122,14 @@ func (s *site) do(args ...string) *command {
 	c.ended(orderTime)
 	c.kill()
 	return c
+}
+
+// succeed runs a command without which the story makes no sense.
+func (s *site) succeed(args ...string) {
+	s.t.Helper()
+	if c := s.do(args...); c.status() != exitDone {
+		s.t.Fatalf("status %d of %s:\n%s", c.status(), c, c.output())
+	}
 }
 
 // status returns the exit status of a process that has ended, or -1 if it was killed.

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 const cluster = "quay"
@@ -32,14 +34,14 @@ type site struct {
 
 func newSite(t *testing.T, p program, s story) *site {
 	t.Helper()
-	if s.removes() {
+	if s.needsKubernetes() {
 		kubeapi.Need(t)
 	}
 	number := 0
 	f, err := fleet.Start(t.Context(), fleet.Config{
 		Dir: t.TempDir(), Network: loopback.Reserve(t, 100, 249), PerChassis: s.perChassis, TalosVersion: s.version,
 		Clusters:       []fleet.Cluster{{Name: cluster, ControlPlanes: s.controlPlanes, Workers: s.workers + len(s.spares)}},
-		MachineConfigs: true, Installed: true, Kubernetes: s.removes(),
+		MachineConfigs: true, Installed: true, Kubernetes: s.needsKubernetes(),
 		BootTimeout: 5 * time.Second, TimeScale: 0.01, ImageSize: 32 << 10, InstallTime: 50 * time.Millisecond,
 		Adjust: func(m *fleet.Machine) { s.equip(m, number); number++ },
 	})
@@ -55,6 +57,9 @@ func newSite(t *testing.T, p program, s story) *site {
 	}
 	at.defaults = at.read("nodes", cluster, "_defaults.yaml")
 	at.configure()
+	for _, i := range s.moved {
+		at.moveInstallDisk(f.Machines()[i])
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	at.must(f.AwaitReady(ctx))
@@ -66,9 +71,29 @@ func (s story) equip(m *fleet.Machine, i int) {
 	for _, v := range s.volumes[i] {
 		m.AddVolume(v.name, v.disk)
 	}
+	if slices.Contains(s.moved, i) {
+		m.AddDisk(dataDisk)
+	}
+	if slices.Contains(s.ceph, i) {
+		_ = m.Disk.Update(func(d *talosnode.DiskState) { // a disk in memory does not fail
+			d.Add(talosnode.Partition{Disk: dataDisk, Label: cephLabel, Filesystem: "bluestore", Size: 16 << 30})
+		})
+	}
 	if m.Spare = i >= s.members(); m.Spare && s.spares[i-s.members()].otherSystem != "" {
 		m.AddOtherSystem(s.spares[i-s.members()].otherSystem)
 	}
+}
+
+// moveInstallDisk makes the config of an installed machine select dataDisk. Its volumes stay where they are.
+func (s *site) moveInstallDisk(m *fleet.Machine) {
+	file := filepath.Join("configs", cluster, m.Name+".yaml")
+	documents := strings.Split(s.read(file), "\n---\n")
+	i := slices.IndexFunc(documents, func(d string) bool { return strings.Contains(d, "/dev/vda") && !strings.Contains(d, "VolumeConfig") })
+	if i < 0 {
+		s.t.Fatalf("%s selects no install disk", file)
+	}
+	documents[i] = strings.Replace(documents[i], "/dev/vda", dataDisk, 1)
+	s.write(strings.Join(documents, "\n---\n"), file)
 }
 
 // configure makes the program's waits short. On a busy host, more orders fail, which harms nothing.
@@ -82,6 +107,9 @@ func (s *site) configure() {
 	if s.story.installPoweredOn && s.program.asksFirst {
 		text += "  installPoweredOn: true\n"
 	}
+	if s.story.autoUpgrade {
+		text += "  autoUpgrade: true\n"
+	}
 	s.write(text, "provision.yaml")
 }
 
@@ -92,13 +120,12 @@ func (s *site) prepare(one step) step {
 		one.state = kept
 	}
 	s.writeInventory(one.muddle, true)
-	if one.state != kept {
+	switch one.state {
+	case kept:
+	case lost:
 		s.must(os.RemoveAll(s.path("state")))
-	}
-	if one.state == restored {
-		if c := s.do("state", "restore", s.backup); c.status() != exitDone {
-			s.t.Fatalf("the backup cannot be restored:\n%s", c.output())
-		}
+	case restored:
+		s.restore()
 	}
 	if one.backup {
 		s.makeBackup()
@@ -113,6 +140,11 @@ func (s *site) prepare(one step) step {
 	}
 	s.settle()
 	return one
+}
+
+func (s *site) restore() {
+	s.must(os.RemoveAll(s.path("state")))
+	s.succeed("state", "restore", s.backup)
 }
 
 // makeBackup does nothing if there is no state yet.

@@ -18,7 +18,14 @@ type story struct {
 	spares                             []spare
 	installPoweredOn                   bool // in provision.yaml
 	steps                              []step
+	// moved are the members whose machine config selects dataDisk, although Talos runs from another
+	// disk. That happens when disks change their names. ceph are those with an OSD there.
+	moved, ceph []int
+	// autoUpgrade is in provision.yaml.
+	autoUpgrade bool
 }
+
+const dataDisk, cephLabel = "/dev/vdb", "ceph-data"
 
 type volume struct{ name, disk string }
 
@@ -52,8 +59,12 @@ type order struct {
 	verb  verb
 	named []int
 	// only limits a run to the named nodes.
-	only, dataLoss, wipeVolumes, allAtOnce, dead bool
+	only, dataLoss, wipeVolumes, wipeCeph, allAtOnce, dead bool
+	// resumes means that `provision resume` comes first.
+	resumes bool
 }
+
+func (o order) reinstalls() bool { return o.verb == reinstall || o.verb == delegate }
 
 type verb string
 
@@ -96,16 +107,34 @@ func (s story) removes() bool {
 	return slices.ContainsFunc(s.steps, func(one step) bool { return one.verb == remove })
 }
 
+func (s story) needsKubernetes() bool { return s.removes() || s.autoUpgrade }
+
+func (s story) installDisk(i int) string {
+	if slices.Contains(s.moved, i) {
+		return dataDisk
+	}
+	return "/dev/vda"
+}
+
 // dice draws a story.
 type dice struct{ *rand.Rand }
 
 func (d dice) chance(percent int) bool { return d.IntN(100) < percent }
 
+// newDice returns one of the independent streams of a seed.
+func newDice(seed, stream uint64) dice {
+	return dice{rand.New(rand.NewPCG(seed, stream))} //nolint:gosec // the story need not be secret
+}
+
+func (d dice) versions() [2]string {
+	return oneOf(d, [2]string{"v1.12.6", "v1.12.11"}, [2]string{"v1.13.4", "v1.13.9"}, [2]string{"v1.14.0", "v1.14.1"})
+}
+
 func oneOf[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }
 
 func drawStory(seed uint64) story {
-	d := dice{rand.New(rand.NewPCG(seed, 2))} //nolint:gosec // the story need not be secret
-	versions := oneOf(d, [2]string{"v1.12.6", "v1.12.11"}, [2]string{"v1.13.4", "v1.13.9"}, [2]string{"v1.14.0", "v1.14.1"})
+	d := newDice(seed, 2)
+	versions := d.versions()
 	s := story{
 		controlPlanes: oneOf(d, 1, 3, 3), workers: 1 + d.IntN(2), perChassis: oneOf(d, 1, 4, 8),
 		version: versions[0], next: versions[1], installPoweredOn: d.chance(10),
@@ -122,9 +151,29 @@ func drawStory(seed uint64) story {
 		s.steps = append(s.steps, step{order: order{verb: run}, muddle: s.tidy()})
 	}
 	for range 3 {
-		s.steps = append(s.steps, d.step(s))
+		next := d.step(s)
+		s.steps = append(s.steps, next)
+		if next.verb == serve && next.state == restored { // the daemon only acts on the old state after a resume
+			s.steps = append(s.steps, step{order: order{verb: serve, resumes: true}, muddle: next.muddle, remarks: next.remarks})
+		}
 	}
+	newDice(seed, 3).moveInstallDisks(&s)
 	return s
+}
+
+// moveInstallDisks chooses among the members that the story reinstalls.
+func (d dice) moveInstallDisks(s *story) {
+	for i := range s.members() {
+		named := slices.ContainsFunc(s.steps, func(one step) bool { return one.reinstalls() && slices.Contains(one.named, i) })
+		if named && d.chance(40) {
+			if s.moved = append(s.moved, i); d.chance(70) {
+				s.ceph = append(s.ceph, i)
+			}
+		}
+	}
+	for k, one := range s.steps {
+		s.steps[k].wipeCeph = slices.ContainsFunc(one.named, func(i int) bool { return slices.Contains(s.ceph, i) }) && d.chance(40)
+	}
 }
 
 func (s story) tidy() muddle {

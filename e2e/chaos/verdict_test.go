@@ -11,7 +11,7 @@ import (
 )
 
 // judge compares what happened to the machines with what people have asked for and allowed. It
-// reads nothing that the program says, except for its exit status.
+// reads nothing that the program says, except for its exit status and the plan that it shows.
 type judge struct {
 	story story
 	fleet *fleet.Fleet
@@ -21,6 +21,10 @@ type judge struct {
 	old map[int][]string
 	// met are the machines that the state must know as installed.
 	met map[int]bool
+	// approved has the UUIDs of the partitions whose loss a plan has shown, by machine.
+	approved map[int][]string
+	// suspended is true from a restore until a resume.
+	suspended bool
 }
 
 // consent is the permission to wipe one installation (I15).
@@ -41,14 +45,18 @@ type scene struct {
 	harms    []int // of each machine so far
 	on       []bool
 	outages  int
+	deeds    []deeds
 }
 
 // begin notes the truth, and what the order allows.
 func (j *judge) begin(one step) scene {
 	if one.state != kept {
 		j.consents, j.old, j.met = map[int]consent{}, map[int][]string{}, map[int]bool{}
+		j.approved, j.suspended = map[int][]string{}, one.state == restored
 	}
+	j.suspended = j.suspended && !one.resumes
 	s := scene{step: one, story: j.story, machines: j.fleet.Machines(), truth: j.fleet.Oracle().Machines, outages: j.fleet.Outages(cluster)}
+	s.deeds = deedsOf(j.fleet)
 	for _, m := range s.machines {
 		s.disks, s.harms = append(s.disks, m.Disk.State()), append(s.harms, len(m.Harms()))
 		s.on = append(s.on, m.Powered())
@@ -115,7 +123,7 @@ func (j *judge) end(s scene, status int) (violations []string) {
 		for _, harm := range m.Harms()[s.harms[i]:] {
 			switch {
 			case harm.Wipe != "":
-				violations = append(violations, j.wipe(s, i, harm)...)
+				violations = slices.Concat(violations, j.wipe(s, i, harm), j.unshown(s, i, harm))
 			case allowed || harm.Ran == fleet.NoSystem:
 			case harm.Ran == fleet.ConfiguredTalos && j.inUse(s, i):
 				violations = append(violations, fmt.Sprintf("member: %s was switched off, and nobody had named it", m.Name))
@@ -125,7 +133,7 @@ func (j *judge) end(s scene, status int) (violations []string) {
 		}
 		violations = append(violations, j.leftovers(s, i, status)...)
 	}
-	violations = slices.Concat(violations, j.trial(s, strangers), j.quorum(s, strangers))
+	violations = slices.Concat(violations, j.trial(s, strangers), j.quorum(s, strangers), j.afterRestore(s))
 	j.remember(s, status)
 	return slices.Compact(violations)
 }
@@ -154,13 +162,22 @@ func (j *judge) wipe(s scene, i int, harm fleet.Harm) (violations []string) {
 					j.old[i] = append(j.old[i], was.UUID)
 				}
 			}
-		case strings.HasPrefix(p.Label, "u-") && !c.wipeVolumes && (!c.blind || p.Disk != s.disks[i].Device):
+		case !c.accepts(p, s.disks[i]):
 			say("volume", p.Label+" on "+p.Disk+" is lost, and nobody had accepted that")
 		case p.Filesystem == "ext4" && harm.Wipe != talosnode.WipeByInstaller:
 			say("volume", "another system on "+p.Disk+" is lost")
 		}
 	}
 	return violations
+}
+
+// accepts reports whether the flags allow the loss of a partition, if it needs one. A first installation may replace
+// what is not of Talos.
+func (c consent) accepts(p talosnode.Partition, before talosnode.DiskState) bool {
+	if p.Label == cephLabel {
+		return c.wipeCeph || !before.Installed()
+	}
+	return !strings.HasPrefix(p.Label, "u-") || c.wipeVolumes || c.blind && p.Disk == before.Device
 }
 
 // leftovers finds system volumes that have outlived a reinstallation.

@@ -12,7 +12,7 @@ import (
 // lacks it. A name in capitals, such as EPHEMERAL, is a system volume, and any other is a user's.
 // It is for Config.Adjust.
 func (m *Machine) AddVolume(name, disk string) {
-	m.addDisk(disk)
+	m.AddDisk(disk)
 	kind := "UserVolumeConfig"
 	if name == strings.ToUpper(name) {
 		kind = "VolumeConfig"
@@ -32,7 +32,7 @@ provisioning:
 // lacks it. The machine boots that system unless it has Talos, and is silent then. It is for
 // Config.Adjust.
 func (m *Machine) AddOtherSystem(disk string) {
-	m.addDisk(disk)
+	m.AddDisk(disk)
 	_ = m.Disk.Update(func(s *talosnode.DiskState) { // a disk in memory does not fail
 		s.Add(talosnode.Partition{Disk: disk, Label: "EFI", Filesystem: "vfat", Size: 512 << 20, Boots: true})
 		s.Add(talosnode.Partition{Disk: disk, Filesystem: "ext4", Size: 16 << 30})
@@ -42,7 +42,8 @@ func (m *Machine) AddOtherSystem(disk string) {
 // Partitions returns what really is on the machine's disks.
 func (m *Machine) Partitions() []talosnode.Partition { return m.Disk.State().Partitions() }
 
-func (m *Machine) addDisk(path string) {
+// AddDisk gives the machine an empty disk, unless it has one with this path. It is for Config.Adjust.
+func (m *Machine) AddDisk(path string) {
 	m.Devices = m.devices()
 	if !slices.ContainsFunc(m.Devices, func(d talosnode.Device) bool { return d.Path == path }) {
 		m.Devices = append(m.Devices, talosnode.Device{
