@@ -8,7 +8,6 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -63,7 +62,7 @@ func (d *Daemon) installNew(l *leading, settings Settings, g source.Generation) 
 	for cluster, nodes := range changes.install {
 		waits, err := d.mustWait(cluster)
 		if err == nil && !waits {
-			err = d.install(l, settings, cluster, nodes)
+			err = d.install(l, settings, g.Tree, cluster, nodes)
 		}
 		if err != nil {
 			return false, err
@@ -96,11 +95,11 @@ func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, e
 	if !begun {
 		found.marks[d.baseline()] = g.ID
 	}
-	for _, n := range g.Tree.Nodes {
+	for i, m := range known.FindAll(g.Tree.Nodes) {
+		n := g.Tree.Nodes[i]
 		if d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site {
 			continue
 		}
-		m := known.Find(n, identity.Facts{})
 		if err := m.RenameHold(d.opts.Store); err != nil {
 			return found, err
 		}
@@ -166,7 +165,7 @@ func (d *Daemon) shouldInstall(m machines.Found, before string, marked bool) boo
 }
 
 // install starts a run that no person requested.
-func (d *Daemon) install(l *leading, settings Settings, cluster string, nodes []inventory.Node) error {
+func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cluster string, nodes []inventory.Node) error {
 	plan, err := l.controller.Plan(l.ctx, provisioner.Request{
 		Cluster: cluster, Selected: nodes, MaxFailures: settings.MaxFailures, Daemon: true, Automatic: true, InstallPoweredOn: settings.InstallPoweredOn,
 	})
@@ -181,8 +180,12 @@ func (d *Daemon) install(l *leading, settings Settings, cluster string, nodes []
 	// tries again if the run cannot begin, but not if the run kills the controller.
 	marks := make(map[string]string, len(nodes))
 	names := make([]string, 0, len(nodes))
+	found := make(map[string]machines.Found, len(tree.Nodes))
+	for i, m := range known.FindAll(tree.Nodes) {
+		found[tree.Nodes[i].ID()] = m
+	}
 	for _, n := range nodes {
-		marks[markName(known.Find(n, identity.Facts{}))] = markOf(n)
+		marks[markName(found[n.ID()])] = markOf(n)
 		names = append(names, n.Name)
 	}
 	j, err := d.launch(l, plan, "a change of the inventory", true, marks)

@@ -76,7 +76,7 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 		plan.Continues = u.RunID()
 	}
 	for _, n := range u.tree.Nodes {
-		if u.r.Nodes != "" && !slices.Contains(strings.Split(u.r.Nodes, ","), n.Name) {
+		if n.Cluster != u.r.Cluster || u.r.Nodes != "" && !slices.Contains(strings.Split(u.r.Nodes, ","), n.Name) {
 			continue
 		}
 		runs, wanted := cmp.Or(u.h.talos[n.Name], "v1.13.9"), cmp.Or(u.r.To, n.TalosVersion)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -30,13 +29,15 @@ func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
 	if err != nil {
 		return found, err
 	}
-	for _, n := range g.Tree.Nodes {
-		m, ids := known.Find(n, identity.Facts{}), found.members[n.Cluster]
+	certain := map[string]bool{}
+	for i, m := range known.FindAll(g.Tree.Nodes) {
+		n := g.Tree.Nodes[i]
+		ids := found.members[n.Cluster]
 		if !m.New {
-			found.nodes[m.ID], ids = n, append(ids, m.ID)
+			found.nodes[m.ID], certain[m.ID], ids = n, true, append(ids, m.ID)
 		}
 		for _, other := range m.Maybe {
-			if _, placed := found.nodes[other.ID]; !placed {
+			if _, placed := found.nodes[other.ID]; !placed || !certain[other.ID] && machines.HasIP(other, n) {
 				found.nodes[other.ID] = n
 			}
 			ids = append(ids, other.ID)
@@ -119,13 +120,16 @@ func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except st
 // would not be recognised after a rename.
 func (d *Daemon) members(g source.Generation, cluster string) (map[string]inventory.Node, error) {
 	known, err := machines.Load(d.opts.Store)
-	if err != nil {
+	if err != nil || g.Tree == nil {
 		return nil, err
 	}
 	members := map[string]inventory.Node{}
 	var unknown []store.Machine
-	for _, n := range nodesIn(g, cluster) {
-		m := known.Find(n, identity.Facts{})
+	for i, m := range known.FindAll(g.Tree.Nodes) {
+		n := g.Tree.Nodes[i]
+		if n.Cluster != cluster {
+			continue
+		}
 		if members[markName(m)] = n; m.New && len(m.Maybe) == 0 {
 			unknown = append(unknown, m.Machine)
 		}

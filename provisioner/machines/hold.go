@@ -12,9 +12,7 @@ import (
 func (f Found) heldBy(holds []store.Hold) *store.Hold {
 	i := slices.IndexFunc(holds, f.owns)
 	if i < 0 {
-		i = slices.IndexFunc(holds, func(h store.Hold) bool {
-			return slices.ContainsFunc(f.Maybe, func(m store.Machine) bool { return m.ID == h.MachineID() })
-		})
+		i = slices.IndexFunc(holds, func(h store.Hold) bool { return f.mayBe(h.MachineID()) })
 	}
 	if i < 0 {
 		return nil
@@ -45,8 +43,8 @@ func Hold(s *store.Store, n inventory.Node, h store.Hold) error {
 	if err != nil {
 		return err
 	}
-	if f.New || f.Facts.Empty() { // without values, the hold would stay behind at a rename
-		f.Facts = n.Facts()
+	if f.New || f.Facts.Empty() || f.BMC == "" && f.IP != n.IP { // without values, the hold would stay behind at a rename
+		f.IP, f.Facts = n.IP, shown(n, f.Facts)
 		if err := s.SaveMachines(f.Machine); err != nil {
 			return err
 		}

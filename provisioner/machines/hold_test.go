@@ -83,3 +83,27 @@ func TestI11NodesThatWereOnlyHeldAreNotKnownByTheirNames(t *testing.T) {
 		}
 	}
 }
+
+func TestI11AHoldFollowsANodeThatHasOnlyASerialAndSparesItsNeighbour(t *testing.T) {
+	t.Parallel()
+	for _, ip := range []string{"10.0.0.1", ""} {
+		state := open(t)
+		if err := machines.Hold(state, inventory.Node{Cluster: "a", Name: "n1", Serial: "CHASSIS", IP: ip}, store.Hold{Reason: "fan"}); err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range []struct {
+			node inventory.Node
+			held bool
+		}{
+			{inventory.Node{Cluster: "b", Name: "n1", Serial: "CHASSIS", IP: ip}, true},
+			{inventory.Node{Cluster: "b", Name: "crane", Serial: "CHASSIS", IP: ip}, true},
+			{inventory.Node{Cluster: "b", Name: "n1", Serial: "CHASSIS", IP: "10.0.0.2"}, ip == ""},
+			{inventory.Node{Cluster: "b", Name: "n1", Serial: "CHASSIS", MACs: board2.MACs}, false},
+			{inventory.Node{Cluster: "b", Name: "n1", Serial: "OTHER", IP: ip}, false},
+		} {
+			if f, err := machines.At(state, test.node); err != nil || (f.Hold != nil) != test.held {
+				t.Errorf("held at %q: %s at %q with %v has the hold %v: %v", ip, test.node.ID(), test.node.IP, test.node.Facts(), f.Hold, err)
+			}
+		}
+	}
+}

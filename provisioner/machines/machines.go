@@ -71,7 +71,8 @@ type Found struct {
 	// Hold is the hold that applies to the machine, or nil.
 	Hold *store.Hold
 
-	node inventory.Node
+	node       inventory.Node
+	lookalikes []store.Machine // only of a new machine
 }
 
 // Find returns the machine behind a node. reported are the values of its BMC. Without them, the
@@ -81,7 +82,7 @@ type Found struct {
 func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 	proven, alike := k.compare(n, reported)
 	place, placed := k.at(n)
-	var it, maybe []int
+	var it, maybe, lookalikes []int
 	switch {
 	case placed && slices.Contains(proven, place):
 		it, maybe = []int{place}, proven
@@ -92,22 +93,22 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 	case placed: // another machine, or another board in the same one
 		maybe = []int{place}
 	default:
+		lookalikes = k.lookalikes(n, alike)
 		// The boards of one chassis share its serial. A board that was worked on has more known
 		// values, so its neighbours are not confused with it.
 		maybe = slices.DeleteFunc(alike, func(i int) bool { return k.all[i].ConfiguredBy == "" && k.all[i].LastPowerOn.IsZero() })
 		maybe = slices.DeleteFunc(append(maybe, k.traces(n, reported)...), func(i int) bool { return isNeighbour(n, k.all[i]) })
+		if len(maybe) == 0 {
+			it = k.renamed(n, lookalikes)
+		}
 	}
 	f := Found{node: n, New: it == nil}
 	if f.New {
-		f.Machine = store.Machine{ID: rand.Text(), Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Key(), Facts: shown(n, reported)}
+		f.Machine = store.Machine{ID: rand.Text(), Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Key(), IP: n.IP, Facts: shown(n, reported)}
 	} else {
 		f.Machine = k.all[it[0]]
 	}
-	for _, i := range maybe {
-		if !slices.Contains(it, i) {
-			f.Maybe = append(f.Maybe, k.all[i])
-		}
-	}
+	k.setCandidates(&f, maybe, lookalikes)
 	f.Hold = f.heldBy(k.holds)
 	return f
 }
@@ -258,7 +259,7 @@ func (f Found) all() []store.Machine { return append([]store.Machine{f.Machine},
 func (f Found) Adopt(reported identity.Facts, now time.Time) store.Machine {
 	m := f.Machine
 	m.Cluster, m.Node, m.BMC, m.Facts, m.Seen = f.node.Cluster, f.node.Name, f.node.BMC.Key(), shown(f.node, reported), now.UTC()
-	m.ConfiguredBy, m.LastPowerOn = f.Installed(), f.PoweredOn()
+	m.IP, m.ConfiguredBy, m.LastPowerOn = f.node.IP, f.Installed(), f.PoweredOn()
 	m.Left = nil // it gets its own record
 	m.Removed = time.Time{}
 	return m

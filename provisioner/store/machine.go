@@ -20,6 +20,8 @@ type Machine struct {
 	Node    string `json:"node"`
 	// BMC is the address of its BMC, as inventory.BMC.Key returns it, or "".
 	BMC string `json:"bmc,omitempty"`
+	// IP is the ip that the inventory gave it, or "". It tells apart the boards of a chassis that have only its serial.
+	IP string `json:"ip,omitempty"`
 	// Facts are the last report of its BMC. Before the first one, they are the values of the
 	// inventory.
 	Facts identity.Facts `json:"facts,omitzero"`

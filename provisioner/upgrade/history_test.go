@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -81,6 +82,15 @@ type history struct {
 	diary   []store.Event
 	will    will
 	backup  []byte
+	// describe writes what git knows of a machine.
+	describe func(*inventory.Node, *box)
+}
+
+// descriptions are the ways in which an inventory tells its machines apart.
+var descriptions = []func(*inventory.Node, *box){
+	func(n *inventory.Node, b *box) { n.BMC.Address = "bmc-" + b.Host },
+	func(n *inventory.Node, b *box) { n.Serial = "S" + b.ownUUID },
+	func(n *inventory.Node, b *box) { n.Serial, n.IP = "S"+cmp.Or(b.Chassis, b.ownUUID), b.Host },
 }
 
 // acts are what may happen next, each with its weight.
@@ -154,6 +164,7 @@ func newHistory(t *testing.T, random *rand.Rand) *history {
 	o.Timeouts.Poll = 15 * time.Second
 	w.withHabits(&o)
 	h := &history{site: &site{world: w, o: o}, random: random, ordered: map[string]bool{}, will: newWill()}
+	h.describe = descriptions[random.IntN(len(descriptions))]
 	h.openState(nil)
 	t.Cleanup(h.closeState)
 	w.onCall, w.onRecord, h.onRun, h.beforeStart = h.judgeCall, h.noteRecord, h.noteJob, func() {}
@@ -262,7 +273,8 @@ func (h *history) commit(n inventory.Node) {
 	g := source.Generation{ID: fmt.Sprint(len(h.commits)), Tree: &inventory.Tree{}}
 	h.with(func() {
 		for _, name := range slices.Sorted(maps.Keys(h.boxes)) {
-			n.Cluster, n.Name, n.BMC.Address = h.o.Cluster, name, "bmc-"+h.boxes[name].Host
+			n.Cluster, n.Name = h.o.Cluster, name
+			h.describe(&n, h.boxes[name])
 			g.Tree.Nodes = append(g.Tree.Nodes, n)
 		}
 		h.git, h.windows = g, n.Upgrade.Windows
