@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -64,7 +65,7 @@ func CheckDrains(ctx context.Context, k Kubernetes) (all, unevictable map[string
 }
 
 // ErrVolumesHidden is returned if the user of the kubeconfig may drain nodes, but not see their volumes.
-var ErrVolumesHidden = errors.New("the kubeconfig does not allow us to see the volumes of the node")
+var ErrVolumesHidden = guard.ErrVolumesHidden
 
 // KubernetesNode is a Node object.
 type KubernetesNode struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -219,6 +220,4 @@ func textsOf(found []Finding) []string {
 }
 
 // until ends the message of a wait with its deadline.
-func until(deadline time.Time) string {
-	return " (until " + deadline.UTC().Format("15:04:05 MST") + " at the latest)"
-}
+func until(deadline time.Time) string { return guard.Until(deadline) }

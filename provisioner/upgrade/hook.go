@@ -1,15 +1,14 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -21,9 +20,20 @@ type BegunHook struct {
 	Node string `json:"node,omitempty"`
 }
 
-// failed returns the finding for a step that failed.
-func (b BegunHook) failed(step string, err error) Finding {
-	return Find(CodeHookFailed, b.Node, "the hook %s %s %s failed: %v", b.Hook, step, cmp.Or(b.Node, "the upgrade"), err)
+// hookFinding returns the finding for a step that failed.
+func hookFinding(failed *guard.HookError) Finding {
+	return Find(CodeHookFailed, failed.Node, "%v", failed)
+}
+
+// hookLedger keeps the begun hooks in the run.
+type hookLedger struct{ r *Runner }
+
+func (l hookLedger) Owed(context.Context) ([]guard.Hook, error) {
+	return guard.Owed(l.r.currentRun().Begun), nil
+}
+
+func (l hookLedger) Note(ctx context.Context, hook guard.Hook, owed bool) error {
+	return l.r.saveRun(ctx, func(run *Run) { run.Begun = guard.Noted(run.Begun, hook, owed) })
 }
 
 // beforeBatch runs the step "before" of each hook around the nodes of a batch. Before the first batch, it also runs those
@@ -45,60 +55,33 @@ func (e *rollout) beforeBatch(ctx context.Context, batch []*node) error {
 	return group.Wait()
 }
 
-// runBeforeHooks runs the step "before" of each hook around a node, or around the upgrade if the name is empty. A hook is
-// stored as begun before its step runs. Its step "after" will then run, whatever happens (I8). If a step fails, the
-// record gets the reason.
+// runBeforeHooks runs the step "before" of each hook around a node, or around the upgrade if the name is empty. If a step
+// fails, the record gets the reason.
 func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record) error {
-	for _, name := range r.o.Custom.Around(node) {
-		hook := BegunHook{name, node}
-		err := r.saveRun(ctx, func(run *Run) { run.Begun = append(without(run.Begun, hook), hook) })
-		if err != nil {
-			return err
-		}
-		err = r.o.Custom.Before(ctx, name, node)
-		if ctx.Err() != nil {
-			return r.interrupted(ctx.Err())
-		}
-		if err != nil {
-			f := hook.failed("before", err)
-			if err := r.hold(ctx, []Record{record}, f); err != nil {
-				return err
-			}
-			return Parked(r.o.Cluster, []Finding{f})
-		}
+	err := guard.Before(ctx, r.o.Custom, hookLedger{r}, node)
+	failed, is := errors.AsType[*guard.HookError](err)
+	switch {
+	case err != nil && errors.Is(err, ctx.Err()):
+		return r.interrupted(err)
+	case !is:
+		return err
 	}
-	return nil
+	f := hookFinding(failed)
+	if err := r.hold(ctx, []Record{record}, f); err != nil {
+		return err
+	}
+	return Parked(r.o.Cluster, []Finding{f})
 }
 
-// runAfterHooks runs the step "after" of each hook that was begun around a node, the last one first. With an empty name,
-// it does so for all hooks that are left. If a step fails, the hook stays begun, and the step runs again at the end.
+// runAfterHooks runs the step "after" of each hook that was begun around a node. With an empty name, it does so for all
+// hooks that are left. If a step fails, the hook stays begun, and the step runs again at the end.
 func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Finding, err error) {
-	ctx = context.WithoutCancel(ctx) // the steps must also run after an interruption, and each has its own time limit
-	run := r.currentRun()
-	for _, hook := range slices.Backward(run.Begun) {
-		if node != "" && hook.Node != node {
-			continue
-		}
-		known := slices.Contains(r.o.Custom.Around(hook.Node), hook.Hook)
-		failure := errors.New("the configuration no longer has this hook: undo by hand what it did")
-		if known {
-			failure = r.o.Custom.After(ctx, hook.Hook, hook.Node)
-		}
-		if failure != nil {
-			f := hook.failed("after", failure)
-			failures = append(failures, f)
-			err := r.publish(ctx, store.Event{Run: run.ID, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
-			if err != nil {
-				return failures, err
-			}
-		}
-		if failure == nil || !known {
-			if err := r.saveRun(ctx, func(run *Run) { run.Begun = without(run.Begun, hook) }); err != nil {
-				return failures, err
-			}
-		}
-	}
-	return failures, nil
+	err = guard.After(ctx, r.o.Custom, hookLedger{r}, node, func(failed *guard.HookError) error {
+		f := hookFinding(failed)
+		failures = append(failures, f)
+		return r.publish(ctx, store.Event{Run: r.currentRun().ID, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
+	})
+	return failures, err
 }
 
 // endHooks runs the steps "after" that are left at the end of a run. The run fails if one of them fails. ended is the error
@@ -115,10 +98,6 @@ func (r *Runner) endHooks(ctx context.Context, ended error) ([]Finding, error) {
 		err = fmt.Errorf("%w; %w", ended, err)
 	}
 	return failures, err
-}
-
-func without(begun []BegunHook, hook BegunHook) []BegunHook {
-	return slices.DeleteFunc(begun, func(b BegunHook) bool { return b == hook })
 }
 
 // announce publishes an event for each of some nodes, without changing their records.

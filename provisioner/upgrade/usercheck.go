@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 )
 
 // Custom contains the checks and hooks that the user has added.
@@ -57,33 +57,22 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 // awaitChecks waits until the user's checks pass for some nodes. It returns the failed checks when the patience of
 // one is over. The patience is counted from since, and only while no other node is unavailable.
 func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
-	for {
-		found = nil
-		failed := r.failedChecks(ctx, nodes)
-		patience := make([]time.Duration, 0, len(failed))
-		for _, c := range failed {
-			found, patience = append(found, c.Finding()), append(patience, c.Patience)
-		}
-		switch {
-		case ctx.Err() != nil:
-			return nil, waited, ctx.Err()
-		case len(found) == 0:
-			return nil, waited, nil
-		case r.othersUnavailable(namesOf(nodes)):
-			since = time.Now() // the other node may be the reason
-		case time.Since(since) >= slices.Min(patience):
-			return found, waited, r.hold(ctx, nodes, found[0])
-		}
-		if !waited {
-			if err := r.announce(ctx, nodes, "waits: "+textOf(found)+until(since.Add(slices.Min(patience)))); err != nil {
-				return nil, waited, err
+	waited, err = guard.Wait{
+		Since: since, Poll: r.o.Timeouts.Poll,
+		OthersAway: func() bool { return r.othersUnavailable(namesOf(nodes)) },
+		Tell:       func(message string) error { return r.announce(ctx, nodes, message) },
+		Look: func(ctx context.Context) (obstacles []guard.Obstacle, _ error) {
+			found = nil
+			for _, c := range r.failedChecks(ctx, nodes) {
+				found, obstacles = append(found, c.Finding()), append(obstacles, guard.Obstacle{Text: c.Finding().Text, Patience: c.Patience})
 			}
-		}
-		waited = true
-		if err := clock.Sleep(ctx, r.o.Timeouts.Poll); err != nil {
-			return nil, waited, err
-		}
+			return obstacles, nil
+		},
+	}.Await(ctx)
+	if err != nil || len(found) == 0 {
+		return nil, waited, err
 	}
+	return found, waited, r.hold(ctx, nodes, found[0])
 }
 
 // failedChecks runs the user's checks once.

@@ -39,9 +39,8 @@ func (n *node) uncordon(ctx context.Context) error {
 	if !n.record.Cordoned {
 		return nil
 	}
-	err := n.retryKubernetes(ctx, func(ctx context.Context) error { return n.r.o.Kubernetes.Uncordon(ctx, n.record.KubernetesName) })
-	if err != nil {
-		return Failure(VerdictUncordon, "uncordon %s: %w", n.record.KubernetesName, err)
+	if err := n.object().Uncordon(ctx); err != nil {
+		return Failure(VerdictUncordon, "%w", err)
 	}
 	return nil
 }

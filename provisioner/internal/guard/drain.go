@@ -1,0 +1,118 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+)
+
+// Kubernetes is the part of upgrade.Kubernetes that moves pods.
+type Kubernetes interface {
+	Cordon(ctx context.Context, node, run, reason string) (ours bool, err error)
+	Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
+	Attached(ctx context.Context, node string) ([]string, error)
+	Uncordon(ctx context.Context, node string) error
+}
+
+// ErrVolumesHidden is returned by Attached if the user of the kubeconfig may drain nodes, but not see their volumes.
+var ErrVolumesHidden = errors.New("the kubeconfig does not allow us to see the volumes of the node")
+
+// Node is a Node object, with the limits for calls about it.
+type Node struct {
+	API  Kubernetes
+	Name string
+	// Patience is how long a cordon or an uncordon is repeated, because the API server may have just restarted.
+	Patience, Call, Poll time.Duration
+}
+
+// Cordon prevents new pods on the node. ours is false if somebody else has cordoned it.
+func (n Node) Cordon(ctx context.Context, run, reason string) (ours bool, err error) {
+	err = n.retry(ctx, "cordon", func(ctx context.Context) (err error) {
+		ours, err = n.API.Cordon(ctx, n.Name, run, reason)
+		return err
+	})
+	return ours, err
+}
+
+// Uncordon removes the cordon, if it is ours.
+func (n Node) Uncordon(ctx context.Context) error {
+	return n.retry(ctx, "uncordon", func(ctx context.Context) error { return n.API.Uncordon(ctx, n.Name) })
+}
+
+func (n Node) retry(ctx context.Context, what string, do func(context.Context) error) error {
+	err := Retry(ctx, time.Now().Add(n.Patience), n.Poll, func() error {
+		ctx, cancel := context.WithTimeout(ctx, n.Call)
+		defer cancel()
+		return do(ctx)
+	})
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", what, n.Name, err)
+	}
+	return nil
+}
+
+// Drain evicts the pods of the node as their budgets allow, and waits until their volumes are detached. tell gets what it
+// waits for, and line the output of the drain. The result is a message about the end.
+func (n Node) Drain(ctx context.Context, timeout time.Duration, tell func(string) error, line func(string)) (string, error) {
+	if err := tell("draining " + n.Name + Until(time.Now().Add(timeout))); err != nil {
+		return "", err
+	}
+	for deadline := time.Now().Add(timeout); ; {
+		var last string
+		err := n.API.Drain(ctx, n.Name, time.Until(deadline), func(text string) {
+			last = text
+			line(text)
+		})
+		if err == nil {
+			return n.awaitDetached(ctx, deadline, tell)
+		}
+		if last != "" {
+			err = fmt.Errorf("%w (its last message was %q)", err, last)
+		}
+		// The API may be unavailable for a moment, and must not shorten the time that the pods have.
+		if time.Until(deadline) <= n.Poll {
+			return "", fmt.Errorf("drain %s: %w", n.Name, err)
+		}
+		if err := clock.Sleep(ctx, n.Poll); err != nil {
+			return "", err
+		}
+	}
+}
+
+// awaitDetached waits until the volumes of the evicted pods are detached. If the node went down earlier, no other
+// node could attach them (siderolabs/talos#13643).
+func (n Node) awaitDetached(ctx context.Context, deadline time.Time, tell func(string) error) (string, error) {
+	lastMessage := ""
+	for {
+		volumes, err := n.attached(ctx)
+		message := "its pods are gone; waiting until these volumes are detached: " + strings.Join(volumes, ", ") + Until(deadline)
+		switch {
+		case err == nil && len(volumes) == 0:
+			return "drained", nil
+		case errors.Is(err, ErrVolumesHidden):
+			return "drained; we do not know whether its volumes are detached: " + err.Error(), nil
+		case time.Now().After(deadline) && err != nil:
+			return "", fmt.Errorf("drain %s: its pods are gone, but we do not know whether their volumes are detached: %w", n.Name, err)
+		case time.Now().After(deadline):
+			return "", fmt.Errorf("drain %s: its pods are gone, but these volumes are still attached: %s", n.Name, strings.Join(volumes, ", "))
+		case err == nil && message != lastMessage:
+			lastMessage = message
+			if err := tell(message); err != nil {
+				return "", err
+			}
+		}
+		if err := clock.Sleep(ctx, n.Poll); err != nil {
+			return "", err
+		}
+	}
+}
+
+func (n Node) attached(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.Call)
+	defer cancel()
+	return n.API.Attached(ctx, n.Name)
+}
