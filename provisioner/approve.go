@@ -2,6 +2,7 @@ package provisioner
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,41 +11,54 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // approve stores what a run may do, before it touches a machine (I18). nodes are those of plan.included.
 func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
-	before, approved := r.approval(), approval.Plan{}
+	r.Approved = new(plan.approval(r.Approved, func(i int, _ PlanNode) machines.Found { return nodes[i].machine }))
+	_, _, err := c.opts.Store.BeginRun(r.Run)
+	return err
+}
+
+// approval returns what a run of the plan may do. earlier is that of the unfinished run, or nil. machineOf gets each of
+// the included nodes with its index.
+func (p Plan) approval(earlier *approval.Plan, machineOf func(int, PlanNode) machines.Found) approval.Plan {
+	before, request := *cmp.Or(earlier, &approval.Plan{}), p.request
+	request.NoDrain = request.NoDrain || p.givesUpCluster()
+	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted}
 	// The inventory approves an automatic run each time.
-	limited := plan.request.Continued && !plan.request.Automatic && r.Approved != nil
-	if approved.Accepted = plan.request.accepted(); limited {
-		approved.Accepted = before.Accepted
+	limited := request.Continued && !request.Automatic && earlier != nil
+	if limited {
+		approved.Accepted, approved.Granted = before.Accepted, before.Granted
 	}
 	others := slices.Clone(before.Machines)
-	for i, p := range plan.included() {
-		n := nodes[i]
-		id := n.machine.ID
-		if n.machine.New {
-			id = "" // it was drawn just now
-		}
-		entry, found := before.Find(n.Name, id)
+	for i, n := range p.included() {
+		machine := machineOf(i, n)
+		entry, found := before.Find(n.Node, idOf(machine))
 		if found {
 			others = slices.DeleteFunc(others, func(m approval.Machine) bool { return m.Node == entry.Node && m.ID == entry.ID })
 		}
 		switch {
-		case !limited && p.failure == nil:
-			entry = p.approved(entry, found)
+		case !limited && n.failure == nil:
+			entry = n.approved(entry, found)
 		case !found:
 			continue
 		}
-		entry.Node, entry.ID = n.Name, n.machine.ID
+		entry.Node, entry.ID = n.Node, machine.ID
 		approved.Machines = append(approved.Machines, entry)
 	}
 	approved.Machines = append(approved.Machines, others...)
-	r.Approved = &approved
-	_, _, err := c.opts.Store.BeginRun(r.Run)
-	return err
+	return approved
+}
+
+// idOf returns the ID of a machine, unless it was drawn just now.
+func idOf(machine machines.Found) string {
+	if machine.New {
+		return ""
+	}
+	return machine.ID
 }
 
 // accepted returns the risks that the flags of a request accept.
@@ -54,6 +68,12 @@ func (r Request) accepted() (risks []approval.Risk) {
 	}
 	if r.OutsideWindow {
 		risks = append(risks, approval.OutsideWindow)
+	}
+	if r.NoDrain {
+		risks = append(risks, approval.NoDrain)
+	}
+	if r.EvictBarePods {
+		risks = append(risks, approval.EvictBarePods)
 	}
 	return risks
 }
@@ -104,13 +124,13 @@ func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now app
 }
 
 // authorize returns the failure that holds the node, unless a step lies within the approved plan and passes the guards.
-func (n *node) authorize(action preflight.Action, losses []preflight.Loss, now approval.Now) error {
-	refusal := n.refusal(action, losses, now)
+func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v verdict) error {
+	refusal := n.refusal(action, losses, v.Now)
 	switch {
 	case refusal == nil:
 		return nil
 	case guardHints[refusal.Code] != "":
-		return guardFailure(refusal)
+		return v.failure(refusal)
 	}
 	f := held(CauseHeld, "%w", refusal)
 	if _, listed := n.run.approval().Find(n.Name, n.machine.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 )
 
@@ -31,6 +30,7 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 			t.Parallel()
 			c, n, _ := inLife(t, &site{}, Maintenance, stepNone)
 			for _, p := range tt.plans {
+				p.Node = n.Name
 				plan := Plan{Cluster: "a", Nodes: []PlanNode{p}, id: "run", request: Request{Continued: tt.continued}}
 				r, err := c.beginRun(plan)
 				if err != nil {
@@ -42,10 +42,10 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 				c.endRun(r)
 				n.run = r
 			}
-			if err := n.authorize(preflight.Configure, disk("/dev/sda", "A"), approval.Now{}); causeOf(err) != tt.want {
+			if err := n.authorize(preflight.Configure, disk("/dev/sda", "A"), verdict{}); causeOf(err) != tt.want {
 				t.Errorf("%v, want cause %q", err, tt.want)
 			}
-			if err := n.authorize(preflight.Wipe, nil, approval.Now{}); causeOf(err) != CauseHeld {
+			if err := n.authorize(preflight.Wipe, nil, verdict{}); causeOf(err) != CauseHeld {
 				t.Errorf("a wipe without --reinstall: %v", err)
 			}
 		})
@@ -56,11 +56,11 @@ func TestTheNewestInventoryWithdrawsWorkThatHasNotBegun(t *testing.T) {
 	t.Parallel()
 	c, n, _ := inLife(t, &site{}, Pending, stepNone)
 	c.inventory.Nodes[0].Install = false
-	if err := n.authorize(preflight.Install, nil, approval.Now{}); causeOf(err) != CauseHeld {
+	if err := n.authorize(preflight.Install, nil, verdict{}); causeOf(err) != CauseHeld {
 		t.Errorf("before it has begun: %v", err)
 	}
 	n.begun = true
-	if err := n.authorize(preflight.Install, nil, approval.Now{}); err != nil {
+	if err := n.authorize(preflight.Install, nil, verdict{}); err != nil {
 		t.Errorf("after it has begun: %v", err)
 	}
 }

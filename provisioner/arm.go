@@ -114,7 +114,7 @@ func powerOff(ctx context.Context, n *node) (transition, error) {
 	if err := n.session.PowerOff(ctx, n.permit); err != nil {
 		return transition{}, n.powerBackOn(ctx, err) // the machine may be off in spite of the error
 	}
-	n.begun = true
+	n.noteOff()
 	n.notePower(bmc.Off)
 	return transition{State: Armed, Step: stepOff, Message: "is off"}, nil
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -92,9 +93,9 @@ type Inventory struct {
 	// error if the inventory names no talosconfig. Calls that change a machine first ask confirm,
 	// over the same connection, whether the machine is the node (I5).
 	Access func(n inventory.Node, confirm func(identity.Facts) error) (Admin, error)
-	// Guards returns the windows, checks, hooks and maxUnavailable that protect the working nodes of a cluster, with the
-	// store for its hooks. It is nil in all generations, or in none. Then nothing delays a reinstallation.
-	Guards func(ctx context.Context, cluster string) (upgrade.Options, error)
+	// Guards returns what protects the working nodes of a cluster. Package host sets it. It is nil in all generations, or
+	// in none. Then nothing delays a reinstallation.
+	Guards reinstall.Source
 }
 
 // Options are what a Controller works with. Dial and Prober are required. Run also needs Store, and

@@ -58,7 +58,7 @@ const (
 	CauseInUse             Cause = "may be in use"                 // the machine is on, silent and unknown. Either the run is automatic, or the machine that was tried first did not come up in maintenance. It was not touched
 	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a volume of yours, or a new installation would take over an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
-	CauseGuard             Cause = "cluster guard"                 // a working node was not reinstalled, because of a maintenance window, a check, a hook or `maxUnavailable`
+	CauseGuard             Cause = "cluster guard"                 // a working node was not reinstalled, because of a maintenance window, the cluster's health, a check, a hook, its drain or `maxUnavailable`
 	CauseInternal          Cause = "internal"                      // the program has a bug
 )
 

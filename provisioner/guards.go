@@ -2,34 +2,38 @@ package provisioner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// The reinstallation of a working node passes the guards of a removal: maintenance windows, the user's checks and
-// hooks, and maxUnavailable (I17). They protect work, so they do not delay a silent node.
+// The reinstallation of a working node passes the guards of a removal: maintenance windows, the cluster's health, the
+// user's checks and hooks, maxUnavailable, and a drain (I17). They protect work, so they do not delay a silent node.
 
 // checksLast is how long passed checks count. They are not repeated at once, because a hook or the next node may make
 // one fail on purpose.
 const checksLast = time.Minute
 
-// guardsOf returns the guards of a cluster in the newest inventory. It must have any.
-func (c *Controller) guardsOf(ctx context.Context, cluster, run string) (upgrade.Options, error) {
-	g, err := c.current().Guards(ctx, cluster)
+// checkPolls is after how many polls of a node its checks run again.
+const checkPolls = 5
+
+// guardsOf returns the guards of a run's cluster in the newest inventory. It must have any.
+func (c *Controller) guardsOf(ctx context.Context, r store.Run) (reinstall.Guards, error) {
+	g, err := c.current().Guards(ctx, reinstall.Query{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
 	if err != nil {
-		return g, held(CauseGuard, "read the checks and hooks of %s: %w", cluster, err)
+		return g, held(CauseGuard, "read the checks and hooks of %s: %w", r.Cluster, err)
 	}
-	g.RunID, g.Publish = run, c.publish
 	return g, nil
 }
 
@@ -37,12 +41,13 @@ func (c *Controller) guardsOf(ctx context.Context, cluster, run string) (upgrade
 type verdict struct {
 	approval.Now
 	passed []string
-	// patience is how long the failed checks may be waited for.
-	patience time.Duration
+	// obstacles are the failed checks and the findings against the cluster's health. hints are the remedies of the latter.
+	obstacles []guard.Obstacle
+	hints     []string
 }
 
 // askGuards looks at the windows, and runs the checks if any nodes are given.
-func askGuards(ctx context.Context, g upgrade.Options, nodes ...string) (v verdict) {
+func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verdict) {
 	if open, opens := g.Windows.At(time.Now()); !open {
 		v.Closed = "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339)
 	}
@@ -50,26 +55,48 @@ func askGuards(ctx context.Context, g upgrade.Options, nodes ...string) (v verdi
 		return v
 	}
 	for _, c := range g.Custom.Look(ctx, nodes) {
-		if c.Err == nil {
-			v.passed = append(v.passed, c.Finding().Text)
-			continue
+		if text := c.Finding().Text; c.Err == nil {
+			v.passed = append(v.passed, text)
+		} else {
+			v.FailedChecks, v.obstacles = append(v.FailedChecks, text), append(v.obstacles, guard.Obstacle{Text: text, Patience: c.Patience})
 		}
-		if v.FailedChecks == nil || c.Patience < v.patience {
-			v.patience = c.Patience
-		}
-		v.FailedChecks = append(v.FailedChecks, c.Finding().Text)
 	}
 	return v
 }
 
-// guardHints has the remedy for each refusal by a guard.
-var guardHints = map[approval.Code]string{
-	approval.CodeClosed: "run again when it is open; --outside-window begins at once",
-	approval.CodeCheck:  "run again when the check passes; a node that is switched off is not checked",
+// with adds what the cluster says against taking one node away.
+func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
+	v.obstacles = slices.Clone(v.obstacles)
+	for _, f := range s.Findings {
+		if f.Blocks != upgrade.ScopeNote {
+			v.Unhealthy, v.hints = append(v.Unhealthy, f.Text), append(v.hints, f.Hint)
+			v.obstacles = append(v.obstacles, guard.Obstacle{Text: f.Text, Patience: patience})
+		}
+	}
+	return v
 }
 
-func guardFailure(refusal *approval.Refusal) *Failure {
-	return &Failure{Cause: CauseGuard, Err: refusal, Hint: guardHints[refusal.Code], Hold: true}
+// switchOffHint is the way past a check or a hook that fails because of the node itself, or because its cluster is dead.
+const switchOffHint = "checks and hooks do not run for a node that is switched off (`provision bmc power off`)"
+
+// guardHints has the remedy for each refusal by a guard.
+var guardHints = map[approval.Code]string{
+	approval.CodeClosed:    "run again when it is open; --outside-window begins at once",
+	approval.CodeUnhealthy: noDrainHint,
+	approval.CodeCheck:     "run again when the check passes; " + switchOffHint,
+}
+
+// failure returns the failure for a refusal by a guard. It names what the other guards have found too.
+func (v verdict) failure(refusal *approval.Refusal) *Failure {
+	f := &Failure{Cause: CauseGuard, Err: refusal, Hint: guardHints[refusal.Code], Hold: true}
+	others := slices.Concat(v.Unhealthy, v.FailedChecks)
+	if refusal.Code == approval.CodeUnhealthy {
+		others, f.Hint = v.FailedChecks, strings.Join(append(slices.Clone(v.hints), f.Hint), "; ")
+	}
+	if refusal.Code != approval.CodeCheck && len(others) > 0 {
+		f.Err = fmt.Errorf("%w; %s", refusal, strings.Join(others, "; "))
+	}
+	return f
 }
 
 // works reports whether the plan wipes a node that does work, or did when an interrupted run began with it.
@@ -77,187 +104,150 @@ func (p PlanNode) works() bool {
 	return p.Reinstall && (p.Action == ActionInstall && p.configured != nil || p.Action == ActionResume && (p.configured != nil || p.record.FormerSystem != ""))
 }
 
-// judgeGuards names the guards in the plan, and holds the working nodes if one of them refuses.
-func (c *Controller) judgeGuards(ctx context.Context, plan Plan) {
-	var working []*PlanNode
-	var names []string
-	for i, p := range plan.Nodes {
-		if p.Action == ActionInstall && p.works() {
-			working, names = append(working, &plan.Nodes[i]), append(names, p.Node)
-		}
-	}
-	if working == nil || c.current().Guards == nil {
-		return
-	}
-	g, err := c.guardsOf(ctx, plan.Cluster, plan.id)
-	if err != nil {
-		for _, p := range working {
-			*p = p.refuse(classify(err))
-		}
-		return
-	}
-	v := askGuards(ctx, g, names...)
-	asked := approval.Plan{Machines: []approval.Machine{{}}, Accepted: plan.request.accepted()}
-	refusal := approval.Authorize(asked, approval.Step{}, v.Now)
-	for _, p := range working {
-		if refusal == nil {
-			p.Reason += "; " + describeGuards(g, v, p.Node)
-			continue
-		}
-		f := guardFailure(refusal)
-		if refusal.Code == approval.CodeClosed && v.FailedChecks != nil {
-			f.Err = fmt.Errorf("%w; %s", refusal, strings.Join(v.FailedChecks, "; "))
-		}
-		p.Destroys, p.Warnings = nil, nil
-		*p = p.refuse(f)
-	}
-}
-
-func describeGuards(g upgrade.Options, v verdict, node string) string {
-	clauses := slices.Clone(v.passed)
-	switch {
-	case v.Closed != "":
-		clauses = append(clauses, "it ignores the maintenance windows, as --outside-window allows")
-	case len(g.Windows) > 0:
-		clauses = append(clauses, "a maintenance window is open")
-	}
-	for _, hook := range slices.Concat(g.Custom.Around(""), g.Custom.Around(node)) {
-		clauses = append(clauses, "the hook "+hook+" runs")
-	}
-	return strings.Join(append(clauses, "it is not drained, and maxUnavailable is "+g.MaxUnavailable.String()), "; ")
-}
-
 // guarded is a node's part in the guards. Only its own goroutine uses it.
 type guarded struct {
-	// works is as in the plan. hooked means that this process has run its hooks.
-	works, hooked bool
-	// checked is when its checks passed.
+	// works is as in the plan. anew means that it was found working, and this process has not switched it off since.
+	works, anew bool
+	// hooked means that this process has run its hooks, and checked is when its checks passed.
+	hooked  bool
 	checked time.Time
+	// drained means that this process has drained it, and idle that Kubernetes has no Node for it that is Ready.
+	drained, idle bool
+	// sentBack means that it had to take its turn again.
+	sentBack bool
+}
+
+// noteOff notes that the run has switched the node off, or restarted it.
+func (n *node) noteOff() {
+	n.begun, n.guards.anew, n.guards.idle, n.guards.sentBack = true, false, false, false
+}
+
+// down reports whether the run has taken the node down. It must go on then, or the machine would stay off, or empty.
+func (n *node) down() bool { return n.begun && !n.guards.anew }
+
+// awaitsGuards reports whether the node must pass the guards in its turn.
+func (n *node) awaitsGuards() bool { return n.guards.works && !n.down() && n.c.current().Guards != nil }
+
+// leavesEtcd reports whether the node may have been removed from etcd already.
+func (n *node) leavesEtcd() bool {
+	return n.mustLeaveEtcd() && n.State() == Armed && step(n.snapshot().Step) != stepNone
 }
 
 // needsGuards reports whether a step would take a working node away. One that has left etcd must go on.
 func (n *node) needsGuards(m *observation.Machine, action preflight.Action) bool {
-	leftEtcd := n.mustLeaveEtcd() && m.Etcd.Member == observation.No && n.State() == Armed && step(n.snapshot().Step) != stepNone
-	return action == preflight.Reinstall && m.RunsConfig() && !n.begun && !leftEtcd && n.c.current().Guards != nil
+	leftEtcd := n.leavesEtcd() && m.Etcd.Member == observation.No
+	return action == preflight.Reinstall && m.RunsConfig() && !n.down() && !leftEtcd && n.c.current().Guards != nil
 }
 
-// askGuards returns what the guards say about a step now.
+// askGuards returns what the guards say about a step now. As in a rollout, the checks are not repeated after the drain,
+// which may fail them on purpose.
 func (n *node) askGuards(ctx context.Context, m *observation.Machine, action preflight.Action) (verdict, error) {
 	if !n.needsGuards(m, action) {
 		return verdict{}, nil
 	}
-	g, err := n.c.guardsOf(ctx, n.Cluster, n.run.ID)
+	g, err := n.c.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return verdict{}, err
 	}
-	if time.Since(n.guards.checked) < checksLast {
+	if n.guards.drained || time.Since(n.guards.checked) < checksLast {
 		return askGuards(ctx, g), nil
 	}
 	return askGuards(ctx, g, n.Name), ctx.Err()
 }
 
-// awaitChecks waits until the user's checks pass, and then runs the hooks. The patience of a check counts only while no
-// other node is away, because that may be the reason.
-func (n *node) awaitChecks(ctx context.Context) error {
-	if !n.guards.works || n.begun || n.c.current().Guards == nil {
+// passGuards waits until the cluster is healthy and the user's checks pass. Then it runs the hooks, and drains the node.
+func (n *node) passGuards(ctx context.Context) error {
+	if !n.awaitsGuards() {
 		return nil
 	}
-	for since, told := time.Now(), false; ; told = true {
-		if err := n.mayPower(ctx); err != nil {
-			return err
-		}
-		m, err := n.observe(ctx, observation.Target{})
-		if err != nil || !m.RunsConfig() {
-			return err
-		}
-		v, err := n.askGuards(ctx, m, preflight.Reinstall)
-		if err != nil {
-			return err
-		}
-		refusal := n.refusal(preflight.Reinstall, nil, v.Now)
-		if n.run.away.othersThan(n) {
-			since = time.Now()
-		}
-		switch {
-		case refusal == nil:
-			return n.beginHooks(ctx)
-		case refusal.Code != approval.CodeCheck || time.Since(since) >= v.patience:
-			return n.authorize(preflight.Reinstall, nil, v.Now)
-		case !told:
-			err = n.tell(fmt.Sprintf("waits up to %s: %s", v.patience, refusal.Text))
-		}
-		if err == nil {
-			err = clock.Sleep(ctx, checkPolls*n.c.opts.PollInterval)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// checkPolls is after how many polls of a node its checks run again.
-const checkPolls = 5
-
-// runHooks are the hooks of a run. The lock keeps their steps apart.
-type runHooks struct {
-	sync.Mutex
-	// used means that the run reinstalls a node, and begun that the hooks around the whole run have run.
-	used, begun bool
-}
-
-// beginHooks runs the steps "before" for a node whose checks have just passed, unless this process has done so.
-func (n *node) beginHooks(ctx context.Context) error {
-	defer func() { n.guards.checked = time.Now() }()
-	if n.guards.hooked {
-		return nil
-	}
-	g, err := n.c.guardsOf(ctx, n.Cluster, n.run.ID)
-	if err != nil {
+	var m *observation.Machine
+	var v verdict
+	_, err := guard.Wait{
+		Since: time.Now(), Poll: checkPolls * n.c.opts.PollInterval, Tell: n.tell,
+		OthersAway: func() bool { return n.run.away.othersThan(n) },
+		Look: func(ctx context.Context) (_ []guard.Obstacle, err error) {
+			if m, v, err = n.lookAtGuards(ctx); err != nil {
+				return nil, err
+			}
+			refusal := n.refusal(preflight.Reinstall, nil, v.Now)
+			if refusal == nil || refusal.Code != approval.CodeCheck && refusal.Code != approval.CodeUnhealthy {
+				return nil, nil
+			}
+			return v.obstacles, nil
+		},
+	}.Await(ctx)
+	if err != nil || !m.RunsConfig() {
 		return err
 	}
-	hooks := &n.run.hooks
-	hooks.Lock()
-	defer hooks.Unlock()
-	if !hooks.begun {
-		err = upgrade.BeginHooks(ctx, g, "")
-	}
-	if err == nil {
-		hooks.begun, err = true, upgrade.BeginHooks(ctx, g, n.Name)
-	}
-	if n.guards.hooked = err == nil; err == nil || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return held(CauseGuard, "%w", err)
-}
-
-// endHooks runs the steps "after" that are owed for a node, or with an empty name all that are left.
-func (c *Controller) endHooks(ctx context.Context, r *run, node string) error {
-	if c.current().Guards == nil || !r.hooks.used {
-		return nil
-	}
-	g, err := c.guardsOf(context.WithoutCancel(ctx), r.Cluster, r.ID)
-	if err != nil {
+	if err := n.authorize(preflight.Reinstall, nil, v); err != nil {
 		return err
 	}
-	r.hooks.Lock()
-	defer r.hooks.Unlock()
-	return upgrade.EndHooks(ctx, g, node)
+	if err := n.beginHooks(ctx); err != nil {
+		return err
+	}
+	return n.drain(ctx, m)
 }
 
-// leaveGuards ends the node's hooks, and then lets the next node go.
+// lookAtGuards asks all guards once.
+func (n *node) lookAtGuards(ctx context.Context) (m *observation.Machine, v verdict, err error) {
+	if err := n.mayPower(ctx); err != nil {
+		return nil, v, err
+	}
+	if m, err = n.observe(ctx, observation.Target{}); err != nil {
+		return nil, v, err
+	}
+	if v, err = n.askGuards(ctx, m, preflight.Reinstall); err != nil || !n.owesDrain(m) {
+		return m, v, err
+	}
+	g, _, standing, err := n.survey(ctx, m)
+	return m, v.with(standing, g.Timeouts.Gate), err
+}
+
+// errMissedTurn sends a working node back to the guards, as when a run is continued or a Node has become Ready.
+var errMissedTurn = errors.New("it works, and must pass the guards of its cluster again")
+
+// missedTurn returns an error if the node is about to be taken away without its hooks or its drain.
+func (n *node) missedTurn(m *observation.Machine) error {
+	if n.reinstall && n.down() && n.owesDrain(m) && (!n.mustLeaveEtcd() || m.Etcd.Member != observation.No) {
+		n.guards.anew = true // an attempt has ended in its old installation, which takes pods
+	}
+	switch {
+	case n.manual, !n.needsGuards(m, n.cycleAction()), n.guards.hooked && !n.owesDrain(m):
+		return nil
+	case n.guards.sentBack:
+		return &Failure{Cause: CauseGuard, Hold: true, Err: errors.New("it was not drained, because it comes and goes"), Hint: "run again; " + noDrainHint}
+	}
+	n.guards.sentBack, n.guards.works = true, true
+	return errMissedTurn
+}
+
+// withTurn lets the node of a handler take the turn that it has missed.
+func withTurn(h handler) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		next, err := h(ctx, n)
+		if !errors.Is(err, errMissedTurn) {
+			return next, err
+		}
+		n.freeCycleSlot()
+		return transition{State: Pending, Message: errMissedTurn.Error()}, nil
+	}
+}
+
+// leaveGuards uncordons the node, ends its hooks, and then lets the next node go.
 func (n *node) leaveGuards(ctx context.Context) {
-	if n.guards.works || n.guards.hooked {
+	if n.guards.works {
+		n.uncordon(ctx)
 		if err := n.c.endHooks(ctx, n.run, n.Name); err != nil {
 			n.c.opts.Log.Warn("a hook failed after the node, and runs again at the end of the run", "node", n.ID(), "error", err)
 		}
 	}
-	n.run.away.leave(n, n.begun && !n.done())
+	n.run.away.leave(n, n.down() && !n.done())
 }
 
 // notePlannedWork is called for each node before a run begins.
 func (r *run) notePlannedWork(n *node, p PlanNode) {
-	n.guards.works = p.works()
-	r.hooks.used = r.hooks.used || p.Reinstall && p.failure == nil
+	n.guards.works, n.guards.anew = p.works(), p.works() && p.Action == ActionInstall
+	r.reinstalls = r.reinstalls || p.Reinstall && p.failure == nil
 	if n.guards.works && p.Action == ActionResume && n.countsAsAway() {
 		r.away.take(n, math.MaxInt)
 	}

@@ -15,18 +15,19 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// guardedLab has the control plane node-1 and three workers, which all run. It is also their check, their hooks, and the
-// store of these.
+// guardedLab has the control plane node-1 and three workers, which all run. It is also their check, their hooks, the
+// store of these, and their Kubernetes.
 type guardedLab struct {
 	*lab
-	upgrade.Store
 
 	guard        sync.Mutex
 	closed       bool
@@ -34,7 +35,8 @@ type guardedLab struct {
 	limit        lifecycle.Share
 	failingSteps []string
 	steps        []string
-	owed         upgrade.Run
+	owed         []upgrade.BegunHook
+	pods
 }
 
 func newGuardedLab(t *testing.T) *guardedLab {
@@ -61,18 +63,25 @@ func (g *guardedLab) set(change func()) {
 
 func (g *guardedLab) start() *Controller {
 	c := g.open()
-	c.inventory.Guards = func(context.Context, string) (o upgrade.Options, err error) {
+	c.inventory.Guards = func(context.Context, reinstall.Query) (o reinstall.Guards, err error) {
 		g.set(func() {
-			o = upgrade.Options{Cluster: "a", Custom: g, Store: g, MaxUnavailable: g.limit}
+			o = reinstall.Guards{
+				Custom: g, Hooks: g, MaxUnavailable: g.limit, Granted: g.granted, Connect: g.connect,
+				Timeouts: upgrade.Timeouts{Gate: 10 * time.Minute, Drain: 5 * time.Minute, Call: 15 * time.Second, Poll: 5 * time.Second},
+			}
 			if g.closed {
-				var windows maintenance.Windows
-				err = yaml.Unmarshal([]byte(`[{cron: "0 0 1 6 *", duration: 1h}]`), &windows)
-				o.Windows = windows
+				o.Windows, err = onlyInJune()
 			}
 		})
 		return o, err
 	}
 	return c
+}
+
+// onlyInJune returns windows that are closed on the virtual clock.
+func onlyInJune() (windows maintenance.Windows, err error) {
+	err = yaml.Unmarshal([]byte(`[{cron: "0 0 1 6 *", duration: 1h}]`), &windows)
+	return windows, err
 }
 
 func (g *guardedLab) Look(context.Context, []string) []upgrade.Checked {
@@ -99,13 +108,10 @@ func (g *guardedLab) step(name string) (err error) {
 	return err
 }
 
-func (g *guardedLab) Run(context.Context, string) (upgrade.Run, bool, error) {
-	return g.owed, true, nil
-}
-func (*guardedLab) Tell(context.Context, store.Event) error { return nil }
+func (g *guardedLab) Owed(context.Context) ([]guard.Hook, error) { return guard.Owed(g.owed), nil }
 
-func (g *guardedLab) SaveRun(_ context.Context, run upgrade.Run) error {
-	g.owed = run
+func (g *guardedLab) Note(_ context.Context, hook guard.Hook, owed bool) error {
+	g.owed = guard.Noted(g.owed, hook, owed)
 	return nil
 }
 
@@ -190,8 +196,8 @@ func TestI17WorkingNodesAreReinstalledWithinTheGuards(t *testing.T) {
 				if got := [3]int{len(g.deeds("", didWipe)), len(held), g.mostAway()}; err != nil || got != [3]int{tt.wiped, tt.held, tt.most} {
 					t.Errorf("wiped, held and away at once: %v, %v; want %d %d %d\n%+v", got, err, tt.wiped, tt.held, tt.most, summary)
 				}
-				if len(g.owed.Begun) > 0 {
-					t.Errorf("hooks are still owed: %v", g.owed.Begun)
+				if len(g.owed) > 0 {
+					t.Errorf("hooks are still owed: %v", g.owed)
 				}
 			})
 		})

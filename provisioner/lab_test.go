@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -30,6 +31,8 @@ type lab struct {
 	// write. Both may be nil.
 	onEvent  func(store.Event)
 	onRecord func(write func() error, r store.Node) error
+	// guards returns those for the controller of an epoch. It may be nil.
+	guards func(state *store.Store, epoch int) reinstall.Source
 
 	mu     sync.Mutex
 	state  *store.Store
@@ -89,8 +92,12 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 	l.t.Helper()
 	_, epoch := l.w.controller()
 	var c *Controller
+	first := l.inventory(epoch)
+	if l.guards != nil {
+		first.Guards = l.guards(state, epoch)
+	}
 	made, err := New(Options{
-		Inventory: l.inventory(epoch), Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site,
+		Inventory: first, Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site,
 		Power: l.power, Budgets: l.budgets, PollInterval: 5 * time.Second, Leases: l.w.leases,
 		OnEvent: func(e store.Event) {
 			if _, now := l.w.controller(); now == epoch {

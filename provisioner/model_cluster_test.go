@@ -6,18 +6,20 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// The invariants I1 to I16, without I9, are true in random histories. Machines and BMCs have faults,
+// The invariants I1 to I17, without I9, are true in random histories. Machines and BMCs have faults,
 // people hold nodes, and the inventory changes names, clusters and addresses. Several clusters have work
 // at the same time, and the controller is killed at any write and at any moment. Half of the histories
 // begin with clusters that another tool has installed, and mix runs, reinstallations, upgrades and
@@ -30,6 +32,13 @@ func TestModelI1ToI16HoldInRandomHistories(t *testing.T) {
 			return remove(ctx, optionsOf(job, absent), job)
 		}
 		return upgradeCluster(ctx, optionsOf(job, absent), job)
+	}, func(settings provisioner.GuardSettings) reinstall.Source {
+		return reinstall.NewSource(func(name string) cluster.Options {
+			job, windows, maxUnavailable := settings(name)
+			o := optionsOf(job, absent)
+			o.Config.Windows, o.Config.MaxUnavailable = windows, strconv.Itoa(maxUnavailable)
+			return o
+		})
 	})
 }
 

@@ -33,7 +33,7 @@ func (m *model) inherit() {
 	m.tidy = m.oneIn(3)
 	for _, name := range []string{"a", "b"} {
 		c := &cluster{talosconfig: !m.oneIn(4), configs: m.oneIn(2), labels: m.oneIn(2), discovery: !m.oneIn(4)}
-		m.w.clusters[name] = c
+		m.w.clusters[name], c.guards = c, m.newGuards()
 		controlPlanes, sloppy, cut := []int{1, 2, 3, 3, 3}[m.rng.IntN(5)], m.oneIn(2), m.oneIn(4)
 		if m.tidy {
 			c.talosconfig, controlPlanes, sloppy, cut = true, 3, false, false
@@ -150,7 +150,7 @@ func (m *model) askAnything(cluster string) {
 		r.Until = map[bool]Goal{true: UntilReady, false: UntilConfigured}[c.talosconfig]
 	}
 	r.AcceptDataLoss, r.WipeVolumes, r.Daemon = o.dataLoss, o.volumes, m.oneIn(2)
-	m.askToRun(o, r)
+	m.askToRun(o, m.withFlags(o, r))
 }
 
 // spoil notes that the machines of a node need not come up any more.
@@ -172,6 +172,7 @@ func (m *model) spoilByRemoval(n inventory.Node) {
 // befall lets something happen in an inherited world.
 func (m *model) befall() {
 	n := m.nodes[m.rng.IntN(len(m.nodes))]
+	m.changeGuards()
 	switch m.rng.IntN(10) {
 	case 0:
 		m.cutNetwork(n)
@@ -313,6 +314,9 @@ func (m *model) replaceState(from *backup) {
 		of.spoiled, of.cycledOn = of.spoiled || !of.on, true
 		m.w.note(entry{what: didForget, m: of, run: fmt.Sprint("restored: ", from != nil)})
 		m.w.note(entry{what: didRelease, m: of})
+	}
+	for _, c := range m.w.clusters {
+		clear(c.guards.cordons) // no state knows them, so a person removes them
 	}
 	for _, truth := range m.w.truths {
 		*truth = runTruth{chosen: map[*machine]bool{}, named: truth.named, shown: truth.shown}

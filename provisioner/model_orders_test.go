@@ -32,6 +32,7 @@ type order struct {
 	// unseen means that a daemon continues it, so that nobody approves its plan.
 	unseen              bool
 	allAtOnce, dataLoss bool
+	outside, noDrain    bool
 	volumes             []string
 	// reinstalls are the machines that its request wants wiped.
 	reinstalls []*machine
@@ -141,6 +142,9 @@ func (m *model) startRun(o *order, r Request) {
 		if errors.Is(err, context.DeadlineExceeded) {
 			m.t.Errorf("I7: a run of %s does not end", o.cluster)
 		}
+		if errors.Is(err, errNoAPI) {
+			return // it has told of a cordon that stays, and judgeCordons looks at that
+		}
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrBusy) && !errors.Is(err, context.Canceled) && !errors.Is(err, errKilled) {
 			if _, epoch := m.w.controller(); epoch == 0 {
 				m.t.Errorf("a run of %s: %v", o.cluster, err)
@@ -237,7 +241,7 @@ func (m *model) continueRuns() {
 		}
 		request := Request{
 			Cluster: r.Cluster, Until: Goal(r.Until), Daemon: true, Automatic: r.Automatic, AllAtOnce: r.AllAtOnce,
-			AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Reinstall: map[string]bool{},
+			AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Reinstall: map[string]bool{}, Continued: true,
 		}
 		begun, _ := m.c.BegunReinstalls(r) // it fails only after a kill
 		named := known.Named(m.nodes, r.Cluster, r.Nodes)
@@ -251,6 +255,7 @@ func (m *model) continueRuns() {
 		m.w.mu.Lock()
 		if last := m.w.truthOf(&order{run: r.Cluster + " " + r.ID}).last; last != nil {
 			o.automatic, o.volumes = last.automatic, last.volumes
+			o.outside, o.noDrain = last.outside, last.noDrain
 		} else {
 			o.unasked = true
 		}
@@ -323,6 +328,6 @@ func (l *lab) clients(cluster string, epoch int) clients.Set {
 				},
 			}
 		},
-		Kubernetes: kubernetes{w: l.w, cluster: cluster},
+		Kubernetes: kubernetes{w: l.w, cluster: cluster, epoch: epoch},
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -29,8 +30,8 @@ const modelSeeds = 180
 // raceSeeds is how many of them are tried with the race detector, which makes each several times slower.
 const raceSeeds = 40
 
-// PlayModel plays the random histories. doJob carries out an upgrade or a removal.
-func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error) {
+// PlayModel plays the random histories. doJob carries out an upgrade or a removal, and guards are those of the product.
+func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guards func(GuardSettings) reinstall.Source) {
 	t.Helper()
 	first, count := uint64(1), uint64(modelSeeds)
 	if needs.Race {
@@ -53,6 +54,9 @@ func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error) {
 				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						m := newModel(t, seed, doJob)
+						if m.inherited {
+							m.guards = m.guardsWith(guards)
+						}
 						m.play()
 						m.w.mu.Lock()
 						defer m.w.mu.Unlock()
@@ -77,7 +81,7 @@ func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories have %s", counts[what], what)
 	}
-	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial} {
+	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained} {
 		if counts[what] == 0 && histories >= modelSeeds && !t.Failed() {
 			t.Errorf("no history has %s", what)
 		}
@@ -87,17 +91,19 @@ func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
 // model is one random history.
 type model struct {
 	*lab
-	rng    *rand.Rand
-	c      *Controller
-	good   []*machine        // these must be up in the end
-	held   map[*machine]bool // at this moment
-	gone   []inventory.Node  // the nodes with deleted files
-	fresh  int               // counts the names and addresses that edits have given
-	killAt int               // after how many writes the controller is killed; 0 means never
-	after  bool              // the last write succeeds before the kill
-	work   sync.WaitGroup
-	busy   map[string]*atomic.Bool // the clusters that a run works on
-	doJob  func(context.Context, ClusterJob) error
+	rng *rand.Rand
+	// guardRNG is apart, so that the guards change the rest of a history as little as possible.
+	guardRNG *rand.Rand
+	c        *Controller
+	good     []*machine        // these must be up in the end
+	held     map[*machine]bool // at this moment
+	gone     []inventory.Node  // the nodes with deleted files
+	fresh    int               // counts the names and addresses that edits have given
+	killAt   int               // after how many writes the controller is killed; 0 means never
+	after    bool              // the last write succeeds before the kill
+	work     sync.WaitGroup
+	busy     map[string]*atomic.Bool // the clusters that a run works on
+	doJob    func(context.Context, ClusterJob) error
 	// inherited means that the world began with clusters of another tool. tidy means that all its machines
 	// were healthy members with correct files, without which no upgrade begins.
 	inherited, tidy bool
@@ -109,8 +115,9 @@ type model struct {
 func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob) error) *model {
 	t.Helper()
 	m := &model{
-		rng:  rand.New(rand.NewPCG(seed, 7)), //nolint:gosec // only a test uses it
-		held: map[*machine]bool{}, busy: map[string]*atomic.Bool{"a": {}, "b": {}}, doJob: doJob, inherited: seed%2 == 0,
+		rng:      rand.New(rand.NewPCG(seed, 7)), //nolint:gosec // only a test uses it
+		guardRNG: rand.New(rand.NewPCG(seed, 8)), //nolint:gosec // only a test uses it
+		held:     map[*machine]bool{}, busy: map[string]*atomic.Bool{"a": {}, "b": {}}, doJob: doJob, inherited: seed%2 == 0,
 	}
 	count, clusters := 3+m.rng.IntN(4), []string{"a", "a", "b"}
 	if m.inherited {
@@ -231,6 +238,7 @@ func (m *model) play() {
 	for range lives {
 		m.trouble()
 	}
+	m.reinstallWorking()
 	m.calm()
 	m.verdict()
 }
@@ -332,6 +340,7 @@ func (m *model) calm() {
 	m.w.mu.Lock()
 	m.w.calm, m.w.stirred = true, time.Now()
 	clear(m.w.squatters)
+	m.w.calmGuards()
 	for _, of := range m.w.machines {
 		of.cut, of.dead = false, of.dead && !m.inherited
 	}
@@ -345,6 +354,7 @@ func (m *model) calm() {
 	for _, n := range m.nodes {
 		m.release(n)
 	}
+	defer m.judgeCordons()
 	defer m.reinstallMisnamed()
 	// A machine that turns out to be installed stops the trial of all others. So the last runs select only
 	// the good ones.

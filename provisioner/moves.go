@@ -8,9 +8,9 @@ import (
 // handlers has one handler for each state that does not end a run.
 func handlers() map[State]handler {
 	return map[State]handler{
-		Pending:     identify,
+		Pending:     withTurn(identify),
 		Identified:  arm,
-		Armed:       powerCycle,
+		Armed:       withTurn(powerCycle),
 		PowerCycled: awaitMaintenance,
 		Booting:     awaitMaintenance,
 		Maintenance: configure,
@@ -32,6 +32,7 @@ type move struct {
 func moves() []move {
 	return []move{
 		{Pending, "it was powered on too recently, or the power window is full", "wait for its turn", Pending},
+		{Pending, "it works, and must be wiped", "wait for its checks, run its hooks, and drain it", Pending},
 		{Pending, "its BMC belongs to this node only, and no configured Talos answers", "keep the BMC session until the power-on", Identified},
 		{Pending, "it has no BMC, its file identifies it, and nothing shows that it is installed", "go on without a BMC", Identified},
 
@@ -40,6 +41,7 @@ func moves() []move {
 		{Identified, "it has no BMC", "ask a person to switch it on", Armed},
 
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
+		{Armed, "it works, and this process has not run its hooks or drained it", "clear the one-time boot, and start again", Pending},
 		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
 		{Armed, "it has no BMC, asks for its script, and may still be installed", "store that this machine gets the script", PowerCycled},

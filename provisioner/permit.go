@@ -93,7 +93,7 @@ func (n *node) decide(ctx context.Context, m *observation.Machine, action prefli
 	if err != nil {
 		return permit, err
 	}
-	return permit, n.authorize(action, preflight.Losses(m, action), v.Now)
+	return permit, n.authorize(action, preflight.Losses(m, action), v)
 }
 
 // cycleAction returns what the node's power cycle is for.
@@ -108,16 +108,20 @@ func (n *node) cycleAction() preflight.Action {
 }
 
 // permitCycle renews the permit for the node's power cycle.
-func (n *node) permitCycle(ctx context.Context) (err error) {
-	if n.permit, err = n.preflight(ctx, n.cycleAction()); err != nil {
+func (n *node) permitCycle(ctx context.Context) error {
+	n.permit = preflight.Permit{}
+	m, err := n.check(ctx, n.cycleAction())
+	if err != nil {
 		return err
 	}
-	if !n.guards.hooked && n.needsGuards(n.permit.Machine(), n.cycleAction()) { // as when a run is continued
-		if err := n.beginHooks(ctx); err != nil {
-			return err
-		}
-		return n.permitCycle(ctx)
+	permit, err := n.decide(ctx, m, n.cycleAction())
+	if err == nil {
+		err = n.missedTurn(m)
 	}
+	if err != nil {
+		return err
+	}
+	n.permit = permit
 	return n.mayGoOn()
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -132,6 +133,7 @@ type Plan struct {
 	request Request
 	id      string // of the run
 	site    string
+	granted []approval.Risk // by the inventory
 }
 
 // RunID returns the id of the run that carries out the plan.
@@ -145,7 +147,7 @@ func (p Plan) Digest() string {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 	}
-	_, _ = fmt.Fprintf(sum, "%q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.request.AllAtOnce, p.request.WipeVolumes)
+	_, _ = fmt.Fprintf(sum, "%q %q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.granted, p.request.AllAtOnce, p.request.WipeVolumes)
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
@@ -205,7 +207,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := group.Wait(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
-	c.judgeGuards(ctx, plan)
+	c.judgeGuards(ctx, &plan, known)
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

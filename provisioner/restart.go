@@ -46,7 +46,7 @@ func (n *node) restart(ctx context.Context) error {
 	} else if err != nil {
 		return n.disarm(ctx, err)
 	}
-	n.begun = true
+	n.noteOff()
 	return nil
 }
 

@@ -29,6 +29,12 @@ type Request struct {
 	AcceptDataLoss bool
 	// OutsideWindow allows reinstalling working nodes while no maintenance window is open.
 	OutsideWindow bool
+	// NoDrain reinstalls working nodes without the Kubernetes API: they are not drained, and the cluster is not asked.
+	NoDrain bool
+	// EvictBarePods lets a drain evict pods without a controller.
+	EvictBarePods bool
+	// DrainTimeout limits the drain of one node. Zero means that of the cluster's guards.
+	DrainTimeout time.Duration
 	// WipeVolumes are the names of the user's volumes that may be lost (I16).
 	WipeVolumes []string
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
@@ -65,7 +71,9 @@ type run struct {
 	trial         trial
 	away          away
 	hooks         runHooks
-	outsideWindow bool         // as in the request
+	outsideWindow bool // as in the request
+	drainTimeout  time.Duration
+	reinstalls    bool         // whether it wipes any node
 	size          int          // how many nodes it works on
 	failures      atomic.Int64 // how many of them failed since it began
 	// waitedForPerson is when one of its control planes last waited to be switched on, or nil.
@@ -111,6 +119,9 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 		return Summary{}, err
 	}
 	summary, err := c.carryOut(ctx, r, plan, nodes)
+	if err == nil {
+		err = c.endCordons(ctx, r, plan)
+	}
 	if failed := c.endHooks(ctx, r, ""); failed != nil {
 		err = errors.Join(err, failed)
 	}
@@ -222,7 +233,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	defer c.beginning.Unlock()
 	c.mu.Lock()
 	other := c.running[plan.Cluster]
-	r := &run{maxFailures: plan.request.MaxFailures, outsideWindow: plan.request.OutsideWindow, away: away{door: make(chan struct{}, 1)}}
+	r := &run{maxFailures: plan.request.MaxFailures, outsideWindow: plan.request.OutsideWindow, drainTimeout: plan.request.DrainTimeout, away: away{door: make(chan struct{}, 1)}}
 	if other == nil {
 		c.running[plan.Cluster] = r
 	}

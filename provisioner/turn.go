@@ -14,7 +14,7 @@ func (n *node) awaitTurn(ctx context.Context) error {
 	n.closeBMC(ctx)
 	// The guards are repeated, so that a node that is held meanwhile does not go on waiting.
 	for _, next := range []func(context.Context) error{
-		n.mayPower, n.awaitTrial, n.pullInstaller, n.awaitPlace, n.awaitEtcdTurn, n.awaitInterval, n.awaitChecks,
+		n.mayPower, n.awaitTrial, n.pullInstaller, n.awaitPlace, n.awaitEtcdTurn, n.awaitInterval, n.passGuards,
 		n.takeCycleSlot, n.mayPower, n.awaitWindow, n.mayPower,
 	} {
 		if err := next(ctx); err != nil {

@@ -62,7 +62,7 @@ func (n *node) countsAsAway() bool { return !n.controlPlane || !n.run.AcceptData
 
 // awaitPlace waits until fewer working nodes are away than maxUnavailable allows.
 func (n *node) awaitPlace(ctx context.Context) error {
-	if !n.guards.works || n.begun || !n.countsAsAway() || n.c.current().Guards == nil {
+	if !n.awaitsGuards() || !n.countsAsAway() {
 		return nil
 	}
 	if placed, err := n.tryPlace(ctx); placed || err != nil {
@@ -91,7 +91,7 @@ func (n *node) tryPlace(ctx context.Context) (placed bool, err error) {
 	if err := n.mayPower(ctx); err != nil {
 		return false, err
 	}
-	g, err := n.c.guardsOf(ctx, n.Cluster, n.run.ID)
+	g, err := n.c.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return false, err
 	}

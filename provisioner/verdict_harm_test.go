@@ -84,6 +84,7 @@ func (w *world) stop(m *machine, o *order, n inventory.Node, effect func()) {
 		w.judgeUnnamed(m, c)
 		c.blind = true
 	}
+	w.judgeGuards(m, c)
 	for i := range m.permissions {
 		m.permissions[i].begun = m.permissions[i].begun || c.named
 	}
@@ -167,6 +168,9 @@ func (w *world) judgeEtcdLoss(m *machine, c circumstances, what string) {
 
 // judgeLeaving judges that a member was removed from etcd.
 func (w *world) judgeLeaving(gone etcdMember, cluster *cluster, o *order) {
+	if o == nil { // it is not a history of the model
+		return
+	}
 	w.count("a member leaves etcd")
 	c := circumstances{order: o, role: true}
 	w.allow(&c, gone.of)
@@ -177,6 +181,10 @@ func (w *world) judgeLeaving(gone etcdMember, cluster *cluster, o *order) {
 		c.blind = true
 	case !c.named && gone.hasData():
 		w.blame(gone.of, "I15: it was taken out of etcd, and nobody had named it")
+	}
+	if c.node = o.inventory[i]; gone.hasData() {
+		c.readable = w.proves(gone.of, o, c.node)
+		w.judgeGuards(gone.of, c)
 	}
 	if !cluster.quorate() {
 		w.judgeQuorum(gone.of, c, cluster)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -30,7 +29,7 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		return "", nil
 	}
 	if len(n.volumes) == 0 {
-		return "", n.authorize(preflight.Configure, nil, approval.Now{})
+		return "", n.authorize(preflight.Configure, nil, verdict{})
 	}
 	m, err := n.check(ctx, preflight.Sweep)
 	if err != nil {

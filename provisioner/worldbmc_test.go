@@ -225,6 +225,18 @@ func (b *board) PowerCycle(ctx context.Context) error {
 	})
 }
 
+// Restart is for a node with bmc.neverOff.
+func (b *board) Restart(ctx context.Context) error {
+	w, m := b.w, b.m
+	return b.ask(ctx, "restart", func() error {
+		w.note(entry{what: didOff, m: m, run: b.run(), changed: m.on})
+		w.stop(m, orderOf(ctx), b.node, func() { w.powerDown(m) })
+		m.launched = m.armed
+		w.powerUp(m)
+		return nil
+	})
+}
+
 // settle waits until the machine reaches its power state.
 func (b *board) settle(ctx context.Context) error {
 	b.w.mu.Lock()

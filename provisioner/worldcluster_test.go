@@ -17,6 +17,9 @@ type cluster struct {
 	// discovery means that every node lists all others. Without it, only etcd lists its members.
 	discovery bool
 
+	// guards is nil outside of the model.
+	guards *guardTruth
+
 	etcd []etcdMember
 	// shaken is when a member of etcd last stopped for another reason than a deed of the program.
 	shaken time.Time
@@ -109,11 +112,11 @@ func (w *world) listedBy(asked *machine) (listed []*machine) {
 	return listed
 }
 
-// kubernetes is the API of a cluster without pods. It cannot uncordon, which only an upgrade with drains needs.
+// kubernetes is the API of a cluster, for the controller of one epoch.
 type kubernetes struct {
-	upgrade.Kubernetes
 	w       *world
 	cluster string
+	epoch   int
 }
 
 func (k kubernetes) Nodes(context.Context) (nodes []upgrade.KubernetesNode, err error) {
@@ -133,9 +136,7 @@ func (k kubernetes) Nodes(context.Context) (nodes []upgrade.KubernetesNode, err 
 func (kubernetes) Budgets(context.Context) (map[string][]string, error) {
 	return map[string][]string{}, nil
 }
-func (kubernetes) Cordon(context.Context, string, string, string) (bool, error)     { return true, nil }
-func (kubernetes) Drain(context.Context, string, time.Duration, func(string)) error { return nil }
-func (kubernetes) Attached(context.Context, string) ([]string, error)               { return nil, nil }
-func (kubernetes) DeleteNode(context.Context, string) error                         { return nil }
+func (kubernetes) Attached(context.Context, string) ([]string, error) { return nil, nil }
+func (kubernetes) DeleteNode(context.Context, string) error           { return nil }
 
 func (kubernetes) Version(context.Context) (string, error) { return "v1.35.0", nil }

@@ -251,7 +251,7 @@ func TestI15TheWorkOfARestoredBackupDoesNotGoOn(t *testing.T) {
 	backup, state := filepath.Join(t.TempDir(), "backup"), filepath.Join(folderOf(s.Fleet), "state")
 	d := startDaemon(t, s.Fleet)
 	resume := s.machine("node-02").PausePOST()
-	reinstall := []string{"--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "--reinstall", "node-02", "--yes", "-o", "json"}
+	reinstall := []string{"--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "--reinstall", "node-02", "--no-drain", "--yes", "-o", "json"}
 	p := startCommand(t, reinstall...)
 	p.await("the power cycle", reaches("PowerCycled", ""))
 	provision(t, "state", "backup", backup, "--config", s.ConfigFile()).says(t, exitDone)
@@ -284,7 +284,7 @@ func TestI13AControlPlaneIsReinstalledThroughBoardsThatOnlyTheirBMCsTellApart(t 
 	s := running(t, 3, 0, nil)
 	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
 	for range 2 { // without a state, and with one
-		r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-03", "--reinstall", "node-03")
+		r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-03", "--reinstall", "node-03", "--no-drain")
 		if r.status != exitDone || last["node-03"].State != "Ready" {
 			t.Fatalf("status %d, last event %+v", r.status, last["node-03"])
 		}

@@ -106,6 +106,10 @@ type flags struct {
 	acceptDataLoss bool
 	wipeVolumes    string
 	outsideWindow  bool
+	noDrain        bool
+	evictBarePods  bool
+	drainTimeout   string
+	kubeconfig     string
 	allAtOnce      bool
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.

@@ -41,6 +41,9 @@ inventory error; 3 a node is held for safety. Rollouts do not change the status.
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
 	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")
 	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a run with --outside-window")
+	c.Flags().BoolVar(&a.flags.noDrain, "no-drain", false, "plan a run with --no-drain")
+	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a run with --evict-bare-pods")
+	c.Flags().StringVar(&a.flags.kubeconfig, "kubeconfig", "", "plan a run with this --kubeconfig")
 	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a run with --all-at-once")
 	return c
 }

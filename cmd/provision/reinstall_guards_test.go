@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -28,7 +30,7 @@ func TestI16AnInstallDiskWithCephIsOverwrittenOnlyIfItIsNamed(t *testing.T) {
 	})
 	m := s.machine("node-02")
 	edit(t, s.Fleet, "configs/prod/node-02.yaml", "disk: /dev/vda", "disk: /dev/vdb")
-	old, reinstall := partitions(m), strings.Fields("--node node-02 --reinstall node-02 --yes")
+	old, reinstall := partitions(m), strings.Fields("--node node-02 --reinstall node-02 --no-drain --yes")
 	s.provision(reinstall...).says(t, exitRefused, "ceph-data on /dev/vdb")
 	if diff := cmp.Diff(old, partitions(m)); diff != "" {
 		t.Errorf("partitions (-want +got):\n%s", diff)
@@ -59,10 +61,42 @@ func TestI17AReinstallationPassesWindowsChecksAndHooks(t *testing.T) {
 	if err := os.Remove(sick); err != nil {
 		t.Fatal(err)
 	}
-	s.provision(reinstall...).says(t, exitDone, "storage", "noout")
+	s.provision(reinstall...).says(t, exitRefused, "--no-drain") // it has no Kubernetes API
+	s.provision(append(reinstall, "--no-drain")...).says(t, exitDone, "storage", "noout")
 	s.wantHarmed("node-02", "node-03")
 	if got := textOf(t, log); got != "set\nunset\nset\nunset\n" {
 		t.Errorf("the hook wrote %q", got)
+	}
+}
+
+// The hook closes the windows by an edit of the inventory, which a run without a daemon must read before the second node.
+func TestI17AReinstallationDrainsAndFollowsTheInventory(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}, Kubernetes: true, TimeScale: 0.01})
+	api, defaults := s.Kubernetes("prod"), filepath.Join(folderOf(s.Fleet), "nodes/prod/_defaults.yaml")
+	if err := api.AddPod(t.Context(), kubeapi.Pod{Name: "debug", Node: "node-02"}); err != nil {
+		t.Fatal(err)
+	}
+	s.budgetUntilCordon("node-02")
+	one := strings.Fields("--node node-02 --reinstall node-02 --yes")
+	s.provision(one...).says(t, exitRefused, "--evict-bare-pods", "--no-drain")
+	s.wantHarmed()
+	s.provision(append(one, "--evict-bare-pods")...).says(t, exitDone, "node-02 is cordoned and drained first")
+	pods, err := api.Client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{FieldSelector: "spec.nodeName=node-02"})
+	if err != nil || len(pods.Items) > 0 || s.cordoned() != nil {
+		t.Errorf("pods %v, %v; cordoned %v", pods, err, s.cordoned())
+	}
+
+	both := []string{"node-02", "node-03"}
+	for _, node := range both {
+		s.setUnschedulable(node, "true")
+	}
+	s.policy(`
+  #windows: [{cron: "0 0 29 2 *", duration: 1m}]
+  hooks: [{name: close, around: node, before: {program: ["true"]}, after: {program: [sed, -i, 's/^  #windows/  windows/', ` + defaults + `]}}]`)
+	s.provision("--node", "node-[02-03]", "--reinstall", "node-[02-03]", "--yes").says(t, exitRefused, "1 done", "--outside-window")
+	if diff := cmp.Diff(both, s.cordoned()); diff != "" {
+		t.Errorf("the cordons of somebody else (-want +got):\n%s", diff)
 	}
 }
 

@@ -67,12 +67,12 @@ func TestI13TheOnlyControlPlaneIsReinstalledOnlyByWhoAcceptsTheLoss(t *testing.T
 func TestI13ControlPlanesAreReinstalledOneAtATime(t *testing.T) {
 	t.Parallel()
 	f := readyCluster(t, nil, fleet.Cluster{Name: "prod", ControlPlanes: 3})
-	for name, n := range planned(t, f, "prod", "--reinstall", "node-01,node-02") {
+	for name, n := range planned(t, f, "prod", "--reinstall", "node-01,node-02", "--no-drain") {
 		if want := name != "node-03"; strings.Contains(n.Reason, "taken out of etcd first") != want {
 			t.Errorf("%s is planned %s: %s", name, n.Action, n.Reason)
 		}
 	}
-	r := provision(t, "--config", f.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json", "--reinstall", "node-01,node-02")
+	r := provision(t, "--config", f.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json", "--reinstall", "node-01,node-02", "--no-drain")
 	if r.status != exitDone {
 		t.Fatalf("status %d\n%s%s", r.status, r.out, r.err)
 	}
@@ -123,7 +123,7 @@ func TestI13ControlPlanesWithoutStaticAddressesAreAskedToo(t *testing.T) {
 	for _, m := range f.Machines() {
 		edit(t, f, "nodes/prod/"+m.Name+".yaml", "ip: "+m.IP.String()+"\n", "")
 	}
-	if n := planned(t, f, "prod", "--reinstall", "node-01")["node-01"]; !strings.Contains(n.Reason, "taken out of etcd first") {
+	if n := planned(t, f, "prod", "--reinstall", "node-01", "--no-drain")["node-01"]; !strings.Contains(n.Reason, "taken out of etcd first") {
 		t.Errorf("node-01 is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}
 }

@@ -49,6 +49,10 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall working nodes although no maintenance window is open")
+	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall working nodes without evicting their pods, and without the Kubernetes API")
+	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
+	f.Var(timeFlag{&a.flags.drainTimeout}, "drain-timeout", "how long a working node may take to be drained (default that of provision.yaml)")
+	f.StringVar(&a.flags.kubeconfig, "kubeconfig", "", "kubeconfig for the drain (default one that a control plane node gives)")
 	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
 }
 
@@ -68,8 +72,9 @@ func (a *app) provision(ctx context.Context) error {
 	request := web.RunRequest{
 		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude, OutsideWindow: f.outsideWindow,
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
+		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout,
 	}
-	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose}, func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
 		answer, err := s.plan(ctx, d, request)
 		switch {
 		case err != nil:

@@ -72,7 +72,7 @@ func TestI16AReinstallationLeavesNoOldSystemVolumeAndKeepsTheUsersOnOtherDisks(t
 		}
 	})
 	before := partitions(s.machine("node-02"))
-	named := []string{"--node", "node-02", "--reinstall", "node-02"}
+	named := []string{"--node", "node-02", "--reinstall", "node-02", "--no-drain"}
 	wantPlan(t, planned(t, s.Fleet, "prod", named...), provisioner.ActionHold, provisioner.CauseVolumes)
 
 	reinstall := slices.Concat(named, []string{"--wipe-volumes", "scratch"})
@@ -95,7 +95,7 @@ func TestI16AReinstallationLeavesNoOldSystemVolumeAndKeepsTheUsersOnOtherDisks(t
 func TestI12ANodeThatCannotPullItsInstallerIsNotWiped(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, Releases: []string{after}})
-	r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02")
+	r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02", "--no-drain")
 	if e := last["node-02"]; r.status != exitRefused || e.Cause != string(provisioner.CauseInstaller) {
 		t.Errorf("status %d, last event %+v", r.status, e)
 	}

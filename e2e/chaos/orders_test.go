@@ -25,6 +25,8 @@ type program struct {
 	// asksFirst means that it has --wipe-volumes, --all-at-once and serve.installPoweredOn. An older
 	// build is not told of these permissions, but they count for it too.
 	asksFirst bool
+	// drains means that a reinstallation needs a Kubernetes API, or --no-drain.
+	drains bool
 }
 
 // obey carries out the order of a step. It returns the command that says most about it, and the plan that a
@@ -91,6 +93,7 @@ func (s *site) arguments(o order) []string {
 	}
 	with(o.reinstalls(), "--reinstall", names(o.named))
 	with(o.reinstalls() && o.only, "--node", names(o.named))
+	with(o.reinstalls() && s.program.drains && !s.story.needsKubernetes(), "--no-drain")
 	with(o.verb == remove, "remove", names(o.named))
 	with(o.dead, "--dead")
 	with(o.dataLoss, "--accept-data-loss")

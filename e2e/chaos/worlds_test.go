@@ -113,7 +113,7 @@ func findProgram(t *testing.T) program {
 	if err != nil {
 		t.Fatalf("%s plan --help: %v", path, err)
 	}
-	return program{path: path, asksFirst: strings.Contains(string(help), "--wipe-volumes")}
+	return program{path: path, asksFirst: strings.Contains(string(help), "--wipe-volumes"), drains: strings.Contains(string(help), "--no-drain")}
 }
 
 func parseSeeds(t *testing.T, text string) (seeds []uint64) {

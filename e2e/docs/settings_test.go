@@ -29,7 +29,7 @@ var settings = map[string]setting{
 	"docs/troubleshooting.md":                {fleet: fresh, before: install},
 	"docs/howto/install-a-network-plugin.md": {fleet: withFiles},
 	"docs/howto/move-to-another-subnet.md":   {fleet: running},
-	"docs/howto/reinstall-a-node.md":         {fleet: running},
+	"docs/howto/reinstall-a-node.md":         {fleet: withAPI(running)},
 	"docs/howto/restore-the-controller.md":   {fleet: fresh, before: install},
 	"docs/howto/two-controllers.md":          {fleet: fresh, before: backup},
 	"docs/howto/upgrade-talos.md":            {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
@@ -46,6 +46,11 @@ func settingOf(page string) setting {
 
 func configured(c fleet.Config) fleet.Config {
 	c.MachineConfigs = true
+	return c
+}
+
+func withAPI(c fleet.Config) fleet.Config {
+	c.Kubernetes = true
 	return c
 }
 

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/programs"
 )
@@ -41,6 +42,9 @@ func newWorld(t *testing.T, page string) *world {
 	w := &world{t: t, dir: t.TempDir(), network: loopback.Reserve(t, 100, 249)}
 	set := settingOf(page)
 	config := set.fleet
+	if config.Kubernetes {
+		kubeapi.Need(t)
+	}
 	config.Dir, config.Network = w.dir, w.network
 	var err error
 	if w.fleet, err = fleet.Start(t.Context(), config); err != nil {

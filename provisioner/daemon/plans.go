@@ -63,6 +63,10 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	if r.MaxFailures == "" {
 		limit = settings.MaxFailures
 	}
+	drain, err := time.ParseDuration(cmp.Or(r.DrainTimeout, "0"))
+	if err != nil || drain < 0 {
+		return provisioner.Request{}, web.Invalid(fmt.Errorf("drain-timeout: the time %q is not valid: write it like 15m", r.DrainTimeout), "")
+	}
 	selected, err := selectNodes(tree, r, r.Nodes)
 	if err != nil {
 		return provisioner.Request{}, err
@@ -80,6 +84,7 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	return provisioner.Request{
 		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
 		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
+		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain,
 	}, nil
 }
 

@@ -7,9 +7,9 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -38,10 +38,10 @@ func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) 
 }
 
 // guards returns what protects the working nodes of a generation from a reinstallation.
-func (h *Host) guards(g source.Generation) func(context.Context, string) (upgrade.Options, error) {
-	return func(ctx context.Context, name string) (upgrade.Options, error) {
-		return cluster.ReinstallGuards(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
-	}
+func (h *Host) guards(g source.Generation) reinstall.Source {
+	return reinstall.NewSource(func(name string) cluster.Options {
+		return h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil)
+	})
 }
 
 // clusterOptions are for everything that changes a running cluster.

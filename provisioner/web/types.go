@@ -22,6 +22,12 @@ type RunRequest struct {
 	AcceptDataLoss bool `json:"acceptDataLoss,omitempty"`
 	// OutsideWindow allows the reinstallation of working nodes outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// NoDrain reinstalls working nodes without cordon, drain and Kubernetes API.
+	NoDrain bool `json:"noDrain,omitempty"`
+	// EvictBarePods lets the drain of a working node evict pods without a controller.
+	EvictBarePods bool `json:"evictBarePods,omitempty"`
+	// DrainTimeout limits the drain of a working node, such as 15m. Empty means that of provision.yaml.
+	DrainTimeout string `json:"drainTimeout,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.

@@ -35,14 +35,18 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 		o.Kubernetes = noKubernetes{err}
 		return nil //nolint:nilerr // the plan reports it, with a hint
 	}
-	k := kubernetes.Upgrader{
+	k := u.upgrader(cluster)
+	o.Kubernetes, o.Locks = k, []upgrade.Locker{k}
+	o.APIHost = u.apiHost(ctx, cluster.Endpoint())
+	return nil
+}
+
+func (u *Upgrade) upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
+	return kubernetes.Upgrader{
 		Cluster: cluster,
 		Options: kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, Retry: u.Config.Poll},
 		Lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.lost},
 	}
-	o.Kubernetes, o.Locks = k, []upgrade.Locker{k}
-	o.APIHost = u.apiHost(ctx, cluster.Endpoint())
-	return nil
 }
 
 // connect returns the cluster's Kubernetes API. It tries again with each call until it has reached the API once.

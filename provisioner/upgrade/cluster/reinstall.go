@@ -4,32 +4,58 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
 
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
-// ReinstallGuards returns the guards of a removal, for the reinstallation of working nodes (I17). Hooks are stored as those
-// of a removal, so EndRemovalHooks also ends what a killed reinstallation owes.
-func ReinstallGuards(ctx context.Context, o Options) (upgrade.Options, error) {
-	u := newUpgrade(ctx, o)
-	defer u.lost(nil) // it takes no Lease
+func init() { reinstall.Register(reinstallSource) } //nolint:gochecknoinits // it keeps the function out of the public API
+
+// reinstallSource implements reinstall.NewSource.
+func reinstallSource(options func(cluster string) Options) reinstall.Source {
+	var newest atomic.Pointer[inventory.Tree] // it stays in use while the inventory has errors
+	return func(ctx context.Context, q reinstall.Query) (reinstall.Guards, error) {
+		o := options(q.Cluster)
+		o.Request.Cluster, o.Tree = q.Cluster, cmp.Or(newest.Load(), o.Tree)
+		u := newUpgrade(ctx, o)
+		defer u.lost(nil) // it takes no Lease
+		if q.Reload {
+			u.reload(ctx)
+			u.Tree, _ = u.newestTree()
+			newest.Store(u.Tree)
+		}
+		return u.reinstallGuards(q.Run)
+	}
+}
+
+func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
 	u.software, u.noBMC = upgrade.SoftwareRemoval, true
 	u.applyPolicy()
-	guards, err := u.guards()
+	o, err := u.guards()
 	if err != nil {
-		return guards, err
+		return reinstall.Guards{}, err
 	}
-	if set, configured := guards.Custom.(*custom.Set); configured {
+	if set, configured := o.Custom.(*custom.Set); configured {
 		set.Kubernetes = u.findKubernetes
 	}
-	guards.Store = removalStore{runStore: runStore{u}}
-	if guards.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable)); err != nil {
-		return guards, fmt.Errorf("upgrade.maxUnavailable: %w", err)
+	g := reinstall.Guards{
+		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{removalStore{runStore: runStore{u}}, run}, Connect: u.connectForDrains,
+		Granted: slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
 	}
-	return guards, nil
+	if g.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable)); err != nil {
+		return g, fmt.Errorf("upgrade.maxUnavailable: %w", err)
+	}
+	return g, nil
 }
 
 // findKubernetes is connect for a cluster that was not observed. It looks for the control planes only if none is at its ip.
@@ -41,4 +67,70 @@ func (u *Upgrade) findKubernetes(ctx context.Context) (*kubernetes.Cluster, erro
 		return nil, err
 	}
 	return u.connect(ctx)
+}
+
+// connectForDrains leaves it to the survey to report an API that cannot be reached.
+func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (reinstall.Cluster, error) {
+	if u.clients.Kubernetes != nil {
+		return drainable{u.clients.Kubernetes, u}, nil
+	}
+	cluster, err := u.findKubernetes(ctx)
+	if err != nil {
+		return drainable{noKubernetes{err}, u}, ctx.Err()
+	}
+	u.Request.EvictBarePods = bare
+	return drainable{u.upgrader(cluster), u}, nil
+}
+
+// drainable implements reinstall.Cluster.
+type drainable struct {
+	upgrade.Kubernetes
+	u *Upgrade
+}
+
+// Survey finds what a removal finds in the cluster, without the checks for a node that does not come back.
+func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine) ([]reinstall.Standing, error) {
+	situations := make([]*situation, 0, len(machines))
+	for _, m := range machines {
+		situations = append(situations, &situation{Machine: m})
+	}
+	if err := d.u.lookAtCluster(ctx, d.Kubernetes, situations...); err != nil {
+		return nil, err
+	}
+	standings := make([]reinstall.Standing, len(machines))
+	for i, s := range situations {
+		if s.object != nil && s.object.Ready {
+			standings[i].Node = s.object.Name
+		} else if s.object != nil || s.kubernetesErr == nil {
+			continue
+		}
+		found := (&Removal{u: d.u, node: s.Node}).clusterFindings(*s)
+		standings[i].Findings = slices.DeleteFunc(found, func(f upgrade.Finding) bool {
+			return !slices.Contains([]upgrade.Code{CodeUnfinished, upgrade.CodeKubernetesAPI, upgrade.CodeBudget}, f.Code)
+		})
+	}
+	return standings, ctx.Err()
+}
+
+// owedHooks stores the hooks of a reinstallation as those of a removal, so EndRemovalHooks also ends what a killed one owes.
+type owedHooks struct {
+	removalStore
+	run string
+}
+
+func (h owedHooks) Owed(ctx context.Context) ([]guard.Hook, error) {
+	run, _, err := h.Run(ctx, h.u.Request.Cluster)
+	return guard.Owed(run.Begun), err
+}
+
+func (h owedHooks) Note(ctx context.Context, hook guard.Hook, owed bool) error {
+	run, found, err := h.Run(ctx, h.u.Request.Cluster)
+	if err != nil {
+		return err
+	}
+	if !found {
+		run = upgrade.Run{Cluster: h.u.Request.Cluster, Software: h.u.software, Started: time.Now()}
+	}
+	run.ID, run.Begun = h.run, guard.Noted(run.Begun, hook, owed)
+	return h.SaveRun(ctx, run)
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -200,14 +201,9 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 		return s, err
 	}
 	s.begun = s.Known.Hold != nil && s.Known.Hold.Removed
-	run, found, err := runStore{r.u}.Run(ctx, r.node.Cluster)
-	if err != nil {
+	if err := r.u.lookAtCluster(ctx, r.options.Kubernetes, &s); err != nil {
 		return s, err
 	}
-	if found && run.Finished.IsZero() {
-		s.unfinished = run.ID
-	}
-	r.lookAtKubernetes(ctx, &s)
 	r.lookAtVIPs(ctx, &s)
 	return s, ctx.Err()
 }
@@ -239,14 +235,35 @@ func lossesOf(m *observation.Machine) []approval.Loss {
 	return preflight.ForApproval(preflight.Losses(m, preflight.Remove))
 }
 
-func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {
-	ctx, cancel := context.WithTimeout(ctx, 3*r.u.Config.CallTimeout)
-	defer cancel()
-	objects, err := r.options.Kubernetes.Nodes(ctx)
-	if s.kubernetesErr = err; err != nil {
-		return
+// lookAtCluster adds to each situation what the state and Kubernetes say.
+func (u *Upgrade) lookAtCluster(ctx context.Context, api upgrade.Kubernetes, situations ...*situation) error {
+	run, found, err := runStore{u}.Run(ctx, u.Request.Cluster)
+	if err != nil {
+		return err
 	}
-	name := r.node.Name
+	ctx, cancel := context.WithTimeout(ctx, 3*u.Config.CallTimeout)
+	defer cancel()
+	objects, silent := api.Nodes(ctx)
+	var budgets, unevictable map[string][]string
+	checkDrains := sync.OnceValue(func() (err error) {
+		budgets, unevictable, err = upgrade.CheckDrains(ctx, api)
+		return err
+	})
+	for _, s := range situations {
+		if found && run.Finished.IsZero() {
+			s.unfinished = run.ID
+		}
+		if s.object, s.kubernetesErr = s.objectIn(objects), silent; s.object != nil {
+			s.kubernetesErr = checkDrains()
+			s.budgets, s.unevictable = budgets[s.object.Name], unevictable[s.object.Name]
+		}
+	}
+	return nil
+}
+
+// objectIn returns the Node object of the machine, or nil.
+func (s situation) objectIn(objects []upgrade.KubernetesNode) *upgrade.KubernetesNode {
+	name := s.Node.Name
 	if s.alive() {
 		name = cmp.Or(s.Running.Kubernetes.Name, name)
 	}
@@ -255,11 +272,9 @@ func (r *Removal) lookAtKubernetes(ctx context.Context, s *situation) {
 		i = slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
 	}
 	if i < 0 {
-		return
+		return nil
 	}
-	s.object = &objects[i]
-	budgets, unevictable, err := upgrade.CheckDrains(ctx, r.options.Kubernetes)
-	s.budgets, s.unevictable, s.kubernetesErr = budgets[s.object.Name], unevictable[s.object.Name], err
+	return &objects[i]
 }
 
 // event returns an event about the node.

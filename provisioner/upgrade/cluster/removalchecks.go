@@ -62,6 +62,11 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 		}
 		found = append(found, upgrade.Finding{Code: upgrade.Code(refusal.Code), Blocks: upgrade.ScopeRun, Node: r.node.Name, Text: refusal.Text, Hint: refusal.Hint})
 	}
+	return append(found, r.clusterFindings(s)...)
+}
+
+// clusterFindings returns those that lie in the cluster, and not in the machine or in etcd.
+func (r *Removal) clusterFindings(s situation) (found []upgrade.Finding) {
 	for _, check := range removalChecks {
 		if text := check.found(r, s); text != "" {
 			found = append(found, upgrade.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint})

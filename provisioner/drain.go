@@ -1,0 +1,191 @@
+package provisioner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/reinstall"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// A working node is drained before it leaves etcd or is switched off. The cordon is removed when the run ends for the node,
+// however it ends: the Node object outlives the wipe, and takes no pods until it is Ready again.
+
+const noDrainHint = "--no-drain wipes it without evicting its pods"
+
+// mayRunPods is false if the node's own Talos reports that its Node is not Ready, or cannot be asked.
+func mayRunPods(m *observation.Machine) bool {
+	return m.System == observation.Configured && (m.Running.Kubernetes.Ready || m.Running.Err != nil)
+}
+
+// owesDrain reports whether the node must be drained before it is taken away.
+func (n *node) owesDrain(m *observation.Machine) bool {
+	return mayRunPods(m) && !n.guards.drained && !n.guards.idle && !slices.Contains(n.run.approval().Accepted, approval.NoDrain)
+}
+
+// evictsBarePods reports whether a flag allows that, or the inventory has allowed it at the approval and still does.
+func evictsBarePods(approved approval.Plan, g reinstall.Guards) bool {
+	const risk = approval.EvictBarePods
+	return slices.Contains(approved.Accepted, risk) || slices.Contains(approved.Granted, risk) && slices.Contains(g.Granted, risk)
+}
+
+// survey asks the cluster about the node.
+func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.Guards, cluster reinstall.Cluster, s reinstall.Standing, err error) {
+	if g, err = n.c.guardsOf(ctx, n.run.Run); err != nil {
+		return g, nil, s, err
+	}
+	if cluster, err = g.Connect(ctx, evictsBarePods(n.run.approval(), g)); err != nil {
+		return g, nil, s, err
+	}
+	standings, err := cluster.Survey(ctx, m)
+	if err != nil {
+		return g, nil, s, err
+	}
+	return g, cluster, standings[0], nil
+}
+
+// drain cordons and drains the node, after the preflight of its wipe has passed (I12).
+func (n *node) drain(ctx context.Context, m *observation.Machine) error {
+	if !n.owesDrain(m) {
+		return nil
+	}
+	_, err := n.preflight(ctx, preflight.Reinstall)
+	if n.closeBMC(ctx); err != nil {
+		return err
+	}
+	g, cluster, standing, err := n.survey(ctx, m)
+	if err == nil {
+		err = n.authorize(preflight.Reinstall, nil, askGuards(ctx, g).with(standing, 0))
+	}
+	if n.guards.idle = standing.Node == ""; err != nil || n.guards.idle {
+		return err
+	}
+	t := g.Timeouts
+	err = n.evict(ctx, guard.Node{API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll}, cmp.Or(n.run.drainTimeout, t.Drain))
+	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
+		return err
+	}
+	return &Failure{
+		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
+		Hint: "look at the PodDisruptionBudgets and volumes of its pods, and run again; --drain-timeout gives them more time, and " + noDrainHint,
+	}
+}
+
+func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
+	if err := n.c.opts.Store.SetMarks(map[string]string{n.run.cordonMark() + object.Name: n.Name}); err != nil {
+		return &lifecycle.StoreError{Err: err}
+	}
+	if err := cmp.Or(n.tell("cordoning "+object.Name+guard.Until(time.Now().Add(object.Patience))), n.mayAct(ctx)); err != nil {
+		return err
+	}
+	ours, err := object.Cordon(ctx, n.run.ID, "it is reinstalled")
+	if err == nil && !ours {
+		err = n.tell("somebody else cordoned it, so it will stay cordoned")
+	}
+	if err != nil {
+		return err
+	}
+	message, err := object.Drain(ctx, timeout, n.tell, func(line string) { n.c.opts.Log.Info(line, "node", n.ID()) })
+	if err != nil {
+		return err
+	}
+	return n.tell(message)
+}
+
+// cordonMark begins the marks of the state for the Node objects that runs may have cordoned (I8). The name of the object
+// follows, and the value is that of its node, or empty after the uncordon.
+func (r *run) cordonMark() string { return fmt.Sprintf("cordon in %s/%s/", r.Cluster, r.Site) }
+
+// uncordon removes the node's cordon. After an interruption, a node that was taken down and is not wiped yet keeps it for
+// the run that continues, because its old installation may come back.
+func (n *node) uncordon(ctx context.Context) {
+	if n.c.opts.Store.MayWork(n.ID()) != nil {
+		return
+	}
+	patient := ctx.Err() == nil
+	if !patient && !n.Ended() && n.State().Rank() < Maintenance.Rank() && (n.down() || n.leavesEtcd()) {
+		if n.guards.drained {
+			n.c.opts.Log.Warn("the node stays cordoned until its reinstallation is continued", "node", n.ID())
+		}
+		return
+	}
+	if err := n.c.uncordon(ctx, n.run, patient, func(node string) bool { return node == n.Name }); err != nil {
+		n.c.opts.Log.Warn("the node stays cordoned until the end of this run, or of the next one", "node", n.ID(), "error", err)
+	}
+}
+
+// endCordons removes the cordons that are left at the end of a run, also those of killed runs. A node that an earlier
+// process has left half done keeps its own.
+func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
+	left, err := c.abandoned(r, plan)
+	if err != nil {
+		return err
+	}
+	err = c.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
+	if err != nil && !r.reinstalls {
+		c.opts.Log.Warn("a cordon of an earlier run stays", "cluster", r.Cluster, "error", err)
+		return nil
+	}
+	return err
+}
+
+// uncordon removes the cordons of the nodes that are due. Unless patient, it tries once.
+func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due func(node string) bool) error {
+	if c.current().Guards == nil {
+		return nil
+	}
+	marks, failures := c.opts.Store.Marks()
+	for mark, owner := range marks {
+		name, is := strings.CutPrefix(mark, r.cordonMark())
+		if !is || owner == "" || !due(owner) {
+			continue
+		}
+		err := c.uncordonObject(ctx, r, name, patient)
+		if err == nil {
+			err = c.opts.Store.SetMarks(map[string]string{mark: ""})
+		}
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or `kubectl uncordon %s`", err, name))
+		}
+	}
+	return failures
+}
+
+// uncordonObject connects anew for each attempt, because the node may have been the one that served the API.
+func (c *Controller) uncordonObject(ctx context.Context, r *run, name string, patient bool) error {
+	lasting := context.WithoutCancel(ctx)
+	g, err := c.guardsOf(lasting, r.Run)
+	if err != nil {
+		return err
+	}
+	try := func() error {
+		ctx, cancel := context.WithTimeout(lasting, uncordonCalls*g.Timeouts.Call)
+		defer cancel()
+		cluster, err := g.Connect(ctx, false)
+		if err != nil {
+			return fmt.Errorf("uncordon %s: %w", name, err)
+		}
+		return guard.Node{API: cluster, Name: name, Patience: -1, Call: g.Timeouts.Call}.Uncordon(ctx)
+	}
+	if err = try(); err == nil || !patient {
+		return err
+	}
+	deadline := time.Now().Add(g.Timeouts.Gate)
+	if err := c.announce(r, store.Event{State: string(Pending), Message: "waits: " + err.Error() + guard.Until(deadline)}); err != nil {
+		return err
+	}
+	return guard.Retry(ctx, deadline, g.Timeouts.Poll, try)
+}
+
+// uncordonCalls is how many calls one attempt may take time for, because some control planes may be silent.
+const uncordonCalls = 4
