@@ -88,11 +88,24 @@ func whileHealthy(step handler) handler {
 		if err != nil {
 			return transition{}, err
 		}
-		if len(found) > 0 {
-			return n.stopFor(ctx, Parked(n.r.o.Cluster, found))
+		if objection := n.objectionFor(ctx, found); objection != nil {
+			return n.stopFor(ctx, objection)
 		}
 		return guarded(step)(ctx, n)
 	}
+}
+
+// objectionFor returns the reason against the next step, if there are findings against the cluster's health. The run parks,
+// unless the node is unchanged and there is a more lasting reason.
+func (n *node) objectionFor(ctx context.Context, found []Finding) error {
+	if len(found) == 0 {
+		return nil
+	}
+	err := n.r.authorize(ctx, Task{Record: n.record, Dead: n.task.Dead}, n.began, approval.Now{Unhealthy: textsOf(found)})
+	if errors.Is(err, ErrParked) || err != nil && n.record.applied() {
+		return Parked(n.r.o.Cluster, found)
+	}
+	return err
 }
 
 // guarded looks for an objection right before a step that changes the node, because hooks, drains and waits take long.
