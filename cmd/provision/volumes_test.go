@@ -136,3 +136,24 @@ func TestThePlanSaysWhenTheInstallDiskHoldsAnotherSystem(t *testing.T) {
 	r, _ = provisionCluster(t, f, "prod", "--until", "configured")
 	r.says(t, exitDone, "and replaces all of /dev/vda")
 }
+
+func TestI16AWipeNeedsConsentForVolumesThatAreLostWithTheSystemDisk(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, Adjust: func(m *fleet.Machine) {
+		m.AddDirectory("cache")
+		m.AddEncryptedVolume("vault", "/dev/vdb", true)
+		m.AddEncryptedVolume("escrowed", "/dev/vdb", true, false)
+	}})
+	named := []string{"--node", "node-02", "--reinstall", "node-02", "--wipe-volumes"}
+	for _, one := range []string{"cache", "vault"} {
+		wantPlan(t, planned(t, s.Fleet, "prod", append(named, one)...), provisioner.ActionHold, provisioner.CauseVolumes)
+		s.remove("node-02", "--yes", "--wipe-volumes", one).says(t, exitRefused, "--wipe-volumes 'cache,vault'")
+	}
+	s.wantHarmed()
+
+	n := planned(t, s.Fleet, "prod", append(named, "cache,vault")...)["node-02"]
+	if n.Action != provisioner.ActionInstall || len(n.Destroys) != 2 || !strings.Contains(n.Destroys[0], "cache") ||
+		!strings.Contains(n.Destroys[1], "vault") || strings.Contains(n.Destroys[1], "escrowed") {
+		t.Errorf("node-02 is planned %s, and destroys %q; a volume with a key that needs no STATE survives", n.Action, n.Destroys)
+	}
+}

@@ -28,6 +28,20 @@ provisioning:
 `, kind, name, disk)
 }
 
+// AddDirectory puts a user volume of the type directory in the machine's config. It is for Config.Adjust.
+func (m *Machine) AddDirectory(name string) {
+	m.volumes += fmt.Sprintf("---\napiVersion: v1alpha1\nkind: UserVolumeConfig\nname: %s\nvolumeType: directory\n", name)
+}
+
+// AddEncryptedVolume is AddVolume for a user volume with one key for each value of lockToState.
+func (m *Machine) AddEncryptedVolume(name, disk string, lockToState ...bool) {
+	m.AddVolume(name, disk)
+	m.volumes += "encryption:\n    provider: luks2\n    keys:\n"
+	for slot, locked := range lockToState {
+		m.volumes += fmt.Sprintf("        - {slot: %d, nodeID: {}, lockToState: %t}\n", slot, locked)
+	}
+}
+
 // AddOtherSystem installs another operating system on a disk, and gives the machine that disk if it
 // lacks it. The machine boots that system unless it has Talos, and is silent then. It is for
 // Config.Adjust.

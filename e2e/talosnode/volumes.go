@@ -118,6 +118,34 @@ func (s *system) mountVolumes(cfg config.Config) {
 			})
 		}
 	}
+	if cfg != nil && s.disk().Installed() {
+		for _, v := range cfg.UserVolumeConfigs() {
+			s.describeUserVolume(v, all)
+		}
+	}
+}
+
+// describeUserVolume publishes a directory, which has no location, and the keys of an encrypted partition, which the
+// first key opens (Talos: controllers/block/internal/volumes, volumeconfig/user_volumes.go, locate.go and encrypt.go).
+func (s *system) describeUserVolume(v config.UserVolumeConfig, all []Partition) {
+	id := constants.UserVolumePrefix + v.Name()
+	if v.Type().ValueOrZero() == block.VolumeTypeDirectory {
+		modify(s, block.NewVolumeStatus(block.NamespaceName, id), func(r *block.VolumeStatus) {
+			*r.TypedSpec() = block.VolumeStatusSpec{Phase: block.VolumePhaseReady, Type: block.VolumeTypeDirectory}
+		})
+	}
+	if v.Encryption() == nil || labelled(all, id) == nil {
+		return
+	}
+	encryption := block.EncryptionSpec{Provider: v.Encryption().Provider()}
+	for _, key := range v.Encryption().Keys() {
+		encryption.Keys = append(encryption.Keys, block.EncryptionKey{Slot: key.Slot(), LockToSTATE: key.LockToSTATE()})
+	}
+	modify(s, block.NewVolumeConfig(block.NamespaceName, id), func(r *block.VolumeConfig) { r.TypedSpec().Encryption = encryption })
+	modify(s, block.NewVolumeStatus(block.NamespaceName, id), func(r *block.VolumeStatus) {
+		r.TypedSpec().EncryptionProvider = encryption.Provider
+		r.TypedSpec().EncryptionLockedToState = encryption.Keys[0].LockToSTATE // Talos accepts no config without a key
+	})
 }
 
 // claimed returns the labels of the volumes that Talos uses. Without a config, it does not look for
