@@ -51,6 +51,7 @@ func Run(t *testing.T, c Cluster) {
 		{"ACrashingAPIServerKeepsTheVIPUntilItIsRepaired", suite.crashingAPIServer},
 		{"ADisabledSchedulerHasNoStaticPodAndReplacesTheAPIServer", suite.disabledScheduler},
 		{"EtcdListsTheControlPlanesAndMovesItsLeader", suite.etcdLeadership},
+		{"AnEtcdDowngradeLowersTheStorageVersionOfAllMembers", suite.etcdDowngrade},
 		{"EtcdMembersAreRemovedOrLeave", suite.etcdRemoval},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(suite{t, c}) })

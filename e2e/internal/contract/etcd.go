@@ -91,6 +91,30 @@ func (s suite) etcdLeadership() {
 	s.keeps("the VIP does not follow the leader", holder.holdsVIP(true))
 }
 
+// stores succeeds if the node's etcd reports this storage version.
+func (n node) stores(version string) look {
+	return func(context.Context) error { return expect(n.member().GetStorageVersion(), version, nil) }
+}
+
+// etcdDowngrade does what the plan advises before a downgrade of Talos. The members keep running etcd 3.6.
+func (s suite) etcdDowngrade() {
+	all := s.controlPlanes()
+	enable := func(version string) look {
+		return all[0].call(func(ctx context.Context, c *client.Client) error {
+			_, err := c.EtcdDowngradeEnable(ctx, &machine.EtcdDowngradeEnableRequest{Version: version})
+			return err
+		})
+	}
+	s.must("two minor versions are refused", func(ctx context.Context) error { return expect(enable("3.4")(ctx) != nil, true, nil) })
+	for _, n := range all {
+		s.eventually("its storage has the version of its etcd", n.stores("3.6.0"))
+	}
+	s.must("one member enables the downgrade", enable("3.5"))
+	for _, n := range all {
+		s.eventually("its storage has the older version", n.stores("3.5.0"))
+	}
+}
+
 // awaitOutOfEtcd waits for what the loss of its member does to a control plane.
 func (n node) awaitOutOfEtcd() {
 	n.Helper()
