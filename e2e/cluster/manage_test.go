@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
@@ -101,34 +102,45 @@ spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}
 `,
 }
 
+func create(t *testing.T, client *rest.RESTClient, path, object string) {
+	t.Helper()
+	if err := client.Post().AbsPath(path).SetHeader("Content-Type", "application/yaml").Body([]byte(object)).Do(t.Context()).Error(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// serving names the ready pods of the default namespace.
+func serving(ctx context.Context, client *rest.RESTClient) (names []string, err error) {
+	var pods corev1.PodList
+	err = client.Get().Namespace("default").Resource("pods").Do(ctx).Into(&pods)
+	for _, pod := range pods.Items {
+		if taloslab.PodReady(pod) && pod.DeletionTimestamp == nil {
+			names = append(names, pod.Name)
+		}
+	}
+	return names, err
+}
+
+func awaitServing(l *taloslab.Lab, client *rest.RESTClient, pods int) (names []string) {
+	l.Await(3*time.Minute, func(ctx context.Context) (err error) {
+		if names, err = serving(ctx, client); err == nil && len(names) != pods {
+			err = fmt.Errorf("the ready pods are %q, want %d", names, pods)
+		}
+		return err
+	})
+	return names
+}
+
 func rebootUnderBudget(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	client := l.Kubernetes(c.Kubeconfig)
 	for path, object := range web {
-		if err := client.Post().AbsPath(path).SetHeader("Content-Type", "application/yaml").Body([]byte(object)).Do(t.Context()).Error(); err != nil {
-			t.Fatal(err)
-		}
+		create(t, client, path, object)
 	}
-	serving := func(ctx context.Context) (names []string, err error) {
-		var pods corev1.PodList
-		err = client.Get().Namespace("default").Resource("pods").Do(ctx).Into(&pods)
-		for _, pod := range pods.Items {
-			if taloslab.PodReady(pod) && pod.DeletionTimestamp == nil {
-				names = append(names, pod.Name)
-			}
-		}
-		return names, err
-	}
-	var before []string
-	l.Await(3*time.Minute, func(ctx context.Context) (err error) {
-		if before, err = serving(ctx); err == nil && len(before) != 2 {
-			err = fmt.Errorf("the ready pods are %q, want two", before)
-		}
-		return err
-	})
+	before := awaitServing(l, client, 2)
 
 	stop := sample(t, func(ctx context.Context) {
-		if names, err := serving(ctx); err == nil && len(names) == 0 {
+		if names, err := serving(ctx, client); err == nil && len(names) == 0 {
 			t.Error("no pod of the budget is ready")
 		}
 		if up := apiServersUp(ctx, c); up < c.ControlPlanes-1 && ctx.Err() == nil {
@@ -147,7 +159,7 @@ func rebootUnderBudget(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 			t.Errorf("%s has booted %d times, want twice, and must be Ready and uncordoned, with its sysctl: %+v", n.Name, n.Boots(), node.Spec)
 		}
 	}
-	if after, err := serving(t.Context()); err != nil || slices.ContainsFunc(before, func(name string) bool { return slices.Contains(after, name) }) {
+	if after, err := serving(t.Context(), client); err != nil || slices.ContainsFunc(before, func(name string) bool { return slices.Contains(after, name) }) {
 		t.Errorf("the pods %q must have been evicted, and %q run (%v)", before, after, err)
 	}
 }

@@ -50,7 +50,40 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 		l.AwaitReady(lab.Folder+"/k8s-prod.kubeconfig", 3, 1)
 		enter(l, "provision cluster health k8s-prod")
 		enter(l, "provision config diff --cluster k8s-prod")
+		reinstallWorker(t, l, rack.Nodes[3])
 	})
+}
+
+// onlyPod runs on the only worker, because it tolerates no taint of a control plane.
+const onlyPod = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: only}
+spec:
+  selector: {matchLabels: {app: only}}
+  template:
+    metadata: {labels: {app: only}}
+    spec:
+      automountServiceAccountToken: false
+      containers: [{name: only, image: "` + taloslab.WorkloadImage + `"}]
+`
+
+// reinstallWorker shows that the worker is drained before its wipe, and takes pods again afterwards.
+func reinstallWorker(t *testing.T, l *taloslab.Lab, worker *taloslab.Node) {
+	t.Helper()
+	client := l.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig")
+	create(t, client, "/apis/apps/v1/namespaces/default/deployments", onlyPod)
+	before := awaitServing(l, client, 1)
+
+	boots := worker.Boots()
+	enter(l, "sudo -E provision install --cluster k8s-prod --node "+worker.Name+" --reinstall "+worker.Name)
+	if worker.Boots() != boots+2 {
+		t.Errorf("Talos has started %d times, want once from the network and once from the disk", worker.Boots()-boots)
+	}
+	// A kubelet starts a pod that was not evicted again, under its old name.
+	if after := awaitServing(l, client, 1); after[0] == before[0] {
+		t.Errorf("the pod %s was not evicted", before[0])
+	}
 }
 
 // fitToTheLab makes the edits after a command that real servers do not need.

@@ -10,8 +10,11 @@ import (
 	"net/netip"
 	"net/url"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/lab"
@@ -84,6 +87,9 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 		}
 	case booted.Version != TalosVersion:
 		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, TalosVersion)
+	case slices.Contains(strings.Fields(booted.Cmdline), constants.KernelParamWipe+"=system"):
+		// Container mode lacks the phase wipeDisks, which ends with a reboot (v1alpha1_sequencer.go).
+		return true, errors.Join(n.wipe(), m.Disk.Wipe())
 	case !strings.Contains(" "+booted.Cmdline, " ip="):
 		b.address = booted.Leased
 		// The emulated firmware has used the lease with the bridge's MAC.

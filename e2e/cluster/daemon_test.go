@@ -1,0 +1,38 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+// A stop outlasts a new patch and a kill -9 of the daemon (I19).
+func TestAStoppedDaemonLeavesRealTalosAloneUntilItIsResumed(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
+		c := l.StartCluster(taloslab.Spec{Name: "auto", ControlPlanes: 1, Workers: 1, Containers: true})
+		adopt(l, c)
+		const serve = "sudo sh -c 'setsid provision serve >>serve.log 2>&1 & echo $! >serve.pid' && until provision reload; do sleep 1; done"
+		awaitRefusals := func(n int) {
+			enter(l, fmt.Sprintf("until test $(provision events | grep -c 'not taken to its inventory') -ge %d; do sleep 1; done", n))
+			if hasSysctl(c, c.Nodes[1]) {
+				t.Fatal("the daemon has configured a stopped cluster")
+			}
+		}
+		l.WriteFile("provision.yaml", "ipxeDir: /run/lab/ipxe\ndhcp: {mode: off}\nserve: {autoConfigure: true}\n")
+		enter(l, serve+"; provision stop --cluster auto; test $? = 2") // nothing was active
+		l.WriteFile("configs/auto/worker/50-sysctl.yaml", sysctlPatch)
+		enter(l, "provision reload")
+		awaitRefusals(1)
+		enter(l, "sudo kill -9 $(cat serve.pid) && while provision reload; do sleep 1; done; "+serve)
+		awaitRefusals(2)
+
+		enter(l, "provision resume --cluster auto && until provision config diff --cluster auto; do sleep 5; done")
+		if !hasSysctl(c, c.Nodes[1]) || hasSysctl(c, c.Nodes[0]) {
+			t.Error("only the worker must have the sysctl after the resume")
+		}
+	})
+}
