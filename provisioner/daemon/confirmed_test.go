@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,4 +65,15 @@ func TestASuspensionIsToldAgainAfterAnUpgradeThatHasWaited(t *testing.T) {
 			t.Errorf("the last event is %+v", last)
 		}
 	})
+}
+
+// Earlier releases read these bytes after a rollback of the program.
+func TestAnAutomaticRequestIsStoredAsEarlierReleasesStoredIt(t *testing.T) {
+	t.Parallel()
+	const released = `{"request":{"cluster":"demo","stops":true},"by":"a change of the inventory","automatic":true,"run":"U1"}`
+	var r requestedUpgrade
+	must(t, json.Unmarshal([]byte(released), &r))
+	if stored, err := json.Marshal(&r); err != nil || string(stored) != released || r.Confirmed != nil {
+		t.Errorf("it is stored as %s, error %v", stored, err)
+	}
 }

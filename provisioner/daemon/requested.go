@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -30,9 +31,9 @@ type requestedUpgrade struct {
 	// Run is the ID of the upgrade after it has begun. An unfinished upgrade of the cluster with another
 	// ID belongs to a person.
 	Run string `json:"run,omitempty"`
-	// Confirmed has the changesOf the plan that a person has confirmed. An upgrade only stores its approval when its first
+	// Confirmed is the plan that a person has confirmed. An upgrade only stores its approval when its first
 	// node begins, which may be windows later. It is nil for automatic requests and those of earlier releases.
-	Confirmed map[string]string `json:"confirmed"`
+	Confirmed *approval.Plan `json:"confirmed,omitempty"`
 
 	// The following fields belong to this process.
 	waits string // the reason for the wait, for people
@@ -161,15 +162,18 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
 	u, plan, err := d.planFollowing(ctx, request, r.Automatic)
+	if err != nil {
+		return err
+	}
+	if r.Confirmed != nil && !request.Continue {
+		if refusal := approval.AuthorizePlan(*r.Confirmed, plan.Approval()); refusal != nil { // I18
+			d.announce(request.Cluster, r.Run, lifecycle.Held, "the upgrade that waited is dropped, because "+refusal.Text+": request it again", nil)
+			return d.dropRequested(request.Cluster)
+		}
+	}
 	// A half upgraded node, a step "after" and the end of a withdrawn upgrade do not wait for the window.
 	urgent := plan.Has(upgrade.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
 	switch {
-	case err != nil:
-		return err
-	case !request.Continue && r.unconfirmed(plan) != "":
-		d.announce(request.Cluster, r.Run, lifecycle.Held, "the upgrade that waited is dropped, because it would now change "+r.unconfirmed(plan)+
-			" in a way that was not confirmed: request it again", nil)
-		return d.dropRequested(request.Cluster)
 	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
 		return blockedPlan{plan}
 	case !plan.Opens.IsZero() && !urgent:

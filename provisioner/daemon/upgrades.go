@@ -110,7 +110,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 		return web.UpgradeInfo{}, refuseChangedUpgrade()
 	}
 	r.Digest = ""
-	requested := &requestedUpgrade{Request: r, By: web.Caller(ctx), Confirmed: changesOf(plan), working: true}
+	requested := &requestedUpgrade{Request: r, By: web.Caller(ctx), Confirmed: new(plan.Approval()), working: true}
 	j := d.rolloutJob(u, r, plan, requested.By, cancel)
 	var errSave error
 	j.begun = func() {

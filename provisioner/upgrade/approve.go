@@ -44,9 +44,23 @@ func (o Options) risks() []approval.Risk {
 	return slices.Compact(risks)
 }
 
+// Approval returns the changes that a plan shows. A node that only waits for a pod counts, because it follows by itself.
+func (p Plan) Approval() approval.Plan {
+	kind, shown := p.Software.kind(), approval.Plan{Target: p.Target.String()}
+	inPlace := kind.Version == kinds.KubernetesVersion
+	for _, n := range p.Nodes {
+		manifests := inPlace && n.Action == ActionDone && n.Role == ControlPlane // they are the last task of one
+		if n.Action == ActionUpgrade || n.Action == ActionResume || heldByPods(n) || manifests {
+			reboots := !inPlace && (!kind.Configures || len(n.Stops) > 0 || n.Action == ActionResume)
+			shown.Machines = append(shown.Machines, approval.Machine{Node: n.Node, Changes: changesOf(kind, reboots), Target: targetOf(kind, n.Config, n.TargetSchematic)})
+		}
+	}
+	return shown
+}
+
 // approve returns what a plan allows. before is the unfinished run that the plan continues, or zero.
 func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
-	kind, earlier := r.o.Software.kind(), cmp.Or(before.Approved, &approval.Plan{})
+	kind, shown, earlier := r.o.Software.kind(), plan.Approval(), cmp.Or(before.Approved, &approval.Plan{})
 	p := &approval.Plan{Target: r.o.Target.String(), Granted: r.o.Granted}
 	p.Accepted = slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return slices.Contains(p.Granted, risk) })
 	// The plan of a run that continues does not ask for it again. A run of a released version has no approval, but was asked.
@@ -54,16 +68,14 @@ func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
 		p.Accepted = append(p.Accepted, approval.SingleNode)
 	}
 	for _, m := range plan.survey.Machines {
-		n, _ := plan.node(m.Name)
 		if m.Held != "" && !m.InFlight { // a release does not add it to the rollout
 			continue
 		}
-		entry := approval.Machine{Node: m.Name, ID: cmp.Or(m.Running.Facts.UUID, m.Last.UUID)}
-		manifests := kind.Version == kinds.KubernetesVersion && n.Action == ActionDone && n.Role == ControlPlane // they are the last task of one
-		if n.Action == ActionUpgrade || n.Action == ActionResume || heldByPods(n) || manifests {
+		entry, changed := shown.Find(m.Name, "")
+		entry.Node, entry.ID = m.Name, cmp.Or(m.Running.Facts.UUID, m.Last.UUID)
+		if changed {
 			known, _ := earlier.Find(entry.Node, entry.ID) // a silent node does not tell what it would get
-			entry.Target = cmp.Or(targetOf(kind, n.Config, n.TargetSchematic), targetOf(kind, m.Last.Config, m.Last.Schematic), known.Target)
-			entry.Changes = changesOf(kind, kind.Version != kinds.KubernetesVersion && (!kind.Configures || len(n.Stops) > 0 || m.InFlight))
+			entry.Target = cmp.Or(entry.Target, targetOf(kind, m.Last.Config, m.Last.Schematic), known.Target)
 		}
 		p.Machines = append(p.Machines, entry)
 	}

@@ -137,7 +137,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 		}
 	}
 	plan, tasks, err := r.kind.Plan(ctx, s)
-	plan.survey, plan.tasks = s, tasks
+	plan.Software, plan.survey, plan.tasks = r.o.Software, s, tasks
 	return plan, err
 }
 

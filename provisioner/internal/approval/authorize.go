@@ -66,6 +66,17 @@ func Authorize(plan Plan, step Step, now Now) *Refusal {
 	return nil
 }
 
+// AuthorizePlan is Authorize for all changes of a later plan of the same job.
+func AuthorizePlan(plan, later Plan) *Refusal {
+	for _, m := range later.Machines {
+		step := Step{Node: m.Node, ID: m.ID, Changes: m.Changes, Target: later.Target, MachineTarget: m.Target, Losses: m.Losses}
+		if refusal := Authorize(plan, step, Now{}); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
 type question struct {
 	plan    Plan
 	machine Machine
