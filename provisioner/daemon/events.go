@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -38,4 +39,18 @@ func (d *Daemon) nextStored() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.stored
+}
+
+// announce stores an event about a whole cluster.
+func (d *Daemon) announce(cluster, run string, state lifecycle.State, text string, err error) {
+	d.tell(store.Event{Run: run, Cluster: cluster, State: string(state), Message: text, Error: errorText(err)})
+}
+
+func (d *Daemon) tell(e store.Event) {
+	e.Time = time.Now().UTC()
+	if err := d.opts.Store.Tell(e); err != nil {
+		d.opts.Log.Error("an event is not stored", "cluster", e.Cluster, "event", e.Message, "error", err)
+		return
+	}
+	d.published(e)
 }

@@ -1,23 +1,13 @@
 package daemon
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"strings"
-	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
-	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,12 +33,6 @@ type requestedUpgrade struct {
 	backoff   backoff // the upgrade waits until its end
 	working   bool    // the request of a person is being executed
 }
-
-const (
-	waitsForWindow  = "the next maintenance window"
-	waitsForProblem = "the end of this problem: "
-	maxUpgradePause = 15 * time.Minute
-)
 
 // requestMark is the name of the mark that keeps the requested upgrade of a cluster.
 func (d *Daemon) requestMark(cluster string) string {
@@ -136,87 +120,6 @@ func (d *Daemon) dropRequested(cluster string) error {
 	return d.opts.Store.SetMarks(map[string]string{d.requestMark(cluster): ""})
 }
 
-// retryUpgrades ends the pause of every waiting upgrade, because the reason for it may be gone.
-func (d *Daemon) retryUpgrades() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, r := range d.requested {
-		r.backoff = backoff{}
-	}
-}
-
-// continueUpgrade plans a requested upgrade, and executes it if nothing prevents this. After an error, the
-// upgrade has not begun.
-func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
-	request, err := d.nextRequest(r)
-	if _, g := d.current(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
-		d.announce(request.Cluster, "", lifecycle.Pending, "the upgrade that waited is dropped, because the inventory no longer has the cluster", nil)
-		return d.dropRequested(request.Cluster)
-	}
-	if err == nil && r.Automatic {
-		err = d.refuseSuspended(request.Cluster)
-	}
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(l.ctx)
-	defer cancel()
-	u, plan, err := d.planFollowing(ctx, request, r.Automatic)
-	if err != nil {
-		return err
-	}
-	if r.Confirmed != nil && !request.Continue {
-		if refusal := approval.AuthorizePlan(*r.Confirmed, plan.Approval()); refusal != nil { // I18
-			d.announce(request.Cluster, r.Run, lifecycle.Held, "the upgrade that waited is dropped, because "+refusal.Text+": request it again", nil)
-			return d.dropRequested(request.Cluster)
-		}
-	}
-	// A half upgraded node, a step "after" and the end of a withdrawn upgrade do not wait for the window.
-	urgent := plan.Has(upgrade.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
-	switch {
-	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
-		return blockedPlan{plan}
-	case !plan.Opens.IsZero() && !urgent:
-		d.wait(r, nil, plan.Opens)
-		return nil
-	}
-	return d.runRequested(ctx, l, r, d.rolloutJob(u, request, plan, r.By, cancel), plan)
-}
-
-// runRequested carries out the job of a requested upgrade. After an error, it has not begun.
-func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, j *job, plan upgrade.Plan) (err error) {
-	if j.automatic = r.Automatic; j.automatic {
-		if j.machines, err = d.budgetReboots(plan); err != nil {
-			return err
-		}
-	}
-	j.begun = func() {
-		if err := d.saveRun(r, j.past.ID); err != nil {
-			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.past.ID, "error", err)
-		}
-	}
-	if err := d.start(ctx, l, j); err != nil {
-		return err
-	}
-	<-j.ended
-	d.settleRequested(l, r, j.result, j.err)
-	if errors.Is(j.err, upgrade.ErrWithdrawn) || errors.Is(j.err, upgrade.ErrClosed) {
-		_ = clock.Sleep(l.ctx, retryInterval) // the next plan follows at once, and may end in the same way
-	}
-	return nil
-}
-
-// blockedPlan is the error of a plan whose findings keep it from beginning.
-type blockedPlan struct{ plan upgrade.Plan }
-
-func (b blockedPlan) Error() string { return cluster.Explain(b.plan) }
-
-// stillBlocked reports whether an upgrade that was blocked would only wait and stop again. Each such attempt
-// would fill the history, and hide the block from the metric meanwhile.
-func stillBlocked(plan upgrade.Plan) bool {
-	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeCheckFailed })
-}
-
 // saveRun stores the ID of an upgrade that has begun. Another process recognises the upgrade by it.
 func (d *Daemon) saveRun(r *requestedUpgrade, run string) error {
 	d.mu.Lock()
@@ -236,113 +139,4 @@ func (d *Daemon) isRequested(r *requestedUpgrade) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.requested[r.Request.Cluster] == r
-}
-
-// errManual means that the daemon may not continue an unfinished upgrade, because a person started it.
-var errManual = errors.New("an earlier upgrade of the cluster is unfinished: carry it on with --continue, or end it with --abandon")
-
-// nextRequest returns the request for an upgrade. If the upgrade has begun, the request continues it.
-func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
-	request := r.Request
-	if r.Automatic && request.ToKubernetes != "" && request.Manifests == "" { // schema 4 stored it so
-		request.Manifests = string(components.ManifestsApply)
-	}
-	var run upgrade.Run
-	found, err := d.opts.Store.UpgradeRun(request.Cluster, &run)
-	switch {
-	case err != nil:
-		return request, err
-	case !found || !run.Finished.IsZero():
-		return request, nil
-	case run.ID != r.Run:
-		return request, errManual
-	}
-	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
-	return request, nil
-}
-
-// settleRequested decides whether the daemon continues an upgrade that has just ended or was
-// interrupted.
-func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade.Result, err error) {
-	switch {
-	case !d.isRequested(r), l.ctx.Err() != nil: // a person stopped it, or the next leader continues it
-		return
-	case errors.Is(err, upgrade.ErrHook) && (errors.Is(err, upgrade.ErrClosed) || errors.Is(err, upgrade.ErrWithdrawn)):
-		d.retryLater(r, err)
-		return
-	case errors.Is(err, upgrade.ErrClosed):
-		d.retryUpgrades() // the next plan says when the maintenance window opens
-		return
-	case err != nil && r.Automatic && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn):
-		d.retryLater(r, cmp.Or(d.refuseSuspended(r.Request.Cluster), err))
-		return
-	}
-	// The upgrade is complete, or a person must look at the failure.
-	name := r.Request.Cluster
-	if r.Automatic {
-		d.announceEnd(r.Request, result, err)
-	}
-	if err := d.dropRequested(name); err != nil {
-		d.opts.Log.Error("the end of an upgrade is not stored, so the daemon may start it again", "cluster", name, "error", err)
-	}
-}
-
-// announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
-func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
-	target := result.Software.At(result.Target)
-	if rollout.Of(result.Software).Configures {
-		target = "the machine config of the inventory"
-	}
-	switch {
-	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has undone its new machine config, and no further node gets it: commit a correction", err)
-	case err == nil && r.Nodes == "":
-		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every node runs "+target, nil)
-	case err == nil:
-		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
-	case errors.Is(err, upgrade.ErrFailed):
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: look at the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
-	case errors.Is(err, upgrade.ErrWithdrawn):
-		d.announce(r.Cluster, result.Run, lifecycle.Pending, "the upgrade to "+target+" has ended, because the inventory no longer asks for it", nil)
-	}
-}
-
-// retryLater lets an upgrade wait after an error. Each pause is longer than the previous one.
-func (d *Daemon) retryLater(r *requestedUpgrade, err error) {
-	d.mu.Lock()
-	r.backoff = r.backoff.next(10*retryInterval, maxUpgradePause)
-	until := r.backoff.until
-	d.mu.Unlock()
-	d.wait(r, err, until)
-}
-
-// wait lets an upgrade wait for the end of a problem, or else for its window, and announces a new reason.
-func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
-	state, why := lifecycle.Pending, waitsForWindow
-	if problem != nil {
-		state, why = lifecycle.Held, waitsForProblem+problem.Error()
-	}
-	blocked, _ := errors.AsType[blockedPlan](problem)
-	d.mu.Lock()
-	r.problem, r.obstacles = errorText(problem), cluster.Summary(blocked.plan).Findings
-	isNew := r.waits != why
-	r.waits, r.backoff.until = why, until
-	d.mu.Unlock()
-	if isNew {
-		d.announce(r.Request.Cluster, r.Run, state, "until "+until.UTC().Format("2006-01-02 15:04 MST")+" the upgrade waits for "+why, nil)
-	}
-}
-
-// announce stores an event about a whole cluster.
-func (d *Daemon) announce(cluster, run string, state lifecycle.State, text string, err error) {
-	d.tell(store.Event{Run: run, Cluster: cluster, State: string(state), Message: text, Error: errorText(err)})
-}
-
-func (d *Daemon) tell(e store.Event) {
-	e.Time = time.Now().UTC()
-	if err := d.opts.Store.Tell(e); err != nil {
-		d.opts.Log.Error("an event is not stored", "cluster", e.Cluster, "event", e.Message, "error", err)
-		return
-	}
-	d.published(e)
 }
