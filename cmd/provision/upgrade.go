@@ -151,12 +151,8 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 // shows the plan.
 func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest) error {
 	s.tellLooking(d, "the nodes of "+r.Cluster)
-	answer, err := d.PlanUpgrade(ctx, r)
-	if err != nil {
-		return planError(ctx, err)
-	}
+	plan, digest, err := d.upgradePlan(ctx, r)
 	kind, _ := r.Kind() // the daemon has refused two kinds
-	plan, err := decode[upgrade.Plan](answer.Plan)
 	switch {
 	case err != nil:
 		return err
@@ -174,12 +170,21 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 	if err := s.confirmUpgrade(ctx, plan, r.Continue); err != nil {
 		return err
 	}
-	r.Digest = answer.Digest
+	r.Digest = digest
 	info, err := d.StartUpgrade(ctx, r)
 	if err != nil {
 		return err
 	}
 	return s.showUpgrade(ctx, d, info, plan)
+}
+
+func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upgrade.Plan, digest string, err error) {
+	answer, err := d.PlanUpgrade(ctx, r)
+	if err != nil {
+		return plan, "", planError(ctx, err)
+	}
+	plan, err = decode[upgrade.Plan](answer.Plan)
+	return plan, answer.Digest, err
 }
 
 // showUpgrade shows an upgrade until it ends, and then how it ended.

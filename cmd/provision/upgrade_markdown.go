@@ -28,11 +28,7 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 		if kind, _ := wanted.Kind(); !rollout.Of(kind).Versioned() || r.ToKubernetes != "" && r.NoDrain {
 			continue
 		}
-		answer, err := d.PlanUpgrade(ctx, r)
-		if err != nil {
-			return planError(ctx, err)
-		}
-		plan, err := decode[upgrade.Plan](answer.Plan)
+		plan, _, err := d.upgradePlan(ctx, r)
 		if err != nil {
 			return err
 		}

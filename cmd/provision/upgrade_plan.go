@@ -207,10 +207,7 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 		return nil
 	}
 	kind := rollout.Of(plan.Software)
-	does, how := kind.Done, rollout.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
-	if kind.Version == rollout.TalosVersion {
-		does += " and rebooted"
-	}
+	does, how := cmp.Or(kind.Effect, kind.Done), rollout.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
 	if !s.terminal {
 		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, and nobody is here to ask: give --yes", len(nodes), plan.Cluster, does)}
 	}

@@ -21,8 +21,8 @@ type Kind struct {
 	Software, Heading string
 	// Noun names it in the history, and Title in a command's output. Verb and Done are its action on a node.
 	Noun, Title, Verb, Done string
-	// Question describes it when a person is asked to confirm.
-	Question string
+	// Question describes it when a person is asked to confirm. Effect replaces Done where nobody can be asked.
+	Question, Effect string
 	// Cordon is written to the Node object, and Finished is the last message of a node.
 	Cordon, Finished string
 	// InContainer says what to do instead of its reboot, where a restart of the container is not enough.
@@ -40,7 +40,7 @@ const (
 // Kinds are all kinds of rollout.
 var Kinds = []Kind{{
 	Stored: "", Name: "talos", Command: "upgrade", FromInventory: "--stops", Version: TalosVersion, Software: "Talos", Heading: "Talos",
-	Noun: "upgrade", Title: "upgrade of {cluster} to Talos {to}", Verb: "upgrade", Done: "upgraded",
+	Noun: "upgrade", Title: "upgrade of {cluster} to Talos {to}", Verb: "upgrade", Done: "upgraded", Effect: "upgraded and rebooted",
 	Question: "UPGRADED to Talos {to} and REBOOTED, in this order", Cordon: "upgrading to {to}", Finished: "upgraded from {from} to {to}",
 	InContainer: "create the container anew from the image of that version, with the same volumes; until then, leave talosVersion and the schematic as they run",
 	Columns:     []string{"FROM", "TO", "IMAGE", "API"},
@@ -80,6 +80,11 @@ func Of[S ~string](name S) Kind {
 
 // Versioned reports whether it takes all nodes to one version.
 func (k Kind) Versioned() bool { return k.Version != "" }
+
+// ByVersion returns the value that belongs to the version which a kind changes, or the zero value if it changes none.
+func ByVersion[T any](k Kind, talos, kubernetes T) T {
+	return map[string]T{TalosVersion: talos, KubernetesVersion: kubernetes}[k.Version]
+}
 
 // Fill replaces the placeholders of a text. pairs are each placeholder, followed by its value.
 func Fill(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }

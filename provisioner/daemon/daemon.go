@@ -197,3 +197,8 @@ func (d *Daemon) current() (Settings, source.Generation) {
 	defer d.mu.Unlock()
 	return d.settings, d.generation
 }
+
+func (d *Daemon) newestGeneration() source.Generation {
+	_, g := d.current()
+	return g
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -43,7 +44,7 @@ func (d *Daemon) nextStored() <-chan struct{} {
 
 // announce stores an event about a whole cluster.
 func (d *Daemon) announce(cluster, run string, state lifecycle.State, text string, err error) {
-	d.tell(store.Event{Run: run, Cluster: cluster, State: string(state), Message: text, Error: errorText(err)})
+	d.tell(store.Event{Run: run, Cluster: cluster, State: string(state), Message: text, Error: fault.Text(err)})
 }
 
 func (d *Daemon) tell(e store.Event) {

@@ -57,7 +57,7 @@ func (o *Own) Wait(ctx context.Context, id string) (web.RunInfo, error) {
 
 // PlanUpgrade implements Client.
 func (o *Own) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	u, plan, err := o.planUpgrade(ctx, r)
+	u, plan, err := o.planUpgrade(ctx, r, false)
 	if err != nil {
 		return web.UpgradePlanAnswer{}, err
 	}

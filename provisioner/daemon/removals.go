@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -47,10 +47,7 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 		return web.RemovalInfo{}, err
 	}
 	if r, able := removal.(*cluster.Removal); able && !d.own {
-		r.Follow(func() source.Generation {
-			_, g := d.current()
-			return g
-		})
+		r.Follow(d.newestGeneration)
 	}
 	j := &job{
 		lane: removals, nodes: []string{r.Node}, cancel: cancel, work: removal.Run, remains: removal.Remains(),
@@ -65,16 +62,9 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 func (j *job) removalInfo(active bool) web.RemovalInfo {
 	info := web.RemovalInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
 	if !active {
-		info.Outcome, info.Error, info.Remains = j.outcome, errorText(j.err), j.remains
+		info.Outcome, info.Error, info.Remains = j.outcome, fault.Text(j.err), j.remains
 	}
 	return info
-}
-
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }
 
 // Removals returns the newest removal of each cluster in this process.

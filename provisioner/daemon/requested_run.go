@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -49,7 +50,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	u, plan, err := d.planFollowing(ctx, request, r.Automatic)
+	u, plan, err := d.planUpgrade(ctx, request, r.Automatic)
 	if err != nil {
 		return err
 	}
@@ -195,7 +196,7 @@ func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
 	}
 	blocked, _ := errors.AsType[blockedPlan](problem)
 	d.mu.Lock()
-	r.problem, r.obstacles = errorText(problem), cluster.Summary(blocked.plan).Findings
+	r.problem, r.obstacles = fault.Text(problem), cluster.Summary(blocked.plan).Findings
 	isNew := r.waits != why
 	r.waits, r.backoff.until = why, until
 	d.mu.Unlock()

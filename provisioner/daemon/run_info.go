@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -106,7 +107,7 @@ func (d *Daemon) info(j *job) (web.RunInfo, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	info.Finished, info.Stopped, info.Summary = j.past.Finished, j.stopped, summaryOf(j.past.ID, j.summary)
-	info.Error = errorText(j.err)
+	info.Error = fault.Text(j.err)
 	for _, n := range slices.Concat(j.summary.Done, j.summary.Failed, j.summary.Held, j.summary.Unfinished) {
 		info.States[n.State]++
 	}

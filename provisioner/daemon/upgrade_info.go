@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -70,7 +71,7 @@ func (j *job) describe(info *web.UpgradeInfo) {
 		info.Stopped = "" // the store has the reason from the previous process
 		return
 	}
-	info.Outcome, info.Error = j.outcome, errorText(j.err)
+	info.Outcome, info.Error = j.outcome, fault.Text(j.err)
 	for _, f := range j.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}

@@ -18,7 +18,7 @@ import (
 
 // PlanUpgrade says what an upgrade would do.
 func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	_, plan, err := d.planUpgrade(ctx, r)
+	_, plan, err := d.planUpgrade(ctx, r, false)
 	if err != nil {
 		return web.UpgradePlanAnswer{}, err
 	}
@@ -40,17 +40,13 @@ func convert(from, to any) error {
 	return json.Unmarshal(raw, to)
 }
 
-func (d *Daemon) planUpgrade(ctx context.Context, r web.UpgradeRequest) (Upgrade, upgrade.Plan, error) {
-	return d.planFollowing(ctx, r, false)
-}
-
 // follower is an Upgrade that can ask the newest inventory before each node.
 type follower interface {
 	Follow(newest func() source.Generation, always bool)
 }
 
-// planFollowing makes an upgrade and its plan. The files of its generation stay until ctx ends.
-func (d *Daemon) planFollowing(ctx context.Context, r web.UpgradeRequest, automatic bool) (Upgrade, upgrade.Plan, error) {
+// planUpgrade makes an upgrade and its plan. The files of its generation stay until ctx ends.
+func (d *Daemon) planUpgrade(ctx context.Context, r web.UpgradeRequest, automatic bool) (Upgrade, upgrade.Plan, error) {
 	l, err := d.leader()
 	if err != nil {
 		return nil, upgrade.Plan{}, err
@@ -60,10 +56,7 @@ func (d *Daemon) planFollowing(ctx context.Context, r web.UpgradeRequest, automa
 		return nil, upgrade.Plan{}, err
 	}
 	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
-		f.Follow(func() source.Generation {
-			_, g := d.current()
-			return g
-		}, automatic)
+		f.Follow(d.newestGeneration, automatic)
 	}
 	plan, err := u.Plan(ctx)
 	return u, plan, err
@@ -100,7 +93,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 		}
 	}()
 	defer context.AfterFunc(ctx, cancel)() // only while this function works
-	u, plan, err := d.planUpgrade(running, r)
+	u, plan, err := d.planUpgrade(running, r, false)
 	switch {
 	case ctx.Err() != nil:
 		return web.UpgradeInfo{}, ctx.Err()

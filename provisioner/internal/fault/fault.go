@@ -27,3 +27,11 @@ func place() string {
 		}
 	}
 }
+
+// Text returns the message of an error, or "" for nil.
+func Text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

@@ -60,16 +60,9 @@ func obstacles(plan upgrade.Plan) []web.Obstacle {
 				nodes = append(nodes, o.Node)
 			}
 		}
-		all = append(all, web.Obstacle{Code: string(f.Code), Nodes: nodes, Text: withSuffix(shorten(nodes), ": ") + f.Text, Hint: f.Hint})
+		all = append(all, web.Obstacle{Code: string(f.Code), Nodes: nodes, Text: strings.TrimPrefix(shorten(nodes)+": "+f.Text, ": "), Hint: f.Hint})
 	}
 	return all
-}
-
-func withSuffix(text, suffix string) string {
-	if text == "" {
-		return ""
-	}
-	return text + suffix
 }
 
 // Codes lists the codes of findings, each once.

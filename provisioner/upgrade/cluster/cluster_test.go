@@ -107,7 +107,9 @@ func TestTheTargetIsWhatTheInventoryAgreesOn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := agreedVersion(tt.nodes, "talosVersion", "--to", func(n inventory.Node) string { return n.TalosVersion })
+			u := &Upgrade{Options: Options{Tree: &inventory.Tree{Nodes: tt.nodes}}}
+			err := u.chooseTarget(t.Context())
+			got := u.target
 			if got.String() != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("target %q, error %v; want %q, %q", got, err, tt.want, tt.err)
 			}

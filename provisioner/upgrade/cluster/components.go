@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -95,17 +94,8 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 	return ask(ctx, t, host, clients.Talos.Manifests)
 }
 
-// chooseKubernetes sets the target to the version in the request, or to that in the inventory.
+// chooseKubernetes sets the target to the version in the request.
 func (u *Upgrade) chooseKubernetes() error {
-	if u.Request.ToKubernetes == web.FromInventory {
-		u.follows = true
-		nodes, err := u.selectNodes()
-		if err != nil {
-			return err
-		}
-		u.target, err = agreedVersion(nodes, "kubernetesVersion", "--kubernetes", func(n inventory.Node) string { return n.KubernetesVersion })
-		return err
-	}
 	target, err := upgrade.ParseVersion(u.Request.ToKubernetes)
 	if err != nil || target.Pre != "" {
 		return web.Invalid(fmt.Errorf("--kubernetes: %q is no release of Kubernetes: write it like v1.36.3, or write inventory to use the kubernetesVersion of the inventory", u.Request.ToKubernetes), "")

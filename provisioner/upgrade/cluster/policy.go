@@ -40,9 +40,7 @@ func (u *Upgrade) applyPolicy() {
 	}
 	r, p := &u.Request, u.Tree.Policy(u.Request.Cluster)
 	r.MaxUnavailable = cmp.Or(r.MaxUnavailable, p.MaxUnavailable)
-	if u.kind().Version == rollout.KubernetesVersion {
-		r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
-	}
+	r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
 }
 
 // newestTree returns the newest inventory and its folder. Without a daemon, listMembers has just read it again.

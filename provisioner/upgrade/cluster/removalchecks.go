@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -35,7 +36,7 @@ var removalChecks = []struct {
 		return "the node is not dead, we just cannot reach it: Kubernetes hears from its kubelet, and reports it as Ready"
 	}},
 	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "give a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s situation) string {
-		return withPrefix("the Kubernetes API does not answer: ", errorText(s.kubernetesErr))
+		return withPrefix("the Kubernetes API does not answer: ", fault.Text(s.kubernetesErr))
 	}},
 	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the endpoint of the cluster to another address (cluster.controlPlane.endpoint), or give a --kubeconfig with another address", func(r *Removal, s situation) string {
 		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
@@ -47,7 +48,7 @@ var removalChecks = []struct {
 		if s.container() {
 			return ""
 		}
-		return withPrefix("we will not know whether the machine is off: ", errorText(s.BMCErr))
+		return withPrefix("we will not know whether the machine is off: ", fault.Text(s.BMCErr))
 	}},
 }
 
@@ -108,11 +109,4 @@ func withPrefix(prefix, text string) string {
 		return ""
 	}
 	return prefix + text
-}
-
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }

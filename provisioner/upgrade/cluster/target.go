@@ -32,7 +32,9 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 		return nil
 	case !kind.Versioned():
 		return nil
-	case kind.Version == rollout.KubernetesVersion:
+	case u.Request.ToKubernetes == web.FromInventory:
+		return u.followInventory("--kubernetes")
+	case u.Request.ToKubernetes != "":
 		return u.chooseKubernetes()
 	case u.Request.To != "":
 		if u.target, err = upgrade.ParseVersion(u.Request.To); err != nil {
@@ -50,34 +52,38 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 		u.software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
 		return nil
 	}
-	u.follows = true
-	nodes, err := u.selectNodes()
-	if err == nil {
-		u.target, err = agreedVersion(nodes, "talosVersion", "--to", func(n inventory.Node) string { return n.TalosVersion })
-	}
-	return err
+	return u.followInventory("--to")
 }
 
-// agreedVersion returns the version that a field of the inventory has for all nodes. An error names the flag for another
-// version.
-func agreedVersion(nodes []inventory.Node, field, flag string, of func(inventory.Node) string) (upgrade.Version, error) {
+// versionOf returns the version that the inventory asks of a node, for this kind of rollout.
+func (u *Upgrade) versionOf(n inventory.Node) string {
+	return rollout.ByVersion(u.kind(), n.TalosVersion, n.KubernetesVersion)
+}
+
+// followInventory sets the target to the version that the inventory has for all selected nodes. An error names the flag for
+// another version.
+func (u *Upgrade) followInventory(flag string) error {
+	u.follows = true
+	nodes, err := u.selectNodes()
+	if err != nil {
+		return err
+	}
 	byVersion := map[string][]string{}
 	for _, n := range nodes {
-		byVersion[of(n)] = append(byVersion[of(n)], n.Name)
+		byVersion[u.versionOf(n)] = append(byVersion[u.versionOf(n)], n.Name)
 	}
 	versions := slices.Sorted(maps.Keys(byVersion))
 	if len(versions) == 1 && versions[0] != "" {
-		target, err := upgrade.ParseVersion(versions[0])
-		if err != nil {
-			return target, web.Invalid(fmt.Errorf("%s: %w", field, err), "")
+		if u.target, err = upgrade.ParseVersion(versions[0]); err != nil {
+			return web.Invalid(fmt.Errorf("%s: %w", u.kind().Version, err), "")
 		}
-		return target, nil
+		return nil
 	}
 	groups := make([]string, 0, len(versions))
 	for _, v := range versions {
 		groups = append(groups, cmp.Or(v, "none")+": "+shorten(byVersion[v]))
 	}
-	return upgrade.Version{}, web.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): name the one to upgrade to with %s, or leave nodes out with --exclude",
+	return web.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): name the one to upgrade to with %s, or leave nodes out with --exclude",
 		strings.Join(groups, "; "), flag), "")
 }
 

@@ -63,10 +63,7 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 	if u.kind().Configures {
 		return u.wantedConfig(folder, nodes[i], r)
 	}
-	text, schematic := nodes[i].TalosVersion, nodes[i].SchematicID
-	if u.kind().Version == rollout.KubernetesVersion {
-		text, schematic = nodes[i].KubernetesVersion, ""
-	}
+	text, schematic := u.versionOf(nodes[i]), rollout.ByVersion(u.kind(), nodes[i].SchematicID, "")
 	if version, err := upgrade.ParseVersion(text); err != nil || version != u.target {
 		return fmt.Errorf("the inventory names %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
 	}

@@ -49,18 +49,15 @@ func (c commands) console(cluster, node string) string {
 
 // toPlan returns the command that shows the plan of a rollout that a comparison has found.
 func (c commands) toPlan(cluster string, r web.Rollout) string {
-	kind, request := rollout.Of(r.Kind), web.UpgradeRequest{Cluster: cluster, Stops: true}
-	switch kind.Version {
-	case rollout.KubernetesVersion:
-		request.ToKubernetes = web.FromInventory
-	case rollout.TalosVersion: // other nodes may be meant to run another version
-		names := make([]string, 0, len(r.Nodes))
+	kind := rollout.Of(r.Kind)
+	var names []string
+	if kind.Version == rollout.TalosVersion { // other nodes may be meant to run another version
 		for _, n := range r.Nodes {
 			names = append(names, n.Node)
 		}
-		request.Nodes = wording.FoldNames(names)
 	}
-	return c.rollout(kind, request, true)
+	words := slices.Concat(strings.Fields(kind.Command), []string{"--cluster", cluster, "--dry-run"}, strings.Fields(kind.FromInventory))
+	return c.line(words, flag{"node", wording.FoldNames(names)})
 }
 
 // toContinue returns the command that carries on a rollout. If the daemon does not know which nodes it was
@@ -70,14 +67,11 @@ func (c commands) toContinue(u web.UpgradeInfo, dry bool) string {
 		return c.line([]string{"remove", u.Nodes[0].Node, "--cluster", u.Cluster, "--dry-run"})
 	}
 	r := *cmp.Or(u.Request, &web.UpgradeRequest{Cluster: u.Cluster})
-	kind, _ := r.Kind()
+	named, _ := r.Kind()
 	if begun := !u.Started.IsZero() && u.Finished.IsZero(); begun { // the stored rollout has its kind and its target
-		r.Continue, r.To, r.ToKubernetes, kind = true, "", "", u.Software
+		r.Continue, r.To, r.ToKubernetes, named = true, "", "", u.Software
 	}
-	return c.rollout(rollout.Of(kind), r, dry || u.Request == nil)
-}
-
-func (c commands) rollout(kind rollout.Kind, r web.UpgradeRequest, dry bool) string {
+	kind := rollout.Of(named)
 	flags := []flag{
 		{"node", r.Nodes}, {"selector", r.Selector}, {"exclude", r.Exclude}, {"canary", r.Canary}, {"order", r.Order}, {"max-unavailable", r.MaxUnavailable},
 	}
@@ -91,7 +85,7 @@ func (c commands) rollout(kind rollout.Kind, r web.UpgradeRequest, dry bool) str
 	for _, option := range []struct {
 		name string
 		set  bool
-	}{{"--continue", r.Continue}, {"--dry-run", dry}, {"--stops", r.Stops && kind.Versioned()}, {"--keep-emptydir", r.KeepEmptyDir}} {
+	}{{"--continue", r.Continue}, {"--dry-run", dry || u.Request == nil}, {"--stops", r.Stops && kind.Versioned()}, {"--keep-emptydir", r.KeepEmptyDir}} {
 		if option.set {
 			words = append(words, option.name)
 		}

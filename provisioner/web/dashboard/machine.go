@@ -61,7 +61,7 @@ func (n *nodeRow) seeRollout(u *web.UpgradeInfo, told web.UpgradeNode) {
 		n.Rollout = u
 	}
 	n.role.see(told.Role, told.Since)
-	software := map[string]*sighting{rollout.TalosVersion: &n.talos, rollout.KubernetesVersion: &n.kubernetes}[rollout.Of(u.Software).Version]
+	software := rollout.ByVersion(rollout.Of(u.Software), &n.talos, &n.kubernetes)
 	switch {
 	case software == nil: // it changes no version
 	case told.State == string(lifecycle.Upgraded):
