@@ -2,6 +2,7 @@ package provisioner
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -64,13 +65,14 @@ func presentMachines(s *store.Store, nodes []inventory.Node) (map[string]bool, e
 }
 
 // EndDeparted takes the nodes that have left the inventory out of the stopped runs of this site, and ends a run that has
-// no work left. Their machines keep their protection and their records, in case they return.
-func (c *Controller) EndDeparted() error {
+// no work left. Their machines keep their protection and their records, in case they return. It returns the runs of this
+// site that stay unfinished and are not active. An error of one run does not hide the others.
+func (c *Controller) EndDeparted() (idle []store.Run, failures error) {
 	c.beginning.Lock()
 	defer c.beginning.Unlock()
 	runs, err := c.opts.Store.Runs()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, r := range runs {
 		c.mu.Lock()
@@ -86,11 +88,11 @@ func (c *Controller) EndDeparted() error {
 		if err == nil && over {
 			err = c.opts.Store.FinishRun(r, time.Now())
 		}
-		if err != nil {
-			return err
+		if err != nil || !over {
+			idle, failures = append(idle, r), errors.Join(failures, err)
 		}
 	}
-	return nil
+	return idle, failures
 }
 
 func (c *Controller) forget(departed []store.Node) error {

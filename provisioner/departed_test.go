@@ -39,8 +39,8 @@ func TestAStoppedRunEndsWhenItsNodesHaveLeftTheInventory(t *testing.T) {
 				}
 				_, _ = l.run(l.open(), l.request("a")) // it is killed
 				l.onEvent, l.nodes = nil, slices.Clone(tt.nodes)
-				if err := l.open().EndDeparted(); err != nil {
-					t.Fatal(err)
+				if idle, err := l.open().EndDeparted(); err != nil || (len(idle) == 1) != tt.unfinished {
+					t.Fatalf("these runs are left: %+v, error %v", idle, err)
 				}
 				records, err := l.state.Nodes("")
 				if diff := cmp.Diff(tt.records, names(records)); err != nil || diff != "" {

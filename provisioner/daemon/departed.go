@@ -8,10 +8,13 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-func (d *Daemon) endDeparted(l *leading) {
-	if err := l.controller.EndDeparted(); err != nil {
-		d.opts.Log.Warn("nodes that have left the inventory could not be taken out of their runs", "error", err)
+// endDeparted returns the unfinished runs of this site that are left, and that nothing works on.
+func (d *Daemon) endDeparted(l *leading) []store.Run {
+	idle, err := l.controller.EndDeparted()
+	if err != nil {
+		d.opts.Log.Warn("unfinished runs could not be read, or not be compared with the inventory", "error", err)
 	}
+	return idle
 }
 
 // Nodes leaves out what the next controller of the site will take out of a stopped run, because a command that only reads

@@ -16,14 +16,8 @@ import (
 // resumeRuns continues the unfinished runs of this site. They are from a daemon that died, or from this
 // one before the state became unavailable.
 func (d *Daemon) resumeRuns(l *leading) {
-	d.endDeparted(l)
-	runs, err := d.opts.Store.Runs()
-	if err != nil {
-		d.opts.Log.Warn("unfinished runs cannot be read", "error", err)
-		return
-	}
-	for _, r := range runs {
-		due := r.Daemon && r.Finished.IsZero() && !r.Stopped && r.Site == d.opts.Site && !d.hasRun(r.Cluster) && !d.pauses(r.Cluster)
+	for _, r := range d.endDeparted(l) {
+		due := r.Daemon && !r.Stopped && !d.hasRun(r.Cluster) && !d.pauses(r.Cluster)
 		if due && (!r.Automatic || d.refuseSuspended(r.Cluster) == nil) {
 			d.resumeRun(l, r)
 		}
