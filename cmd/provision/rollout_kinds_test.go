@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -64,6 +66,36 @@ func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.
 		})
 		s.command("--abandon").says(t, exitDone, run.ID)
 	}
+}
+
+// Package upgrade tests the Change of the same kind.
+//
+//nolint:paralleltest // it extends the table of kinds
+func TestTheCommandsTakeANewKindOfRolloutFromItsRow(t *testing.T) {
+	known := rollout.Kinds
+	defer func() { rollout.Kinds = known }()
+	rollout.Kinds = append(slices.Clone(known), rollout.Kind{
+		Stored: "trim", Name: "trim", Command: "disks trim", Noun: "trim of disks", Title: "trim in {cluster}", Verb: "trim", Columns: []string{"TALOS"},
+	})
+	var out strings.Builder
+	node := upgrade.PlanNode{Node: "n1", Role: upgrade.Worker, Action: upgrade.ActionUpgrade, Batch: 1, Version: upgrade.Version{Major: 1, Minor: 14}}
+	if err := upgradeTable(&out, upgrade.Plan{Software: "trim", Nodes: []upgrade.PlanNode{node}}); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(strings.Fields("ORDER NODE ROLE ACTION TALOS REASONS 1 n1 worker trim v1.14.0 -"), strings.Fields(out.String())); diff != "" {
+		t.Errorf("its plan (-want +got):\n%s", diff)
+	}
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	run := upgrade.Run{ID: "run-1", Cluster: "prod", Software: "trim", Started: time.Now().UTC(), Stopped: "interrupted"}
+	s.withState(func(state *store.Store) error { return state.SaveUpgradeRun("prod", run) })
+	s.withState(func(state *store.Store) error {
+		return state.SavePast(store.Past{ID: run.ID, Cluster: "prod", Upgrade: true, Kind: "trim"})
+	})
+	site := []string{"--cluster", "prod", "--config", s.ConfigFile()}
+	provision(t, append([]string{"reboot", "--abandon"}, site...)...).says(t, exitRefused, "provision disks trim --cluster prod --abandon")
+	provision(t, append([]string{"history"}, site...)...).says(t, exitDone, "trim of disks")
+	s.command("--abandon").says(t, exitDone, "trim in prod")
 }
 
 // The daemon has pinned the inventory of the plan, and gets a commit while the first node has its turn.
