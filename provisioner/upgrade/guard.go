@@ -153,7 +153,7 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	}
 	n.over = true
 	if held, ok := errors.AsType[*heldError](objection); ok {
-		return heldFor([]Finding{Find(CodeHeld, held.node, "%s", held.by)}), nil
+		return heldFor([]Finding{Find(CodeHeld, held.node, "%s", held.by).in(held.cluster)}), nil
 	}
 	refused, is := errors.AsType[refusedError](objection)
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {

@@ -29,7 +29,10 @@ func TestI11AnUpgradeLeavesAHeldNodeAlone(t *testing.T) {
 		}
 		i := slices.IndexFunc(result.Nodes, func(r upgrade.Record) bool { return r.Node == "w-2" })
 		if i < 0 || result.Nodes[i].State != upgrade.Held || result.Nodes[i].Error != "mei holds it: fans" {
-			t.Errorf("result %+v", result.Nodes)
+			t.Fatalf("result %+v", result.Nodes)
+		}
+		if hint := result.Nodes[i].Hint; !strings.Contains(hint, "provision release w-2 --cluster "+result.Cluster) {
+			t.Errorf("the hint is %q", hint)
 		}
 	})
 }

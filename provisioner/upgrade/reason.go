@@ -1,9 +1,11 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Code names a reason not to upgrade. Codes are stable, so that programs can read them.
@@ -224,6 +226,24 @@ var reasons = map[Code]reason{
 func Find(code Code, node, format string, args ...any) Finding {
 	r := reasons[code]
 	return Finding{Code: code, Blocks: r.blocks, Node: node, Text: fmt.Sprintf(format, args...), Hint: r.hint}
+}
+
+// in puts the names into the commands of a hint, so that they can be run as they stand.
+func (f Finding) in(cluster string) Finding {
+	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster).Replace(f.Hint)
+	return f
+}
+
+// nameHints does so for all findings of the plan.
+func (p *Plan) nameHints(cluster string) {
+	for i, f := range p.Findings {
+		p.Findings[i] = f.in(cluster)
+	}
+	for _, n := range p.Nodes {
+		for i, f := range n.Findings {
+			n.Findings[i] = f.in(cluster)
+		}
+	}
 }
 
 // blocking returns the findings of a scope.

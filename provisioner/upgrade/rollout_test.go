@@ -137,7 +137,10 @@ func TestAHeldControlPlanePreventsAnUpgradeOfKubernetes(t *testing.T) {
 		w.boxes["cp-2"].Held = "mei holds it"
 		result, err := w.carryOut(func() (*upgrade.Runner, error) { return kubernetesRunner(w, w.options("v1.13.9")) })
 		if !errors.Is(err, upgrade.ErrParked) || result.Findings[0].Code != upgrade.CodeControlPlaneLeftOut || len(w.records) > 0 {
-			t.Errorf("%v, after the records %+v", err, w.records)
+			t.Fatalf("%v, after the records %+v", err, w.records)
+		}
+		if hint := result.Findings[0].Hint; !strings.Contains(hint, "provision release cp-2 --cluster "+result.Cluster) {
+			t.Errorf("the hint is %q", hint)
 		}
 	})
 }

@@ -138,6 +138,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 	}
 	plan, tasks, err := r.kind.Plan(ctx, s)
 	plan.Software, plan.survey, plan.tasks = r.o.Software, s, tasks
+	plan.nameHints(r.o.Cluster)
 	return plan, err
 }
 
