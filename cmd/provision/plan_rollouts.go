@@ -18,23 +18,28 @@ type wholePlan struct {
 	provisioner.Plan
 	Rollouts   []web.Rollout `json:"rollouts,omitempty"`
 	Uncompared []string      `json:"uncompared,omitempty"`
+	// Suspensions keep a daemon from carrying the plan out by itself.
+	Suspensions []web.Suspension `json:"suspensions,omitempty"`
 }
 
-// compare adds the differences of the running nodes to a plan. A failure does not spoil the plan, and
-// stands in it.
+// compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not
+// spoil the plan, and stands in it.
 func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wholePlan, error) {
 	whole := wholePlan{Plan: p}
+	var err error
+	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
+		whole.Uncompared = []string{"whether the cluster is suspended is unknown: " + err.Error()}
+	}
 	comparer, able := d.Client.(web.Comparer)
 	if !able || p.Count(provisioner.ActionInstall, provisioner.ActionFail) == len(p.Nodes) {
 		return whole, nil
 	}
 	var c web.Comparison
-	var err error
 	s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = comparer.Compare(ctx, p.Cluster) })
 	if err != nil {
 		c.Unknown = []string{err.Error()}
 	}
-	whole.Uncompared = c.Unknown
+	whole.Uncompared = append(whole.Uncompared, c.Unknown...)
 	for _, r := range c.Rollouts {
 		if slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool {
 			return slices.ContainsFunc(p.Nodes, func(selected provisioner.PlanNode) bool { return selected.Node == n.Node })
@@ -45,9 +50,12 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 	return whole, ctx.Err()
 }
 
-// rolloutLists describes each rollout of a plan by a heading and some lines.
+// rolloutLists describes each suspension and each rollout of a plan by a heading and some lines.
 func rolloutLists(p wholePlan) []risk {
-	lists := make([]risk, 0, len(p.Rollouts)+1)
+	lists := make([]risk, 0, len(p.Suspensions)+len(p.Rollouts)+1)
+	for _, s := range p.Suspensions {
+		lists = append(lists, risk{heading: s.Text(), lines: []string{s.Remedy("provision resume --cluster " + p.Cluster)}})
+	}
 	for _, r := range p.Rollouts {
 		var lines []string
 		for _, g := range grouped(r.Nodes, func(n web.RolloutNode) string { return n.Change }, func(n web.RolloutNode) string { return n.Node }) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,4 +49,37 @@ func TestI19ASuspensionWithoutADaemonFollowsTheFolderToOne(t *testing.T) {
 		t.Errorf("a second resume has ended %q", got)
 	}
 	at("resume", "--cluster", "moon").says(t, exitUsage, "moon")
+}
+
+func TestI19APlanShowsASuspension(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Config{Nodes: 1})
+	at := func(args ...string) result {
+		return provision(t, slices.Concat(args, []string{"--cluster", "demo", "--config", f.ConfigFile()})...)
+	}
+	if r := at("plan", "-o", "json"); r.status != exitDone || strings.Contains(r.out, "suspensions") {
+		t.Errorf("without a suspension: %+v", r)
+	}
+	at("suspend", "--reason", "ask @mei").says(t, exitDone)
+	at("plan").says(t, exitDone, "ask @mei", "provision resume --cluster demo")
+	at("plan", "-o", "markdown").says(t, exitDone, "ask &#64;mei", "provision resume --cluster demo")
+	var plan struct{ Suspensions []web.Suspension }
+	if err := json.Unmarshal([]byte(at("plan", "-o", "json").out), &plan); err != nil || len(plan.Suspensions) != 1 || plan.Suspensions[0].Reason != "ask @mei" {
+		t.Errorf("in JSON: %+v, %v", plan, err)
+	}
+}
+
+func TestASuspensionLeavesTheTableOfStatusAsItIs(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Config{Nodes: 2})
+	at := func(args ...string) result {
+		return provision(t, slices.Concat(args, []string{"--cluster", "demo", "--config", f.ConfigFile()})...)
+	}
+	table, wide := at("status").out, at("status", "-o", "wide").out
+	at("suspend", "--reason", "the switches of both racks are being replaced").says(t, exitDone)
+	for want, got := range map[string]string{table: at("status").out, wide: at("status", "-o", "wide").out} {
+		if below, same := strings.CutPrefix(got, want); !same || !strings.Contains(want, "node-02") || !strings.Contains(below, "both racks") {
+			t.Errorf("before:\n%s\nafter:\n%s", want, got)
+		}
+	}
 }
