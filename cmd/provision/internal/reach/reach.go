@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -58,12 +59,16 @@ func (a Allowed) Check() error {
 			}
 			return fmt.Errorf("%s is no field that needs to be allowed: write one of %s", path, strings.Join(paths, ", "))
 		}
-		for _, entry := range a[path] {
+		for n, entry := range a[path] {
 			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) {
 				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
 			}
 			if fields[i].kind == host && !isHostOrNetwork(entry) {
 				return fmt.Errorf("%s has %q: write a network such as 10.0.9.0/24, an IP address or a host name", path, entry)
+			}
+			if fields[i].kind == server && entry != anything && new(maintenance.Address).UnmarshalText([]byte(entry)) != nil {
+				// The entry is not quoted, because it may have a password (I9).
+				return fmt.Errorf("%s has an invalid entry %d: write a URL without a user, as the check has it, such as https://prometheus.example.com", path, n+1)
 			}
 		}
 	}

@@ -229,6 +229,20 @@ func TestASecretOnlyGoesToAListedDestination(t *testing.T) {
 	}
 }
 
+func TestI9AnAllowedServerIsAURLThatACheckCanHave(t *testing.T) {
+	t.Parallel()
+	for entry, valid := range map[string]bool{
+		"*": true, "https://prometheus.test:9090/prefix": true,
+		"prometheus.test": false, "prometheus.test:9090": false, "10.9.0.0/24": false, "": false, "https://prometheus.test https://other.test": false,
+		"https://mei:hunter2@prometheus.test": false, "mei:hunter2@prometheus.test": false,
+	} {
+		err := Allowed{"upgrade.checks.prometheus.url": {entry}}.Check()
+		if (err == nil) != valid || err != nil && strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: error %v, want it valid: %t", entry, err, valid)
+		}
+	}
+}
+
 func TestARefusalDoesNotShowTheArgumentsOfAProgram(t *testing.T) {
 	t.Parallel()
 	if found := refusals(t, nil, "bmc.passwordCommand", "vault --token hunter2"); len(found) != 1 || strings.Contains(found.String(), "hunter2") {
