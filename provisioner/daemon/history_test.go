@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -91,11 +90,6 @@ func TestAnUpgradeIsInTheHistoryAsItEnded(t *testing.T) {
 	}{
 		{nil, []upgrade.State{upgrade.Upgraded}, store.PastDone},
 		{upgrade.ErrFailed, []upgrade.State{upgrade.Upgraded, upgrade.Failed}, store.PastFailed},
-		{upgrade.ErrHeld, []upgrade.State{upgrade.Held}, store.PastHeld},
-		{nil, []upgrade.State{upgrade.Held}, store.PastHeld},
-		{upgrade.ErrHeld, []upgrade.State{upgrade.Held, upgrade.Failed}, store.PastFailed},
-		{errors.Join(upgrade.ErrHeld, upgrade.ErrHook), []upgrade.State{upgrade.Held}, store.PastFailed},
-		{upgrade.ErrParked, []upgrade.State{upgrade.Held}, store.PastFailed},
 		{fmt.Errorf("upgrade demo: %w", context.Canceled), nil, store.PastStopped},
 	} {
 		var p store.Past

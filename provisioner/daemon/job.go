@@ -241,8 +241,5 @@ func withOutcome(p store.Past, err error) (past store.Past, outcome string) {
 	if err != nil && p.Outcome == store.PastFailed {
 		p.Error = err.Error()
 	}
-	if ranToEnd := err == nil || errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrHook); ranToEnd && p.Failed == 0 && p.Held > 0 {
-		p.Outcome = store.PastHeld
-	}
 	return p, outcome
 }

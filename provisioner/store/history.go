@@ -29,7 +29,7 @@ type Past struct {
 	Nodes  int `json:"nodes"`
 	Failed int `json:"failed"`
 	Held   int `json:"held"`
-	// Outcome is running, done, held, failed or stopped.
+	// Outcome is running, done, failed or stopped.
 	Outcome string `json:"outcome"`
 	// Error is the reason if it ended early.
 	Error string `json:"error,omitempty"`
@@ -47,8 +47,7 @@ func (p Past) What() string {
 const (
 	PastRunning = "running"
 	PastDone    = "done"    // every node reached the target
-	PastHeld    = "held"    // all did, except those that were held
-	PastFailed  = "failed"  // some nodes failed, or it could not continue
+	PastFailed  = "failed"  // some nodes did not reach it, or it could not continue
 	PastStopped = "stopped" // a person stopped it, or no process continues it
 )
 
