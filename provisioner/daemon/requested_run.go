@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -110,9 +111,6 @@ func stillBlocked(plan upgrade.Plan) bool {
 	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeCheckFailed })
 }
 
-// errManual means that the daemon may not continue an unfinished upgrade, because a person started it.
-var errManual = errors.New("an earlier upgrade of the cluster is unfinished: carry it on with --continue, or end it with --abandon")
-
 // nextRequest returns the request for an upgrade. If the upgrade has begun, the request continues it.
 func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 	request := r.Request
@@ -126,8 +124,10 @@ func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 		return request, err
 	case !found || !run.Finished.IsZero():
 		return request, nil
-	case run.ID != r.Run:
-		return request, errManual
+	case run.ID != r.Run: // a person has started or stopped it
+		kind := rollout.Of(run.Software)
+		return request, fmt.Errorf("the %s %s is unfinished: continue it with `provision %s --cluster %s --continue`, or end it with --abandon",
+			kind.Noun, run.ID, kind.Command, request.Cluster)
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
 	return request, nil

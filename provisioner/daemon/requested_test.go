@@ -415,6 +415,12 @@ func TestAnUpgradeThatAPersonStoppedStaysSo(t *testing.T) {
 	if d.hasUpgrade("demo") || h.executed() != "" {
 		t.Error("a daemon that is started anew goes on with it")
 	}
+	if _, err := d.Resume(t.Context(), "demo"); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the daemon to name the command that continues it", func() bool {
+		return strings.Contains(d.blockedUpgrades()["demo"], "provision upgrade --cluster demo --continue")
+	})
 }
 
 func TestAnUpgradeWaitsForItsWindowAndSaysSo(t *testing.T) {
