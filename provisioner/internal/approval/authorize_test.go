@@ -73,3 +73,21 @@ func misjudged() (wrong []string) {
 	}
 	return wrong
 }
+
+func TestI18ALaterPlanMayDoLessThanTheConfirmedOneAndNeverMore(t *testing.T) {
+	live, staged := Machine{Node: "a", Changes: []Change{"config"}, Target: "x"}, Machine{Node: "a", Changes: []Change{"config", Reboot}, Target: "x"}
+	other := Machine{Node: "b", Changes: []Change{"config"}, Target: "x"}
+	for name, c := range map[string]struct {
+		confirmed, later []Machine
+		allowed          bool
+	}{
+		"fewer nodes":      {[]Machine{live, other}, []Machine{other}, true},
+		"no reboot":        {[]Machine{staged}, []Machine{live}, true},
+		"one more node":    {[]Machine{live}, []Machine{live, other}, false},
+		"a reboot as well": {[]Machine{live}, []Machine{staged}, false},
+	} {
+		if refusal := AuthorizePlan(Plan{Machines: c.confirmed}, Plan{Machines: c.later}); (refusal == nil) != c.allowed {
+			t.Errorf("%s: the refusal is %v", name, refusal)
+		}
+	}
+}
