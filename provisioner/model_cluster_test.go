@@ -33,7 +33,7 @@ func TestModelI1ToI16HoldInRandomHistories(t *testing.T) {
 		}
 		return upgradeCluster(ctx, optionsOf(job, absent), job)
 	}, func(settings provisioner.GuardSettings) reinstall.Source {
-		return reinstall.NewSource(func(name string) cluster.Options {
+		return cluster.ReinstallGuards(func(name string) cluster.Options {
 			job, windows, maxUnavailable := settings(name)
 			o := optionsOf(job, absent)
 			o.Config.Windows, o.Config.MaxUnavailable = windows, strconv.Itoa(maxUnavailable)

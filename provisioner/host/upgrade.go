@@ -39,7 +39,7 @@ func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) 
 
 // guards returns what protects the working nodes of a generation from a reinstallation.
 func (h *Host) guards(g source.Generation) reinstall.Source {
-	return reinstall.NewSource(func(name string) cluster.Options {
+	return cluster.ReinstallGuards(func(name string) cluster.Options {
 		return h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil)
 	})
 }

@@ -16,17 +16,6 @@ import (
 // Source returns the guards of a cluster. It contacts no machine.
 type Source func(context.Context, Query) (Guards, error)
 
-// newSource is the function of Register.
-var newSource any
-
-// Register lets package cluster provide NewSource without exporting a name, which would be a promise.
-func Register[Options any](source func(func(cluster string) Options) Source) { newSource = source }
-
-// NewSource returns the value for provisioner.Inventory.Guards. options returns the cluster.Options of a cluster.
-func NewSource[Options any](options func(cluster string) Options) Source {
-	return newSource.(func(func(string) Options) Source)(options)
-}
-
 // Query says who asks.
 type Query struct {
 	Cluster, Run string

@@ -19,10 +19,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
-func init() { reinstall.Register(reinstallSource) } //nolint:gochecknoinits // it keeps the function out of the public API
-
-// reinstallSource implements reinstall.NewSource.
-func reinstallSource(options func(cluster string) Options) reinstall.Source {
+// ReinstallGuards returns the value for provisioner.Inventory.Guards. options returns the Options of a cluster.
+func ReinstallGuards(options func(cluster string) Options) reinstall.Source {
 	var newest atomic.Pointer[inventory.Tree] // it stays in use while the inventory has errors
 	return func(ctx context.Context, q reinstall.Query) (reinstall.Guards, error) {
 		o := options(q.Cluster)
