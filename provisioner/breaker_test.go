@@ -1,6 +1,8 @@
 package provisioner
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,6 +143,27 @@ func TestI10SlowPowerOffsDoNotBunchThePowerOns(t *testing.T) {
 			if gap := ons[i].at.Sub(ons[i-1].at); gap < l.power.Window-latency {
 				t.Errorf("power-ons %d and %d are %s apart, want %s", i, i+1, gap, l.power.Window)
 			}
+		}
+	})
+}
+
+// The world must not blame the controller for requests that it has promised to take in turns, as bmc.Pool does.
+func TestTheModelsBMCTakesSimultaneousRequestsOfSeveralNodesInTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, nodeOf("a", 1))
+		defer l.close()
+		w, m := l.w, l.w.machines[0]
+		w.mu.Lock()
+		first, second := &board{w, m, nodeOf("a", 1), w.epoch}, &board{w, m, nodeOf("b", 2), w.epoch}
+		w.mu.Unlock()
+		if err := first.takeTurn(t.Context(), "log in"); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := second.takeTurn(ctx, "log in"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the second request got its turn before the first one was answered: %v", err)
 		}
 	})
 }

@@ -50,18 +50,10 @@ var faults = []error{
 // meanwhile, the request has its effect in half of the cases.
 func (b *board) ask(ctx context.Context, what string, effect func() error) error {
 	w, m := b.w, b.m
-	if err := b.awaitTurn(ctx); err != nil {
+	if err := b.takeTurn(ctx, what); err != nil {
 		return err
 	}
 	w.mu.Lock()
-	if b.epoch != w.epoch {
-		w.mu.Unlock()
-		return errKilled
-	}
-	if m.busy == b.epoch+1 {
-		w.breach("I10: the BMC of %s was asked to %s while it works on another request", m.name, what)
-	}
-	m.busy, m.asker = b.epoch+1, b.node.ID()
 	latency := time.Duration(m.rng.IntN(300)) * time.Millisecond
 	var fault error
 	if !w.calm && w.chance(m, m.faults) {
@@ -105,22 +97,36 @@ func (b *board) ask(ctx context.Context, what string, effect func() error) error
 	return fault
 }
 
-// awaitTurn waits while the BMC works for another node. If a machine has two names, the daemon must
+// takeTurn waits while the BMC works for another node, and then occupies it. If a machine has two names, the daemon must
 // ask its BMC in turns. Two requests for the same node are a mistake, unless nodes look at each other,
 // as they do before a wipe and in a cluster.
-func (b *board) awaitTurn(ctx context.Context) error {
-	o := orderOf(ctx)
+func (b *board) takeTurn(ctx context.Context, what string) error {
 	for {
-		b.w.mu.Lock()
-		free := b.m.busy != b.epoch+1 || b.m.asker == b.node.ID() && (o == nil || o.kind == aRun && len(o.reinstalls) == 0 && len(b.w.clusters) == 0)
-		b.w.mu.Unlock()
-		if free {
-			return nil
+		if taken, err := b.tryTurn(orderOf(ctx), what); taken || err != nil {
+			return err
 		}
 		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
+}
+
+// tryTurn looks and occupies under one lock. Otherwise two nodes could both find the BMC free.
+func (b *board) tryTurn(o *order, what string) (taken bool, err error) {
+	w, m := b.w, b.m
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case b.epoch != w.epoch:
+		return false, errKilled
+	case m.busy != b.epoch+1:
+	case m.asker == b.node.ID() && (o == nil || o.kind == aRun && len(o.reinstalls) == 0 && len(w.clusters) == 0):
+		w.breach("I10: the BMC of %s was asked to %s while it works on another request", m.name, what)
+	default:
+		return false, nil
+	}
+	m.busy, m.asker = b.epoch+1, b.node.ID()
+	return true, nil
 }
 
 func (b *board) Identify(ctx context.Context) (id bmc.Identity, err error) {
