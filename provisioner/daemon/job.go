@@ -43,10 +43,9 @@ type job struct {
 
 	installation
 	request web.UpgradeRequest
-	stops   []string // the versions on the way, with the target as the last one
-	changes stopped  // what a stop or a failure of it suspends
-	// machines has the IDs by the names of the nodes if its reboots count against the budget.
-	machines map[string]string
+	stops   []string    // the versions on the way, with the target as the last one
+	changes stopped     // what a stop or a failure of it suspends
+	reboots rebootCount // zero unless it is automatic
 
 	// The following fields are valid when ended is closed.
 	outcome string

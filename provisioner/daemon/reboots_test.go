@@ -1,14 +1,17 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -43,4 +46,42 @@ func exhaustBudget(t *testing.T, described func(source.Generation) source.Genera
 		time.Sleep(rebootPeriod - 3*time.Hour)
 		s.expect("a day after the first reboot", "", 1)
 	})
+}
+
+func TestI7ARestoredStateHasTheRebootsOfItsBackup(t *testing.T) {
+	t.Parallel()
+	state, path := openState(t), filepath.Join(t.TempDir(), "state.db")
+	must(t, state.NoteReboot("m1", time.Now(), rebootPeriod))
+	var backup bytes.Buffer
+	must(t, newDaemon(t, &fakeHost{state: state}).Backup(t.Context(), &backup))
+	must(t, store.Restore(t.Context(), &backup, path, store.Options{}))
+	restored, err := store.Open(path)
+	must(t, err)
+	t.Cleanup(func() { must(t, restored.Close()) })
+	if times, err := restored.Reboots("m1", time.Time{}); err != nil || len(times) != 1 {
+		t.Errorf("it has the reboots %v: %v", times, err)
+	}
+}
+
+// The legacy API reboots at the order to install, and a daemon that dies then never publishes the state Rebooting.
+func TestI7ATurnCountsOnceAndBeforeItsOrder(t *testing.T) {
+	t.Parallel()
+	for _, states := range [][]upgrade.State{
+		{upgrade.Gated, upgrade.Cordoned, upgrade.Drained, upgrade.Drained},
+		{upgrade.Gated, upgrade.Cordoned, upgrade.Drained, upgrade.Drained, upgrade.Upgrading, upgrade.Rebooting, upgrade.Rebooting},
+		{upgrade.Rebooting, upgrade.Rebooting},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			state, g := openState(t), versions("g1", bad)
+			s := newSite(t, state, g, untilStopped)
+			for i, next := range states[1:] {
+				s.published(store.Event{Cluster: "demo", Node: "node-1", State: string(next), Previous: string(states[i])})
+			}
+			m, err := machines.At(state, g.Tree.Nodes[0])
+			must(t, err)
+			if times, err := state.Reboots(m.ID, time.Time{}); err != nil || len(times) != 1 {
+				t.Errorf("after %v it has the reboots %v: %v", states, times, err)
+			}
+		})
+	}
 }

@@ -61,15 +61,10 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 			return d.dropRequested(request.Cluster)
 		}
 	}
-	urgent := isUrgent(plan)
-	switch {
-	case r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !urgent && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)):
+	if r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !isUrgent(plan) && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)) {
 		return blockedPlan{plan}
-	case !plan.Opens.IsZero() && !urgent:
-		d.wait(r, nil, plan.Opens)
-		return nil
 	}
-	return d.runRequested(ctx, l, r, d.rolloutJob(u, request, plan, r.By, cancel), plan)
+	return d.runRequested(ctx, l, r, d.rolloutJob(u, request, plan, r.By, cancel), u, plan)
 }
 
 // isUrgent is true for a half upgraded node, a step "after" and the end of a withdrawn upgrade. They do not wait for the window.
@@ -77,12 +72,16 @@ func isUrgent(plan upgrade.Plan) bool {
 	return plan.Has(upgrade.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
 }
 
-// runRequested carries out the job of a requested upgrade. After an error, it has not begun.
-func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, j *job, plan upgrade.Plan) (err error) {
+// runRequested carries out the job of a requested upgrade, unless its window is closed. After an error, it has not begun.
+func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, j *job, u Upgrade, plan upgrade.Plan) (err error) {
 	if j.automatic = r.Automatic; j.automatic {
-		if j.machines, err = d.budgetReboots(plan); err != nil {
+		if j.reboots, err = d.budgetReboots(u, plan); err != nil {
 			return err
 		}
+	}
+	if !plan.Opens.IsZero() && !isUrgent(plan) { // after the budget, which the next window would not end
+		d.wait(r, nil, plan.Opens)
+		return nil
 	}
 	j.begun = func() {
 		if err := d.saveRun(r, j.past.ID); err != nil {

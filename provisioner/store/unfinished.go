@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -80,10 +81,7 @@ func (s *Store) unfinishedRuns() ([]Work, error) {
 // nodes to install as it does at its first start, because the marks would make old changes look new. A machine
 // that had not come up may have been installed since.
 func suspendWork(tx *bbolt.Tx) error {
-	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {
-		return err
-	}
-	marks, err := tx.CreateBucket([]byte(bucketMarks))
+	marks, err := clearMarks(tx)
 	if err != nil {
 		return err
 	}
@@ -124,4 +122,23 @@ func rewrite[T any](bucket *bbolt.Bucket, change func(*T) bool) error {
 		}
 	}
 	return err
+}
+
+// clearMarks keeps only the reboots of the machines, which still count against their budget (I7).
+func clearMarks(tx *bbolt.Tx) (*bbolt.Bucket, error) {
+	marks, err := tx.CreateBucketIfNotExists([]byte(bucketMarks))
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	err = marks.ForEach(func(name, _ []byte) error {
+		names = append(names, string(name))
+		return nil
+	})
+	for _, name := range names {
+		if err == nil && !strings.HasPrefix(name, rebootsMark) {
+			err = marks.Delete([]byte(name))
+		}
+	}
+	return marks, err
 }

@@ -23,10 +23,12 @@ type Policy struct {
 
 // policy returns what the newest inventory allows.
 func (r *Runner) policy() Policy {
-	if r.o.Policy == nil {
-		return Policy{Windows: r.o.Windows, Granted: r.o.Granted}
+	policy := Policy{Windows: r.o.Windows, Granted: r.o.Granted}
+	if r.o.Policy != nil {
+		policy = r.o.Policy()
 	}
-	return r.o.Policy()
+	policy.Exclude = slices.Concat(policy.Exclude, r.excludedInTurn)
+	return policy
 }
 
 // risks returns those that the options accept, by a flag or by the inventory.
@@ -87,6 +89,9 @@ func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
 	}
 	return p
 }
+
+// KeepApproval makes Run continue within the stored approval, whatever the last plan adds to it.
+func (r *Runner) KeepApproval() { r.o.Unattended = true }
 
 // targetOf returns the part of a target that each node has for itself.
 func targetOf(kind kinds.Kind, config, schematic string) string {

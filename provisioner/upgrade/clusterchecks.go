@@ -17,8 +17,25 @@ func (p planner) clusterFindings(plan Plan) []Finding {
 	if !p.NoDrain && p.KubernetesErr != nil {
 		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not answer: %v", p.KubernetesErr))
 	}
+	found = append(found, leftCordonedFindings(plan)...)
 	found = append(append(found, p.releaseFindings(plan)...), p.accessFindings(plan)...)
 	return append(append(found, p.canaryFindings(plan)...), p.strangerFindings()...)
+}
+
+// leftCordonedFindings reports a control plane that stays cordoned by us while another one is to be drained.
+func leftCordonedFindings(plan Plan) []Finding {
+	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
+		return nil
+	}
+	var found []Finding
+	for _, n := range slices.Concat(plan.with(ActionExclude), plan.with(ActionHold)) {
+		if k := n.machine.Kubernetes; n.Role == ControlPlane && k != nil && k.Ours && k.Unschedulable {
+			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane and is left out, but it is still cordoned, and a second one would be drained")
+			f.Hint = "look at the node, and then run `kubectl uncordon " + k.Name + "`"
+			found = append(found, f)
+		}
+	}
+	return found
 }
 
 // addressFindings reports nodes with the same address. One of them would be upgraded twice, and the other never.

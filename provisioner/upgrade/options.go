@@ -51,6 +51,8 @@ type Options struct {
 	OrderLabel string
 	// Exclude names nodes that are not upgraded.
 	Exclude []string
+	// ExcludedByInventory names those of Exclude that no person has named. The run still ends a turn that they have begun.
+	ExcludedByInventory []string
 
 	// NoDrain upgrades without cordon, drain and Kubernetes API.
 	NoDrain bool

@@ -78,12 +78,18 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 		return nil, nil
 	}
 	r.run = run
-	if r.shown != nil && (!r.o.Unattended || run.Approved == nil) {
-		if err := r.saveRun(ctx, func(run *Run) { run.Approved = r.shown }); err != nil {
-			return nil, err
-		}
+	records, err := r.loadRecords(ctx, run)
+	if err != nil || r.shown == nil || r.o.Unattended && run.Approved != nil {
+		return records, err
 	}
-	return r.loadRecords(ctx, run)
+	return records, r.saveRun(ctx, func(run *Run) {
+		run.Approved = r.shown
+		for _, n := range records { // a person may uncordon a node that is given up, so its turn must not continue later
+			if n.touched() && slices.Contains(namesExcept(r.o.Exclude, run.Excluded), n.Node) {
+				run.Excluded = append(slices.Clip(run.Excluded), n.Node)
+			}
+		}
+	})
 }
 
 // end stores how the run ended, if it has begun.
@@ -96,7 +102,8 @@ func (r *Runner) end(ctx context.Context, err error) error {
 	run.Stopped = ""
 	// A node that has undone a config is as it was, so the next commit can correct the mistake.
 	undone := errors.Is(err, ErrFailed) && slices.ContainsFunc(r.records(), func(n Record) bool { return n.Verdict == VerdictUndone })
-	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !slices.ContainsFunc(r.records(), Record.touched)
+	inTurn := slices.ContainsFunc(r.records(), func(n Record) bool { return n.touched() && !slices.Contains(r.o.Exclude, n.Node) })
+	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !inTurn
 	switch {
 	case err == nil, errors.Is(err, ErrHeld) && !errors.Is(err, ErrHook):
 		run.Finished = time.Now().UTC()

@@ -27,6 +27,9 @@ type Runner struct {
 	// shown is the approval of the last result of Plan.
 	shown *approval.Plan
 
+	// excludedInTurn are the nodes that the inventory excludes, but whose turn an earlier process has begun.
+	excludedInTurn []string
+
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running
 
@@ -108,7 +111,7 @@ func (r *Runner) loadRecords(ctx context.Context, run Run) ([]Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.o.Exclude = slices.Concat(r.o.Exclude, run.Excluded)
+	r.settleExclusions(run, records)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, record := range records {
@@ -118,6 +121,24 @@ func (r *Runner) loadRecords(ctx context.Context, run Run) ([]Record, error) {
 		r.roles[record.Node], r.latest[record.Node] = record.Role, record
 	}
 	return records, nil
+}
+
+// settleExclusions decides which nodes a continued run leaves out. A commit that excludes a node in the middle of its turn
+// has the same effect as without the interruption: the node is finished or uncordoned. One that has failed with its change
+// can be neither, so it stays out.
+func (r *Runner) settleExclusions(run Run, records []Record) {
+	for _, n := range records {
+		before := n
+		before.State, before.Step = n.FailedIn, n.FailedStep
+		if broken := n.State == Failed && before.applied(); n.touched() && !broken && slices.Contains(r.o.ExcludedByInventory, n.Node) {
+			r.excludedInTurn = append(r.excludedInTurn, n.Node)
+		}
+	}
+	r.o.Exclude = slices.Concat(namesExcept(r.o.Exclude, r.excludedInTurn), run.Excluded)
+}
+
+func namesExcept(names, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
 }
 
 // plan makes a plan of the cluster as it is now. The nodes that a run has begun with are in flight, except the one that

@@ -93,6 +93,8 @@ type Upgrade struct {
 	observed map[string]*observation.Machine
 	// moved has the addresses that a change of their configs has given to nodes, by their names.
 	moved map[string]string
+	// excludedByInventory are those of exclude that the request selects.
+	excludedByInventory []string
 	// factsOfNode are what each node last reported about itself, by its address.
 	factsOfNode map[string]identity.Facts
 }
@@ -100,17 +102,16 @@ type Upgrade struct {
 // New reads the request. It returns a web.ErrInvalid if the request or the inventory is wrong.
 func New(ctx context.Context, o Options) (*Upgrade, error) {
 	policy := o.Tree.Policy(o.Request.Cluster)
-	o.Request.Exclude = cmp.Or(o.Request.Exclude, policy.Exclude)
 	u := newUpgrade(ctx, o)
-	selected, err := u.selectNodes()
+	byRequest, err := u.unselected()
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range u.members() {
-		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
-			u.exclude = append(u.exclude, n.Name)
-		}
+	u.Request.Exclude = cmp.Or(o.Request.Exclude, policy.Exclude)
+	if u.exclude, err = u.unselected(); err != nil {
+		return nil, err
 	}
+	u.excludedByInventory = slices.DeleteFunc(slices.Clone(u.exclude), func(name string) bool { return slices.Contains(byRequest, name) })
 	if u.canary, err = u.readCanary(cmp.Or(o.Request.Canary, policy.Canary)); err != nil {
 		return nil, err
 	}

@@ -29,6 +29,20 @@ func (u *Upgrade) selectNodes() ([]inventory.Node, error) {
 	return selected, nil
 }
 
+// unselected names the members that the request does not select.
+func (u *Upgrade) unselected() (names []string, err error) {
+	selected, err := u.selectNodes()
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range u.members() {
+		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
+			names = append(names, n.Name)
+		}
+	}
+	return names, nil
+}
+
 // readCanary returns the names in a hostlist, in the same order.
 func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
 	if hostlist == "" {

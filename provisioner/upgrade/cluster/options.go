@@ -67,6 +67,7 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	}
 	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion
 	o.Canary, o.OrderLabel, o.Exclude, o.Continue = u.canary, r.Order, u.exclude, r.Continue
+	o.ExcludedByInventory = u.excludedByInventory
 	o.NoDrain, o.SingleNode, o.NoHealth, o.PowerCycle, o.BMCRescue = r.NoDrain, r.SingleNode, r.NoHealth, r.PowerCycle, r.BMCRescue
 	switch r.Method {
 	case "", MethodDisk:

@@ -70,6 +70,13 @@ func (u *Upgrade) policy() upgrade.Policy {
 	return policy
 }
 
+// KeepApproval makes Run continue within the stored approval. It must be called after Plan.
+func (u *Upgrade) KeepApproval() {
+	if r, reboots := u.runner.(*upgrade.Runner); reboots {
+		r.KeepApproval()
+	}
+}
+
 // excludedBy returns the nodes that upgrade.exclude of an inventory names.
 func (u *Upgrade) excludedBy(tree *inventory.Tree) (names []string) {
 	patterns, _ := inventory.ParseHostlist(tree.Policy(u.Request.Cluster).Exclude) // the inventory was validated
