@@ -1,7 +1,9 @@
 package upgrade_test
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -38,6 +40,69 @@ func TestContinuingARebootAcceptsTheTalosThatAnAbandonedUpgradeHasLeft(t *testin
 		o.Continue = true
 		if err := w.confirmed(o); err != nil || b.orders != 1 || w.cordons() != 0 {
 			t.Errorf("it was rebooted %d times, and %d cordons are left: %v", b.orders, w.cordons(), err)
+		}
+	})
+}
+
+func TestAContinuedRolloutEndsTheTurnOfANodeThatTheInventoryHasExcluded(t *testing.T) {
+	t.Parallel()
+	for killedAt, runs := range map[string]string{"Drain": "v1.13.4", "Upgrade": "v1.13.9"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.9")
+			w.onCall = func(name, _ string) {
+				if name == killedAt {
+					w.killAt, w.onCall = w.calls+1, nil
+				}
+			}
+			if err := w.confirmed(o); !errors.Is(err, errKilled) {
+				t.Fatal(err)
+			}
+			o.Continue, o.Exclude, o.ExcludedByInventory = true, []string{"w-1"}, []string{"w-1"}
+			w.boxes["w-1"].installs = 0
+			if err := w.confirmed(o); err != nil || w.cordons() != 0 || w.boxes["w-1"].version != runs || w.boxes["w-2"].version != "v1.13.9" {
+				t.Errorf("killed at %s: w-1 runs %s, and %d cordons are left: %v", killedAt, w.boxes["w-1"].version, w.cordons(), err)
+			}
+			w.sound()
+		})
+	}
+}
+
+func TestNoControlPlaneIsDrainedWhileOneThatWasGivenUpIsCordoned(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 0, "v1.13.4")
+		w.boxes["cp-2"].fault = drainStuck
+		o := w.options("v1.13.9")
+		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) {
+			t.Fatal(err)
+		}
+		o.Continue, o.Exclude = true, []string{"cp-2"}
+		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrParked) || w.cordons() != 1 || len(w.installed()) > 0 {
+			t.Fatalf("it installed %v, and left %d cordons: %v", w.installed(), w.cordons(), err)
+		}
+		w.boxes["cp-2"].uncordon()
+		o.Exclude = nil // the run remembers it
+		if err := w.confirmed(o); err != nil || !slices.Equal(w.installed(), []string{"cp-1", "cp-3"}) {
+			t.Errorf("after the uncordon it installed %v: %v", w.installed(), err)
+		}
+		w.sound()
+	})
+}
+
+func TestAWithdrawnRolloutEndsAlthoughANodeWasGivenUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 2, "v1.13.4")
+		w.boxes["w-1"].fault = drainStuck
+		o := w.options("v1.13.9")
+		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) {
+			t.Fatal(err)
+		}
+		o.Continue, o.Exclude = true, []string{"w-1"}
+		o.Wanted = func(context.Context, upgrade.Record) error { return errors.New("reverted") }
+		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrWithdrawn) || w.unfinished() {
+			t.Errorf("the run is %+v: %v", w.run, err)
 		}
 	})
 }

@@ -39,9 +39,6 @@ func (h *history) judgeCall(call, where string) {
 	if b == nil {
 		b = kube{h.world}.box(where)
 	}
-	if b != nil && call == "Cordon" { // it has a turn again
-		b.leftCordoned = false
-	}
 	if b == nil || call == "Cordon" && b.k.Unschedulable { // only the reason of the cordon changes
 		return
 	}
@@ -87,6 +84,7 @@ var reasons = []struct {
 	{string(upgrade.CodeControlPlaneLeftOut), func(h *history, _ difference) bool {
 		return slices.ContainsFunc(h.controlPlanes(), func(b *box) bool { return b.Held != "" })
 	}},
+	{"budgets.rebootsPerDay", func(h *history, _ difference) bool { return h.mayBeOutOfReboots() }},
 	{"provision resume", func(h *history, _ difference) bool { return h.will.mayBeSuspended }},
 	{"--continue", func(h *history, _ difference) bool { return h.unfinished() && h.run.Stopped != "" }},
 	{"downgrade)", func(h *history, d difference) bool {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -45,11 +46,15 @@ func (h *history) noteOrder(r web.UpgradeRequest, answer web.UpgradePlanAnswer) 
 		}
 	}
 	if r.Downgrade && !r.Continue {
-		o.downgrade = h.stopOf("a downgrade", &job{named: h.newest().TalosVersion})
-		o.downgrade.pending = true
-		h.noteStop(o.downgrade)
+		h.noteDowngrade(o)
 	}
 	h.will.orders[tagOf(r)] = o
+}
+
+func (h *history) noteDowngrade(o *order) {
+	o.downgrade = h.stopOf("a downgrade", &job{named: declared[0].in(h.git.Tree)})
+	o.downgrade.pending = true
+	h.noteStop(o.downgrade)
 }
 
 func (h *history) succeeds(err error) bool {
@@ -109,12 +114,28 @@ func (h *history) abandon() {
 			h.voidOrders(s.cause)
 		}
 		for _, b := range h.boxes {
-			if b.k.Ours && !h.unfinished() {
-				b.k.Ours, b.k.Unschedulable = false, false
-				b.installs = 0 // the next rollout has to drain it, whatever is on its disk
+			if !h.unfinished() {
+				b.uncordon()
 			}
 		}
 	})
+}
+
+// uncordon is a person who ends a cordon of ours.
+func (b *box) uncordon() {
+	if b.k.Ours {
+		b.k.Ours, b.k.Unschedulable, b.leftCordoned = false, false, false
+		b.installs = 0 // the next rollout has to drain it, whatever is on its disk
+	}
+}
+
+// uncordonLeft uncordons the nodes that a person has given up, when the rollout has ended without them.
+func (h *history) uncordonLeft() {
+	for _, b := range h.boxes {
+		if !h.unfinished() && b.leftCordoned {
+			b.uncordon()
+		}
+	}
 }
 
 func (h *history) suspend() {
@@ -137,18 +158,27 @@ func (h *history) resume() {
 
 // changePolicy commits another window, exclusion or permission.
 func (h *history) changePolicy() {
+	h.commitPolicy(h.anyPolicy)
+}
+
+func (h *history) commitPolicy(change func(*maintenance.Policy)) {
 	next := h.newest()
-	policy := *next.Upgrade
-	switch h.random.IntN(4) {
+	next.Upgrade = new(*next.Upgrade)
+	change(next.Upgrade)
+	h.commit(next)
+}
+
+func (h *history) anyPolicy(policy *maintenance.Policy) {
+	switch h.random.IntN(5) {
 	case 0:
 		policy.Windows = windows(h.t, `[{cron: "0 0 1 7 *", duration: 1h}]`)
 	case 1, 2:
 		policy.Exclude = h.anyBox().Name
 	case 3:
 		policy.BMCRescue = !policy.BMCRescue
+	case 4:
+		policy.SingleNode = !policy.SingleNode
 	}
-	next.Upgrade = &policy
-	h.commit(next)
 }
 
 // isIdle reports whether the model's store has no work, which it keeps outside of the state and under no cluster's name.
@@ -188,7 +218,7 @@ func (h *history) backUpOrRestore() {
 	case h.backup == nil:
 		var content bytes.Buffer
 		if h.succeeds(h.daemon.Backup(h.t.Context(), &content)) {
-			h.backup = content.Bytes()
+			h.backup, h.will.savedReboots = content.Bytes(), slices.Clone(h.will.reboots)
 		}
 	default:
 		h.note("it is a restore")
@@ -202,7 +232,7 @@ func (h *history) backUpOrRestore() {
 func (h *history) restore() {
 	h.closeState()
 	h.openState(h.backup)
-	h.beforeStart, h.will.stops = func() {}, nil
+	h.beforeStart, h.will.stops, h.will.reboots = func() {}, nil, slices.Clone(h.will.savedReboots)
 	h.noteStop(&stop{cause: "a restore", at: time.Now()})
 	h.voidOrders("a restore")
 }
@@ -236,8 +266,11 @@ func (h *history) failCheck() {
 
 // loseNode lets a node die that does not have its turn.
 func (h *history) loseNode() {
+	h.lose(h.anyBox())
+}
+
+func (h *history) lose(b *box) {
 	h.with(func() {
-		b := h.anyBox()
 		if b.up() && !b.k.Ours && slices.Contains([]upgrade.State{"", upgrade.Upgraded}, h.records[b.Name].State) {
 			b.away, h.will.died[b] = true, b.boot
 			h.will.since[objection{isDead, b.Name}] = time.Now()

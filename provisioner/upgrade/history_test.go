@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -121,6 +122,7 @@ var acts = []struct {
 	{"a suspend", 1, (*history).suspend},
 	{"a resume", 4, (*history).resume},
 	{"a backup or a restore", 1, (*history).backUpOrRestore},
+	{"a continue without a node", 1, (*history).continueWithout},
 	{"a failing check", 1, (*history).failCheck},
 	{"a dead node", 1, (*history).loseNode},
 	{"a recovery", 4, (*history).endTroubles},
@@ -161,14 +163,24 @@ func newHistory(t *testing.T, random *rand.Rand) *history {
 		o.Windows = windows(t, `[{cron: "0 * * * *", duration: 40m}]`)
 		w.windows = o.Windows
 	}
+	if random.IntN(6) == 0 {
+		maps.DeleteFunc(w.boxes, func(name string, b *box) bool { return b.role == upgrade.ControlPlane && name != "cp-1" })
+		o.Canary = nil
+	}
+	return historyOf(w, o, random)
+}
+
+func historyOf(w *world, o upgrade.Options, random *rand.Rand) *history {
 	o.Timeouts.Poll = 15 * time.Second
 	w.withHabits(&o)
 	h := &history{site: &site{world: w, o: o}, random: random, ordered: map[string]bool{}, will: newWill()}
 	h.describe = descriptions[random.IntN(len(descriptions))]
+	h.settings = daemon.Settings{AutoUpgrade: true, AutoConfigure: true, RebootsPerDay: []int{0, 0, 1, 2, 3}[random.IntN(5)]}
+	w.onReboot = h.judgeReboot
 	h.openState(nil)
-	t.Cleanup(h.closeState)
+	w.t.Cleanup(h.closeState)
 	w.onCall, w.onRecord, h.onRun, h.beforeStart = h.judgeCall, h.noteRecord, h.noteJob, func() {}
-	first := inventory.Node{Upgrade: &maintenance.Policy{Windows: o.Windows, BMCRescue: o.BMCRescue}}
+	first := inventory.Node{Upgrade: &maintenance.Policy{Windows: o.Windows, BMCRescue: o.BMCRescue, SingleNode: len(w.controlPlanes()) == 1}}
 	for _, d := range declared {
 		*d.field(&first) = d.runs(w.boxes["cp-1"])[0]
 	}
@@ -184,11 +196,14 @@ func (h *history) live() {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { h.serve(ctx) })
-	if random := rand.New(rand.NewPCG(h.random.Uint64(), 9)); h.random.IntN(3) == 0 { //nolint:gosec // a test is to be repeatable
+	if random := rand.New(rand.NewPCG(h.random.Uint64(), 9)); h.random.IntN(3) == 0 && len(h.controlPlanes()) > 1 { //nolint:gosec // a test is to be repeatable
 		running.Go(func() { h.disturb(troubled, random) })
 	}
-	for range 40 {
-		h.pause(time.Duration(1+h.random.IntN(600)) * time.Second)
+	sceneAt := h.random.IntN(2) * h.random.IntN(30)
+	for i := range 34 {
+		if h.pause(time.Duration(1+h.random.IntN(600)) * time.Second); i == sceneAt {
+			h.playScene()
+		}
 		h.act()
 	}
 
@@ -205,6 +220,7 @@ func (h *history) live() {
 
 	h.note("people do what they are told")
 	h.release()
+	h.raiseBudget()
 	newest := h.commits[0]
 	for _, d := range declared {
 		*d.field(&newest) = d.values[len(d.values)-1]
@@ -214,6 +230,7 @@ func (h *history) live() {
 	for range 5 {
 		h.repairAll()
 		h.resume()
+		h.uncordonExcluded()
 		h.attend()
 		if h.settle(); len(h.differences()) == 0 && !h.unfinished() && !h.isLeaving() {
 			break

@@ -31,6 +31,8 @@ type will struct {
 	since map[objection]time.Time
 	// died has the boot in which a node died by itself.
 	died map[*box]int
+	// reboots are those of automatic work, and savedReboots those before the backup.
+	reboots, savedReboots []reboot
 }
 
 func newWill() will {
@@ -79,6 +81,7 @@ const (
 	isExcluded = "git excludes it"
 	isClosed   = "git has no window before July"
 	checkFails = "the check fails"
+	isRevoked  = "git does not allow singleNode"
 	isDead     = "another node is dead"
 )
 
@@ -117,6 +120,7 @@ func (h *history) noteCommit() {
 	for name := range h.boxes {
 		h.object(objection{isExcluded, name}, policy.Exclude == name)
 	}
+	h.object(objection{what: isRevoked}, !policy.SingleNode)
 	open, next := policy.Windows.At(time.Now())
 	h.object(objection{what: isClosed}, !open && time.Until(next) > 24*time.Hour)
 }
@@ -135,9 +139,12 @@ func (h *history) noteJob(j *job) func(error) {
 	h.with(func() {
 		h.will.job, h.will.began, h.will.active = j, time.Now(), true
 		for _, b := range h.boxes {
-			b.leftCordoned = b.k.Ours && (b.leftCordoned || slices.Contains(j.o.Exclude, b.Name))
+			b.leftCordoned = b.k.Ours && (b.leftCordoned || h.isGivenUp(b, j))
 		}
 		o, shown := h.will.orders[tagOf(j.request)], h.will.shown[j.o.RunID]
+		if o != nil && o.downgrade != nil { // a resume while it waited does not allow the daemon to undo it
+			h.noteDowngrade(o)
+		}
 		switch {
 		case o != nil && shown != nil:
 			shown.boxes = slices.Concat(shown.boxes, o.plan.boxes)
@@ -148,6 +155,7 @@ func (h *history) noteJob(j *job) func(error) {
 	return func(err error) {
 		h.with(func() {
 			h.will.active = false
+			h.uncordonLeft()
 			failed := errors.Is(err, upgrade.ErrFailed)
 			h.will.mayBeSuspended = h.will.mayBeSuspended || failed
 			if s := h.stopOf("a failed node", j); failed && !h.dead && (len(s.targets) == 1 || j.named == "") {
@@ -157,7 +165,21 @@ func (h *history) noteJob(j *job) func(error) {
 	}
 }
 
+// isGivenUp reports whether a person has told a job to go on without a node whose turn has begun. An exclusion by git only
+// counts if the node has failed after its change was ordered, and the person has confirmed a plan without it.
+func (h *history) isGivenUp(b *box, j *job) bool {
+	if j.request.Exclude != "" {
+		return j.request.Exclude == b.Name
+	}
+	broken := h.records[b.Name].State == upgrade.Failed && !h.will.turns[b.Name].committed.IsZero()
+	return broken && h.will.orders[tagOf(j.request)] != nil && slices.Contains(j.excludedByGit, b.Name)
+}
+
 func (h *history) noteTurn(r upgrade.Record) {
+	h.noteAttempt(r)
+	if r.Disruption == upgrade.DisruptionRemoval && r.State == upgrade.Failed {
+		h.will.mayBeSuspended = true
+	}
 	switch t := h.will.turns[r.Node]; {
 	case strings.HasPrefix(r.Message, "its turn"):
 		h.will.turns[r.Node] = turn{began: time.Now()}
@@ -223,6 +245,8 @@ func (h *history) objections(b *box, t turn) []objection {
 			return o.node != b.Name
 		case checkFails:
 			return !since.Before(t.began) && !since.Before(h.will.began)
+		case isRevoked:
+			return b.role != upgrade.ControlPlane || len(h.controlPlanes()) > 1 || h.records[b.Name].Disruption != upgrade.DisruptionReboot
 		case isDead:
 			return !h.countsAsDead(h.boxes[o.node], b)
 		}

@@ -27,9 +27,10 @@ type site struct {
 	o     upgrade.Options
 	state *store.Store // the daemon's
 	// The world's mutex guards the following fields.
-	git    source.Generation
-	daemon *daemon.Daemon
-	made   int // rollouts
+	git      source.Generation
+	daemon   *daemon.Daemon
+	settings daemon.Settings
+	made     int // rollouts
 	// onRun is called when a job begins, and the function that it returns when the job has ended.
 	onRun func(*job) func(error)
 	// beforeStart is called while no daemon runs.
@@ -39,8 +40,9 @@ type site struct {
 // serve runs a daemon until ctx ends, and another one some time after each kill.
 func (s *site) serve(ctx context.Context) {
 	for ctx.Err() == nil {
-		s.with(s.beforeStart)
-		d, err := daemon.New(daemon.Options{Store: s.state, Host: s, Settings: daemon.Settings{AutoUpgrade: true, AutoConfigure: true}})
+		var settings daemon.Settings
+		s.with(func() { s.beforeStart(); settings = s.settings })
+		d, err := daemon.New(daemon.Options{Store: s.state, Host: s, Settings: settings})
 		if err != nil {
 			s.t.Error(err)
 			return
@@ -98,12 +100,13 @@ func (s *site) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*
 	})
 }
 
-func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (daemon.Upgrade, error) {
+func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
 	if r.Cluster != g.Tree.Nodes[0].Cluster {
 		return nil, errors.New("the inventory has no cluster " + r.Cluster)
 	}
 	j := s.newJob(upgradeStore{s.world, s.state})
 	j.request, j.o.Cluster, j.o.Continue, j.o.Stops, j.o.Downgrade = r, r.Cluster, r.Continue, r.Stops, r.Downgrade
+	j.o.Publish = publish
 	j.obey(g.Tree)
 	j.o.Configs = configsOf(s.world, g.Tree.Nodes[0].MachineConfig)
 	var run upgrade.Run
@@ -132,7 +135,11 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 // obey takes the options from the section upgrade of an inventory.
 func (j *job) obey(tree *inventory.Tree) {
 	p := tree.Nodes[0].Upgrade
-	j.o.Windows, j.o.BMCRescue, j.o.Exclude, j.o.Granted = p.Windows, p.BMCRescue, strings.Fields(p.Exclude), policyOf(tree, nil).Granted
+	j.o.Windows, j.o.BMCRescue, j.o.SingleNode, j.o.Granted = p.Windows, p.BMCRescue, p.SingleNode, policyOf(tree, nil).Granted
+	j.o.Exclude, j.excludedByGit = strings.Fields(cmp.Or(j.request.Exclude, p.Exclude)), strings.Fields(p.Exclude)
+	if j.request.Exclude == "" {
+		j.o.ExcludedByInventory = j.excludedByGit
+	}
 }
 
 // policyOf returns what an inventory allows a rollout that was planned without some nodes.
@@ -144,6 +151,9 @@ func policyOf(tree *inventory.Tree, leftOut []string) upgrade.Policy {
 	}
 	if p.BMCRescue {
 		policy.Granted = []approval.Risk{approval.BMCRescue}
+	}
+	if p.SingleNode {
+		policy.Granted = append(policy.Granted, approval.SingleNode)
 	}
 	return policy
 }
@@ -157,6 +167,9 @@ func (s *site) Removal(context.Context, web.RemovalRequest, string, source.Gener
 	if s.with(func() { unfinished = s.unfinished() }); unfinished {
 		return nil, cluster.Refused(cluster.CodeUnfinished)
 	}
+	if !slices.ContainsFunc(s.inRack().nodes, func(n inventory.Node) bool { return n.Name == "w-1" }) { // as cluster.NewRemoval
+		return nil, errors.New("the inventory has no node w-1")
+	}
 	return removalJob{j}, nil
 }
 
@@ -169,6 +182,8 @@ type job struct {
 	// explicit means that its target is not that of git. named is the target of git that it is about.
 	explicit bool
 	named    string
+	// excludedByGit is from the time of its plan. The exclusion of its request replaces it.
+	excludedByGit []string
 }
 
 func (s *site) newJob(runs upgrade.Store) *job {
@@ -183,7 +198,7 @@ func (s *site) newJob(runs upgrade.Store) *job {
 
 // Follow asks the daemon, and not the world, so that a daemon with an old inventory would show.
 func (j *job) Follow(newest func() source.Generation, automatic bool) {
-	j.o.Policy = func() upgrade.Policy { return policyOf(newest().Tree, j.o.Exclude) }
+	j.o.Policy = func() upgrade.Policy { return policyOf(newest().Tree, j.excludedByGit) }
 	j.o.Unattended = j.request.Digest == "" && !automatic
 	if d, found := declarationOf(j.o.Software); found && !j.explicit {
 		j.o.Wanted = func(_ context.Context, r upgrade.Record) error {
@@ -228,6 +243,8 @@ func (j *job) Abandon(ctx context.Context) (upgrade.Result, error) {
 	}
 	return j.runner.Abandon(ctx)
 }
+
+func (j *job) KeepApproval() { j.runner.KeepApproval() }
 
 func (j *job) RunID() string { return j.o.RunID }
 

@@ -69,7 +69,7 @@ func (k kube) Cordon(ctx context.Context, node, _, why string) (ours bool, err e
 func (k kube) checkCordons(b *box) {
 	workers := 0
 	for _, o := range k.boxes {
-		if !o.k.Ours || o.role != b.role || o.leftCordoned {
+		if !o.k.Ours || o.role != b.role || o.leftCordoned && o.role == upgrade.Worker {
 			continue
 		}
 		workers++
@@ -113,7 +113,7 @@ func (k kube) Attached(ctx context.Context, node string) (volumes []string, err 
 func (k kube) Uncordon(ctx context.Context, node string) error {
 	return k.do(ctx, "Uncordon", node, func() error {
 		if b := k.box(node); b.k.Ours {
-			b.k.Unschedulable, b.k.Ours, b.why = false, false, ""
+			b.k.Unschedulable, b.k.Ours, b.why, b.leftCordoned = false, false, "", false
 		}
 		return nil
 	})

@@ -70,7 +70,7 @@ type box struct {
 	args                  []string
 	fault                 fault
 	uuid, ownUUID         string
-	leftCordoned          bool // a person has excluded it in the middle of its turn
+	leftCordoned          bool // a person has told a rollout to go on without it, in the middle of its turn
 	k                     upgrade.KubernetesNode
 	why                   string
 	budgets               []string
@@ -122,9 +122,10 @@ type world struct {
 	windows    maintenance.Windows
 	onCall     func(name, host string)
 	onRecord   func(upgrade.Record)
-	manifests  int     // how often they were applied
-	rack       *rack   // nil until package cluster works on the world
-	habits     *habits // nil where the user has added nothing
+	onReboot   func(*box) // an order of the controller takes it down
+	manifests  int        // how often they were applied
+	rack       *rack      // nil until package cluster works on the world
+	habits     *habits    // nil where the user has added nothing
 }
 
 func newWorld(t *testing.T, controlPlanes, workers int, version string) *world {
@@ -283,6 +284,9 @@ func (w *world) takenDown(b *box) {
 
 // goDown is a reboot, with what is wrong with it.
 func (w *world) goDown(b *box, takes time.Duration) {
+	if w.onReboot != nil {
+		w.onReboot(b)
+	}
 	b.boot++
 	b.config, b.triedUntil = b.stored, time.Time{}
 	b.upAt = time.Now().Add(takes)
