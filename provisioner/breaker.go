@@ -28,24 +28,23 @@ func (c *Controller) groupsOf(labels map[string]string, facts identity.Facts) []
 // countEarlier counts the recent power-ons of earlier processes, once. Otherwise a restart could
 // let a second burst follow the first (I10).
 func (c *Controller) countEarlier() error {
+	c.counting.Lock() // a run that begins at the same time must wait for the count
+	defer c.counting.Unlock()
+	if c.earlierCounted || c.power().Window <= 0 {
+		c.earlierCounted = true
+		return nil
+	}
 	c.mu.Lock()
-	done := c.earlierCounted
-	c.earlierCounted = true
 	labels := make(map[string]map[string]string, len(c.inventory.Nodes))
 	for _, n := range c.inventory.Nodes {
 		labels[n.BMC.Key()] = n.Labels // by BMC, because the name of a machine can have changed
 	}
 	c.mu.Unlock()
-	if done || c.power().Window <= 0 {
-		return nil
-	}
 	machines, err := c.opts.Store.Machines()
 	if err != nil {
-		c.mu.Lock()
-		c.earlierCounted = false
-		c.mu.Unlock()
 		return err
 	}
+	c.earlierCounted = true
 	for _, m := range machines {
 		if !m.LastPowerOn.IsZero() {
 			groups := c.groupsOf(labels[m.BMC], m.Facts)

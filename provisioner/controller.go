@@ -164,6 +164,10 @@ type Controller struct {
 	beginning  sync.Mutex // held by beginRun and EndDeparted
 	publishing sync.Mutex // held by publish
 
+	// counting guards earlierCounted, which means that countEarlier has counted the power-ons of earlier processes.
+	counting       sync.Mutex
+	earlierCounted bool
+
 	// mu protects the fields below, and opts.Power and opts.Budgets.
 	mu        sync.Mutex
 	inventory Inventory
@@ -173,8 +177,6 @@ type Controller struct {
 	sources map[netip.Addr]*node
 	// boots are the last noted boots, by cluster/name.
 	boots map[string]notedBoot
-	// earlierCounted means that countEarlier has counted the power-ons of earlier processes.
-	earlierCounted bool
 	// etcdTurns has a semaphore for each cluster. It lets one control plane leave etcd at a time.
 	etcdTurns map[string]*semaphore.Weighted
 	// configs are the machine configs that were already made, by cluster/name.
