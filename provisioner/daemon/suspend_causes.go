@@ -59,7 +59,7 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 // suspendForDowngrade is called before the first node goes back, because the daemon would upgrade it again at once.
 func (d *Daemon) suspendForDowngrade(j *job, plan upgrade.Plan) error {
 	back := slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
-		return n.Action == upgrade.ActionUpgrade && n.Version.Compare(plan.Target) > 0
+		return (n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume) && n.Version.Compare(plan.Target) > 0
 	})
 	if !j.request.Downgrade || j.refused || !back {
 		return nil

@@ -106,3 +106,16 @@ func TestAWithdrawnRolloutEndsAlthoughANodeWasGivenUp(t *testing.T) {
 		}
 	})
 }
+
+func TestARolloutStopsAtADeadNodeThatIsReleasedMeanwhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 2, "v1.13.4")
+		dead := w.boxes["w-2"]
+		dead.away, dead.Held = true, "mei holds it"
+		w.atFirstDrain(func() { dead.Held = "" })
+		if err := w.confirmed(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrParked) || len(w.installed()) > 0 {
+			t.Errorf("it installed %v: %v", w.installed(), err)
+		}
+	})
+}

@@ -24,6 +24,9 @@ func tagOf(r web.UpgradeRequest) string { return r.VerifyTimeout }
 // ask is a person who confirms any plan that a command would offer. The daemon may refuse, or be dead.
 func (h *history) ask(r web.UpgradeRequest) {
 	r.Cluster, r.Stops, r.VerifyTimeout = h.o.Cluster, true, fmt.Sprint(len(h.will.orders)+1, "h")
+	if shown := h.will.shown[h.run.ID]; r.Continue && shown != nil { // it is the same command again
+		r.Downgrade = shown.downgrade
+	}
 	answer, err := h.daemon.PlanUpgrade(h.t.Context(), r)
 	if r.Digest = answer.Digest; err == nil && r.Continue == h.unfinished() {
 		h.with(func() { h.noteOrder(r, answer) })
@@ -39,13 +42,13 @@ func (h *history) noteOrder(r web.UpgradeRequest, answer web.UpgradePlanAnswer) 
 	if err = errors.Join(err, json.Unmarshal(raw, &plan)); err != nil {
 		h.t.Error(err)
 	}
-	o := &order{plan: shownPlan{software: plan.Software, target: plan.Target}}
+	o := &order{plan: shownPlan{software: plan.Software, target: plan.Target, downgrade: r.Downgrade}}
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
 			o.plan.boxes = append(o.plan.boxes, h.boxes[n.Node])
 		}
 	}
-	if r.Downgrade && !r.Continue {
+	if r.Downgrade {
 		h.noteDowngrade(o)
 	}
 	h.will.orders[tagOf(r)] = o

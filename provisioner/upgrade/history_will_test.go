@@ -52,9 +52,10 @@ type order struct {
 }
 
 type shownPlan struct {
-	software upgrade.Software
-	target   upgrade.Version
-	boxes    []*box
+	software  upgrade.Software
+	target    upgrade.Version
+	boxes     []*box
+	downgrade bool
 }
 
 // stop forbids automatic work.

@@ -149,16 +149,22 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 		return Plan{}, err
 	}
 	approved, policy := r.currentRun().Approved, r.policy()
+	var down []Finding
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		m.Last = r.recordOf(m.Name)
 		m.InFlight = m.Last.Node != "" && m.Last.touched() && m.Name != finishing
 		if m.leftOut = leftOut(approved, policy, *m); m.leftOut && !slices.Contains(r.o.Exclude, m.Name) {
 			r.skips.LoadOrStore("leaves out "+m.Name+", which the approved plan does not have, or the inventory has excluded since", false)
+			// Nobody has told the run to go on without a node that has only joined or was released.
+			if k := m.Kubernetes; k != nil && !k.Ready && !slices.Contains(policy.Exclude, m.Name) {
+				down = append(down, Find(CodeNotReady, m.Name, "its Node object %s is not Ready", k.Name))
+			}
 		}
 	}
 	plan, tasks, err := r.kind.Plan(ctx, s)
 	plan.Software, plan.survey, plan.tasks = r.o.Software, s, tasks
+	plan.Findings = append(plan.Findings, down...)
 	plan.nameHints(r.o.Cluster)
 	return plan, err
 }
