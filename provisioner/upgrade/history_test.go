@@ -1,7 +1,6 @@
 package upgrade_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,56 +18,9 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// declaration is something that git names for every node, and that a kind of rollout brings about.
-type declaration struct {
-	software upgrade.Software
-	values   []string // that are committed, the newest last
-	field    func(*inventory.Node) *string
-	asks     func(web.UpgradeRequest) bool // the request is for this kind
-	runs     func(*box) []string           // a value for each part of the node
-}
-
-// declared has a row for each kind of rolloutKinds that the daemon begins by itself. The others are among the acts.
-var declared = []declaration{
-	{
-		upgrade.SoftwareTalos,
-		[]string{"v1.13.4", "v1.13.9", "v1.14.1"},
-		func(n *inventory.Node) *string { return &n.TalosVersion },
-		func(r web.UpgradeRequest) bool { return r.ToKubernetes == "" && !r.Config },
-		func(b *box) []string { return []string{b.version} },
-	},
-	{
-		upgrade.SoftwareKubernetes,
-		[]string{"v1.34.5", newKubernetes, "v1.36.3"},
-		func(n *inventory.Node) *string { return &n.KubernetesVersion },
-		func(r web.UpgradeRequest) bool { return r.ToKubernetes != "" },
-		func(b *box) (versions []string) {
-			for _, spec := range b.components() {
-				versions = append(versions, talos.ImageVersion(spec.Image))
-			}
-			return versions
-		},
-	},
-	{
-		upgrade.SoftwareConfig,
-		[]string{"a/", "b/", "b/b"},
-		func(n *inventory.Node) *string { return &n.MachineConfig },
-		func(r web.UpgradeRequest) bool { return r.Config },
-		func(b *box) []string { return []string{b.active().String(), b.stored.String()} },
-	},
-}
-
-func (d declaration) in(tree *inventory.Tree) string { return *d.field(&tree.Nodes[0]) }
-
-func declarationOf(software upgrade.Software) (declaration, bool) {
-	i := slices.IndexFunc(declared, func(d declaration) bool { return d.software == software })
-	return declared[max(i, 0)], i >= 0
-}
 
 // history is what happens to one cluster.
 type history struct {
@@ -85,13 +37,6 @@ type history struct {
 	backup  []byte
 	// describe writes what git knows of a machine.
 	describe func(*inventory.Node, *box)
-}
-
-// descriptions are the ways in which an inventory tells its machines apart.
-var descriptions = []func(*inventory.Node, *box){
-	func(n *inventory.Node, b *box) { n.BMC.Address = "bmc-" + b.Host },
-	func(n *inventory.Node, b *box) { n.Serial = "S" + b.ownUUID },
-	func(n *inventory.Node, b *box) { n.Serial, n.IP = "S"+cmp.Or(b.Chassis, b.ownUUID), b.Host },
 }
 
 // acts are what may happen next, each with its weight.
