@@ -119,6 +119,7 @@ func (h *history) abandon() {
 		for _, b := range h.boxes {
 			if !h.unfinished() {
 				b.uncordon()
+				b.installs = 0 // also under a cordon of somebody else
 			}
 		}
 	})

@@ -282,6 +282,11 @@ func (h *history) attend() {
 		}
 	}
 	switch {
+	case h.unfinished() && slices.ContainsFunc(h.o.Canary, func(name string) bool { return slices.Contains(h.run.Excluded, name) }):
+		// The remedy of the plan is another canary.
+		if b := h.boxWith(func(b *box) bool { return !slices.Contains(h.run.Excluded, b.Name) }); b != nil {
+			h.ask(web.UpgradeRequest{Continue: true, Canary: b.Name})
+		}
 	case h.unfinished():
 		h.ask(web.UpgradeRequest{Continue: true})
 	case h.isLeaving():

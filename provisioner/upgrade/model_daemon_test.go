@@ -140,6 +140,9 @@ func (j *job) obey(tree *inventory.Tree) {
 	if j.request.Exclude == "" {
 		j.o.ExcludedByInventory = j.excludedByGit
 	}
+	if j.request.Canary != "" {
+		j.o.Canary = []string{j.request.Canary}
+	}
 }
 
 // policyOf returns what an inventory allows a rollout that was planned without some nodes.
@@ -242,6 +245,23 @@ func (j *job) Abandon(ctx context.Context) (upgrade.Result, error) {
 		return upgrade.Result{}, err
 	}
 	return j.runner.Abandon(ctx)
+}
+
+// EndRemovalHooks is the real one.
+func (j *job) EndRemovalHooks(ctx context.Context) error {
+	var owes bool
+	if j.w.with(func() { owes = j.w.removal.ID != "" }); !owes {
+		return nil
+	}
+	r := j.w.inRack()
+	defer r.exchange()
+	o := r.clusterOptions(j.o)
+	o.Request.Cluster = "prod"
+	u, err := cluster.New(r.reach(ctx), o)
+	if err != nil {
+		return err
+	}
+	return u.EndRemovalHooks(ctx)
 }
 
 func (j *job) KeepApproval() { j.runner.KeepApproval() }
