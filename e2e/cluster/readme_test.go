@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,25 +35,40 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		type result struct {
-			Address             string
-			ControlPlane, Ready bool
-			PowerOns, Boots     int
+			Address         string
+			Ready           bool
+			PowerOns, Boots int
 		}
 		got, want := map[string]result{}, map[string]result{}
 		for i, node := range nodes.Items {
-			_, controlPlane := node.Labels["node-role.kubernetes.io/control-plane"]
-			got[node.Name] = result{node.Status.Addresses[0].Address, controlPlane, taloslab.NodeReady(node), rack.Oracle().Machines[i].PowerOns, rack.Nodes[i].Boots()}
+			got[node.Name] = result{node.Status.Addresses[0].Address, taloslab.NodeReady(node), rack.Oracle().Machines[i].PowerOns, rack.Nodes[i].Boots()}
 		}
-		for i, n := range rack.Nodes {
-			want[n.Name] = result{n.Address.String(), i < 3, true, 1, 2} // from the network, and from the disk
+		for _, n := range rack.Nodes {
+			want[n.Name] = result{n.Address.String(), true, 1, 2} // from the network, and from the disk
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the nodes (-want +got):\n%s", diff)
 		}
 		l.AwaitReady(lab.Folder+"/k8s-prod.kubeconfig", 3, 1)
+		awaitControlPlanes(l, "node-01", "node-02", "node-03")
 		enter(l, "provision cluster health k8s-prod")
 		enter(l, "provision config diff --cluster k8s-prod")
 		reinstallWorker(t, l, rack.Nodes[3])
+	})
+}
+
+// awaitControlPlanes waits, because Talos labels a Node at some time after it has registered.
+func awaitControlPlanes(l *taloslab.Lab, want ...string) {
+	client := l.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig")
+	l.Await(3*time.Minute, func(ctx context.Context) error {
+		var nodes corev1.NodeList
+		if err := client.Get().Resource("nodes").Param("labelSelector", "node-role.kubernetes.io/control-plane").Do(ctx).Into(&nodes); err != nil {
+			return err
+		}
+		if !slices.EqualFunc(nodes.Items, want, func(n corev1.Node, name string) bool { return n.Name == name }) {
+			return fmt.Errorf("%d nodes have the label of a control plane, want %q", len(nodes.Items), want)
+		}
+		return nil
 	})
 }
 

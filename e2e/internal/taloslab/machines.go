@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
@@ -93,11 +94,14 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 	case !strings.Contains(" "+booted.Cmdline, " ip="):
 		b.address = booted.Leased
 		// The emulated firmware has used the lease with the bridge's MAC.
-		if out, err := exec.CommandContext(n.lab.t.Context(), "ip", "-n", "host", "neighbour", "flush", "to", b.address.String()).CombinedOutput(); err != nil {
-			return false, fmt.Errorf("flushing the host's ARP cache: %w: %s", err, out)
+		if err := n.lab.forgetMAC(b.address); err != nil {
+			return false, err
 		}
 	}
 	reboot, err = n.run(ctx, b)
+	if n.lab.t.Context().Err() == nil { // the firmware may get the same address at the next boot
+		err = errors.Join(err, n.lab.forgetMAC(n.Address))
+	}
 	switch {
 	case h.wipe.Load():
 		err = errors.Join(err, n.wipe(), m.Disk.Wipe())
@@ -105,6 +109,17 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 		err = errors.Join(err, writeImage(m, b.schematic))
 	}
 	return reboot || h.reboot.Load(), err
+}
+
+// forgetMAC removes an address from the host's ARP cache.
+func (l *Lab) forgetMAC(address netip.Addr) error {
+	// The end of the test must not fail a call that has begun.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.t.Context()), time.Minute)
+	defer cancel()
+	if out, err := exec.CommandContext(ctx, "ip", "-n", "host", "neighbour", "flush", "to", address.String()).CombinedOutput(); err != nil {
+		return fmt.Errorf("flushing the host's ARP cache: %w: %s", err, out)
+	}
+	return nil
 }
 
 // writeImage makes the machine's firmware find Talos on the disk.
