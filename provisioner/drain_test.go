@@ -82,9 +82,9 @@ func (g *guardedLab) Drain(ctx context.Context, node string, timeout time.Durati
 	return g.call(didDrain, node)
 }
 
-// story returns what was done to a node, in its order.
-func (g *guardedLab) story(id string) string {
-	deeds := g.deeds(id, didCordon, didDrain, didLeave, didOff, didWipe, didUncordon)
+// story returns what was done to node-2, in its order.
+func (g *guardedLab) story() string {
+	deeds := g.deeds("a/node-2", didCordon, didDrain, didLeave, didOff, didWipe, didUncordon)
 	words := make([]string, 0, len(deeds))
 	for _, e := range deeds {
 		words = append(words, string(e.what))
@@ -145,7 +145,7 @@ func TestI17AWorkingNodeIsDrainedBeforeItIsWiped(t *testing.T) {
 				r := g.reinstall(1)
 				tt.arrange(g, &r)
 				_, err := g.run(g.start(), r)
-				got, story := g.record("a/node-2"), g.story("a/node-2")
+				got, story := g.record("a/node-2"), g.story()
 				if err != nil || story != tt.story || (Cause(got.Cause) == CauseGuard) != (tt.hint != "") || !strings.Contains(got.Hint, tt.hint) {
 					t.Errorf("%q, %v; want %q and the hint %q: %+v", story, err, tt.story, tt.hint, got)
 				}
@@ -163,7 +163,7 @@ func TestI17AControlPlaneIsDrainedBeforeItLeavesEtcd(t *testing.T) {
 			g.w.admit(m)
 		}
 		_, err := g.run(g.start(), g.reinstall(1))
-		if story := g.story("a/node-2"); err != nil || story != "cordon drain leave off wipe uncordon" {
+		if story := g.story(); err != nil || story != "cordon drain leave off wipe uncordon" {
 			t.Errorf("%q, %v: %+v", story, err, g.record("a/node-2"))
 		}
 	})
@@ -192,10 +192,10 @@ func TestI8AReinstallationThatIsCutShortLeavesNoCordon(t *testing.T) {
 				g.at(tt.at, map[bool]func(){true: g.kill, false: g.stop}[tt.kill])
 				_, _ = g.run(c, r) // it is cut short
 				g.close()
-				first := g.story("a/node-2")
+				first := g.story()
 				r.Reinstall["a/node-2"] = tt.named
 				_, err := g.run(g.start(), r)
-				if diff := cmp.Diff(tt.want, [2]string{first, g.story("a/node-2")}); err != nil || diff != "" {
+				if diff := cmp.Diff(tt.want, [2]string{first, g.story()}); err != nil || diff != "" {
 					t.Errorf("%v; after each run (-want +got):\n%s", err, diff)
 				}
 			})
@@ -227,8 +227,8 @@ func TestACordonThatStaysFailsTheRunUntilTheNextOneRemovesIt(t *testing.T) {
 			t.Errorf("%+v, %v; want the node done, and the cordon as an error", summary, err)
 		}
 		g.downUntil, r.Reinstall = time.Time{}, nil
-		if _, err := g.run(c, r); err != nil || g.story("a/node-2") != wholeStory {
-			t.Errorf("%q, %v", g.story("a/node-2"), err)
+		if _, err := g.run(c, r); err != nil || g.story() != wholeStory {
+			t.Errorf("%q, %v", g.story(), err)
 		}
 	})
 }
