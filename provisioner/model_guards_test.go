@@ -230,7 +230,7 @@ func (w *world) judgeGuards(m *machine, c circumstances) {
 	if knew(g.sick, turn) {
 		w.blame(m, "I17: it was taken away while the check failed")
 	}
-	ready := cluster.quorate() && (!m.system.controlPlane || m.system.member != 0) && time.Since(w.stirred) > notice
+	ready := cluster.quorate() && (!m.system.controlPlane || w.votes(m)) && time.Since(w.stirred) > notice
 	if drained {
 		w.count(countDrained)
 	} else if ready && !o.noDrain && !w.givesUpEtcd(o) {

@@ -332,12 +332,16 @@ func (w *world) judge(c *Controller, e store.Event) {
 		if State(e.Previous) == Maintenance {
 			return // it is no news
 		}
-		if m == nil || m.answered.IsZero() || time.Since(m.answered) > 2*time.Second {
+		since, truth := time.Now().Add(-2*time.Second), w.truths[e.Cluster+" "+e.Run]
+		if State(e.Previous) == Pending && truth != nil && truth.last != nil { // the plan of its order has asked it
+			since = truth.last.began
+		}
+		if m == nil || m.answered.IsZero() || m.answered.Before(since) {
 			w.breach("I5: %s/%s is said to be in maintenance, and did not answer as that", e.Cluster, e.Node)
 			return
 		}
 		m.launched, m.ended = false, time.Now()
-		if truth := w.truths[e.Cluster+" "+e.Run]; truth != nil && m.cycledOn && State(e.Previous) != Pending {
+		if truth != nil && m.cycledOn && State(e.Previous) != Pending {
 			truth.passed = true
 		}
 	case Configured:
