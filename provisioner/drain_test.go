@@ -232,3 +232,23 @@ func TestACordonThatStaysFailsTheRunUntilTheNextOneRemovesIt(t *testing.T) {
 		}
 	})
 }
+
+func TestI17ASilentNodeThatAnswersAgainPassesTheGuardsBeforeItsNextAttempt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuardedLab(t)
+		m, r := g.w.machines[1], g.reinstall(1)
+		m.cut, m.dead, r.NoDrain = true, true, true
+		g.at("powered on", func() {
+			g.set(func() { g.closed = true })
+			g.w.mu.Lock()
+			defer g.w.mu.Unlock()
+			m.cut = false
+			g.w.runInstallation(m, "")
+		})
+		_, err := g.run(g.start(), r)
+		if got := g.record("a/node-2"); err != nil || g.story() != "off" || got.Cause != string(CauseGuard) {
+			t.Errorf("%q, %v: %+v; want it held after one power-off", g.story(), err, got)
+		}
+	})
+}

@@ -208,8 +208,9 @@ var errMissedTurn = errors.New("it works, and must pass the guards of its cluste
 
 // missedTurn returns an error if the node is about to be taken away without its hooks or its drain.
 func (n *node) missedTurn(m *observation.Machine) error {
-	if n.reinstall && n.down() && n.owesDrain(m) && (!n.mustLeaveEtcd() || m.Etcd.Member != observation.No) {
-		n.guards.anew = true // an attempt has ended in its old installation, which takes pods
+	unguarded := n.owesDrain(m) || m.RunsConfig() && !n.guards.works
+	if n.reinstall && n.down() && unguarded && (!n.mustLeaveEtcd() || m.Etcd.Member != observation.No) {
+		n.guards.anew = true // an attempt has ended in its old installation, which takes pods or was silent before
 	}
 	switch {
 	case n.manual, !n.needsGuards(m, n.cycleAction()), n.guards.hooked && !n.owesDrain(m):
