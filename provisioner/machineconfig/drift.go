@@ -18,6 +18,8 @@ type Key struct {
 	Change string `json:"change"`
 	// Reboot is true if the node needs a reboot for it.
 	Reboot bool `json:"reboot,omitempty"`
+	// Effect says when the change takes effect.
+	Effect Effect `json:"effect,omitempty"`
 }
 
 // The changes of a key.
@@ -153,7 +155,10 @@ func appendDifferences(found []difference, d difference) []difference {
 
 // key describes a difference. The name of a document is a value, so it is hidden if it was protected.
 func (d difference) key(wanted Config) Key {
-	k := Key{Change: changed, Reboot: d.rebootAt() != nil}
+	k := Key{Change: changed, Reboot: d.rebootAt() != nil, Effect: EffectNow}
+	if k.Reboot {
+		k.Effect = EffectReboot
+	}
 	if canonical(d.before) == "" {
 		k.Change = added
 	} else if canonical(d.after) == "" {
