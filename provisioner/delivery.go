@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
@@ -167,11 +168,15 @@ func (n *node) mayHaveFetched() transition {
 // runsFetchedConfig reports whether the configured Talos at host is this node with the config that
 // it fetched. The config was handed out in this run, perhaps by a process that died before it could
 // store that. The cluster's certificate proves it, because another installation on the disk does
-// not accept it.
-func (n *node) runsFetchedConfig(ctx context.Context, host string) bool {
+// not accept it. A node that reboots into its new installation breaks the call, and then the
+// answer is not known (I14).
+func (n *node) runsFetchedConfig(ctx context.Context, host string) (runs, known bool) {
 	if !n.c.fetchesConfig(n.Node, n.goal) || !n.resumed && !n.observed().handedOut {
-		return false
+		return false, true
 	}
 	running := n.admin.Inspect(ctx, host)
-	return running.Reached && n.c.fleet.IsNode(n.Node, running.Facts) && !n.isFormer(running)
+	if running.Reached && n.c.fleet.IsNode(n.Node, running.Facts) {
+		return !n.isFormer(running), true
+	}
+	return false, running.WrongPKI && running.State == talos.Configured || running.Reached && running.Err == nil
 }

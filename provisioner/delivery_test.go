@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -171,12 +172,43 @@ func TestI2ANodeThatMayHaveFetchedItsConfigIsNotBootedAnew(t *testing.T) {
 		t.Errorf("when its time is up: %+v, %v; want Configured, unsure", next, err)
 	}
 	s.answers["10.0.0.1"] = talos.Observation{State: talos.Configured}
+	s.running["10.0.0.1"] = talos.Running{State: talos.Configured, WrongPKI: true}
 	if _, err := n.probe(t.Context()); causeOf(err) != CauseConfigured {
 		t.Errorf("a Talos of another cluster answers: %v, want %q", err, CauseConfigured)
 	}
 	s.running["10.0.0.1"] = etcdOf(board1, true)
 	if next, err := n.probe(t.Context()); err != nil || next.State != Configured {
 		t.Errorf("it answers with the cluster's certificate: %+v, %v; want Configured", next, err)
+	}
+}
+
+// Talos installs itself and reboots as soon as it has its config, which may be between two calls.
+func TestI14ANodeThatRebootsWhileItIsAskedIsNotTakenForAnOldInstallation(t *testing.T) {
+	t.Parallel()
+	broken := errors.New("connection reset")
+	for name, running := range map[string]talos.Running{
+		"before the call":          {State: talos.Unreachable, Err: broken},
+		"before its status":        {State: talos.Configured, Err: broken},
+		"before it named itself":   {State: talos.Configured, Reached: true, Err: broken},
+		"back in maintenance mode": {State: talos.Maintenance, WrongPKI: true, Err: talos.ErrInMaintenance},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{
+				answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}},
+				running: map[string]talos.Running{"10.0.0.1": running},
+			}
+			c, n, token := fetching(t, s, Booting, step(stageInitramfs))
+			n.seen.stage = stageInitramfs
+			handout, _ := c.HandOut(token, home)
+			handout.Done(true)
+			if next, err := n.probe(t.Context()); err != nil || next.State != "" {
+				t.Errorf("%+v, %v; want it to wait", next, err)
+			}
+			if next := n.followConfig(); next.State != Configured {
+				t.Errorf("it goes on to %q, want Configured", next.State)
+			}
+		})
 	}
 }
 

@@ -38,7 +38,8 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 		}
 		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
 	case talos.Configured:
-		if n.runsFetchedConfig(ctx, host) {
+		fetched, known := n.runsFetchedConfig(ctx, host)
+		if fetched {
 			return n.mayHaveFetched(), nil
 		}
 		loaded := stages[n.observed().stage].rank >= stages[stageInitramfs].rank
@@ -46,7 +47,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 			n.rememberAddress(host, n.TalosVersion)
 			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
-		if loaded {
+		if loaded && known {
 			return n.cameUpConfigured()
 		}
 		n.lastObstacle = "a configured Talos answers at " + host + ", and it is not known whose"
