@@ -21,6 +21,8 @@ type ConfigDiff struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Unknown says why the node could not be compared.
 	Unknown string `json:"unknown,omitempty"`
+	// Pending are the keys that the node has already, but that have had no effect yet. They are no difference.
+	Pending []machineconfig.Pending `json:"pending,omitempty"`
 }
 
 // String names the keys.
