@@ -96,6 +96,9 @@ const (
 
 	RuleConfigInputs    Rule = "config-inputs"
 	RuleConfigUnchecked Rule = "config-unchecked"
+	RuleConfigMissing   Rule = "config-patch-missing"
+	RuleConfigUnread    Rule = "config-patch-unread"
+	RuleConfigLimit     Rule = "config-limit"
 	RuleConfigUnfilled  Rule = "config-unfilled"
 	RuleConfigCreate    Rule = "config-created-file"
 	RuleConfigFirewall  Rule = "config-firewall"
@@ -194,6 +197,9 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigPatch, Error, "A patch cannot be applied to the machine config."},
 	{RuleConfigSecret, Error, "A machine config, a patch or a talosconfig is encrypted and cannot be decrypted, or its command fails."},
 	{RuleConfigUnchecked, Warning, "A secret is not available on this host, so validation has left it out. A run needs it."},
+	{RuleConfigMissing, Error, "A patch that git ignores is missing, or a command prints nothing."},
+	{RuleConfigUnread, Warning, "No node reads a patch. It is an error if the patch is evidently meant for a node."},
+	{RuleConfigLimit, Error, "A machine config, a patch or the output of a command is too large or too deeply nested."},
 	{RuleConfigInputs, Error, "A value that a machine config is generated from is missing or does not fit."},
 	{RuleConfigUnfilled, Error, "A machine config or a secrets bundle has a reference of envsubst, 1Password, vals or a template that nothing has filled in."},
 	{RuleConfigSyntax, Error, "A machine config or talosconfig is not what its name says."},

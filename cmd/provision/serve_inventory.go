@@ -15,7 +15,7 @@ import (
 
 // inventorySource returns the source of the daemon's inventory: a folder, or a branch of a git remote.
 func (s *session) inventorySource(d *daemon.Daemon) (*source.Source, error) {
-	configs := &machineconfig.Reviewer{Log: s.log}
+	configs := &machineconfig.Reviewer{Log: s.log, InstallsOnly: !s.config.Serve.AutoConfigure}
 	options := source.Options{
 		OnGeneration: d.Apply, OnRefusal: d.Refuse, Log: s.log,
 		Check: func(folder string, nodes []inventory.Node) inventory.Findings {

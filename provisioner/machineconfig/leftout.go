@@ -3,7 +3,6 @@ package machineconfig
 import (
 	"errors"
 
-	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -11,12 +10,14 @@ import (
 type leftOut struct {
 	findings inventory.Findings
 	patches  bool // one of them is a patch
+	// only is the kind of error that it does without.
+	only error
 }
 
 // skips reports whether the check goes on without the secret that an error is about.
 func (l *leftOut) skips(err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
-	if l == nil || !isProblem || !errors.Is(err, secret.ErrUnavailable) {
+	if l == nil || !isProblem || !errors.Is(err, l.only) {
 		return false
 	}
 	f := p.Finding

@@ -26,11 +26,12 @@ type patch struct {
 // patches reads the patches of a node in their order.
 func (s Source) patches(n inventory.Node) ([]patch, error) {
 	var patches []patch
+	onHost := &copies{source: s, node: n}
 	for _, r := range n.Patches() {
 		if s.static && secret.IsCommand(r.Written) {
 			continue
 		}
-		more, err := s.patchesOf(n, r)
+		more, err := s.patchesOf(n, r, onHost)
 		if p, isProblem := errors.AsType[*Problem](err); isProblem && r.Origin.File != "" { // several files may add to the list
 			p.Finding.File, p.Finding.Line, p.Finding.Column = r.Origin.File, r.Origin.Line, r.Origin.Column
 		}
@@ -42,14 +43,14 @@ func (s Source) patches(n inventory.Node) ([]patch, error) {
 	return patches, nil
 }
 
-func (s Source) patchesOf(n inventory.Node, r inventory.Reference) ([]patch, error) {
+func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copies) ([]patch, error) {
 	locations, err := s.Expand(n, r)
 	if err != nil {
 		return nil, err
 	}
 	patches := make([]patch, 0, len(locations))
 	for _, l := range locations {
-		p, err := s.content(n, r.Field, l)
+		p, err := s.listedPatch(n, r, l, onHost)
 		switch {
 		case s.leftOut.skips(err), err == nil && isEmpty(p.data):
 			continue

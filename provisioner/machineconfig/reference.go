@@ -83,6 +83,7 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	case err != nil:
 		return p, problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
 	}
+	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
 	return p, encryptedFile(n, field, p.file, p.data)
 }
 
@@ -121,34 +122,54 @@ func (s Source) Expand(n inventory.Node, r inventory.Reference) ([]Location, err
 // left out without a word.
 var patchExtensions, foreignTemplates = []string{".yaml", ".yml", ".json", ".tmpl"}, []string{".tpl", ".j2", ".jinja", ".gotmpl"}
 
-// listPatches returns the files that a path means, relative to it.
-func listPatches(path, written string) ([]string, error) {
+func isPatchName(name string) bool {
+	return !strings.HasPrefix(name, ".") && slices.Contains(patchExtensions, filepath.Ext(name))
+}
+
+// folderOf returns the folder that a path lists, and the pattern for its files. Both are empty for a single file.
+func folderOf(path, written string) (folder, pattern string) {
 	info, err := os.Stat(path)
-	folder, pattern, prefix := path, "*", ""
-	switch isPattern := err != nil && strings.ContainsAny(filepath.Base(path), "*?["); {
-	case isPattern:
-		folder, pattern, prefix = filepath.Dir(path), filepath.Base(path), "../"
+	switch {
+	case err != nil && strings.ContainsAny(filepath.Base(path), "*?["):
+		return filepath.Dir(path), filepath.Base(path)
 	case err == nil && !info.IsDir(), err != nil && !strings.HasSuffix(written, "/"):
+		return "", ""
+	}
+	return path, "*"
+}
+
+// listPatches returns the files that a path means, relative to it. They include those that git ignores by name, even if
+// they are missing.
+func listPatches(path, written string) ([]string, error) {
+	folder, pattern := folderOf(path, written)
+	if folder == "" {
 		return []string{"."}, nil // the reader of the file reports an error
 	}
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) && strings.Contains(written, "{{") {
-		return nil, misspeltFolder(folder)
+		err = misspeltFolder(folder)
 	} else if err != nil {
-		return nil, fmt.Errorf("read %s: %w", folder, withoutPath(err))
+		err = fmt.Errorf("read %s: %w", folder, withoutPath(err))
+	}
+	if err != nil {
+		return nil, err
 	}
 	var files []string
 	for _, e := range entries {
 		matches, err := filepath.Match(pattern, e.Name())
-		switch extension := filepath.Ext(e.Name()); {
+		switch {
 		case err != nil:
 			return nil, hinted{fmt.Errorf("%s is not a valid pattern", path), "write it like all/*.yaml"}
 		case !matches || e.IsDir() || strings.HasPrefix(e.Name(), "."):
-		case slices.Contains(patchExtensions, extension):
-			files = append(files, prefix+e.Name())
-		case slices.Contains(foreignTemplates, extension):
+		case isPatchName(e.Name()):
+			files = append(files, e.Name())
+		case slices.Contains(foreignTemplates, filepath.Ext(e.Name())):
 			return nil, hinted{fmt.Errorf("%s is a template of another tool", filepath.Join(folder, e.Name())), "make it a .tmpl file with the values of the inventory, or render it with exec:"}
 		}
+	}
+	files = slices.Compact(slices.Sorted(slices.Values(append(files, expectedIn(folder, pattern, files)...))))
+	for i := 0; folder != path && i < len(files); i++ {
+		files[i] = "../" + files[i]
 	}
 	return files, nil
 }

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -32,6 +33,9 @@ type Reviewer struct {
 	Log *slog.Logger
 	// WithoutSecrets makes a check do without the secrets that this host cannot get, and warn of each.
 	WithoutSecrets bool
+	// InstallsOnly is for a caller that changes no running node by itself. A missing patch of a node without install: true
+	// is then a warning. Source still returns no config for that node.
+	InstallsOnly bool
 
 	known    map[string]reviewed // by the node's ID
 	rendered atomic.Int64        // number of configs in all checks
@@ -206,7 +210,9 @@ func (l *look) at(n inventory.Node) reviewed {
 	read := &trace{look: l, files: map[string]digest{}, lists: map[listing]digest{}}
 	s := Source{Inventory: l.folder, trace: read}
 	if l.WithoutSecrets {
-		s.leftOut = &leftOut{}
+		s.leftOut = &leftOut{only: secret.ErrUnavailable}
+	} else if l.InstallsOnly && !n.Install {
+		s.leftOut = &leftOut{only: errIncomplete}
 	}
 	findings, m := s.review(n)
 	return reviewed{at: time.Now(), folder: l.folder, findings: findings, member: m, files: read.files, lists: read.lists, changing: read.changing}

@@ -32,7 +32,7 @@ func (metal) InContainer() bool { return false }
 type part struct {
 	field, file string
 	data        []byte
-	protected   bool // it was decrypted, or a command has printed it
+	protected   bool // it was decrypted, a command has printed it, or git ignores it
 }
 
 // verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes

@@ -1,0 +1,91 @@
+package machineconfig
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// errIncomplete marks the error about a patch that should be there, and is not (I20).
+var errIncomplete = errors.New("a patch is missing")
+
+// incomplete is unavailable like a secret without its key: a pipeline may validate without it, and nothing is sent.
+type incomplete struct{ error }
+
+func (i incomplete) Unwrap() []error { return []error{i.error, errIncomplete, secret.ErrUnavailable} }
+
+// expectedIn returns the names of the patches that a folder must have, because git ignores them by name. One that
+// was encrypted or made a template since has left its line behind, and is not expected.
+func expectedIn(folder, pattern string, present []string) (names []string) {
+	for _, f := range ignoresOf(folder).named(folder) {
+		name := filepath.Base(f.path)
+		stem, extension := strings.TrimSuffix(name, filepath.Ext(name)), filepath.Ext(name)
+		forms := []string{name, stem + ".sops" + extension, stem + ".enc" + extension, name + ".tmpl"}
+		if matches, _ := filepath.Match(pattern, name); matches && filepath.Dir(f.path) == absolute(folder) &&
+			!slices.ContainsFunc(forms, func(form string) bool { return slices.Contains(present, form) }) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// copies are the patches of a node that absolute paths name. A daemon's checkout has no ignored files, so the inventory
+// may name a copy on its host.
+type copies struct {
+	source Source
+	node   inventory.Node
+	taken  []string
+}
+
+// replace reports whether a copy has the name of a missing file. Each copy counts for one file.
+func (c *copies) replace(missing namedFile) bool {
+	for _, r := range c.node.Patches() {
+		if !filepath.IsAbs(r.Written) {
+			continue
+		}
+		files, _ := c.source.Expand(c.node, r) // the error is reported when its turn comes
+		for _, l := range files {
+			if _, err := os.Stat(l.Path); err == nil && filepath.Base(l.Path) == filepath.Base(missing.path) &&
+				!isBelow(filepath.Dir(missing.by), l.Path) && !slices.Contains(c.taken, l.Path) {
+				c.taken = append(c.taken, l.Path)
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isBelow(folder, path string) bool {
+	below, err := filepath.Rel(absolute(folder), absolute(path))
+	return err == nil && filepath.IsLocal(below)
+}
+
+// listedPatch is content for a patch that a reference has led to. The part is empty if a copy replaces it.
+func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (part, error) {
+	p, err := s.content(n, r.Field, l)
+	if err == nil && p.protected && filepath.Ext(l.Path) != ".tmpl" && len(bytes.TrimSpace(p.data)) == 0 {
+		return p, problem(n, r.Field, inventory.RuleConfigMissing, "correct what writes it; if it is meant to have no settings, let it have a comment such as `# none`",
+			"%w", incomplete{fmt.Errorf("%s is empty, so the machine config would lack its settings", p.file)})
+	}
+	if l.Command != nil || !errors.Is(err, fs.ErrNotExist) || filepath.Base(r.Written) == filepath.Base(l.Path) {
+		return p, err
+	}
+	named := ignoresOf(filepath.Dir(l.Path)).named(filepath.Dir(l.Path))
+	i := slices.IndexFunc(named, func(f namedFile) bool { return f.path == absolute(l.Path) })
+	switch {
+	case i < 0:
+		return p, err
+	case c.replace(named[i]):
+		return part{}, nil
+	}
+	hint := fmt.Sprintf("copy it from a host that has it, or commit it encrypted with sops and put ! before its line; to do without its settings, remove the line %s from %s", named[i].line, named[i].by)
+	return p, problem(n, r.Field, inventory.RuleConfigMissing, hint, "%w", incomplete{fmt.Errorf("the patch %s is ignored by git and missing here, so the machine config would lack its settings", l.Path)})
+}

@@ -1,0 +1,119 @@
+package machineconfig_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+const layered = "configPatches: [../../c/all/, '../../c/{{ .labels.role }}/', '../../c/node/{{ .name }}/']\n"
+
+// adopted returns a clone with the layout of `cluster adopt`.
+func adopted(t *testing.T, more map[string]string) site {
+	t.Helper()
+	files := map[string]string{"defaults": layered, "c/all/20-settings.yaml": sysctl("all", "1")}
+	for name, text := range more {
+		files[name] = text
+	}
+	return generating(t, "v1.13.9", "v1.13", files)
+}
+
+func having(findings inventory.Findings, rule inventory.Rule, severity inventory.Severity, text string) (count int) {
+	for _, f := range findings {
+		if f.Rule == rule && f.Severity == severity && strings.Contains(f.Message, text) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestI20AMissingInputGivesNoConfig(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		files map[string]string
+		named string
+	}{
+		"of all nodes":           {map[string]string{"c/.gitignore": "/secrets.yaml\n/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
+		"with its whole folder":  {map[string]string{"c/.gitignore": "/node/n1/40-secrets.yaml\r\n"}, "n1/40-secrets.yaml"},
+		"ignored from the root":  {map[string]string{".gitignore": `c/controlplane/my\ login.yaml`}, "my login.yaml"},
+		"ignored in its folder":  {map[string]string{"c/all/.gitignore": "login.yaml\n"}, "login.yaml"},
+		"of a pattern":           {map[string]string{"defaults": "configPatches: [../../c/all/*.yaml]\n", "c/.gitignore": "/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
+		"truncated":              {map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": ""}, "all/40-secrets.yaml"},
+		"a command that is mute": {map[string]string{"defaults": "configPatches: ['exec:echo']\n"}, "the output of echo"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := adopted(t, c.files)
+			contains(t, s.refused(t), c.named)
+			if config, _, err := s.source.Read(s.one(t)); err == nil || config.Data() != nil {
+				t.Error("Read returns a config")
+			}
+			if found := s.check(t); having(found, inventory.RuleConfigMissing, inventory.Error, c.named) != 1 {
+				t.Errorf("a run finds %s", found)
+			}
+			for _, r := range []*machineconfig.Reviewer{{WithoutSecrets: true}, {InstallsOnly: true}} {
+				if found := r.Check(s.source, s.nodes(t)); found.HasErrors() || having(found, inventory.RuleConfigUnchecked, inventory.Warning, c.named) != 1 {
+					t.Errorf("a check that sends nothing finds %s", found)
+				}
+			}
+		})
+	}
+}
+
+func TestLinesOfGitignoreThatPromiseNoPatchAreHarmless(t *testing.T) {
+	t.Parallel()
+	for name, files := range map[string]map[string]string{
+		"wildcards and comments": {"c/.gitignore": "*.dec.yaml\n/all/*.local.yaml\n#/all/a.yaml\n/all/notes.txt\n/all/.b.yaml\nc.yaml\n"},
+		"of other nodes":         {"c/.gitignore": "/worker/40-secrets.yaml\n/node/n10/40-secrets.yaml\n"},
+		"taken back":             {"c/.gitignore": "!/all/40-secrets.yaml\n"},
+		"encrypted since":        {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.sops.yaml": sysctl("secret", "1")},
+		"emptied on purpose":     {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": "# none\n"},
+		"a command without any":  {"defaults": "configPatches: ['exec:echo \"# none\"']\n"},
+	} {
+		if found := adopted(t, files).check(t); found.HasErrors() {
+			t.Errorf("%s: %s", name, found)
+		}
+	}
+}
+
+func TestI20ACopyOnTheHostReplacesOneIgnoredPatch(t *testing.T) {
+	t.Parallel()
+	host := filepath.Join(t.TempDir(), "40-secrets.yaml")
+	write(t, host, sysctl("secret", "1"))
+	s := adopted(t, map[string]string{"defaults": layered + "extraConfigPatches: [" + host + "]\n", "c/.gitignore": "/all/40-secrets.yaml\n"})
+	contains(t, string(s.render(t).Data()), `secret: "1"`)
+	write(t, filepath.Join(s.dir, "c/.gitignore"), "/all/40-secrets.yaml\n/controlplane/40-secrets.yaml\n")
+	contains(t, s.refused(t), "controlplane/40-secrets.yaml")
+}
+
+func TestI20AReviewerNoticesThatAnIgnoredPatchGoesAndThatItsLineDoes(t *testing.T) {
+	t.Parallel()
+	s := adopted(t, map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": sysctl("secret", "1")})
+	var r machineconfig.Reviewer
+	for _, step := range []struct {
+		remove  string
+		refused bool
+	}{{"nothing", false}, {"c/all/40-secrets.yaml", true}, {"c/.gitignore", false}} {
+		if err := os.RemoveAll(filepath.Join(s.dir, step.remove)); err != nil {
+			t.Fatal(err)
+		}
+		if found := r.Check(s.source, s.nodes(t)); found.HasErrors() != step.refused {
+			t.Errorf("without %s: %s", step.remove, found)
+		}
+	}
+}
+
+func TestI9WhatGitIgnoresIsProtected(t *testing.T) {
+	t.Parallel()
+	running := adopted(t, nil).render(t)
+	for lines, hidden := range map[string]bool{"": false, "/c/all/login.yaml": true, "log*.yaml": true, "all/": true, "*.yaml\n!login.yaml": false, "*": false} {
+		s := adopted(t, map[string]string{".gitignore": lines, "c/all/login.yaml": inKind("RegistryAuthConfig", "name: hunter.example\nusername: a\npassword: b\n")})
+		drift, err := machineconfig.Compare(running, s.render(t))
+		if keys := strings.Join(machineconfig.Describe(drift.Keys), " "); err != nil || strings.Contains(keys, "hunter") == hidden {
+			t.Errorf("with the lines %q the keys are %s (%v)", lines, keys, err)
+		}
+	}
+}
