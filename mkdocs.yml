@@ -116,6 +116,7 @@ nav:
   - Keys of provision.yaml: reference/configuration.md
   - Events, states, causes: reference/events.md
   - Reasons and verdicts of rollouts: reference/rollouts.md
+  - Effects of config changes: reference/effects.md
   - Checks of the doctor: reference/doctor.md
   - Metrics: reference/metrics.md
   - Alerts: reference/alerts.md

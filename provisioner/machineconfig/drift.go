@@ -20,6 +20,8 @@ type Key struct {
 	Reboot bool `json:"reboot,omitempty"`
 	// Effect says when the change takes effect.
 	Effect Effect `json:"effect,omitempty"`
+	// Breaks names what a breaking change breaks, separated by commas, such as "endpoint,issuer".
+	Breaks string `json:"breaks,omitempty"`
 }
 
 // The changes of a key.
@@ -45,15 +47,26 @@ func (d Drift) NeedsReboot() bool {
 	return slices.ContainsFunc(d.Keys, func(k Key) bool { return k.Reboot })
 }
 
-// Describe returns a text for each key.
+// Describe returns a text for each key, with its effect unless that is immediate.
 func Describe(keys []Key) []string {
 	texts := make([]string, 0, len(keys))
 	for _, k := range keys {
-		if texts = append(texts, k.String()); k.Reboot {
-			texts[len(texts)-1] += " (needs a reboot)"
+		var remarks []string
+		if remark := effectRemarks[k.Effect]; remark != "" {
+			remarks = append(remarks, remark+k.Breaks)
+		}
+		if k.Reboot {
+			remarks = append(remarks, "needs a reboot")
+		}
+		if texts = append(texts, k.String()); len(remarks) > 0 {
+			texts[len(texts)-1] += " (" + strings.Join(remarks, ", ") + ")"
 		}
 	}
 	return texts
+}
+
+var effectRemarks = map[Effect]string{
+	EffectManifests: "applied with the manifests", EffectUpgrade: "takes effect at the next upgrade", EffectReinstall: "needs a reinstall", EffectBreaking: "breaking: ",
 }
 
 // difference is a key with its place, and with its values in both configs.
@@ -90,11 +103,13 @@ func Compare(running, wanted Config) (Drift, error) {
 		}
 	}
 	found := differences(before, after)
-	for _, d := range found {
-		drift.Keys = append(drift.Keys, d.key(wanted))
+	c, verdicts := comparison{side{running, before}, side{wanted, after}}, make([]verdict, len(found))
+	for i, d := range found {
+		verdicts[i] = c.verdictOf(d)
+		drift.Keys = append(drift.Keys, d.key(wanted, verdicts[i]))
 	}
-	drift.Refusal = refusalOf(running, wanted, before, after, found)
-	drift.Live, err = livePart(drift.Whole, before, after, found)
+	drift.Refusal = c.refusal(found, verdicts)
+	drift.Live, err = livePart(drift.Whole, before, after, found, verdicts)
 	return drift, err
 }
 
@@ -154,11 +169,9 @@ func appendDifferences(found []difference, d difference) []difference {
 }
 
 // key describes a difference. The name of a document is a value, so it is hidden if it was protected.
-func (d difference) key(wanted Config) Key {
-	k := Key{Change: changed, Reboot: d.rebootAt() != nil, Effect: EffectNow}
-	if k.Reboot {
-		k.Effect = EffectReboot
-	}
+func (d difference) key(wanted Config, v verdict) Key {
+	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect}
+	k.Breaks = strings.Join(breakageNames(func(b *breakage) bool { return slices.Contains(v.breaks, b) }), ",")
 	if canonical(d.before) == "" {
 		k.Change = added
 	} else if canonical(d.after) == "" {
@@ -179,8 +192,13 @@ func (d difference) key(wanted Config) Key {
 }
 
 // livePart returns the wanted config with the running values wherever a change needs a reboot.
-func livePart(whole Config, before, after tree, found []difference) (Config, error) {
-	later := slices.DeleteFunc(slices.Clone(found), func(d difference) bool { return d.rebootAt() == nil })
+func livePart(whole Config, before, after tree, found []difference, verdicts []verdict) (Config, error) {
+	var later []difference
+	for i, v := range verdicts {
+		if v.staged != nil {
+			later = append(later, difference{place: *v.staged, name: found[i].name})
+		}
+	}
 	switch len(later) {
 	case len(found):
 		return Config{}, nil
@@ -188,7 +206,7 @@ func livePart(whole Config, before, after tree, found []difference) (Config, err
 		return whole, nil
 	}
 	for _, d := range later {
-		id, path := documentID{d.kind, d.name}, d.rebootAt().path
+		id, path := d.id(), d.path
 		if len(path) > 0 {
 			after.set(id, path, find(before.root(id), path...))
 			continue

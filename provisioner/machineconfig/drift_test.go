@@ -44,7 +44,7 @@ func TestADifferenceNamesItsKeysAndWhetherItNeedsAReboot(t *testing.T) {
 		{"v1.13", "", sysctl("vm.a", "hunter2"), "machine.sysctls.vm.a added"},
 		{"v1.13", sysctl("a", "1"), sysctl("a", "2"), "machine.sysctls.a changed"},
 		{"v1.13", aFile, "", "machine.files removed (needs a reboot)"},
-		{"v1.13", "", "cluster: {inlineManifests: [{name: a, contents: hunter2}], etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a added (needs a reboot); cluster.inlineManifests added"},
+		{"v1.13", "", "cluster: {inlineManifests: [{name: a, contents: hunter2}], etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a added (needs a reboot); cluster.inlineManifests added (applied with the manifests)"},
 		{"v1.13", modules("{name: a}"), modules("{name: a}, {name: b}"), "machine.kernel.modules changed"},
 		{"v1.13", modules("{name: a}, {name: b}"), modules("{name: a}"), "machine.kernel.modules changed (needs a reboot)"},
 		{"v1.14", "", document + "LinkConfig\nname: eno1\nmtu: 9000", "LinkConfig[eno1] added"},

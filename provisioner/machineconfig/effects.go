@@ -3,11 +3,151 @@ package machineconfig
 import (
 	"slices"
 	"strings"
-
-	"gopkg.in/yaml.v3"
+	"sync"
+	"unicode"
 )
 
-// mainKeys returns rows for the tables that say what the change of a key means for a running node.
+// rule is a row of the table of effects.
+type rule struct {
+	// keys are separated by spaces. One that begins with a capital names a kind of document, the others are of v1alpha1.
+	keys string
+	// when limits the row to a kind of change. Of the rows for the same key, the first one that holds wins.
+	when   *condition
+	effect Effect
+	// reboot is for a key that needs a reboot besides its effect.
+	reboot bool
+	// breaks makes it a row that adds to the others, because a breaking key may need a reboot too.
+	breaks *breakage
+	// source has the files of Talos that read the keys: below sourceFolder, or from its root if they begin with a slash.
+	source string
+	note   string
+}
+
+// placedRule is a rule for one of its keys.
+type placedRule struct {
+	place
+	*rule
+}
+
+// rulesOfKind has the table by kind of document, the most specific rows first.
+var rulesOfKind = sync.OnceValue(func() map[string][]placedRule {
+	index := map[string][]placedRule{}
+	for i := range effectTable {
+		for key := range strings.FieldsSeq(effectTable[i].keys) {
+			p := placeOf(key)
+			index[p.kind] = append(index[p.kind], placedRule{p, &effectTable[i]})
+		}
+	}
+	for _, rules := range index {
+		slices.SortStableFunc(rules, func(a, b placedRule) int { return len(b.path) - len(a.path) })
+	}
+	return index
+})
+
+func placeOf(key string) place {
+	if !unicode.IsUpper(rune(key[0])) {
+		return at(mainKind, key)
+	}
+	kind, path, _ := strings.Cut(key, ".")
+	return at(kind, path)
+}
+
+// byWeight orders the effects. A document that comes or goes as a whole has the heaviest one of its keys.
+var byWeight = []Effect{EffectNow, EffectReboot, EffectManifests, EffectUpgrade, EffectReinstall, EffectBreaking}
+
+// comparison is the two configs that conditions look at.
+type comparison struct{ before, after side }
+
+// side is a config with its documents.
+type side struct {
+	Config
+	tree
+}
+
+// verdict is what the table says about a difference.
+type verdict struct {
+	effect Effect
+	breaks []*breakage
+	// staged is the part of the config that must wait for a reboot, or nil.
+	staged *place
+}
+
+// verdictOf looks a difference up in the table.
+func (c comparison) verdictOf(d difference) verdict {
+	v, found := verdict{effect: EffectNow}, false
+	for _, r := range rulesOfKind()[d.kind] {
+		above := r.contains(d.place)
+		switch {
+		case above && found && r.breaks == nil, !above && !d.sets(r.place), r.when != nil && !r.when.holds(c, d):
+		case r.breaks != nil:
+			v.effect, v.breaks = EffectBreaking, append(v.breaks, r.breaks)
+		case above:
+			found = true
+			v.add(c.effectOf(r.rule), r.reboot, r.place)
+		default:
+			v.add(c.effectOf(r.rule), r.reboot, d.place)
+		}
+	}
+	if !found {
+		// Only a reboot is certain to bring a key of a newer Talos into effect (I14).
+		v.add(EffectReboot, true, place{d.kind, d.path[:min(len(d.path), unknownDepth(d.place))]})
+	}
+	return v
+}
+
+// unknownDepth is the length of the path to the first key that the table does not know.
+func unknownDepth(p place) int {
+	switch {
+	case p.kind != mainKind:
+		return 0
+	case at(mainKind, "machine.features").contains(p):
+		return 3
+	}
+	return 2
+}
+
+func (c comparison) effectOf(r *rule) Effect {
+	if r.effect == EffectManifests && !c.after.ControlPlane() { // only control planes render manifests
+		return EffectNow
+	}
+	return r.effect
+}
+
+func (v *verdict) add(effect Effect, reboot bool, p place) {
+	if slices.Index(byWeight, effect) > slices.Index(byWeight, v.effect) {
+		v.effect = effect
+	}
+	if reboot || effect == EffectReboot {
+		v.staged = &p
+	}
+}
+
+// sets reports whether a place lies below a difference, and has a value on one of its sides.
+func (d difference) sets(p place) bool {
+	if !d.contains(p) {
+		return false
+	}
+	below := p.path[len(d.path):]
+	return canonical(find(d.before, below...)) != "" || canonical(find(d.after, below...)) != ""
+}
+
+// refusal says why a change would take a node out of its cluster, or keep it from booting.
+func (c comparison) refusal(found []difference, verdicts []verdict) string {
+	if c.before.ControlPlane() != c.after.ControlPlane() {
+		return "it would change its role from " + c.before.MachineType() + " to " + c.after.MachineType()
+	}
+	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return slices.Contains(v.breaks, breaksSecrets) }); i >= 0 {
+		return "it would get other authorities or secrets than its cluster has (" + found[i].key(c.after.Config, verdicts[i]).String() + ")"
+	}
+	for _, volume := range systemVolumes {
+		if c.switchesEncryption(volume) {
+			return "the encryption of " + volume + " would be switched on or off, and Talos cannot open the volume then"
+		}
+	}
+	return ""
+}
+
+// mainKeys returns the places of keys of the v1alpha1 document.
 func mainKeys(paths ...string) []place {
 	all := make([]place, 0, len(paths))
 	for _, path := range paths {
@@ -20,88 +160,8 @@ func within(table []place, p place) bool {
 	return slices.ContainsFunc(table, func(row place) bool { return row.contains(p) })
 }
 
-// immediate are the keys of the v1alpha1 document that Talos 1.9 to 1.13 take without a reboot
-// (CanApplyImmediate). Talos 1.14 takes every key, but reads the others only while it boots.
-var immediate = mainKeys("debug", "cluster", "machine.ca", "machine.acceptedCAs", "machine.certSANs", "machine.time",
-	"machine.install", "machine.network", "machine.sysfs", "machine.sysctls", "machine.logging", "machine.controlPlane", "machine.kubelet",
-	"machine.kernel", "machine.registries", "machine.pods", "machine.seccompProfiles", "machine.nodeAnnotations", "machine.nodeLabels",
-	"machine.nodeTaints", "machine.features.kubernetesTalosAPIAccess", "machine.features.kubePrism", "machine.features.hostDNS",
-	"machine.features.imageCache", "machine.features.nodeAddressSortAlgorithm")
-
-// afterReboot are keys that every version takes at once, and that have their effect after a reboot
-// (Talos documentation 1.14, "Edit Machine Configuration").
-var afterReboot = []place{
-	at(mainKind, "cluster.etcd"), at(mainKind, "machine.registries.config"), at("RegistryAuthConfig", ""), at("EnvironmentConfig", ""),
-	at("VolumeConfig", "encryption"), at("UserVolumeConfig", "encryption"), at("RawVolumeConfig", "encryption"), at("SwapVolumeConfig", "encryption"),
-}
-
-// kernelModules are loaded at once, but only a reboot unloads them or changes their parameters.
-var kernelModules = []place{at(mainKind, "machine.kernel.modules"), at("KernelModuleConfig", "")}
-
 // installerImages change nothing on an installed node, and every upgrade leaves them behind.
 var installerImages = []place{at(mainKind, "machine.install.image"), at(unattendedKind, "installer.image")}
 
 // orderedKinds are documents whose order has a meaning.
 var orderedKinds = []string{"KubeAuthorizerConfig", "LinkAliasConfig"}
-
-// clusterSecrets make a node a member of its cluster, or open the cluster's data.
-var clusterSecrets = append(mainKeys("machine.ca", "machine.token", "cluster.id", "cluster.secret", "cluster.token", "cluster.ca",
-	"cluster.aggregatorCA", "cluster.serviceAccount", "cluster.etcd.ca", "cluster.secretboxEncryptionSecret", "cluster.aescbcEncryptionSecret"),
-	at("DiscoveryIdentityConfig", ""), at("KubeAPIServerCAConfig", ""), at("KubeAggregatorCAConfig", ""), at("KubeEtcdEncryptionConfig", ""),
-	at("KubeServiceAccountConfig", "issuer.privateKey"))
-
-// rebootAt returns the part of the config that must wait for a reboot because of a difference, or nil.
-func (d difference) rebootAt() *place {
-	for _, p := range afterReboot {
-		if p.contains(d.place) {
-			return &p
-		}
-	}
-	for _, p := range kernelModules {
-		if p.contains(d.place) && !d.onlyAdds() {
-			return &p
-		}
-	}
-	if d.kind != mainKind || within(immediate, d.place) {
-		return nil
-	}
-	depth := 2
-	if at(mainKind, "machine.features").contains(d.place) {
-		depth = 3
-	}
-	return &place{mainKind, d.path[:min(depth, len(d.path))]}
-}
-
-// onlyAdds reports whether a document is new, or a list keeps all of its items.
-func (d difference) onlyAdds() bool {
-	if d.kind != mainKind {
-		return len(d.path) == 0 && d.before == nil
-	}
-	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool {
-		return !slices.ContainsFunc(items(d.after), func(item *yaml.Node) bool { return canonical(item) == canonical(old) })
-	})
-}
-
-// encrypts reports whether a config encrypts a system volume, in either form.
-func (t tree) encrypts(volume string) bool {
-	return canonical(find(t.root(documentID{kind: mainKind}), "machine", "systemDiskEncryption", strings.ToLower(volume))) != "" ||
-		canonical(find(t.root(documentID{"VolumeConfig", volume}), "encryption")) != ""
-}
-
-// refusalOf says why a change would take a node out of its cluster, or keep it from booting.
-func refusalOf(running, wanted Config, before, after tree, found []difference) string {
-	if running.ControlPlane() != wanted.ControlPlane() {
-		return "it would change its role from " + running.MachineType() + " to " + wanted.MachineType()
-	}
-	for _, d := range found {
-		if slices.ContainsFunc(clusterSecrets, func(p place) bool { return p.contains(d.place) || d.contains(p) }) {
-			return "it would get other authorities or secrets than its cluster has (" + d.key(wanted).String() + ")"
-		}
-	}
-	for _, volume := range []string{"STATE", "EPHEMERAL"} {
-		if before.encrypts(volume) != after.encrypts(volume) {
-			return "the encryption of " + volume + " would be switched on or off, and Talos cannot open the volume then"
-		}
-	}
-	return ""
-}

@@ -21,6 +21,8 @@ type facts struct {
 	plugin      plugin
 	late        late
 	newKeys     []newKey
+	// observedHostname is not from the config: see Config.RunningAs.
+	observedHostname string
 }
 
 // Install is what a config says about the installation.

@@ -21,6 +21,7 @@ func TestTheReferenceIsWhatTheCodeSays(t *testing.T) {
 
 		"rollouts.md": rollouts,
 		"doctor.md":   doctorChecks,
+		"effects.md":  effects,
 		"alerts.md":   alerts,
 	} {
 		t.Run(page, func(t *testing.T) {

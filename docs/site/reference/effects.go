@@ -1,0 +1,28 @@
+package reference
+
+import "github.com/talos-provision/provision/provisioner/machineconfig"
+
+const effectsPage = `# Effects of config changes
+
+<!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
+
+[` + "`config diff` and `config apply`" + `](../configs.md#change-running-nodes) show the effect of each changed key.
+
+| effect | the change takes effect |
+| --- | --- |
+| ` + "`now`" + ` | when the node gets the config |
+| ` + "`reboot`" + ` | after the reboot that the rollout makes |
+| ` + "`manifests`" + ` | when the bootstrap manifests are applied; on a worker the key is only stored |
+| ` + "`upgrade`" + ` | at the next Talos upgrade |
+| ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped |
+| ` + "`breaking`" + ` | as its other row says, and breaks something in the running cluster |
+
+A row covers everything below its keys, and the most specific row wins. A document that is added or removed has the last
+of its keys' effects in this list. Breaking changes are found by value: moving a setting into another document, or
+spelling out its default, breaks nothing. A document or section that only a newer Talos knows is staged with a reboot.
+`
+
+// effects returns the page about the effect of each key of a machine config.
+func effects(string) ([]byte, error) {
+	return []byte(effectsPage + machineconfig.EffectTables()), nil
+}

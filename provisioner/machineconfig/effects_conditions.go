@@ -1,0 +1,104 @@
+package machineconfig
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// condition is a kind of change.
+type condition struct {
+	text  string // for the reference
+	holds func(comparison, difference) bool
+}
+
+const anotherValue = "the value changes"
+
+var (
+	onlyAdded    = &condition{"only added", func(_ comparison, d difference) bool { return d.onlyAdds() }}
+	notOnlyAdded = &condition{"an item changes or is removed", func(_ comparison, d difference) bool { return !d.onlyAdds() }}
+	onWorker     = &condition{"on a worker", func(c comparison, _ difference) bool { return !c.after.ControlPlane() }}
+	otherRole    = &condition{anotherValue, func(c comparison, _ difference) bool { return c.before.ControlPlane() != c.after.ControlPlane() }}
+
+	documentRemoved = &condition{"the document is removed", func(_ comparison, d difference) bool { return len(d.path) == 0 && d.after == nil }}
+	volumeExists    = &condition{"the volume exists", func(_ comparison, d difference) bool { return d.volumeExists() }}
+	onWholeDisk     = &condition{"`volumeType` is `disk`", func(c comparison, d difference) bool {
+		return d.volumeExists() && scalar(c.before.root(d.id()), "volumeType") == "disk"
+	}}
+	systemEncryptionSwitched = &condition{"switched on or off for STATE or EPHEMERAL", func(c comparison, d difference) bool {
+		return slices.ContainsFunc(systemVolumes, func(volume string) bool {
+			return (d.name == volume || slices.Contains(d.path, strings.ToLower(volume))) && c.switchesEncryption(volume)
+		})
+	}}
+	dataEncryptionSwitched = &condition{"switched on or off for another volume that exists", func(c comparison, d difference) bool {
+		system := d.kind == "VolumeConfig" && slices.Contains(systemVolumes, d.name)
+		return !system && d.volumeExists() && c.before.encrypts(d.id()) != c.after.encrypts(d.id())
+	}}
+
+	tokensRejected      = &condition{"the old issuer or audience is no longer accepted", func(c comparison, _ difference) bool { return c.rejectsTokens() }}
+	nodeRenamed         = &condition{"the name of the Node may change", func(c comparison, _ difference) bool { return c.renames() }}
+	otherEtcdEncryption = &condition{anotherValue, func(c comparison, _ difference) bool { return c.changesEtcdEncryption() }}
+)
+
+// otherValue holds if a setting has another value, wherever it stands.
+func otherValue(of func(side) string) *condition {
+	return &condition{anotherValue, func(c comparison, _ difference) bool { return of(c.before) != of(c.after) }}
+}
+
+// otherInVolume holds if a key of an existing volume has another value.
+func otherInVolume(standard string, path ...string) *condition {
+	return &condition{anotherValue, func(c comparison, d difference) bool {
+		of := func(s side) string { return cmp.Or(scalar(s.root(d.id()), path...), standard) }
+		return d.volumeExists() && of(c.before) != of(c.after)
+	}}
+}
+
+// appended holds for the second subnet of a dual stack. The first one stays the primary.
+func appended(of func(side) []string) *condition {
+	return &condition{"a subnet is appended", func(c comparison, _ difference) bool {
+		before, after := of(c.before), of(c.after)
+		return len(after) > len(before) && slices.Equal(before, after[:len(before)])
+	}}
+}
+
+func replaced(of func(side) []string) *condition {
+	return &condition{"a subnet is replaced or removed", func(c comparison, _ difference) bool {
+		before, after := of(c.before), of(c.after)
+		return len(after) < len(before) || !slices.Equal(before, after[:len(before)])
+	}}
+}
+
+func (d difference) id() documentID { return documentID{d.kind, d.name} }
+
+// onlyAdds reports whether a document is new, or a list keeps all of its items.
+func (d difference) onlyAdds() bool {
+	if d.kind != mainKind {
+		return len(d.path) == 0 && d.before == nil
+	}
+	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool {
+		return !slices.ContainsFunc(items(d.after), func(item *yaml.Node) bool { return canonical(item) == canonical(old) })
+	})
+}
+
+// volumeExists reports whether the node has the volume of a document, and keeps it. Talos makes its own volumes
+// without a document, except the image cache.
+func (d difference) volumeExists() bool {
+	return len(d.path) > 0 || d.kind == "VolumeConfig" && d.name != "IMAGECACHE"
+}
+
+// systemVolumes are those without which Talos does not boot.
+var systemVolumes = []string{"STATE", "EPHEMERAL"}
+
+// switchesEncryption looks at a system volume in either form.
+func (c comparison) switchesEncryption(volume string) bool {
+	encrypts := func(s side) bool {
+		return canonical(s.first("machine.systemDiskEncryption."+strings.ToLower(volume))) != "" || s.encrypts(documentID{"VolumeConfig", volume})
+	}
+	return encrypts(c.before) != encrypts(c.after)
+}
+
+func (t tree) encrypts(volume documentID) bool {
+	return canonical(find(t.root(volume), "encryption")) != ""
+}

@@ -1,0 +1,181 @@
+package machineconfig
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"gopkg.in/yaml.v3"
+)
+
+// The functions of this file read a setting as Talos does, from the v1alpha1 document or from its successor.
+
+// first returns the first of some keys that has a value, or nil. They are written as in the table of effects.
+func (t tree) first(keys ...string) *yaml.Node {
+	for _, key := range keys {
+		p := placeOf(key)
+		if node := find(t.root(documentID{kind: p.kind}), p.path...); canonical(node) != "" && canonical(node) != `""` {
+			return node
+		}
+	}
+	return nil
+}
+
+// texts returns the items of a list, or the only value.
+func texts(node *yaml.Node) (all []string) {
+	if text := scalar(node); text != "" {
+		return []string{text}
+	}
+	for _, item := range items(node) {
+		all = append(all, scalar(item))
+	}
+	return all
+}
+
+func (s side) endpoint() string { return s.of().facts.endpoint }
+
+func dnsDomain(s side) string {
+	return cmp.Or(scalar(s.first("KubeNetworkConfig.dnsDomain", "cluster.network.dnsDomain")), constants.DefaultDNSDomain)
+}
+
+func podSubnets(s side) []string {
+	return prefixes(s.of().facts.subnets.pods, constants.DefaultIPv4PodCIDR)
+}
+
+func serviceSubnets(s side) []string {
+	return prefixes(s.of().facts.subnets.services, constants.DefaultIPv4ServiceCIDR)
+}
+
+// prefixes returns subnets in one spelling.
+func prefixes(given []string, standard string) []string {
+	if len(given) == 0 {
+		return []string{standard}
+	}
+	all := slices.Clone(given)
+	for i, text := range all {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			all[i] = prefix.Masked().String()
+		}
+	}
+	return all
+}
+
+func nodeMaskSizes(s side) string {
+	return cmp.Or(scalar(s.first("KubeNetworkConfig.nodeCIDRMaskSizeIPv4")), strconv.Itoa(constants.DefaultNodeCIDRMaskSizeIPv4)) + " " +
+		cmp.Or(scalar(s.first("KubeNetworkConfig.nodeCIDRMaskSizeIPv6")), strconv.Itoa(constants.DefaultNodeCIDRMaskSizeIPv6))
+}
+
+// tokenClaims returns the issuers and audiences that the API server accepts. The first issuer signs. An extra argument
+// replaces what Talos would pass (k8s/control_plane_final.go).
+func (s side) tokenClaims() (issuers, audiences []string) {
+	argument := func(name string) []string {
+		return texts(s.first("KubeAPIServerConfig.extraArgs."+name, "cluster.apiServer.extraArgs."+name))
+	}
+	issuer := cmp.Or(scalar(s.first("KubeServiceAccountConfig.issuer.issuerURL")), s.endpoint())
+	if issuers = argument("service-account-issuer"); len(issuers) == 0 {
+		issuers = append([]string{issuer}, texts(s.first("KubeServiceAccountConfig.accepted.issuers"))...)
+	}
+	if audiences = argument("api-audiences"); len(audiences) == 0 {
+		audiences = texts(s.first("KubeServiceAccountConfig.accepted.audiences"))
+	}
+	return issuers, strings.Split(cmp.Or(strings.Join(audiences, ","), issuer), ",")
+}
+
+// rejectsTokens reports whether the API server would reject the tokens that it issues now. One common audience is enough.
+func (c comparison) rejectsTokens() bool {
+	if !c.after.ControlPlane() {
+		return false
+	}
+	oldIssuers, oldAudiences := c.before.tokenClaims()
+	issuers, audiences := c.after.tokenClaims()
+	return !slices.Contains(issuers, oldIssuers[0]) || !slices.ContainsFunc(oldAudiences, func(a string) bool { return slices.Contains(audiences, a) })
+}
+
+// RunningAs returns the config of a node that is known to have a hostname, for example from DHCP. Compare then finds
+// nothing breaking in a config that pins this name.
+func (c Config) RunningAs(hostname string) Config {
+	own := *c.of()
+	own.facts.observedHostname = hostname
+	return Config{&own}
+}
+
+// renames reports whether the Node may get another name. A name that no config states is unknown, so it is only the
+// same if it is made in the same way (I14).
+func (c comparison) renames() bool {
+	before := c.before.Hostname()
+	if c.after.Hostname() != "" {
+		before = cmp.Or(before, c.before.of().facts.observedHostname)
+	}
+	return c.before.nodeName(before) != c.after.nodeName(c.after.Hostname())
+}
+
+// nodeName returns the name of the Node with a hostname. Without one, it describes where the name comes from.
+func (s side) nodeName(hostname string) string {
+	qualified := isTrue(scalar(s.first("KubeNodeConfig.registerWithFQDN", "machine.kubelet.registerWithFQDN")))
+	switch {
+	case hostname == "":
+		stable := scalar(s.first("HostnameConfig.auto")) == "stable" || isTrue(scalar(s.first("machine.features.stableHostname")))
+		return fmt.Sprintf("stable %t, qualified %t", stable, qualified)
+	case !qualified:
+		hostname, _, _ = strings.Cut(hostname, ".")
+	}
+	return strings.ToLower(hostname)
+}
+
+// secretRule returns the row for a secret that stands at one of some keys. Of a list, the first item counts: a worker
+// has the CA of Kubernetes only as its first accepted one.
+func secretRule(keys string) rule {
+	value := func(s side) string {
+		text := append(texts(s.first(strings.Fields(keys)...)), "")[0]
+		if pem, err := base64.StdEncoding.DecodeString(text); err == nil && strings.Contains(string(pem), "-----BEGIN") { // as v1alpha1 has it
+			text = string(pem)
+		}
+		if strings.Contains(text, "-----BEGIN") {
+			return strings.Join(strings.Fields(text), "")
+		}
+		return text
+	}
+	return rule{keys: keys, when: otherValue(value), breaks: breaksSecrets, source: "secrets/root.go"}
+}
+
+// changesEtcdEncryption reports whether the API server would encrypt in another way. The provider and the name of a
+// key count too, because they are the prefix of each stored value.
+func (c comparison) changesEtcdEncryption() bool {
+	const key = "KubeEtcdEncryptionConfig.config"
+	if before, after := c.before.first(key), c.after.first(key); before != nil && after != nil {
+		return canonical(before) != canonical(after)
+	}
+	return !slices.Equal(c.before.etcdKeys(), c.after.etcdKeys())
+}
+
+// etcdKeys returns the keys in the order of their providers. Talos ends the list of v1alpha1 with the provider identity,
+// and leaves that out of the document that it generates from the same secrets.
+func (s side) etcdKeys() (keys []string) {
+	add := func(resources, provider, name, secret string) {
+		keys = append(keys, strings.Join([]string{resources, provider, name, secret}, " "))
+	}
+	for _, legacy := range [][2]string{{"secretbox", "key2"}, {"aescbc", "key1"}} {
+		if secret := scalar(s.first("cluster." + legacy[0] + "EncryptionSecret")); secret != "" {
+			add("secrets", legacy[0], legacy[1], secret)
+		}
+	}
+	for _, group := range items(s.first("KubeEtcdEncryptionConfig.config.resources")) {
+		resources, providers := strings.Join(texts(find(group, "resources")), ","), items(find(group, "providers"))
+		for i, provider := range providers {
+			name := strings.Join(keysOf(provider), ",")
+			own := items(find(provider, name, "keys"))
+			for _, key := range own {
+				add(resources, name, scalar(key, "name"), scalar(key, "secret"))
+			}
+			if len(own) == 0 && (name != "identity" || i < len(providers)-1) {
+				add(resources, name, "", "")
+			}
+		}
+	}
+	return keys
+}

@@ -1,0 +1,231 @@
+package machineconfig
+
+import "slices"
+
+// sourceFolder is where Talos v1.14.1 has its controllers.
+const sourceFolder = "internal/app/machined/pkg/controllers/"
+
+const (
+	bootTasks = "../runtime/v1alpha1/v1alpha1_sequencer_tasks.go"
+	// Talos 1.14 takes any config without a reboot, and has dropped that function.
+	refusedLive = "Talos 1.9 to 1.13 refuse the change without a reboot (`CanApplyImmediate`)."
+)
+
+// effectTable gives the effect of every key. The most specific row wins. A test compares it with the types of machinery.
+var effectTable = slices.Concat(machineRules, networkRules, kubernetesRules, volumeRules, breakingRules)
+
+var machineRules = []rule{
+	{keys: "debug", effect: EffectNow, source: "../runtime/v1alpha2/v1alpha2_controller.go", note: "Services see it when they restart."},
+	{keys: "machine.ca machine.acceptedCAs machine.certSANs", effect: EffectNow, source: "secrets/root.go"},
+	{keys: "machine.sysctls machine.sysfs SysctlConfig SysfsConfig", effect: EffectNow, source: "runtime/kernel_param_config.go"},
+	{keys: "machine.logging", effect: EffectNow, source: "../runtime/v1alpha2/v1alpha2_controller.go"},
+	{keys: "KmsgLogConfig EventSinkConfig", effect: EffectNow, source: "runtime/kmsg_log_config.go runtime/events_sink_config.go"},
+	{keys: "OOMConfig WatchdogTimerConfig", effect: EffectNow, source: "runtime/oom.go runtime/watchdog_timer_config.go"},
+	{keys: "EtcFileConfig UdevRulesConfig", effect: EffectNow, source: "files/etc_file_config.go files/udev.go"},
+	{keys: "ExtensionServiceConfig", effect: EffectNow, source: "runtime/extension_service.go", note: "The service restarts."},
+	{keys: "ContainerConfig", effect: EffectNow, source: "containers/config.go"},
+	{keys: "PCIDriverRebindConfig", effect: EffectNow, source: "hardware/pci_driver_rebind_config.go"},
+	{keys: "TrustedRootsConfig ImageVerificationConfig", effect: EffectNow, source: "secrets/trusted_roots.go security/image_verification_config.go"},
+	{keys: "SideroLinkConfig", effect: EffectNow, source: "siderolink/config.go"},
+	{keys: "machine.registries RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, source: "cri/registries_config.go"},
+	{keys: "machine.features.imageCache ImageCacheConfig", effect: EffectNow, source: "cri/image_cache_config.go"},
+	{keys: "machine.seccompProfiles", effect: EffectNow, source: "cri/seccomp_profile.go"},
+	{keys: "CRICustomizationConfig CRIBaseRuntimeSpecConfig", effect: EffectNow, source: "cri/service.go", note: "The container runtime restarts."},
+	{keys: "machine.kernel.modules KernelModuleConfig", when: onlyAdded, effect: EffectNow, source: "runtime/kernel_module_spec.go"},
+
+	{keys: "machine.kernel.modules KernelModuleConfig", effect: EffectReboot, source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module."},
+	{keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, source: "cri/registries_config.go", note: "containerd reads credentials only when it starts."},
+	{keys: "machine.files machine.env", effect: EffectReboot, source: bootTasks},
+	{keys: "EnvironmentConfig", effect: EffectReboot, source: "runtime/environment.go", note: "A running service keeps its environment."},
+	{
+		keys: "SecurityProfileConfig", effect: EffectReboot, source: "../sandboxd/enabled.go " + bootTasks,
+		note: "Only a boot starts `sandboxd`, and a restart of the container runtime would wait for it.",
+	},
+	{keys: "machine.type machine.token", effect: EffectReboot, source: "secrets/root.go", note: refusedLive},
+	{keys: "machine.udev machine.baseRuntimeSpecOverrides", effect: EffectReboot, source: "files/udev.go cri/runtime_spec_config.go", note: refusedLive},
+	{
+		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectReboot,
+		source: "/pkg/machinery/config/types/v1alpha1/v1alpha1_types.go", note: refusedLive,
+	},
+
+	{
+		keys: "machine.install.extraKernelArgs", effect: EffectUpgrade, source: "/internal/pkg/install/install.go",
+		note: "Only with GRUB and the legacy upgrade API. Otherwise kernel arguments come from the schematic.",
+	},
+	{keys: "machine.install.grubUseUKICmdline machine.install.legacyBIOSSupport", effect: EffectUpgrade, source: "/cmd/installer/cmd/installer/install.go"},
+	{
+		keys: "machine.install.image UnattendedInstallConfig.installer.image", effect: EffectUpgrade, source: bootTasks + " runtime/unattended_install.go",
+		note: "Never a difference: an upgrade takes its image from the inventory.",
+	},
+	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, source: bootTasks + " runtime/unattended_install.go"},
+}
+
+var networkRules = []rule{
+	{
+		keys: "machine.network LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig", effect: EffectNow,
+		source: "network/link_config.go network/address_config.go network/route_config.go",
+	},
+	{keys: "LinkAliasConfig EthernetConfig", effect: EffectNow, source: "network/link_alias_config.go network/ethernet_config.go"},
+	{keys: "DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig", effect: EffectNow, source: "network/operator_config.go network/operator_vip_config.go"},
+	{
+		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow,
+		source: "network/route_config.go network/routing_rule_config.go network/bgp_instance_config.go",
+	},
+	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, source: "network/nftables_chain_config.go"},
+	{keys: "HostnameConfig", effect: EffectNow, source: "network/hostname_config.go"},
+	{
+		keys: "machine.features.hostDNS ResolverConfig StaticHostConfig", effect: EffectNow,
+		source: "network/hostdns_config.go network/resolver_config.go network/static_host.go",
+	},
+	{keys: "machine.features.nodeAddressSortAlgorithm", effect: EffectNow, source: "network/node_address_sort_algorithm.go"},
+	{keys: "machine.time TimeSyncConfig", effect: EffectNow, source: "network/timeserver_config.go time/sync.go"},
+	{keys: "TCPProbeConfig HTTPProbeConfig", effect: EffectNow, source: "network/probe_config.go"},
+	{keys: "KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, source: "kubespan/config.go"},
+	{keys: "cluster.id cluster.secret cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, source: "cluster/config.go"},
+	{keys: "machine.features.stableHostname", effect: EffectReboot, source: "network/hostname_config.go", note: refusedLive},
+}
+
+const (
+	podSubnetKeys     = "cluster.network.podSubnets KubeNetworkConfig.podSubnets"
+	serviceSubnetKeys = "cluster.network.serviceSubnets KubeNetworkConfig.serviceSubnets"
+	renderedManifests = "k8s/control_plane.go k8s/manifest_apply.go"
+)
+
+var kubernetesRules = []rule{
+	{keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, source: "k8s/kubelet_config.go", note: "The kubelet restarts."},
+	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, source: "k8s/static_pod_config.go"},
+	{
+		keys: "machine.nodeTaints KubeNodeConfig.taints", when: onWorker, effect: EffectReinstall, source: "k8s/kubelet_spec.go k8s/node_apply.go",
+		note: "A worker sets its taints only when it registers (NodeRestriction). Use `kubectl taint` meanwhile.",
+	},
+	{
+		keys: "machine.nodeLabels machine.nodeAnnotations machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig", effect: EffectNow,
+		source: "k8s/node_apply.go",
+	},
+	{
+		keys: "machine.controlPlane cluster.apiServer cluster.controllerManager cluster.scheduler cluster.externalCloudProvider KubeAPIServerConfig KubeControllerManagerConfig " +
+			"KubeSchedulerConfig KubeAdmissionControlConfig KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig",
+		effect: EffectNow, source: "k8s/control_plane.go", note: "The static pod restarts.",
+	},
+	{
+		keys: "cluster.controlPlane cluster.clusterName cluster.network cluster.token cluster.ca cluster.acceptedCAs cluster.aggregatorCA cluster.serviceAccount " +
+			"cluster.aescbcEncryptionSecret cluster.secretboxEncryptionSecret KubeClusterConfig KubeNetworkConfig KubeAPIServerCAConfig KubeAggregatorCAConfig " +
+			"KubeServiceAccountConfig KubeEtcdEncryptionConfig",
+		effect: EffectNow, source: "secrets/root.go",
+	},
+	{keys: "cluster.adminKubeconfig", effect: EffectNow, source: "/pkg/kubeconfig/generate.go"},
+	{keys: "machine.features.kubernetesTalosAPIAccess KubeTalosAPIAccessConfig", effect: EffectNow, source: "kubeaccess/config.go"},
+	{keys: "cluster.etcd", effect: EffectReboot, source: "etcd/config.go ../system/services/etcd.go", note: "Talos does not restart etcd."},
+
+	{
+		keys: "cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig", effect: EffectManifests,
+		source: renderedManifests,
+	},
+	{keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, source: renderedManifests},
+	{
+		keys: "machine.features.kubePrism KubePrismConfig", effect: EffectManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
+		note: "KubePrism changes at once, but the manifests of kube-proxy and Flannel have its port.",
+	},
+	{keys: podSubnetKeys, when: appended(podSubnets), effect: EffectManifests, source: renderedManifests, note: "An existing Node keeps its pod CIDRs."},
+	{keys: serviceSubnetKeys, when: appended(serviceSubnets), effect: EffectManifests, source: renderedManifests},
+	{
+		keys: "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeNetworkConfig.nodeCIDRMaskSizeIPv6", when: otherValue(nodeMaskSizes), effect: EffectReinstall,
+		source: "k8s/control_plane.go", note: "An existing Node keeps its pod CIDRs.",
+	},
+}
+
+const (
+	locateVolume  = "block/internal/volumes/locate.go"
+	formatVolume  = "block/internal/volumes/format.go"
+	encryptVolume = "block/internal/volumes/encrypt.go"
+	userVolumes   = "block/internal/volumes/volumeconfig/user_volumes.go"
+	sizeNote      = "With `grow`, a boot extends the partition into free space behind it."
+)
+
+var volumeRules = []rule{
+	{keys: "UserVolumeConfig RawVolumeConfig SwapVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", effect: EffectNow, source: userVolumes + " block/mount.go"},
+	{keys: "VolumeConfig FilesystemTrimConfig FilesystemScrubConfig", effect: EffectNow, source: "block/volume_config.go block/volume_manager.go"},
+	{keys: "ZswapConfig", effect: EffectNow, source: "block/zswap_config.go"},
+	{
+		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", when: documentRemoved, effect: EffectReinstall,
+		source: "storage/lvm_volume_group_reconcile.go storage/md_array_reconcile.go", note: "It stays until it is wiped.",
+	},
+	{
+		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", effect: EffectNow,
+		source: "storage/lvm_logical_volume_reconcile.go storage/md_array_reconcile.go", note: "Talos creates and grows them, and never shrinks one.",
+	},
+	{
+		keys: "LVMLogicalVolumeConfig.type LVMLogicalVolumeConfig.mirrors LVMLogicalVolumeConfig.stripes RAIDArrayConfig.level RAIDArrayConfig.metadata", when: volumeExists,
+		effect: EffectReinstall, source: "storage/lvm_logical_volume_reconcile.go storage/md_array_reconcile.go",
+	},
+
+	{keys: "machine.disks machine.features.diskQuotaSupport", effect: EffectReboot, source: "block/user_disk_config.go block/mount.go", note: refusedLive},
+	{keys: "machine.systemDiskEncryption", effect: EffectReboot, source: encryptVolume, note: "Talos syncs the keys when it opens the volume."},
+	{
+		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: volumeExists, effect: EffectReboot,
+		source: encryptVolume, note: "Talos syncs the keys when it opens the volume.",
+	},
+	{
+		keys: "VolumeConfig.mount UserVolumeConfig.filesystem.projectQuotaSupport ExistingVolumeConfig.discovery ExternalVolumeConfig.filesystemType ExternalVolumeConfig.mount.virtiofs",
+		when: volumeExists, effect: EffectReboot, source: locateVolume, note: "Talos reads it when it locates the volume.",
+	},
+
+	{
+		keys: "VolumeConfig.provisioning UserVolumeConfig.provisioning RawVolumeConfig.provisioning SwapVolumeConfig.provisioning", when: volumeExists, effect: EffectReinstall,
+		source: locateVolume + " block/internal/volumes/grow.go", note: sizeNote,
+	},
+	{keys: "VolumeConfig.filesystem UserVolumeConfig.filesystem.xfs", when: volumeExists, effect: EffectReinstall, source: formatVolume},
+	{
+		keys: "VolumeConfig.encryption.cipher VolumeConfig.encryption.keySize VolumeConfig.encryption.blockSize " +
+			"UserVolumeConfig.encryption.cipher UserVolumeConfig.encryption.keySize UserVolumeConfig.encryption.blockSize " +
+			"RawVolumeConfig.encryption.cipher RawVolumeConfig.encryption.keySize RawVolumeConfig.encryption.blockSize " +
+			"SwapVolumeConfig.encryption.cipher SwapVolumeConfig.encryption.keySize SwapVolumeConfig.encryption.blockSize",
+		when: volumeExists, effect: EffectReinstall, source: encryptVolume,
+	},
+	{
+		keys: "machine.systemDiskEncryption.state.cipher machine.systemDiskEncryption.state.keySize machine.systemDiskEncryption.state.blockSize " +
+			"machine.systemDiskEncryption.ephemeral.cipher machine.systemDiskEncryption.ephemeral.keySize machine.systemDiskEncryption.ephemeral.blockSize",
+		effect: EffectReinstall, reboot: true, source: encryptVolume, note: refusedLive,
+	},
+}
+
+// breakingRules compare values, so a setting that only moves into another document breaks nothing.
+var breakingRules = []rule{
+	{keys: "cluster.controlPlane.endpoint KubeClusterConfig.endpoint", when: otherValue(side.endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
+	{
+		keys: "cluster.controlPlane.endpoint cluster.apiServer.extraArgs.service-account-issuer cluster.apiServer.extraArgs.api-audiences " +
+			"KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +
+			"KubeAPIServerConfig.extraArgs.service-account-issuer KubeAPIServerConfig.extraArgs.api-audiences",
+		when: tokensRejected, breaks: breaksIssuer, source: "k8s/control_plane_final.go",
+	},
+	{keys: podSubnetKeys, when: replaced(podSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
+	{keys: serviceSubnetKeys, when: replaced(serviceSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
+	{keys: "cluster.network.dnsDomain KubeNetworkConfig.dnsDomain", when: otherValue(dnsDomain), breaks: breaksDomain, source: "k8s/kubelet_config.go"},
+	{
+		keys: "machine.network.hostname machine.features.stableHostname machine.kubelet.registerWithFQDN HostnameConfig KubeNodeConfig.registerWithFQDN",
+		when: nodeRenamed, breaks: breaksHostname, source: "network/hostname_config.go k8s/nodename.go",
+	},
+
+	{keys: "UserVolumeConfig RawVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", when: documentRemoved, breaks: breaksVolumes, source: userVolumes, note: "Its partition stays."},
+	{keys: "UserVolumeConfig.volumeType", when: otherInVolume("partition", "volumeType"), breaks: breaksVolumes, source: userVolumes},
+	{keys: "UserVolumeConfig.filesystem.type", when: otherInVolume("xfs", "filesystem", "type"), breaks: breaksVolumes, source: formatVolume, note: "The volume fails at the next boot."},
+	{keys: "UserVolumeConfig.provisioning.diskSelector", when: onWholeDisk, breaks: breaksVolumes, source: locateVolume},
+	{
+		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: dataEncryptionSwitched,
+		breaks: breaksVolumes, source: encryptVolume,
+	},
+	{keys: "machine.disks", when: notOnlyAdded, breaks: breaksVolumes, source: "block/user_disk_config.go"},
+
+	{keys: "machine.type", when: otherRole, breaks: breaksRole, source: "k8s/control_plane.go"},
+	{keys: "machine.systemDiskEncryption VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},
+	secretRule("machine.ca.crt"), secretRule("machine.ca.key"), secretRule("machine.token"), secretRule("cluster.token"),
+	secretRule("cluster.etcd.ca.crt"), secretRule("cluster.etcd.ca.key"),
+	secretRule("cluster.id DiscoveryIdentityConfig.clusterID"), secretRule("cluster.secret DiscoveryIdentityConfig.clusterSecret"),
+	secretRule("cluster.ca.crt KubeAPIServerCAConfig.issuingCA.cert KubeAPIServerCAConfig.acceptedCAs"), secretRule("cluster.ca.key KubeAPIServerCAConfig.issuingCA.key"),
+	secretRule("cluster.aggregatorCA.crt KubeAggregatorCAConfig.issuingCA.cert"), secretRule("cluster.aggregatorCA.key KubeAggregatorCAConfig.issuingCA.key"),
+	secretRule("cluster.serviceAccount.key KubeServiceAccountConfig.issuer.privateKey"),
+	{
+		keys: "cluster.secretboxEncryptionSecret cluster.aescbcEncryptionSecret KubeEtcdEncryptionConfig", when: otherEtcdEncryption, breaks: breaksSecrets,
+		source: "k8s/internal/k8stemplates/apiserver.go",
+	},
+}
