@@ -104,6 +104,8 @@ const (
 	RuleConfigFirewall  Rule = "config-firewall"
 	RuleConfigTPM       Rule = "config-tpm"
 	RuleConfigExempt    Rule = "config-pod-security"
+
+	RuleConfigRestricted Rule = "config-node-restriction"
 )
 
 // The rules about what an inventory names on the controller's host.
@@ -213,10 +215,11 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, or a control plane cannot use its vip."},
 	{RuleConfigLink, Error, "A machine config uses a bond without defining it, or gives a link a name that Linux refuses."},
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would not answer."},
-	{RuleConfigCreate, Warning, "A machine config creates a file outside of /var, so the installed node never finishes its boot."},
-	{RuleConfigFirewall, Warning, "The firewall of a machine config admits nobody to the Talos API."},
+	{RuleConfigCreate, Error, "A machine config creates a file outside of /var, or has a file without a valid op, so the installed node never finishes its boot."},
+	{RuleConfigFirewall, Error, "The firewall of a machine config admits nobody to the Talos API, or keeps other nodes from etcd, the kubelet, trustd or the APIs."},
 	{RuleConfigTPM, Warning, "A TPM key demands Secure Boot on a node without secureBoot, so its volume gets no key."},
-	{RuleConfigExempt, Warning, "A name is twice among the exemptions of PodSecurity, so the API server does not start."},
+	{RuleConfigRestricted, Warning, "A worker has labels or taints that NodeRestriction does not let it set."},
+	{RuleConfigExempt, Error, "A name is twice among the exemptions of PodSecurity, so the API server does not start."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not one for clients."},
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not the manifest of a Job."},

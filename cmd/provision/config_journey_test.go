@@ -54,7 +54,7 @@ kind: HostnameConfig
 auto: "off"
 hostname: %s
 `
-	// closedFirewall admits only a network that nobody is in.
+	// closedFirewall admits only a network that nobody is in to the Talos API, which validation cannot know.
 	closedFirewall = `apiVersion: v1alpha1
 kind: NetworkDefaultActionConfig
 ingress: block
@@ -64,6 +64,12 @@ kind: NetworkRuleConfig
 name: apid
 portSelector: {ports: [50000], protocol: tcp}
 ingress: [{subnet: 198.51.100.0/24}]
+---
+apiVersion: v1alpha1
+kind: NetworkRuleConfig
+name: cluster
+portSelector: {ports: [2379-2380, 6443, 10250, 50001], protocol: tcp}
+ingress: [{subnet: 127.0.0.0/8}]
 `
 )
 

@@ -57,3 +57,24 @@ func TestI12NoReadyNodeIsWipedForAConfigThatTalosWouldNotTake(t *testing.T) {
 		t.Errorf("with its own config: status %d, %+v", r.status, last["node-02"])
 	}
 }
+
+func TestConfigApplyRefusesWhatValidationRefuses(t *testing.T) {
+	t.Parallel()
+	s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne, TalosVersion: "v1.13.4"})
+	const onlyApid = "apiVersion: v1alpha1\nkind: NetworkDefaultActionConfig\ningress: block\n---\napiVersion: v1alpha1\nkind: NetworkRuleConfig\n" +
+		"name: apid\nportSelector: {ports: [50000], protocol: tcp}\ningress: [{subnet: 0.0.0.0/0}]\n"
+	for patch, rule := range map[string]string{
+		"machine: {files: [{path: /var/a, content: x}]}":             "config-created-file",
+		"machine: {files: [{path: /etc/a, op: create, content: x}]}": "config-created-file",
+		onlyApid: "config-firewall",
+	} {
+		put(t, s.Fleet, "p.yaml", patch)
+		provision(t, "inventory", "validate", "-o", "json", "--config", s.ConfigFile()).says(t, exitUsage, rule)
+		s.apply("--single-node").says(t, exitRefused, "config-invalid")
+	}
+	put(t, s.Fleet, "p.yaml", "machine: {nodeLabels: {node-role.kubernetes.io/worker: ''}}")
+	s.apply("--dry-run").says(t, exitDone, "config-warning")
+	if got := s.sentTo(""); len(got) > 0 {
+		t.Errorf("%q were sent a config", got)
+	}
+}

@@ -107,7 +107,7 @@ func (s *system) memberID() uint64 {
 // bootSequence runs after the port has opened, until the machine is running and ready. On a control
 // plane, etcd waits for a bootstrap or joins. The kubelet registers when there is a control plane.
 func (s *system) bootSequence() {
-	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime {
+	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime || !s.writesFiles() {
 		return
 	}
 	if s.self.controlPlane && !s.startEtcd() {

@@ -11,13 +11,15 @@ import (
 
 // Check compares a config with its node, as far as this is possible without the machine. The
 // findings are at the place in the inventory that names the config, and contain none of its keys.
-func (c Config) Check(n inventory.Node) inventory.Findings {
-	k := checker{Config: c, node: n}
+func (c Config) Check(n inventory.Node) inventory.Findings { return c.checked(n).findings }
+
+func (c Config) checked(n inventory.Node) *checker {
+	k := &checker{Config: c, node: n}
 	k.version, k.versionKnown = parseVersion(n.TalosVersion)
 	for _, check := range checks {
-		check(&k)
+		check(k)
 	}
-	return k.findings
+	return k
 }
 
 // installable reports whether a node's config needs a disk and an installer. A node with a node ID is never
@@ -28,6 +30,7 @@ var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
+	(*checker).nodeRestriction,
 }
 
 type checker struct {
@@ -36,6 +39,7 @@ type checker struct {
 	version      version // the node's version of Talos
 	versionKnown bool
 	findings     inventory.Findings
+	fatal        inventory.Findings // those of foretell
 }
 
 func (k *checker) fail(rule inventory.Rule, hint, format string, args ...any) {
@@ -44,6 +48,12 @@ func (k *checker) fail(rule inventory.Rule, hint, format string, args ...any) {
 
 func (k *checker) warn(rule inventory.Rule, hint, format string, args ...any) {
 	k.report(inventory.Warning, rule, hint, format, args...)
+}
+
+// foretell warns that the node would not work, unless it has something that the inventory does not show.
+func (k *checker) foretell(rule inventory.Rule, hint, format string, args ...any) {
+	k.warn(rule, hint, format, args...)
+	k.fatal = append(k.fatal, k.findings[len(k.findings)-1])
 }
 
 func (k *checker) report(severity inventory.Severity, rule inventory.Rule, hint, format string, args ...any) {

@@ -15,20 +15,30 @@ import (
 
 // late has the facts about mistakes that Talos accepts, and notices only after the installation.
 type late struct {
-	misplaced   []int // the entries of machine.files that create a file where Talos allows none, from 1
-	firewall    firewall
-	filters     []addressFilter
-	checksBoot  bool   // a TPM key is only enrolled with Secure Boot
-	exemptTwice string // the list of PodSecurity's exemptions that repeats a name
+	misplaced     []int // the entries of machine.files that create a file where Talos allows none, from 1
+	withoutOp     []int // those with no operation that Talos knows
+	firewall      firewall
+	apiServerPort int // 0 for the default
+	node          nodeObject
+	filters       []addressFilter
+	checksBoot    bool   // a TPM key is only enrolled with Secure Boot
+	exemptTwice   string // the list of PodSecurity's exemptions that repeats a name
 }
 
 func (l *late) read(kind string, d *yaml.Node) {
 	for i, file := range at(mainKind, "machine.files").in(kind, d) {
-		if scalar(file, "op") == "create" && !mayCreate(scalar(file, "path")) {
+		switch op := scalar(file, "op"); {
+		case !slices.Contains([]string{"create", "overwrite", "append"}, op):
+			l.withoutOp = append(l.withoutOp, i+1)
+		case op == "create" && !mayCreate(scalar(file, "path")):
 			l.misplaced = append(l.misplaced, i+1)
 		}
 	}
 	l.firewall.read(kind, d)
+	l.node.read(kind, d)
+	for _, port := range slices.Concat(at(mainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), at("KubeAPIServerConfig", "apiPort").in(kind, d)) {
+		l.apiServerPort, _ = strconv.Atoi(scalar(port)) // Talos reports what is no number
+	}
 	for _, filter := range addressFilters {
 		for _, subnet := range filter.in(kind, d) {
 			filter.subnets = append(filter.subnets, scalar(subnet))
@@ -67,61 +77,26 @@ func repeats(list []*yaml.Node) bool {
 
 func (k *checker) createdFiles() {
 	for _, number := range k.of().facts.late.misplaced {
-		k.warn(inventory.RuleConfigCreate, "put the file below /var, or use op: overwrite for a file that exists",
+		k.fail(inventory.RuleConfigCreate, "put the file below /var, or use op: overwrite for a file that exists",
 			"creates a file outside of /var in entry %d of machine.files: the installed node would never finish its boot", number)
+	}
+	for _, number := range k.of().facts.late.withoutOp {
+		k.fail(inventory.RuleConfigCreate, "write op: create, overwrite or append",
+			"has no valid op in entry %d of machine.files: the installed node would never finish its boot", number)
 	}
 }
 
 func (k *checker) tpm() {
 	if k.of().facts.late.checksBoot && !k.node.SecureBoot {
-		k.warn(inventory.RuleConfigTPM, "write secureBoot: true into the inventory, or remove the check",
+		k.foretell(inventory.RuleConfigTPM, "write secureBoot: true into the inventory, or remove the check",
 			"has a TPM key with checkSecurebootStatusOnEnroll, and the node boots without Secure Boot: the volume would get no key")
 	}
 }
 
 func (k *checker) podSecurity() {
 	if list := k.of().facts.late.exemptTwice; list != "" && k.ControlPlane() {
-		k.warn(inventory.RuleConfigExempt, "remove it from the patch: a patch adds to this list, in which Talos has kube-system already",
+		k.fail(inventory.RuleConfigExempt, "remove it from the patch: a patch adds to this list, in which Talos has kube-system already",
 			"has a name twice in exemptions.%s of PodSecurity: the API server would not start", list)
-	}
-}
-
-// firewall is what a config says about the port of the Talos API. With the default action block, a
-// rule admits its subnets. With accept, it drops all others (Talos' nftables_chain_config.go).
-type firewall struct {
-	blocks bool // the default action is block
-	admits bool // a rule for the port has a subnet
-	shuts  bool // a rule for the port has none
-}
-
-func (f *firewall) read(kind string, d *yaml.Node) {
-	switch kind {
-	case "NetworkDefaultActionConfig":
-		f.blocks = scalar(d, "ingress") == "block"
-	case "NetworkRuleConfig":
-		if scalar(d, "portSelector", "protocol") == "tcp" && slices.ContainsFunc(findAll(d, "portSelector", "ports"), hasAPIPort) {
-			some := len(findAll(d, "ingress", "subnet")) > 0
-			f.admits, f.shuts = f.admits || some, f.shuts || !some
-		}
-	}
-}
-
-// hasAPIPort takes a port, or a range like 50000-50001.
-func hasAPIPort(ports *yaml.Node) bool {
-	first, last, isRange := strings.Cut(scalar(ports), "-")
-	if !isRange {
-		last = first
-	}
-	low, _ := strconv.Atoi(strings.TrimSpace(first)) // Talos reports what is no number
-	high, _ := strconv.Atoi(strings.TrimSpace(last))
-	return low <= constants.ApidPort && constants.ApidPort <= high
-}
-
-// firewall cannot tell whether a subnet contains the controller, because validation runs on any host.
-func (k *checker) firewall() {
-	if f := k.of().facts.late.firewall; f.blocks && !f.admits || !f.blocks && f.shuts {
-		k.warn(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that admits the networks of this program and of the control planes to the port",
-			"has a firewall that admits nobody to TCP port %d: the node would never answer", constants.ApidPort)
 	}
 }
 
@@ -169,7 +144,7 @@ func (k *checker) addressFilters() {
 	}
 	for _, f := range k.of().facts.late.filters {
 		if leases <= 0 && (k.ControlPlane() || !f.controlPlane) && f.excludes(addresses) {
-			k.warn(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.place, f.service)
+			k.foretell(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.place, f.service)
 		}
 	}
 }

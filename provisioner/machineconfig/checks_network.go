@@ -38,7 +38,7 @@ func (k *checker) address(w inventory.Network, l *links) {
 	case k.node.GeneratesConfig() && l.count(w.Address.Addr()) > 1:
 		k.fail(inventory.RuleConfigLink, "remove it from the patch, or write networkFrom: patches into the inventory", "has its ip %s twice: from the inventory and from a patch", k.node.IP)
 	case l.addressless() && !strings.Contains(k.node.IP, ":") && !k.imageHas("ip="): // a router may give an address of IPv6
-		k.warn(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the card", "has a document for a link, which ends the default DHCP, and gives no card an address: the installed node would have none")
+		k.foretell(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the card", "has a document for a link, which ends the default DHCP, and gives no card an address: the installed node would have none")
 	case !w.Address.IsValid() || l.leases > 0:
 	case k.node.NetworkFrom == inventory.NetworkFromPatches && len(k.Addresses()) == 0: // its patches leave it to DHCP
 	case len(l.with(w.Address.Addr())) == 0 && l.documented:

@@ -29,6 +29,9 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
 		m.config = c.machineCA()
 	}
+	if len(parts) > 0 && (s.leftOut == nil || !s.leftOut.patches) {
+		m.peer, m.exposure = c.Peer(n), c.exposure()
+	}
 	faults, err := s.checkTalosconfig(&m, c)
 	if !s.leftOut.skips(err) {
 		faults = append(findingOf(err), faults...)
@@ -50,6 +53,9 @@ type member struct {
 	node                inventory.Node
 	config, talosconfig string
 	contexts            string
+	// peer and exposure are zero unless the whole config is known.
+	peer     Peer
+	exposure exposure
 }
 
 // sameCluster compares the authorities of the Talos API. If a node has another one than the

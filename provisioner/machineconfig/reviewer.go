@@ -95,7 +95,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 		clusters[one.member.node.Cluster] = append(clusters[one.member.node.Cluster], one.member)
 	}
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
-		findings = append(findings, sameCluster(clusters[name])...)
+		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 	}
 	seen := map[inventory.Finding]bool{}
 	return slices.DeleteFunc(findings, func(f inventory.Finding) bool {

@@ -155,9 +155,10 @@ func TestARefusalOfAQuotedNameLeadsToItsPatchAndKey(t *testing.T) {
 	contains(t, patchedSite(t, "v1.13.9", "", "machine:\n  nodeLabels:\n    no!name: x").refused(t), "p.yaml:3: machine.nodeLabels.no!name")
 }
 
-func TestMistakesThatShowOnlyAfterTheInstallationAreWarnedOf(t *testing.T) {
+func TestMistakesThatShowOnlyAfterTheInstallationAreReported(t *testing.T) {
 	t.Parallel()
-	const old, current = "v1.13.9", "v1.14.1"
+	const old, current, worker = "v1.13.9", "v1.14.1", "labels: {role: worker}\n"
+	certain := map[inventory.Rule]bool{inventory.RuleConfigCreate: true, inventory.RuleConfigFirewall: true, inventory.RuleConfigExempt: true}
 	const ip, static = "ip: 10.20.0.11/24\nnetworkFrom: patches\n", "ip: 10.20.0.11/24\ngateway: 10.20.0.1\ninterface: eth0\n"
 	file := func(op, path, content string) string {
 		return fmt.Sprintf("machine: {files: [{op: %s, path: %s, permissions: 0o644, content: %q}]}", op, path, content)
@@ -174,6 +175,15 @@ func TestMistakesThatShowOnlyAfterTheInstallationAreWarnedOf(t *testing.T) {
 		want                 string
 	}{
 		"a file outside of /var":  {old, "", file("create", "/data/keep", "x"), inventory.RuleConfigCreate, "entry 1"},
+		"a file without op":       {old, "", "machine: {files: [{path: /var/a, content: x}]}", inventory.RuleConfigCreate, "entry 1"},
+		"a file with another op":  {current, "", file("replace", "/var/a", "x"), inventory.RuleConfigCreate, "entry 1"},
+		"a worker's role":         {old, worker, "machine: {nodeLabels: {node-role.kubernetes.io/worker: '', disks: fast}}", inventory.RuleConfigRestricted, "node-role.kubernetes.io/worker,"},
+		"the same in a document":  {current, worker, doc("KubeNodeConfig", "labels: {a.node-restriction.kubernetes.io/pool: a}"), inventory.RuleConfigRestricted, "/pool"},
+		"a label below k8s.io":    {old, worker, "machine: {nodeLabels: {sigs.k8s.io/a: b}}", inventory.RuleConfigRestricted, "sigs.k8s.io/a"},
+		"labels of a kubelet":     {old, worker, "machine: {nodeLabels: {topology.kubernetes.io/zone: a, node.kubernetes.io/pool: a, not-kubernetes.io/a: b, kubernetes.io: c}}", "", ""},
+		"a control plane's role":  {old, "", "machine: {nodeLabels: {node-role.kubernetes.io/worker: ''}}", "", ""},
+		"a worker's taint":        {old, worker, "machine: {nodeTaints: {gpu: 'true:NoSchedule'}}", inventory.RuleConfigRestricted, "taints"},
+		"a taint to register":     {current, worker, doc("KubeNodeConfig", "taints: {gpu: 'true:NoSchedule'}"), "", ""},
 		"a file in /var":          {old, "", file("create", "/var/keep", "x"), "", ""},
 		"a static pod":            {old, "", file("create", "/etc/kubernetes/manifests/a.yaml", "x"), "", ""},
 		"the CRI's file":          {old, "", file("create", "/etc/cri/conf.d/20-customization.part", ""), "", ""},
@@ -208,7 +218,9 @@ func TestMistakesThatShowOnlyAfterTheInstallationAreWarnedOf(t *testing.T) {
 			t.Parallel()
 			s := patchedSite(t, tc.version, tc.node, tc.patch)
 			s.render(t)
-			if found := ownFindings(t, s); tc.rule != "" {
+			if found := ownFindings(t, s); certain[tc.rule] {
+				wantOne(t, found, inventory.Error, tc.rule, tc.want)
+			} else if tc.rule != "" {
 				wantOne(t, found, inventory.Warning, tc.rule, tc.want)
 			} else if len(found) > 0 {
 				t.Errorf("a false alarm:\n%s", found)

@@ -123,7 +123,8 @@ const (
 	// These codes only appear in a change of machine configs.
 	CodeConfigUnknown   Code = "config-unknown"   // the machine config of the node cannot be read, or the inventory's cannot be made
 	CodeConfigForbidden Code = "config-forbidden" // the new machine config has another role, other secrets, or switches the encryption of a system volume
-	CodeConfigInvalid   Code = "config-invalid"   // the Talos that runs would refuse the new machine config, or a new address cannot be tried
+	CodeConfigInvalid   Code = "config-invalid"   // validation finds an error in the new machine config, for the Talos that runs; or a new address cannot be tried
+	CodeConfigWarning   Code = "config-warning"   // validation warns of something that the running machine config does not have
 	CodeConfigUndone    Code = "config-undone"    // the node has undone the same machine config before
 	CodeAddressTaken    Code = "address-taken"    // another node still has the address that the node would move to
 )
@@ -218,6 +219,7 @@ var reasons = map[Code]reason{
 	CodeConfigUnknown:   {ScopeRun, "correct what the reason names, or leave the node out with --exclude; the talosconfig needs the role os:admin"},
 	CodeConfigForbidden: {ScopeRun, "correct the node's role, secretsBundle, versionContract or patches; only --reinstall makes such a change"},
 	CodeConfigInvalid:   {ScopeRun, "correct the config; if it needs a newer Talos, upgrade first"},
+	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
 	CodeConfigUndone:    {ScopeRun, "correct the patch; if the cause was elsewhere, use `provision config apply --retry`"},
 	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
 }

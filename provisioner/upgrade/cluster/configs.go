@@ -26,9 +26,10 @@ type configurer interface {
 // edited after the plan is never sent (I16).
 type nodeConfigs struct {
 	u *Upgrade
-	// wanted and refusals have a function for each node, which returns the same at each call.
-	wanted   map[string]func() (machineconfig.Config, error)
-	refusals sync.Map
+	// wanted and validated have a function for each node, which returns the same at each call.
+	wanted    map[string]func() (machineconfig.Config, error)
+	validated sync.Map
+	peers     func() []machineconfig.Peer
 	// undone has the marks of the state when the rollout was planned.
 	undone map[string]string
 }
@@ -40,6 +41,7 @@ func (u *Upgrade) source(folder string) machineconfig.Source {
 func (u *Upgrade) newConfigs() (*nodeConfigs, error) {
 	marks, err := u.State.Marks()
 	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks}
+	c.peers = sync.OnceValue(c.readPeers)
 	for _, n := range u.listed() {
 		if hasConfig(n) {
 			c.wanted[n.Name] = sync.OnceValues(func() (machineconfig.Config, error) {
@@ -96,22 +98,8 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	case c.undone[undoneMark(c.u.Request.Cluster, name)] == digest && !c.u.Request.Retry:
 		return find(upgrade.CodeConfigUndone, "it has undone this very config in an earlier rollout")
 	}
-	if err := c.refusal(name, talosVersion); err != nil {
-		return find(upgrade.CodeConfigInvalid, "%v", err)
-	}
+	d.Findings = c.validate(name, talosVersion, found.Active)
 	return d
-}
-
-// refusal returns an error if the Talos that runs would refuse the config of a node. That may be older than the inventory's.
-func (c *nodeConfigs) refusal(name, talosVersion string) error {
-	check, _ := c.refusals.LoadOrStore(name, sync.OnceValue(func() error {
-		n, err := c.u.member(name)
-		if n.TalosVersion = talosVersion; err == nil {
-			_, _, err = c.u.source(c.u.Inventory).Render(n)
-		}
-		return err
-	}))
-	return check.(func() error)() //nolint:forcetypeassert // the map contains nothing else
 }
 
 // Send implements upgrade.Configs.

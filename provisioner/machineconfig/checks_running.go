@@ -1,0 +1,38 @@
+package machineconfig
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+)
+
+// ofInstallations are the rules about what a running node does not read, or what an upgrade changes.
+var ofInstallations = []inventory.Rule{inventory.RuleConfigType, inventory.RuleConfigDisk, inventory.RuleConfigImage, inventory.RuleConfigKube}
+
+// CheckChange returns what validation finds in the config of a node that runs another one. An error means that the
+// node must not get the config. Warnings that the running config has too are left out: the node lives with them. A new
+// one that foretells a dead node is an error. peers is only called if the config has a firewall.
+func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Peer) (inventory.Findings, error) {
+	s.installs = true
+	c, parts, err := s.readKeeping(n)
+	if err != nil || len(parts) == 0 {
+		return nil, err
+	}
+	k, before := c.checked(n), running.checked(n).findings
+	k.changedTaints(running)
+	findings := slices.Concat(k.findings, slices.DeleteFunc(c.verdict(n, parts, k.findings), isWarning)) // Talos warns of each deprecated key
+	if e := c.exposure(); e.filters() {
+		findings, before = append(findings, e.shutsOut(n, peers())...), append(before, running.exposure().shutsOut(n, peers())...)
+	}
+	findings = slices.DeleteFunc(findings, func(f inventory.Finding) bool {
+		return slices.Contains(ofInstallations, f.Rule) || isWarning(f) && slices.Contains(before, f)
+	})
+	for i, f := range findings {
+		if slices.Contains(k.fatal, f) {
+			findings[i].Severity = inventory.Error
+		}
+	}
+	return findings, nil
+}
+
+func isWarning(f inventory.Finding) bool { return f.Severity != inventory.Error }
