@@ -113,7 +113,7 @@ func anyOf(texts []string) []any {
 }
 
 func staticPod(name string, of part, version string) StaticPod {
-	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version, Crashes: hasUnknownFlag(of.ExtraArgs())}
+	return StaticPod{Name: name, Image: of.Image(), ConfigVersion: version, Crashes: flagError(of.ExtraArgs()) != ""}
 }
 
 // publishStaticPod creates the resource from which the kubelet gets its static pod.

@@ -115,6 +115,8 @@ type Lags struct {
 	// StaticPod is how long a control plane is ready without any status of a static pod, and then how
 	// long a new or changed pod is not ready. On real Talos it is 10 to 60 seconds.
 	StaticPod time.Duration
+	// OldPod is how long a changed static pod still has the status of its predecessor, up to 35 seconds.
+	OldPod time.Duration
 	// MirrorPod is how much later Kubernetes shows a new static pod, up to 90 seconds.
 	MirrorPod time.Duration
 	// VIPLease is how long the VIP is dead after its holder has lost etcd, up to 60 seconds.

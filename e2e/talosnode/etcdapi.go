@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -82,7 +83,7 @@ func (s *machineService) EtcdMemberList(context.Context, *machine.EtcdMemberList
 			list.LegacyMembers = append(list.LegacyMembers, p.hostname)
 			list.Members = append(list.Members, &machine.EtcdMember{
 				Id: p.etcd, Hostname: p.hostname, IsLearner: p.fault.Learner,
-				PeerUrls:   []string{fmt.Sprintf("https://%s:2380", p.peerAddress)},
+				PeerUrls:   []string{"https://" + net.JoinHostPort(p.peerAddress, "2380")},
 				ClientUrls: []string{fmt.Sprintf("https://%s:2379", p.address)},
 			})
 		}

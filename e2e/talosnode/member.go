@@ -77,7 +77,7 @@ func (s *system) join() {
 		}
 		if controlPlane {
 			crash := p.startsEtcd(s.etcdMinor())
-			s.etcdCrash = cmp.Or(s.etcdCrash, crash)
+			s.etcdCrash = cmp.Or(s.etcdCrash, crash, flagError(s.config.Cluster().Etcd().ExtraArgs()))
 		}
 		if p.object == nil && s.node.cfg.NodeObjects {
 			p.object = new(NodeObject)

@@ -1,6 +1,8 @@
 package talosnode
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -53,6 +55,9 @@ func (s *system) services() []service {
 	if s.config != nil && !s.progress.kubelet {
 		kubelet = service{"kubelet", stateWaiting, `Waiting for service "cri" to be "up", time sync, network`}
 	}
+	if s.config != nil {
+		kubelet = kubelet.orCrashed(flagError(s.config.K8sKubeletConfig().ExtraArgs()))
+	}
 	all = append(all, kubelet.orCrashed(s.node.cfg.Faults.KubeletCrash), up("machined"), up("syslogd"))
 	if s.config != nil && s.config.Machine().Type().IsControlPlane() {
 		all = append(all, up("trustd"))
@@ -62,9 +67,13 @@ func (s *system) services() []service {
 
 func (s service) info(since time.Time) *machine.ServiceInfo {
 	stamp := timestamppb.New(since)
+	events := []*machine.ServiceEvent{{State: s.state, Msg: s.message, Ts: stamp}}
+	if strings.Contains(s.message, "going to restart") { // as after half a minute, with a restart every five seconds
+		events = slices.Repeat([]*machine.ServiceEvent{{State: stateRunning, Msg: "Started task " + s.id, Ts: stamp}, events[0]}, 6)
+	}
 	return &machine.ServiceInfo{
 		Id: s.id, State: s.state,
-		Events: &machine.ServiceEvents{Events: []*machine.ServiceEvent{{State: s.state, Msg: s.message, Ts: stamp}}},
+		Events: &machine.ServiceEvents{Events: events},
 		Health: &machine.ServiceHealth{Healthy: s.healthy(), Unknown: !s.running(), LastMessage: "", LastChange: stamp},
 	}
 }

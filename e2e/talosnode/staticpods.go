@@ -1,7 +1,10 @@
 package talosnode
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,8 +13,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
-// UnknownFlagPrefix begins the names of the flags that an emulated static pod does not know, so that
-// it crashes. The emulator has no list of the real flags, and accepts all others.
+// UnknownFlagPrefix begins the names of the flags that an emulated static pod, etcd or kubelet does not know,
+// so that it crashes. The emulator has no list of the real flags, and accepts all others.
 const UnknownFlagPrefix = "no-such-"
 
 // Ready reports whether the pod exists and passes its readiness probe.
@@ -36,6 +39,9 @@ func (s *system) syncStaticPods() {
 	want := s.wanted().Pods
 	var have, before [3]StaticPod
 	s.cluster.read(func() { have, before = s.self.pods, s.self.runs.Pods })
+	if polled && want != have && clock.Sleep(s.life, lags.OldPod) != nil {
+		return
+	}
 	starting := have
 	for i := range want {
 		if faults.PodsCrash && want[i].Image != "" && before[i].Image != "" && (want[i].Image != before[i].Image || before[i].Crashes) {
@@ -85,13 +91,27 @@ func (s *system) refreshPodStatuses(pods [3]StaticPod) {
 		}
 		modify(s, k8s.NewStaticPodStatus(k8s.NamespaceName, id), func(r *k8s.StaticPodStatus) {
 			r.TypedSpec().PodStatus = nil
-			s.note(json.Unmarshal([]byte(`{"phase":"Running","conditions":[{"type":"Ready","status":"`+ready+`"}]}`), &r.TypedSpec().PodStatus))
+			s.note(json.Unmarshal([]byte(`{"phase":"Running","conditions":[{"type":"Ready","status":"`+ready+`"}],"containerStatuses":[`+pod.containerStatus()+`]}`), &r.TypedSpec().PodStatus))
 		})
 	}
 	s.keepOnly(k8s.NewStaticPodStatus(k8s.NamespaceName, ""), present)
 }
 
-// hasUnknownFlag reports whether a program would exit at once with these extra arguments.
-func hasUnknownFlag(extra map[string][]string) bool {
-	return slices.ContainsFunc(arguments("", extra), func(arg string) bool { return strings.HasPrefix(arg, "--"+UnknownFlagPrefix) })
+// containerStatus returns a ContainerStatus of Kubernetes' core/v1. Each definition of a pod gets a new container.
+func (p StaticPod) containerStatus() string {
+	state := `"restartCount":0,"state":{"running":{}}`
+	if p.Crashes && !p.Starting {
+		state = `"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1,"reason":"Error"}}`
+	}
+	return fmt.Sprintf(`{"name":%q,"containerID":"containerd://%x",%s}`, p.Name, sha256.Sum256([]byte(p.Image+" "+p.ConfigVersion+" "+p.ConfigFileVersion)), state)
+}
+
+// flagError returns the last line of a program that exits at once with these extra arguments, or "".
+func flagError(extra map[string][]string) string {
+	for _, name := range slices.Sorted(maps.Keys(extra)) {
+		if strings.HasPrefix(name, UnknownFlagPrefix) {
+			return "unknown flag: --" + name
+		}
+	}
+	return ""
 }

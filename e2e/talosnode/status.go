@@ -148,7 +148,15 @@ func (s *system) refreshCluster() {
 	modify(s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(kind) })
 	modify(s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = s.nodename() })
 	if kind.IsControlPlane() {
-		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) { r.TypedSpec().Image = s.etcdImage() })
+		var advertised []netip.Addr // Talos: controllers/etcd/spec.go
+		s.cluster.read(func() {
+			if address, err := netip.ParseAddr(s.self.address); err == nil {
+				advertised = append(advertised, address)
+			}
+		})
+		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) {
+			r.TypedSpec().Image, r.TypedSpec().AdvertisedAddresses = s.etcdImage(), advertised
+		})
 	}
 	before := s.wants
 	if s.refreshComponents(); s.wants != before {
