@@ -117,9 +117,10 @@ func configApplyCommand(a *app) *cobra.Command {
 plan and the guards of an upgrade, and one node goes first.
 
 What needs no reboot is only tried at first. It is kept if the node still answers on a
-new connection and stays healthy. Otherwise the node undoes it by itself, and the
-rollout stops. What needs a reboot is staged after a drain. apply never changes a
-node's role, its cluster's secrets or a version.
+new connection and stays healthy. Otherwise it is rolled back, and the rollout stops.
+What needs a reboot is staged after a drain. If that breaks a node, revert the change
+and run apply again: it repairs the node although the cluster is unhealthy. apply
+never changes a node's role, its cluster's secrets or a version.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (--continue carries the run on).`,

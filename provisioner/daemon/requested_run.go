@@ -39,6 +39,11 @@ func (d *Daemon) retryUpgrades() {
 // upgrade has not begun.
 func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	request, err := d.nextRequest(r)
+	if r.Automatic && errors.Is(err, errUnfinished) {
+		if _, repairs := d.repairPlan(l.ctx, request); repairs {
+			err = nil
+		}
+	}
 	if _, g := d.current(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
 		d.announce(request.Cluster, "", lifecycle.Pending, "the upgrade that waited is dropped, because the inventory no longer has the cluster", nil)
 		return d.dropRequested(request.Cluster)
@@ -125,8 +130,8 @@ func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 		return request, nil
 	case run.ID != r.Run: // a person has started or stopped it
 		kind := rollout.Of(run.Software)
-		return request, fmt.Errorf("the %s %s is unfinished: continue it with `provision %s --cluster %s --continue`, or end it with --abandon",
-			kind.Noun, run.ID, kind.Command, request.Cluster)
+		return request, fmt.Errorf("the %s %s %w: continue it with `provision %s --cluster %s --continue`, or end it with --abandon",
+			kind.Noun, run.ID, errUnfinished, kind.Command, request.Cluster)
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
 	return request, nil
@@ -171,6 +176,8 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every node runs "+target, nil)
 	case err == nil:
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
+	case errors.Is(err, upgrade.ErrFailed) && r.Config:
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a correction, which repairs it, or continue with `provision config apply --cluster "+r.Cluster+" --continue`", err)
 	case errors.Is(err, upgrade.ErrFailed):
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: look at the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
 	case errors.Is(err, upgrade.ErrWithdrawn):

@@ -14,7 +14,13 @@ import (
 )
 
 func stoppedPlan(plan upgrade.Plan) stopped {
-	return stopped{kind: rollout.Of(plan.Software), nodes: plan.Differing()}
+	what := stopped{kind: rollout.Of(plan.Software), nodes: plan.Differing(), configs: map[string]string{}}
+	for _, n := range plan.Nodes {
+		if len(n.Keys) > 0 {
+			what.configs[n.Node] = n.Config
+		}
+	}
+	return what
 }
 
 // suspendFor suspends a cluster because a person has ended some work. A cluster that the inventory lacks has no automatic work.
@@ -80,6 +86,9 @@ func (d *Daemon) suspendForDowngrade(j *job, plan upgrade.Plan) error {
 func (d *Daemon) suspendForFailure(ctx context.Context, j *job, failure error) {
 	_, outcome := withOutcome(j.past, failure)
 	if halfRemoved := j.lane == removals && outcome == web.UpgradeFailed && ctx.Err() == nil; !halfRemoved && !errors.Is(failure, upgrade.ErrFailed) {
+		return
+	}
+	if d.isCorrected(ctx, j) {
 		return
 	}
 	reason := "in the " + rollout.Of(j.past.Kind).Noun + " " + j.past.ID

@@ -19,6 +19,8 @@ type stopped struct {
 	kind rollout.Kind
 	// nodes names those that it was to change. If none is known, all count.
 	nodes []string
+	// configs has the digests of the machine configs that they were to get.
+	configs map[string]string
 	// job is interrupted as soon as the suspension is stored. It may be nil.
 	job *job
 }

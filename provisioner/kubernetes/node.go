@@ -30,6 +30,8 @@ type Node struct {
 	// Ours means that this program cordoned the node, because of Reason.
 	Ours   bool
 	Reason string
+	// Taints have the form "value:effect", by their keys.
+	Taints map[string]string
 }
 
 // Nodes returns all Node objects, sorted by name.
@@ -66,6 +68,12 @@ func nodeOf(n *corev1.Node) Node {
 	}
 	if cordonedByUs(n) {
 		node.Ours, node.Reason = true, n.Annotations[annotationReason]
+	}
+	for _, t := range n.Spec.Taints {
+		if node.Taints == nil {
+			node.Taints = map[string]string{}
+		}
+		node.Taints[t.Key] = t.Value + ":" + string(t.Effect)
 	}
 	for _, address := range n.Status.Addresses {
 		if address.Type == corev1.NodeInternalIP {

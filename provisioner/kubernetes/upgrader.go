@@ -37,6 +37,7 @@ func (u Upgrader) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
 	for _, n := range nodes {
 		found = append(found, upgrade.KubernetesNode{
 			Name: n.Name, Addresses: n.Addresses, Kubelet: n.Kubelet, Ready: n.Ready, Unschedulable: n.Unschedulable, Ours: n.Ours,
+			Labels: n.Labels, Taints: n.Taints,
 		})
 	}
 	return found, nil

@@ -66,21 +66,27 @@ func (r *Running) readServices(ctx context.Context, c *session) error {
 	return err
 }
 
-// lastEvent returns the crash from which a service has not recovered, or else its newest event. A
-// service that crashes again and again is Running for a moment in between (Talos'
-// internal/app/machined/pkg/system/runner/restart).
+// lastEvent returns the crash from which a service has not recovered, or else its newest event.
 func lastEvent(s *machine.ServiceInfo) (message string, crashed bool) {
-	events := s.GetEvents().GetEvents()
-	if len(events) == 0 {
-		return "", false
+	if crashes := crashesOf(s); len(crashes) > 0 {
+		return crashes[0], true
 	}
-	for _, e := range slices.Backward(events) {
+	if events := s.GetEvents().GetEvents(); len(events) > 0 {
+		return events[len(events)-1].GetMsg(), false
+	}
+	return "", false
+}
+
+// crashesOf returns the crashes from which a service has not recovered, the newest first. A service
+// that crashes again and again is Running for a moment in between (Talos'
+// internal/app/machined/pkg/system/runner/restart).
+func crashesOf(s *machine.ServiceInfo) (messages []string) {
+	for _, e := range slices.Backward(s.GetEvents().GetEvents()) {
 		if e.GetState() == "Failed" || strings.Contains(e.GetMsg(), "going to restart") {
-			return e.GetMsg(), true
-		}
-		if e.GetState() != "Running" || e.GetMsg() == "Health check successful" {
+			messages = append(messages, e.GetMsg())
+		} else if e.GetState() != "Running" || e.GetMsg() == "Health check successful" {
 			break
 		}
 	}
-	return events[len(events)-1].GetMsg(), false
+	return messages
 }

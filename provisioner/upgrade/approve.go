@@ -54,7 +54,11 @@ func (p Plan) Approval() approval.Plan {
 		manifests := inPlace && n.Action == ActionDone && n.Role == ControlPlane // they are the last task of one
 		if n.Action == ActionUpgrade || n.Action == ActionResume || heldByPods(n) || manifests {
 			reboots := !inPlace && (!kind.Configures || len(n.Stops) > 0 || n.Action == ActionResume)
-			shown.Machines = append(shown.Machines, approval.Machine{Node: n.Node, Changes: changesOf(kind, reboots), Target: targetOf(kind, n.Config, n.TargetSchematic)})
+			changes := changesOf(kind, reboots)
+			if n.machine.repair || n.machine.Last.Repair {
+				changes = append(changes, approval.Repair)
+			}
+			shown.Machines = append(shown.Machines, approval.Machine{Node: n.Node, Changes: changes, Target: targetOf(kind, n.Config, n.TargetSchematic)})
 		}
 	}
 	return shown

@@ -109,9 +109,9 @@ func (r *Runner) change() (Change, error) {
 }
 
 // GroupOf returns the group of a node's task. Only workers with the same label may share a stage, such as a stop.
-// Canaries and control planes run alone.
+// Canaries, repairs and control planes run alone.
 func (r *Runner) GroupOf(m Machine, stage string) string {
-	if m.Running.Role != Worker || slices.Contains(r.o.Canary, m.Name) {
+	if m.Running.Role != Worker || m.repair || slices.Contains(r.o.Canary, m.Name) {
 		return ""
 	}
 	return stage + " " + m.Labels[r.o.OrderLabel]

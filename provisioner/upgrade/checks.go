@@ -211,8 +211,8 @@ func checkKubernetesNode(p planner, m Machine, n *PlanNode) []Finding {
 	if k.Unschedulable && !k.Ours {
 		found = append(found, Find(CodeCordoned, m.Name, "somebody else cordoned its Node object %s", k.Name))
 	}
-	// If the cluster has only one node, its pods are not evicted.
-	if len(p.Machines) > 1 {
+	// If the cluster has only one node, its pods are not evicted. Neither are those of a repair that is not Ready.
+	if len(p.Machines) > 1 && (k.Ready || !m.repair) {
 		found = append(found, DrainFindings(m.Name, m.Budgets, m.Unevictable)...)
 	}
 	if m.ServesAPI {

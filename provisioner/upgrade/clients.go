@@ -76,6 +76,8 @@ type KubernetesNode struct {
 	Ready   bool
 	// Unschedulable is true if the node is cordoned. Ours is true if this program cordoned it.
 	Unschedulable, Ours bool
+	// Labels and Taints are by their keys. A taint has the form "value:effect".
+	Labels, Taints map[string]string
 }
 
 // BMC helps with a machine that did not come back after a reboot.

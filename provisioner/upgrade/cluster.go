@@ -56,7 +56,7 @@ type Machine struct {
 	// ServesAPI is true if we reach the Kubernetes API at this node.
 	ServesAPI bool
 
-	leftOut bool
+	leftOut, holdsVIP, repair bool
 }
 
 // version returns the version that runs, or false if the node does not report one.

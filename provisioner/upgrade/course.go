@@ -10,8 +10,8 @@ import (
 // courses are the state machines of a task. Each state has a handler, except those in which a node ends.
 var courses = map[Disruption]map[State]handler{
 	DisruptionReboot: {
-		Gated:      guarded(cordon),
-		Cordoned:   guarded(drain),
+		Gated:      guarded(ifEvictable(cordon, Cordoned)),
+		Cordoned:   guarded(ifEvictable(drain, Drained)),
 		Drained:    whileHealthy(apply(Upgrading, "it is ready for its reboot")),
 		Upgrading:  whileHealthy(orderReboot),
 		Rebooting:  awaitReboot,
@@ -25,7 +25,7 @@ var courses = map[Disruption]map[State]handler{
 	},
 	DisruptionTrial: {
 		Gated:      restarting(awaitEtcd),
-		Upgrading:  restarting(guarded(beginTrial)),
+		Upgrading:  restarting(watching(guarded(beginTrial))),
 		Verifying:  restarting(endTrial),
 		Uncordoned: finish,
 	},
@@ -52,7 +52,7 @@ func apply(then State, message string) handler {
 func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 	if n.record.Role == ControlPlane {
 		found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
-			_, found, err := n.r.surveyEtcdNow(ctx)
+			_, found, err := n.surveyEtcdNow(ctx)
 			return withoutTwoMembers(found), false, err
 		})
 		if err == nil && len(found) > 0 {
@@ -98,16 +98,24 @@ func finish(ctx context.Context, n *node) (transition, error) {
 	if _, err := n.r.runAfterHooks(ctx, n.record.Node); err != nil {
 		return transition{}, err
 	}
-	if err := n.r.awaitHealthy(ctx, n.record.Node); err != nil {
-		return transition{}, err
-	}
-	if err := n.checkAfter(ctx); err != nil {
+	if err := n.awaitFit(ctx); err != nil {
 		return transition{}, err
 	}
 	if n.over = true; n.record.More {
 		return transition{State: Gated, Message: "runs " + n.record.part()}, nil
 	}
 	return n.upgraded(), nil
+}
+
+// awaitFit waits until the cluster is healthy and the user's checks pass, unless a further repair must come first.
+func (n *node) awaitFit(ctx context.Context) error {
+	if more, err := n.endRepair(ctx); more || err != nil {
+		return err
+	}
+	if err := n.r.awaitHealthy(ctx, n.record.Node); err != nil {
+		return err
+	}
+	return n.checkAfter(ctx)
 }
 
 // upgraded returns the transition that ends the work on a node, at least until the next stop.

@@ -29,7 +29,7 @@ func (r *Runner) gate(ctx context.Context) (plan Plan, err error) {
 				return nil, false, err
 			}
 		}
-		if found = plan.Blocked(); len(found) == 0 && len(plan.tasks) > 0 {
+		if found = plan.Blocked(); len(found) == 0 && len(plan.tasks) > 0 && !plan.Repairs() {
 			found = r.health(ctx, plan.survey)
 		}
 		// A pod that prevents a drain may still end.
@@ -186,11 +186,12 @@ func (r *Runner) tellSkips(ctx context.Context) error {
 	return nil
 }
 
-// surveyEtcdNow only asks about etcd. It returns the leader, and the reasons why etcd cannot lose a control plane now.
-func (r *Runner) surveyEtcdNow(ctx context.Context) (leader string, found []Finding, err error) {
+// surveyEtcdNow only asks about etcd. It returns its state, and the reasons why it cannot lose the node now.
+func (n *node) surveyEtcdNow(ctx context.Context) (Etcd, []Finding, error) {
+	r := n.r
 	members, err := r.o.Members(ctx)
 	if err != nil {
-		return "", nil, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
+		return Etcd{}, nil, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
 	}
 	s := Survey{Machines: make([]Machine, len(members))}
 	for i, m := range members {
@@ -204,8 +205,10 @@ func (r *Runner) surveyEtcdNow(ctx context.Context) (leader string, found []Find
 		}
 	}
 	r.rememberRoles(s.Machines)
-	etcd := r.surveyEtcd(ctx, s)
-	return etcd.Leader(), EtcdFindings(s.controlPlanes(), etcd, r.o.MaxRaftLag), nil
+	if s.Etcd = r.surveyEtcd(ctx, s); n.record.Repair {
+		return s.Etcd, quorumFindings(s, n.record.Node, r.inspect(ctx, n.record.Host), n.record.Disruption == DisruptionReboot, r.o.MaxRaftLag), nil
+	}
+	return s.Etcd, EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag), nil
 }
 
 // textOf joins findings for an error or an event.

@@ -54,7 +54,7 @@ func (n *node) objection(ctx context.Context) error {
 // regate asks the cluster's guards for a task that an earlier process has begun. It does not wait, because the node's own
 // drain may fail a check. The node is given back instead, and waits for a new turn.
 func (n *node) regate(ctx context.Context) error {
-	if !n.ungated || n.record.applied() || n.record.Repeated {
+	if !n.ungated || n.record.applied() || n.record.Repeated || n.record.Repair {
 		return nil
 	}
 	n.ungated = false
@@ -82,7 +82,7 @@ func whileHealthy(step handler) handler {
 					return nil, false, nil
 				}
 			}
-			found, err := n.r.unhealthy(ctx, "")
+			found, err := n.unhealthy(ctx, "")
 			return found, false, err
 		})
 		if err != nil {

@@ -19,6 +19,8 @@ type Drift struct {
 	Keys []string
 	// Live is true if some of them need no reboot, and Reboot if some do.
 	Live, Reboot bool
+	// RestartsAPI is true if they replace the pod of the API server.
+	RestartsAPI bool
 	// Digest names the wanted config.
 	Digest string
 	// NewHost is where the node will answer, if that changes.
@@ -52,7 +54,7 @@ type configChange struct {
 	proven *sync.Map
 }
 
-var configChecks = []nodeCheck{checkPresence, checkDrift, checkKubernetesNode}
+var configChecks = []nodeCheck{checkPresence, checkDrift, checkKubernetesNode, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
 func checkDrift(p planner, m Machine, n *PlanNode) []Finding {
@@ -77,6 +79,8 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 		}
 	}
 	_ = group.Wait() // the functions return no error
+	k.r.findVIP(ctx, s)
+	k.r.findRepairs(s)
 	plan := MakePlan(k.r.o, s)
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
@@ -104,7 +108,7 @@ func (k configChange) Apply(ctx context.Context, w *Work) error {
 	if w.Record().Disruption == DisruptionTrial {
 		mode, verdict = talos.ApplyTry, VerdictUndone
 	}
-	switch err := k.r.o.Configs.Send(ctx, w.Record(), mode, k.r.o.Timeouts.Try); {
+	switch err := k.r.o.Configs.Send(ctx, w.Record(), mode, w.tryTimeout()); {
 	case err == nil, mode == talos.ApplyTry && errors.Is(err, talos.ErrOutcomeUnknown): // a new network may have cut the answer off
 		return nil
 	case ctx.Err() != nil:

@@ -47,6 +47,7 @@ func (r *Runner) rebootTasks(plan Plan, complete func(PlanNode, *Record)) []Task
 			record.KubernetesName = ""
 		}
 		complete(p, &record)
+		r.asRepair(p.machine, &record)
 		tasks = append(tasks, Task{Record: record, Group: r.GroupOf(p.machine, r.o.stage(p.next()).String()), Chassis: p.machine.Chassis})
 	}
 	return tasks

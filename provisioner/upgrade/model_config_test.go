@@ -19,6 +19,17 @@ type modelConfig struct{ live, late string }
 // cutOff as modelConfig.live takes a node off its network.
 const cutOff = "cut off"
 
+// badEtcd and badKubelet as modelConfig.late crash these services.
+const badEtcd, badKubelet = "etcd", "kubelet"
+
+// crashing names the service that the config of the last boot crashes.
+func (b *box) crashing() string {
+	if late := b.config.late; late == badKubelet || late == badEtcd && b.role == upgrade.ControlPlane {
+		return late
+	}
+	return ""
+}
+
 func (c modelConfig) String() string { return c.live + "/" + c.late }
 
 // active returns the config that a node runs. A tried one ends with its timer.

@@ -203,6 +203,7 @@ func (s *site) newJob(runs upgrade.Store) *job {
 func (j *job) Follow(newest func() source.Generation, automatic bool) {
 	j.o.Policy = func() upgrade.Policy { return policyOf(newest().Tree, j.excludedByGit) }
 	j.o.Unattended = j.request.Digest == "" && !automatic
+	j.o.Automatic = automatic
 	if d, found := declarationOf(j.o.Software); found && !j.explicit {
 		j.o.Wanted = func(_ context.Context, r upgrade.Record) error {
 			if named := d.in(newest().Tree); named != cmp.Or(j.o.Target.String(), r.Config) {

@@ -30,7 +30,7 @@ func (k kube) Nodes(ctx context.Context) (nodes []upgrade.KubernetesNode, err er
 				continue
 			}
 			n := k.boxes[name].k
-			n.Ready = n.Ready && k.boxes[name].up() && !k.boxes[name].maintenance
+			n.Ready = n.Ready && k.boxes[name].up() && !k.boxes[name].maintenance && k.boxes[name].crashing() != badKubelet
 			nodes = append(nodes, n)
 		}
 		nodes = append(nodes, k.strangers...)
@@ -91,7 +91,7 @@ func (k kube) Drain(ctx context.Context, node string, _ time.Duration, progress 
 		if b.installs > 0 && b.staged != "" {
 			k.blame("%s is drained after its installation", b.Name)
 		}
-		if b.fault == drainStuck {
+		if b.fault == drainStuck || b.crashing() == badKubelet { // without a kubelet, no pod ends
 			progress("evicting default/web-0")
 			return errors.New("timed out")
 		}

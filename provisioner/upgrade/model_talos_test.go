@@ -28,6 +28,9 @@ func (w *world) Inspect(ctx context.Context, host string) talos.Running {
 		r.Stage, r.Ready, r.BootID = "running", !b.unready, fmt.Sprintf("%s-boot-%d", b.uuid, b.boot)
 		r.Facts, r.SystemDisk = identity.Facts{UUID: b.uuid}, "/dev/sda"
 		r.Kubernetes.Name, r.Kubernetes.Unregistered = b.k.Name, b.unregistered
+		if service := b.crashing(); service != "" {
+			r.Stage, r.Ready, r.Crashes = "booting", false, []talos.Crash{{Service: service, Message: "exit code 1"}}
+		}
 		return nil
 	})
 	r.Err = err

@@ -155,7 +155,7 @@ func (b *box) up() bool { return !b.away && !time.Now().Before(b.upAt) && b.acti
 
 // votes says whether its etcd member is a healthy voter.
 func (b *box) votes() bool {
-	return b.role == upgrade.ControlPlane && !b.leftEtcd && b.up() && !b.maintenance && time.Now().After(b.upAt.Add(10*time.Second))
+	return b.role == upgrade.ControlPlane && !b.leftEtcd && b.crashing() != badEtcd && b.up() && !b.maintenance && time.Now().After(b.upAt.Add(10*time.Second))
 }
 
 func (w *world) controlPlanes() []*box {

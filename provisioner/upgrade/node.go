@@ -24,6 +24,8 @@ type node struct {
 	// began is when this process gave the node its turn. ungated is true if an earlier one did, until the guards were asked.
 	began   time.Time
 	ungated bool
+	// trial is nil until this process begins one.
+	trial *trial
 }
 
 type (
@@ -68,6 +70,7 @@ func (n *node) Fail(ctx context.Context, err error) error {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
 		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), remedies[f.verdict].hint
+		r.Hint += r.repairHint()
 	})
 	if failed != nil || !n.record.Cordoned || n.r.o.Kubernetes == nil {
 		return failed

@@ -74,6 +74,8 @@ type Options struct {
 	Granted, Accepted []approval.Risk
 	// Unattended is true if nobody has confirmed the plan that continues a run, so that the stored approval stays.
 	Unattended bool
+	// Automatic is true if no person has asked for the run.
+	Automatic bool
 	// Continue resumes the unfinished run.
 	Continue bool
 

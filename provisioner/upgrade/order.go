@@ -13,6 +13,8 @@ type Turn struct {
 	Leader bool
 	// ServesAPI is true if we reach the Kubernetes API at this node.
 	ServesAPI bool
+	// HoldsVIP is true if it has the VIP, and would keep it with a broken API server.
+	HoldsVIP bool
 	// Chassis identifies the chassis, as in Member.
 	Chassis string
 	// Label is the value of the label that gives the order.
@@ -25,7 +27,7 @@ type Turn struct {
 //  2. Workers follow. A batch has at most maxUnavailable nodes, no two of one chassis, and the same label.
 //  3. Control planes follow, one at a time. The one at which we reach the Kubernetes API comes late, because little
 //     is left to do when the API is unavailable. The leader of etcd comes last, so that the leadership moves as
-//     seldom as possible.
+//     seldom as possible. Only the holder of the VIP comes after it.
 func Order(turns []Turn, canaries []string, maxUnavailable int) [][]string {
 	rank := func(t Turn) int {
 		switch i := slices.Index(canaries, t.Node); {
@@ -33,6 +35,8 @@ func Order(turns []Turn, canaries []string, maxUnavailable int) [][]string {
 			return i - len(canaries)
 		case !t.ControlPlane:
 			return 0
+		case t.HoldsVIP:
+			return 4
 		case t.Leader:
 			return 3
 		case t.ServesAPI:

@@ -164,6 +164,7 @@ func (p planner) plan() Plan {
 		plan.Nodes = append(plan.Nodes, n)
 	}
 	plan.Findings = append(plan.Findings, p.clusterFindings(plan)...)
+	p.allowRepairs(&plan)
 	p.schedule(&plan)
 	return plan
 }
@@ -233,13 +234,13 @@ func (p planner) schedule(plan *Plan) {
 		}
 		for _, stop := range stops {
 			byStop[p.stage(stop)] = append(byStop[p.stage(stop)], Turn{
-				Node: n.Node, ControlPlane: n.Role == ControlPlane, Leader: n.Leader, ServesAPI: n.machine.ServesAPI,
+				Node: n.Node, ControlPlane: n.Role == ControlPlane, Leader: n.Leader, ServesAPI: n.machine.ServesAPI, HoldsVIP: n.machine.holdsVIP,
 				Chassis: n.machine.Chassis, Label: n.machine.Labels[p.OrderLabel],
 			})
 		}
 	}
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
-		batches := Order(byStop[stop], p.Canary, p.MaxUnavailable.Of(plan.Workers()))
+		batches := Order(byStop[stop], append(plan.repaired(), p.Canary...), p.MaxUnavailable.Of(plan.Workers()))
 		if i == 0 {
 			plan.SetBatches(batches)
 		}

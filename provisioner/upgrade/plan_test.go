@@ -264,6 +264,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of a change of configs, in the tests of the command.
 		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
 		upgrade.CodeConfigWarning: true,
+		// Of trials and repairs, in trial_test.go and repair_test.go.
+		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.

@@ -127,6 +127,12 @@ const (
 	CodeConfigWarning   Code = "config-warning"   // validation warns of something that the running machine config does not have
 	CodeConfigUndone    Code = "config-undone"    // the node has undone the same machine config before
 	CodeAddressTaken    Code = "address-taken"    // another node still has the address that the node would move to
+
+	// These codes concern the trial of a machine config, and the repair of a node.
+	CodeHoldsVIP    Code = "holds-vip"           // the node holds the VIP, so it is the last control plane unless it is a canary
+	CodeAPIRestarts Code = "api-server-restarts" // the API server of the only control plane restarts
+	CodeRepair      Code = "repair"              // a config has broken the node, so it gets the corrected one although the cluster is unhealthy
+	CodeQuorum      Code = "etcd-quorum"         // a control plane is not repaired, because etcd may need its member for the quorum
 )
 
 // reason says what a code prevents, and what a person can do.
@@ -139,7 +145,7 @@ type reason struct {
 var transient = map[Code]bool{
 	CodeUnreachable: true, CodeRoleUnknown: true, CodeNotRunning: true, CodeKubernetesAPI: true,
 	CodeEtcdUnreachable: true, CodeEtcdMembers: true, CodeEtcdLearner: true, CodeEtcdErrors: true,
-	CodeEtcdNoLeader: true, CodeEtcdLeaders: true, CodeEtcdLag: true,
+	CodeEtcdNoLeader: true, CodeEtcdLeaders: true, CodeEtcdLag: true, CodeQuorum: true,
 	CodeConfigUnknown: true, CodeComponentsUnknown: true, CodeNotRegistered: true, CodeNotReady: true, CodeBudget: true, CodeCanaryHeld: true, CodeHealth: true,
 }
 
@@ -222,6 +228,10 @@ var reasons = map[Code]reason{
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
 	CodeConfigUndone:    {ScopeRun, "correct the patch; if the cause was elsewhere, use `provision config apply --retry`"},
 	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
+	CodeHoldsVIP:        {ScopeNote, "nothing; as a canary, choose another control plane"},
+	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},
+	CodeRepair:          {ScopeNote, "if the config is not the cause, leave the node out with --exclude"},
+	CodeQuorum:          {ScopeRun, "bring the other members back first; `talosctl etcd status` shows them"},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.

@@ -18,15 +18,15 @@ func (n *node) readyToGoDown(ctx context.Context) error {
 	}
 	deadline := time.Now().Add(n.r.o.Timeouts.Gate)
 	for told := false; ; told = true {
-		leader, found, err := n.r.surveyEtcdNow(ctx)
+		etcd, found, err := n.surveyEtcdNow(ctx)
 		if err == nil && len(found) > 0 {
 			err = fmt.Errorf("%s %s", found[0].Node, found[0].Text)
 		}
-		switch {
+		switch own := etcd.Status[n.record.Node]; {
 		case err != nil:
-		case leader == "":
+		case etcd.Leader() == "" && !n.record.Repair:
 			err = errors.New("no control plane is the leader of etcd")
-		case leader != n.record.Node || n.r.controlPlanes() == 1:
+		case own.Err != nil || own.Leader != own.MemberID || n.r.controlPlanes() == 1:
 			return nil
 		default:
 			err = n.forfeit(ctx)

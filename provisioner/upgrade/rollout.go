@@ -36,17 +36,22 @@ type taskKey struct {
 
 func keyOf(r Record) taskKey { return taskKey{r.Node, r.Component, r.Config, r.Target} }
 
-// rollOut carries out every task. It first finishes those that an earlier process has begun. Before each further task it
-// makes a new plan, because nodes come and go, and another member may lead etcd.
+// rollOut carries out every task. It first finishes those that an earlier process has begun, and only repairs come before
+// that. Before each further task it makes a new plan, because nodes come and go, and another member may lead etcd.
 func (e *rollout) rollOut(ctx context.Context) ([]Finding, error) {
-	if err := e.finishBegun(ctx); err != nil {
-		return nil, err
-	}
-	for {
+	for repairing := true; ; {
+		if repairing {
+			var err error
+			if repairing, err = e.resume(ctx); err != nil {
+				return nil, err
+			}
+		}
 		plan, err := e.awaitTurn(ctx)
 		switch {
 		case err != nil:
 			return nil, err
+		case repairing && !plan.Repairs(): // the cluster has changed between the two plans
+			continue
 		case len(plan.tasks) == 0:
 			return e.conclude(ctx, plan)
 		}
@@ -63,7 +68,7 @@ func (e *rollout) awaitTurn(ctx context.Context) (Plan, error) {
 	var since time.Time
 	for {
 		plan, err := e.gate(ctx)
-		if err != nil || len(plan.tasks) == 0 || plan.tasks[0].Dead {
+		if err != nil || len(plan.tasks) == 0 || plan.tasks[0].Dead || plan.Repairs() {
 			return plan, err
 		}
 		var pulls []Pull

@@ -30,16 +30,15 @@ type Way func(ctx context.Context, records []Record) ([]Record, []Finding, error
 // Carry begins or resumes a run, calls way, and stores how the run ended. During that time, no other run of the cluster
 // can begin.
 func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) {
-	for _, locker := range append([]Locker{r.o.Store}, r.o.Locks...) {
-		release, err := locker.Lock(ctx, r.o.Cluster, r.o.Holder)
-		if err != nil {
-			return Result{Cluster: r.o.Cluster, Target: r.o.Target}, fmt.Errorf("upgrade %s: %w", r.o.Cluster, err)
+	defer r.unlock(context.WithoutCancel(ctx))
+	for i, locker := range append([]Locker{r.o.Store}, r.o.Locks...) {
+		switch err := r.lock(ctx, locker); {
+		case err == nil:
+		case i > 0 && r.repairsAPI && !errors.Is(err, ErrLocked): // no other controller can take a Lease now either
+			r.unlocked = append(r.unlocked, locker)
+		default:
+			return Result{Cluster: r.o.Cluster, Target: r.o.Target}, err
 		}
-		defer func() {
-			if err := release(context.WithoutCancel(ctx)); err != nil {
-				r.o.Log.Warn("cannot release the lock of the cluster", "cluster", r.o.Cluster, "error", err)
-			}
-		}()
 	}
 	records, err := r.begin(ctx)
 	if err != nil {
@@ -55,6 +54,24 @@ func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) 
 		Nodes: nodes, Findings: append(findings, failures...), Complete: err == nil,
 	}
 	return result, errors.Join(err, r.end(ctx, err))
+}
+
+func (r *Runner) lock(ctx context.Context, locker Locker) error {
+	release, err := locker.Lock(ctx, r.o.Cluster, r.o.Holder)
+	if err != nil {
+		return fmt.Errorf("upgrade %s: %w", r.o.Cluster, err)
+	}
+	r.unlocks = append(r.unlocks, release)
+	return nil
+}
+
+func (r *Runner) unlock(ctx context.Context) {
+	for _, release := range slices.Backward(r.unlocks) {
+		if err := release(ctx); err != nil {
+			r.o.Log.Warn("cannot release the lock of the cluster", "cluster", r.o.Cluster, "error", err)
+		}
+	}
+	r.unlocks, r.unlocked = nil, nil
 }
 
 // begin finds the run to resume, or makes a new one. A new run is only stored when the first node begins, so a run that
@@ -75,7 +92,7 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
 		r.run.Excluded, r.run.Approved = r.o.Exclude, r.shown
 		clear(r.latest)
-		return nil, nil
+		return nil, r.recall(ctx, run)
 	}
 	r.run = run
 	records, err := r.loadRecords(ctx, run)

@@ -30,6 +30,14 @@ type Runner struct {
 	// excludedInTurn are the nodes that the inventory excludes, but whose turn an earlier process has begun.
 	excludedInTurn []string
 
+	// former are the records of the last rollout of configs, if that has ended.
+	former []Record
+	// repairsAPI is true if the last result of Plan repairs a node while the Kubernetes API is down. unlocked are the locks
+	// that could not be taken then, and are taken before any other node changes.
+	repairsAPI bool
+	unlocked   []Locker
+	unlocks    []func(context.Context) error
+
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running
 
@@ -72,6 +80,9 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 		return Plan{}, err
 	}
 	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
+	if err == nil {
+		err = r.recall(ctx, run)
+	}
 	if !found || !run.Finished.IsZero() {
 		run = Run{}
 	}
@@ -85,7 +96,8 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if err != nil {
 		return plan, err
 	}
-	r.shown = r.approve(plan, run)
+	r.o.Continue = r.o.Continue || run.ID != "" && !other && plan.Repairs() // a repair needs no --continue
+	r.shown, r.repairsAPI = r.approve(plan, run), plan.Repairs() && plan.survey.KubernetesErr != nil
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	if kind := run.Software.kind(); other {

@@ -16,7 +16,7 @@ type Snapshots interface {
 }
 
 // snapshotEtcd takes one snapshot for the run, before its first control plane changes. Without it, only a dead machine
-// is changed.
+// is changed, or a node repaired.
 func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	run := r.currentRun()
 	if r.o.Snapshots == nil || next.Record.Role != ControlPlane || run.Snapshot != "" {
@@ -30,7 +30,7 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	switch {
 	case ctx.Err() != nil:
 		return r.interrupted(ctx.Err())
-	case err != nil && next.Dead:
+	case err != nil && (next.Dead || next.Record.Repair):
 		event.Message, event.Error = "goes on without a snapshot of etcd", err.Error()
 		return r.publish(ctx, event)
 	case err != nil:

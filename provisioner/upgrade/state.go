@@ -117,11 +117,16 @@ type Record struct {
 	UUID string `json:"uuid,omitempty"`
 
 	// Config is the digest of the machine config that the node gets, and Keys describe what that changes. NewHost is its
-	// address afterwards, if that is another one. Tried is when its trial began.
-	Config  string    `json:"config,omitempty"`
-	Keys    []string  `json:"keys,omitempty"`
-	NewHost string    `json:"newHost,omitempty"`
-	Tried   time.Time `json:"tried,omitzero"`
+	// address afterwards, if that is another one. Tried is when its trial began, and TryEnds when the timer of that ends.
+	// Previous is the digest of the config that it ran before.
+	Config   string    `json:"config,omitempty"`
+	Keys     []string  `json:"keys,omitempty"`
+	NewHost  string    `json:"newHost,omitempty"`
+	Tried    time.Time `json:"tried,omitzero"`
+	TryEnds  time.Time `json:"tryEnds,omitzero"`
+	Previous string    `json:"previous,omitempty"`
+	// Repair is true if the turn corrects a config that has broken the node, and so does not wait for a healthy cluster.
+	Repair bool `json:"repair,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

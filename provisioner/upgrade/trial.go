@@ -5,14 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
-// A trial is a change that the node undoes by itself after Timeouts.Try. The loop only lets it be kept if the node
-// stays healthy meanwhile. Whatever else happens, it waits for the timer.
+// A trial is a change that the node undoes by itself when a timer ends. The loop only lets it be kept if the node stays
+// healthy meanwhile. Otherwise a node that answers gets its previous config at once, and the timer is for silent ones.
+
+// restorer is a Configs that can end a trial before its timer.
+type restorer interface {
+	// Remember is called before the trial, and returns the digest of the active config.
+	Remember(ctx context.Context, r Record) (string, error)
+	// Restore returns nil when the node runs that config again. The timer is then stopped.
+	Restore(ctx context.Context, r Record, host string) error
+}
 
 // restarting lets a trial of an earlier process run out, and begins again. Nobody has watched the node since, and a second
 // try on top of the first would make that one what the node goes back to.
@@ -25,17 +34,33 @@ func restarting(step handler) handler {
 			return transition{}, err
 		}
 		host, err := n.awaitUndo(ctx)
-		return transition{State: Gated, Message: "its change is tried again", Change: func(r *Record) { r.Host, r.Tried = host, time.Time{} }}, err
+		return transition{State: Gated, Message: "its change is tried again", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
 	}
 }
 
-// beginTrial stores when the timer begins at the earliest, and lets the kind change the node.
+// beginTrial stores when the timer begins at the earliest and ends at the latest, and lets the kind change the node.
 func beginTrial(ctx context.Context, n *node) (transition, error) {
-	message := fmt.Sprintf("tries the change, which undoes itself after %s unless it is kept", n.r.o.Timeouts.Try)
-	if err := n.enterStep(ctx, stepInstalling, message, func(r *Record) { r.Tried = time.Now().UTC() }); err != nil {
+	length := n.trial.length
+	err := n.enterStep(ctx, stepInstalling, fmt.Sprintf("tries the change, which undoes itself after %s unless it is kept", length), func(r *Record) {
+		r.Tried = time.Now().UTC()
+		r.TryEnds = r.Tried.Add(length + 2*n.r.o.Timeouts.Call) // the node is read, and then gets the config
+	})
+	if err != nil {
 		return transition{}, err
 	}
-	return apply(Verifying, "waits whether it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.undone()))(ctx, n)
+	t, err := apply(Verifying, "waits whether it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.record.Tried.Add(length)))(ctx, n)
+	if t.State == Verifying {
+		t.Change = func(r *Record) { r.TryEnds = time.Now().UTC().Add(length) }
+	}
+	return t, err
+}
+
+// tryTimeout returns the time of the node's timer, or 0 outside of a trial.
+func (w *Work) tryTimeout() time.Duration {
+	if w.n.trial == nil {
+		return 0
+	}
+	return w.n.trial.length
 }
 
 // endTrial keeps the change, or waits until the node has undone it.
@@ -56,7 +81,7 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case lifecycle.IsStoreError(err):
 		return transition{}, err
 	case err == nil && objection == nil:
-		return transition{State: Uncordoned, Message: "it keeps the change", Change: func(r *Record) { r.Host, r.Tried = host, time.Time{} }}, nil
+		return transition{State: Uncordoned, Message: "it keeps the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
 	}
 	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waits until it has undone the change: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
 		return transition{}, err
@@ -79,20 +104,24 @@ var errUnhealthy = errors.New("it was not healthy with the new config")
 // minute to notice a kubelet that it has lost.
 func (n *node) probation(ctx context.Context, host string) error {
 	limits := n.r.o.Timeouts
-	needed, deadline := min(12*limits.Poll, limits.Try/3), n.record.Tried.Add(limits.Try)
-	for since := time.Now(); ; {
-		problem := n.ailment(ctx, host)
+	needed, deadline := min(12*limits.Poll, limits.Try/3), n.record.Tried.Add(n.trial.length)
+	for since, last := time.Now(), "the time of its trial ran out"; ; {
+		d := n.ailment(ctx, host)
+		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
 		if problem != "" {
 			since = time.Now()
 		} else if time.Since(since) >= needed {
-			found, err := n.r.unhealthy(ctx, n.record.Node)
-			if err != nil || len(found) == 0 && time.Now().Before(deadline) {
+			found, err := n.unhealthy(ctx, n.record.Node)
+			if problem = textOf(found); err == nil && problem == "" {
+				problem, final = n.brokenChecks(ctx)
+			}
+			if err != nil || problem == "" && time.Now().Before(deadline) {
 				return err
 			}
-			problem = textOf(found)
 		}
-		if time.Now().After(deadline) || problem != "" && since.Add(needed).After(deadline) {
-			return fmt.Errorf("%w: %s", errUnhealthy, cmp.Or(problem, "the time of its trial ran out"))
+		last = cmp.Or(problem, last) // the timer may have cured it just now
+		if final || time.Now().After(deadline) || problem != "" && since.Add(needed).After(deadline) {
+			return fmt.Errorf("%w: %s", errUnhealthy, last)
 		}
 		if err := clock.Sleep(ctx, limits.Poll); err != nil {
 			return err
@@ -100,47 +129,83 @@ func (n *node) probation(ctx context.Context, host string) error {
 	}
 }
 
-// ailment looks at the node over a new connection, and says what is wrong with it.
-func (n *node) ailment(ctx context.Context, host string) string {
-	seen := n.r.inspect(ctx, host)
-	switch {
-	case !seen.Reached:
-		return fmt.Sprintf("it does not answer at %s", host)
-	case n.record.UUID != "" && seen.Facts.UUID != "" && !sameUUID(n.record.UUID, seen.Facts.UUID):
-		return "another machine answers at " + host
-	case unready(seen) != "":
-		return unready(seen)
-	case seen.Kubernetes.Registered && !seen.Kubernetes.Ready:
-		return "it is not Ready in Kubernetes"
-	}
-	return ""
-}
-
-// undone returns when the timer of the trial has certainly run out.
+// undone returns when the timer of the trial has certainly run out. The records of released versions lack its end.
 func (n *node) undone() time.Time {
-	return n.record.Tried.Add(n.r.o.Timeouts.Try + n.r.o.Timeouts.Poll)
+	return cmp.Or(n.record.TryEnds, n.record.Tried.Add(n.r.o.Timeouts.Try)).Add(n.r.o.Timeouts.Poll)
 }
 
-// awaitUndo waits until the timer has run out, and returns where the node answers then. That is its new address only if
-// the change was kept.
-func (n *node) awaitUndo(ctx context.Context) (host string, err error) {
-	limits := n.r.o.Timeouts
-	if err := clock.Sleep(ctx, time.Until(n.undone())); err != nil {
-		return "", err
+// hosts returns where the node may answer during its trial.
+func (n *node) hosts() []string {
+	return slices.Compact([]string{cmp.Or(n.record.NewHost, n.record.Host), n.record.Host})
+}
+
+// restore sends the node its previous config, unless it runs that. It returns errors.ErrUnsupported if only the timer may
+// change the node.
+func (n *node) restore(ctx context.Context, host string) error {
+	r, able := n.r.o.Configs.(restorer)
+	if !able || n.record.Previous == "" || n.r.requireNotHeld(ctx, n.record.Node) != nil {
+		return errors.ErrUnsupported
 	}
-	for deadline := time.Now().Add(limits.Verify); ; {
-		var problem string
-		for _, host := range []string{cmp.Or(n.record.NewHost, n.record.Host), n.record.Host} {
+	return r.Restore(ctx, n.record, host)
+}
+
+// rollBack returns when the node has taken its previous config, or else when the timer has run out.
+func (n *node) rollBack(ctx context.Context) error {
+	for time.Now().Before(n.undone()) {
+		for _, host := range n.hosts() {
 			n.r.o.Configs.Move(n.record.Node, host)
-			if problem = n.ailment(ctx, host); problem == "" {
-				return host, nil
+			if n.restore(ctx, host) == nil {
+				message := "it runs its previous config; waits until it is healthy" + until(time.Now().Add(n.r.o.Timeouts.Verify))
+				return n.enterStep(ctx, step(n.record.Step), message, func(r *Record) { r.TryEnds = time.Now().UTC() })
 			}
 		}
-		if time.Now().After(deadline) {
+		if err := clock.Sleep(ctx, min(n.r.o.Timeouts.Poll, time.Until(n.undone()))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitUndo ends the trial, and returns where the node is healthy then. That is its new address only if an earlier
+// process has kept the change. A control plane must stay so for longer than Talos needs to notice a sick etcd.
+func (n *node) awaitUndo(ctx context.Context) (string, error) {
+	if err := n.rollBack(ctx); err != nil {
+		return "", err
+	}
+	limits, settle := n.r.o.Timeouts, time.Duration(0)
+	if n.record.Role == ControlPlane {
+		settle = 5 * limits.Poll
+	}
+	for since, deadline := time.Now(), time.Now().Add(limits.Verify); ; {
+		switch host, problem := n.locate(ctx); {
+		case problem == "" && time.Since(since) >= settle:
+			return host, nil
+		case problem == "":
+		case time.Now().After(deadline):
 			return "", Failure(VerdictStranded, "it should have gone back to its previous config, but %s", problem)
+		default:
+			since = time.Now()
 		}
 		if err := clock.Sleep(ctx, limits.Poll); err != nil {
 			return "", err
 		}
 	}
+}
+
+// locate returns where the node answers after its trial, and what is wrong with it. A rollback that Talos has refused may
+// have stopped the timer, so it is repeated.
+func (n *node) locate(ctx context.Context) (host, problem string) {
+	var d diagnosis
+	for _, host = range n.hosts() {
+		n.r.o.Configs.Move(n.record.Node, host)
+		if d = n.ailment(ctx, host); d.answers {
+			break
+		}
+	}
+	if d.answers && n.trial != nil {
+		if err := n.restore(ctx, host); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			return host, err.Error()
+		}
+	}
+	return host, d.problem
 }

@@ -40,7 +40,7 @@ func (c Checked) Finding() Finding {
 
 // checkFindings runs the checks for a plan. A failed check is only a note there, because a run waits for it.
 func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
-	if len(plan.tasks) == 0 {
+	if len(plan.tasks) == 0 || plan.Repairs() {
 		return nil
 	}
 	var found []Finding

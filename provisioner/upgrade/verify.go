@@ -72,7 +72,7 @@ func describe(r Record, verdict Verdict, seen talos.Running) string {
 		if seen.Ready && seen.Err != nil {
 			return fmt.Sprintf("it has booted, but %v", seen.Err)
 		}
-		return fmt.Sprintf("it has booted %s, but %s", seen.Version, cmp.Or(unready(seen), "it does not stay ready"))
+		return fmt.Sprintf("it has booted %s, but %s%s", seen.Version, cmp.Or(unready(seen), "it does not stay ready"), crashesOf(seen))
 	default:
 		return fmt.Sprintf("%s: %v", r.Host, seen.Err)
 	}

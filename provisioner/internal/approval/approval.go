@@ -36,6 +36,8 @@ const (
 	Install   Change = "install"
 	Reinstall Change = "reinstall"
 	Reboot    Change = "reboot"
+	// Repair allows a change although the cluster is unhealthy.
+	Repair Change = "repair"
 )
 
 // Risk is something that needs a permission of its own. Its value is the name of the flag that accepts it.

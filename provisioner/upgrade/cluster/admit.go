@@ -24,7 +24,7 @@ func Admit(plan upgrade.Plan, continues bool) error {
 	switch {
 	case other >= 0:
 		return Refused(blocked[other].Text + ": " + blocked[other].Hint)
-	case plan.Continues != "" && !continues:
+	case plan.Continues != "" && !continues && !plan.Repairs():
 		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with --continue, or end it with --abandon")
 	case continues && plan.Continues == "":
 		return web.Invalid(errors.New("there is no unfinished upgrade of "+plan.Cluster+": begin one without --continue"), "")

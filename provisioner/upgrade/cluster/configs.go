@@ -32,6 +32,8 @@ type nodeConfigs struct {
 	peers     func() []machineconfig.Peer
 	// undone has the marks of the state when the rollout was planned.
 	undone map[string]string
+	// previous has the previousConfigs of each node that has begun a trial.
+	previous sync.Map
 }
 
 func (u *Upgrade) source(folder string) machineconfig.Source {
@@ -82,6 +84,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	}
 	_, found, digest, err := c.compare(ctx, name, host)
 	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
+	d.RestartsAPI = restartsAPI(found.Keys)
 	find := func(code upgrade.Code, format string, args ...any) upgrade.Drift {
 		d.Findings = []upgrade.Finding{upgrade.Find(code, name, format, args...)}
 		return d

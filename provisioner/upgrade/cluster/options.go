@@ -33,7 +33,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
-	o.Unattended = u.newest != nil && u.Request.Digest == "" && !u.automatic
+	o.Unattended, o.Automatic = u.newest != nil && u.Request.Digest == "" && !u.automatic, u.automatic
 	if u.Config.Snapshots != "" {
 		o.Snapshots = snapshots{u}
 	}

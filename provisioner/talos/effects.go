@@ -1,0 +1,162 @@
+package talos
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+)
+
+// Effects are what a node has made of its active config. Values that a version does not report are empty.
+type Effects struct {
+	// Pods are the static pods of a control plane, by "namespace/name". Talos has no statuses on a worker.
+	Pods map[string]PodEffect
+	// Labels and Taints are what Talos tries to write to the Node object. A taint has the form "value:effect".
+	Labels, Taints map[string]string
+	// Advertised are the addresses that its etcd member should have.
+	Advertised []netip.Addr
+	// Crashes counts how often each service has crashed since it was last healthy.
+	Crashes map[string]int
+}
+
+// PodEffect is a static pod. Its status does not say of which definition it is: the kubelet polls the
+// definitions every 20 seconds, and Talos the statuses every 15 (controllers/k8s/kubelet_static_pod.go).
+type PodEffect struct {
+	// Definition is a digest. The kubelet replaces the pod whenever it changes.
+	Definition [sha256.Size]byte
+	// Containers has the IDs of its containers. The start time would not tell a new pod from the old one,
+	// because it inherits that of the mirror pod.
+	Containers string
+	// Ready is also true for a pod that has run to completion.
+	Ready    bool
+	Restarts int
+	// Exit says how a container has failed that does not run now.
+	Exit string
+}
+
+// Effects reads what the node has made of its active config. It needs the role os:admin.
+func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
+	found := Effects{Pods: map[string]PodEffect{}, Labels: map[string]string{}, Taints: map[string]string{}, Crashes: map[string]int{}}
+	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
+		if err := errors.Join(found.readPods(ctx, c), found.readNode(ctx, c), found.readEtcd(ctx, c), found.readCrashes(ctx, c)); err != nil {
+			return callError(ctx, "reading the effects of the machine config", host, err)
+		}
+		return nil
+	})
+	return found, err
+}
+
+func (e *Effects) readPods(ctx context.Context, c *session) error {
+	var r Running
+	if err := errors.Join(r.readRole(ctx, c), r.readKubernetes(ctx, c)); err != nil || r.Role != "controlplane" {
+		return err
+	}
+	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the static pods", err)
+	}
+	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the statuses of the static pods", err)
+	}
+	for p := range defined.All() {
+		var object struct {
+			Metadata struct{ Name, Namespace string }
+		}
+		text, err := json.Marshal(p.TypedSpec().Pod)
+		if err != nil || json.Unmarshal(text, &object) != nil {
+			continue // the kubelet ignores it too
+		}
+		name, pod := cmp.Or(object.Metadata.Namespace, "default")+"/"+object.Metadata.Name, PodEffect{}
+		if s, found := statuses.Find(func(s *k8s.StaticPodStatus) bool {
+			return strings.EqualFold(s.Metadata().ID(), name+"-"+r.Kubernetes.Name)
+		}); found {
+			pod = podOf(s)
+		}
+		pod.Definition = sha256.Sum256(text)
+		e.Pods[name] = pod
+	}
+	return nil
+}
+
+// podOf leaves out the messages of the kubelet, which may quote the config (I9).
+func podOf(s *k8s.StaticPodStatus) PodEffect {
+	type state struct {
+		Running    *struct{}
+		Terminated *struct{ ExitCode int }
+	}
+	var status struct {
+		Phase             string
+		ContainerStatuses []struct {
+			ContainerID      string
+			RestartCount     int
+			State, LastState state
+		}
+	}
+	if text, err := json.Marshal(s.TypedSpec().PodStatus); err != nil || json.Unmarshal(text, &status) != nil {
+		return PodEffect{}
+	}
+	pod := PodEffect{Ready: podReady(s) || status.Phase == "Succeeded"}
+	for _, c := range status.ContainerStatuses {
+		pod.Containers, pod.Restarts = pod.Containers+c.ContainerID, max(pod.Restarts, c.RestartCount)
+		if end := cmp.Or(c.State.Terminated, c.LastState.Terminated); c.State.Running == nil && end != nil && end.ExitCode != 0 {
+			pod.Exit = fmt.Sprintf("exit code %d", end.ExitCode)
+		}
+	}
+	return pod
+}
+
+func (e *Effects) readNode(ctx context.Context, c *session) error {
+	labels, err := safe.StateListAll[*k8s.NodeLabelSpec](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the labels", err)
+	}
+	for l := range labels.All() {
+		e.Labels[l.TypedSpec().Key] = l.TypedSpec().Value
+	}
+	taints, err := safe.StateListAll[*k8s.NodeTaintSpec](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the taints", err)
+	}
+	for t := range taints.All() {
+		e.Taints[t.TypedSpec().Key] = t.TypedSpec().Value + ":" + t.TypedSpec().Effect
+	}
+	return nil
+}
+
+func (e *Effects) readEtcd(ctx context.Context, c *session) error {
+	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	if err != nil {
+		return unlessAbsent("the spec of etcd", err)
+	}
+	e.Advertised = spec.TypedSpec().AdvertisedAddresses
+	return nil
+}
+
+func (e *Effects) readCrashes(ctx context.Context, c *session) error {
+	answer, err := c.ServiceList(ctx)
+	if err != nil {
+		return unlessAbsent("the services", err)
+	}
+	for _, node := range answer.GetMessages() {
+		for _, s := range node.GetServices() {
+			e.Crashes[s.GetId()] = len(crashesOf(s))
+		}
+	}
+	return nil
+}
+
+// Advertises reports whether the peer URLs of the member have exactly these addresses.
+func (m Member) Advertises(addresses []netip.Addr) bool {
+	hosts := m.addresses()
+	return len(hosts) == len(addresses) && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !slices.Contains(hosts, a.String()) })
+}

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// twoConfigs is a node with an active and a stored config.
+type twoConfigs struct {
+	clients.Talos
+	active, stored []byte
+	sent           []string
+}
+
+func (n *twoConfigs) Configs(context.Context, string) (active, stored []byte, err error) {
+	return n.active, n.stored, nil
+}
+
+func (n *twoConfigs) Reconfigure(_ context.Context, _ string, data []byte, mode talos.ApplyMode, _ time.Duration) error {
+	if n.stored, n.sent = data, append(n.sent, string(mode)+" "+string(data)); mode != talos.ApplyStaged {
+		n.active = data
+	}
+	return nil
+}
+
+func TestARollbackOnlyActivatesWhatWasActiveBefore(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		stored  []byte
+		resumed bool
+		want    []string
+	}{
+		"after a boot":                  {nil, false, []string{"no-reboot old"}},
+		"with a staged config":          {[]byte("staged"), false, []string{"no-reboot old", "staged staged"}},
+		"resumed":                       {[]byte("old"), true, []string{"no-reboot old"}},
+		"resumed after a boot":          {nil, true, nil},
+		"resumed, with a staged config": {[]byte("staged"), true, nil},
+	} {
+		node := &twoConfigs{active: []byte("old"), stored: tc.stored}
+		ctx := clients.With(t.Context(), clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }})
+		o := Options{Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
+		o.Request.Cluster = "prod"
+		c, r := &nodeConfigs{u: newUpgrade(ctx, o)}, upgrade.Record{Node: "w-1"}
+		var err error
+		if r.Previous, err = c.Remember(ctx, r); err != nil {
+			t.Fatal(err)
+		}
+		if node.active = []byte("tried"); tc.resumed {
+			c = &nodeConfigs{u: c.u}
+		}
+		for range 2 {
+			if err := c.Restore(ctx, r, ""); (err == nil) != (tc.want != nil) || !slices.Equal(node.sent, tc.want) {
+				t.Errorf("%s: the node got %q, want %q: %v", name, node.sent, tc.want, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// A repair is the turn of a node that a config has broken. The health of the cluster and the user's checks do not delay
+// it, because they may fail for that very reason. Repairs go first and one at a time, and the gates hold again for every
+// other node. A hold, the approval, the window and the quorum of etcd count as always.
+
+// Repairs reports whether the plan begins with the repair of a node.
+func (p Plan) Repairs() bool { return len(p.repaired()) > 0 }
+
+// repaired names the nodes to repair. Those that are down come first, because the quorum may need the others.
+func (p Plan) repaired() []string {
+	var down, up []string
+	for _, n := range p.with(ActionUpgrade) {
+		switch {
+		case !slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair }):
+		case p.survey.ails(n.machine):
+			down = append(down, n.Node)
+		default:
+			up = append(up, n.Node)
+		}
+	}
+	return append(down, up...)
+}
+
+// ails reports whether a node that answers is not at work.
+func (s Survey) ails(m Machine) bool {
+	return m.Running.Reached && (unready(m.Running) != "" || m.Kubernetes != nil && !m.Kubernetes.Ready || s.Etcd.Status[m.Name].Err != nil)
+}
+
+// mayRunConfig reports whether a turn that has not ended well may have left its config on the node.
+func (r Record) mayRunConfig() bool {
+	if r.Config == "" || !r.touched() {
+		return false
+	}
+	if r.State == Failed {
+		r.State, r.Step = r.FailedIn, r.FailedStep
+	}
+	return r.applied() || r.State == Uncordoned || r.Verdict == VerdictStranded
+}
+
+// recall reads the records of the last rollout of configs, which has ended. A node that it has broken is still repaired
+// after --abandon.
+func (r *Runner) recall(ctx context.Context, last Run) (err error) {
+	if r.former = nil; r.o.Software.kind().Configures && last.Software == r.o.Software && !last.Finished.IsZero() {
+		r.former, err = r.o.Store.Records(ctx, r.o.Cluster, last.ID)
+	}
+	return err
+}
+
+// findRepairs marks the nodes of a survey that are repaired. A run that has begun only repairs what its plan said (I18).
+func (r *Runner) findRepairs(s Survey) {
+	var differing []*Machine
+	for i := range s.Machines {
+		if m := &s.Machines[i]; len(m.Drift.Keys) > 0 && m.Held == "" {
+			differing = append(differing, m)
+		}
+	}
+	approved := r.currentRun().Approved
+	for _, m := range differing {
+		if approved != nil {
+			if entry, _ := approved.Find(m.Name, m.Running.Facts.UUID); !slices.Contains(entry.Changes, approval.Repair) {
+				continue
+			}
+		}
+		// Without a record, only a person can know that the config is the cause, and says so by changing no other node.
+		if r.hasBroken(s, *m) || !r.o.Automatic && !m.InFlight && len(differing) == 1 && s.ails(*m) {
+			m.repair, m.InFlight = true, false
+		}
+	}
+}
+
+// hasBroken reports whether the last turn of a node has failed with another config than the wanted one, or was a repair
+// that is not complete. A person need not wait for the failure of a turn that is interrupted.
+func (r *Runner) hasBroken(s Survey, m Machine) bool {
+	last := m.Last
+	if i := slices.IndexFunc(r.former, func(f Record) bool { return f.Node == m.Name && sameUUID(f.UUID, m.Running.Facts.UUID) }); i >= 0 && last.Node == "" {
+		last = r.former[i]
+	}
+	if last.Repair && last.State != Upgraded && !m.InFlight {
+		return true
+	}
+	failed := last.State == Failed || last.Repair || !r.o.Automatic && s.ails(m)
+	return failed && last.mayRunConfig() && last.Config != m.Drift.Digest
+}
+
+// checkRepair announces a repair.
+func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
+	if !m.repair {
+		return nil
+	}
+	text := "this is a repair: it gets its config first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
+	if p.NoDrain && m.Last.Cordoned {
+		text += "; with --no-drain it stays cordoned"
+	}
+	return []Finding{Find(CodeRepair, m.Name, "%s", text)}
+}
+
+// allowRepairs turns the findings about health into notes if the plan begins with a repair. Otherwise it says how to ask for one.
+func (p planner) allowRepairs(plan *Plan) {
+	repaired := plan.repaired()
+	if len(repaired) == 0 {
+		for _, n := range plan.with(ActionUpgrade) {
+			i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
+			if i >= 0 && len(n.Keys) > 0 {
+				n.Findings[i].Hint += "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + n.Node + "`"
+			}
+		}
+		return
+	}
+	waive := func(found []Finding) {
+		for i, f := range found {
+			if f.Blocks == ScopeRun && (transient[f.Code] || f.Code == CodeEtcdAlarm || f.Code == CodeEtcdTwo) {
+				found[i].Blocks, found[i].Hint = ScopeNote, ""
+			}
+		}
+	}
+	waive(plan.Findings)
+	for _, n := range plan.Nodes {
+		waive(n.Findings)
+	}
+	if first, _ := plan.node(repaired[0]); first.Role == ControlPlane {
+		plan.Findings = append(plan.Findings, quorumFindings(p.Survey, first.Node, first.machine.Running, len(first.Stops) > 0, p.MaxRaftLag)...)
+	}
+}
+
+// quorumFindings returns the reason not to repair a control plane now (I13). There is none if its etcd is known to be down,
+// or if the others have a quorum without it. A member that only fails to answer us may still vote (I14).
+func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, maxLag uint64) []Finding {
+	usual := EtcdFindings(s.controlPlanes(), s.Etcd, maxLag)
+	if !reboots {
+		usual = withoutTwoMembers(usual)
+	}
+	crashed := slices.ContainsFunc(seen.Crashes, func(c talos.Crash) bool { return c.Service == "etcd" })
+	down := s.Etcd.Status[name].Err != nil && (crashed || seen.Etcd.State != "" && seen.Etcd.State != "Running")
+	voters, others := 0, 0
+	for _, m := range s.Etcd.Members {
+		if m.Learner {
+			continue
+		}
+		voters++
+		if node := s.Etcd.nodeOf(m.ID); node != "" && node != name && s.Etcd.Status[node].Leader != 0 {
+			others++
+		}
+	}
+	if len(usual) == 0 || down || voters == 1 || others > voters/2 {
+		return nil
+	}
+	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %d other members are known to be healthy", others)}
+}
+
+// asRepair completes the first record of a turn. A repair takes over the cordon of the turn that has failed.
+func (r *Runner) asRepair(m Machine, record *Record) {
+	if record.Repair = m.repair; !m.repair {
+		return
+	}
+	record.Message = "repair: " + record.Message
+	switch k := m.Kubernetes; {
+	case r.o.NoDrain:
+	case k != nil && k.Ours:
+		record.KubernetesName, record.Cordoned = k.Name, true
+	case k == nil && !m.Running.Kubernetes.Unregistered: // the API may be down, and an uncordon only removes our own cordon
+		record.KubernetesName, record.Cordoned = m.Running.Kubernetes.Name, m.Running.Kubernetes.Name != ""
+	}
+}
+
+// unhealthy is Runner.unhealthy for a step in the middle of a turn.
+func (n *node) unhealthy(ctx context.Context, finishing string) ([]Finding, error) {
+	if n.record.Repair {
+		return nil, nil
+	}
+	return n.r.unhealthy(ctx, finishing)
+}
+
+// ifEvictable skips a step of the drain if the node of a repair cannot end its pods, or Kubernetes is down.
+func ifEvictable(step handler, next State) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		if !n.record.Repair || n.record.KubernetesName == "" {
+			return step(ctx, n)
+		}
+		switch object, err := n.r.nodeObject(ctx, n.record.KubernetesName); {
+		case err != nil:
+			return transition{State: next, Message: fmt.Sprintf("it is not drained: %v", err)}, ctx.Err()
+		case !object.Ready && next == Drained:
+			return transition{State: next, Message: "it is not drained, because it is not Ready"}, nil
+		}
+		return step(ctx, n)
+	}
+}
+
+// endRepair uncordons the node when it has its whole config. It reports whether a further repair follows, before which the
+// cluster cannot be expected to be healthy.
+func (n *node) endRepair(ctx context.Context) (more bool, err error) {
+	if !n.record.Repair || n.record.More {
+		return n.record.Repair, nil
+	}
+	if n.record.Cordoned {
+		if err := n.uncordon(ctx); err != nil {
+			return false, err
+		}
+		if err := n.enterStep(ctx, stepNone, "it takes pods again", func(r *Record) { r.Cordoned = false }); err != nil {
+			return false, err
+		}
+	}
+	plan, err := n.r.plan(ctx, n.record.Node)
+	return plan.Repairs(), err
+}
+
+// resume finishes what an earlier process has begun, unless a repair must come first.
+func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
+	if e.o.Software.kind().Configures && (len(e.unlocked) > 0 || slices.ContainsFunc(e.records(), Record.touched)) {
+		if plan, err := e.plan(ctx, ""); err != nil || plan.Repairs() {
+			return true, err
+		}
+	}
+	for _, locker := range e.unlocked {
+		if err := e.lock(ctx, locker); err != nil {
+			return false, err
+		}
+	}
+	return false, e.finishBegun(ctx)
+}
+
+// repairHint completes the hint of a failure that the new config may have caused.
+func (r Record) repairHint() string {
+	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded}, r.Verdict) {
+		return ""
+	}
+	return "; if the new config is the cause, revert or correct it, and `provision config apply --cluster " + r.Cluster + "` repairs the node"
+}
