@@ -120,7 +120,8 @@ What needs no reboot is only tried at first. It is kept if the node still answer
 new connection and stays healthy. Otherwise it is rolled back, and the rollout stops.
 What needs a reboot is staged after a drain. If that breaks a node, revert the change
 and run apply again: it repairs the node although the cluster is unhealthy. apply
-never changes a node's role, its cluster's secrets or a version.
+never changes a node's role, its cluster's secrets or a version. A change that breaks
+something in the running cluster, such as another endpoint, needs --allow-breaking.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (--continue carries the run on).`,
@@ -132,6 +133,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	f.registerRollout(c, a, "change")
 	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "how long a node tries a config before it undoes it (default that of provision.yaml)")
 	c.Flags().BoolVar(&f.Retry, "retry", false, "send a config again that a node has undone before")
+	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes")
 	return c
 }
 

@@ -76,6 +76,7 @@ func (k *kubernetes) frontTLS(address netip.Addr) (*tls.Config, error) {
 	}
 	pair, err := x509.NewKeyPair(authority,
 		x509.CommonName("kube-apiserver"), x509.IPAddresses([]net.IP{address.AsSlice()}),
+		x509.DNSNames([]string{"kubernetes"}), // as in Talos, controllers/secrets/kubernetes_cert_sans.go
 		x509.NotAfter(time.Now().Add(24*time.Hour)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
 		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageServerAuth}),

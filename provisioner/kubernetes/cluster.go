@@ -28,11 +28,16 @@ type Cluster struct {
 // Connect makes a Cluster from a kubeconfig. It sends nothing yet. The timeout is for each request, and
 // for a cordon with all its attempts. Errors never contain a part of the kubeconfig.
 func Connect(kubeconfig []byte, timeout time.Duration) (*Cluster, error) {
+	return connect(kubeconfig, timeout, func(*rest.Config) {})
+}
+
+func connect(kubeconfig []byte, timeout time.Duration, adjust func(*rest.Config)) (*Cluster, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		// The error of the parser quotes the kubeconfig, which has a private key.
 		return nil, fmt.Errorf("read the kubeconfig: %w", ErrKubeconfig)
 	}
+	adjust(config)
 	config.Timeout = timeout
 	config.UserAgent = manager
 	// A drain waits for all pods of a node at the same time. There may be 110.

@@ -24,11 +24,6 @@ func (c Cluster) Check() error {
 // Deprecated: Use the name of the cluster in the inventory.
 func (c Config) ClusterName() string { return c.of().facts.clusterName }
 
-// Endpoint is the URL of the cluster's Kubernetes API in the config, or "".
-//
-// Deprecated: Read the config with the machinery of Talos.
-func (c Config) Endpoint() string { return c.of().facts.endpoint }
-
 // Check reports errors in the configs and talosconfigs of the nodes.
 //
 // Deprecated: Use Reviewer.Check, which does not check a node again if nothing has changed.

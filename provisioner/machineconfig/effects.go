@@ -124,7 +124,7 @@ func (v *verdict) add(effect Effect, reboot bool, p place) {
 
 // sets reports whether a place lies below a difference, and has a value on one of its sides.
 func (d difference) sets(p place) bool {
-	if !d.contains(p) {
+	if !d.contains(p) || within(installerImages, p) {
 		return false
 	}
 	below := p.path[len(d.path):]

@@ -19,8 +19,12 @@ const anotherValue = "the value changes"
 var (
 	onlyAdded    = &condition{"only added", func(_ comparison, d difference) bool { return d.onlyAdds() }}
 	notOnlyAdded = &condition{"an item changes or is removed", func(_ comparison, d difference) bool { return !d.onlyAdds() }}
-	onWorker     = &condition{"on a worker", func(c comparison, _ difference) bool { return !c.after.ControlPlane() }}
+	installMoved = &condition{"the same disk moves to the other form", func(c comparison, _ difference) bool { return c.movesInstall() }}
 	otherRole    = &condition{anotherValue, func(c comparison, _ difference) bool { return c.before.ControlPlane() != c.after.ControlPlane() }}
+
+	otherWorkerTaints = &condition{"the value changes on a worker", func(c comparison, _ difference) bool {
+		return !c.after.ControlPlane() && taints(c.before) != taints(c.after)
+	}}
 
 	documentRemoved = &condition{"the document is removed", func(_ comparison, d difference) bool { return len(d.path) == 0 && d.after == nil }}
 	volumeExists    = &condition{"the volume exists", func(_ comparison, d difference) bool { return d.volumeExists() }}

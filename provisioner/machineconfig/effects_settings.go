@@ -37,7 +37,8 @@ func texts(node *yaml.Node) (all []string) {
 	return all
 }
 
-func (s side) endpoint() string { return s.of().facts.endpoint }
+// Endpoint is the URL of the cluster's Kubernetes API in the config, or "".
+func (c Config) Endpoint() string { return c.of().facts.endpoint }
 
 func dnsDomain(s side) string {
 	return cmp.Or(scalar(s.first("KubeNetworkConfig.dnsDomain", "cluster.network.dnsDomain")), constants.DefaultDNSDomain)
@@ -70,13 +71,23 @@ func nodeMaskSizes(s side) string {
 		cmp.Or(scalar(s.first("KubeNetworkConfig.nodeCIDRMaskSizeIPv6")), strconv.Itoa(constants.DefaultNodeCIDRMaskSizeIPv6))
 }
 
+func taints(s side) string { return canonical(s.first("KubeNodeConfig.taints", "machine.nodeTaints")) }
+
+// movesInstall reports whether the same disk is named in the other form.
+func (c comparison) movesInstall() bool {
+	same := func(old, next Install) bool {
+		return old.Selector == nil && old.Disk != "" && next.Match == matchOfPath(old.Disk)
+	}
+	return same(c.before.Install(), c.after.Install()) || same(c.after.Install(), c.before.Install())
+}
+
 // tokenClaims returns the issuers and audiences that the API server accepts. The first issuer signs. An extra argument
 // replaces what Talos would pass (k8s/control_plane_final.go).
 func (s side) tokenClaims() (issuers, audiences []string) {
 	argument := func(name string) []string {
 		return texts(s.first("KubeAPIServerConfig.extraArgs."+name, "cluster.apiServer.extraArgs."+name))
 	}
-	issuer := cmp.Or(scalar(s.first("KubeServiceAccountConfig.issuer.issuerURL")), s.endpoint())
+	issuer := cmp.Or(scalar(s.first("KubeServiceAccountConfig.issuer.issuerURL")), s.Endpoint())
 	if issuers = argument("service-account-issuer"); len(issuers) == 0 {
 		issuers = append([]string{issuer}, texts(s.first("KubeServiceAccountConfig.accepted.issuers"))...)
 	}

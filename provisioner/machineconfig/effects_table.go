@@ -57,6 +57,7 @@ var machineRules = []rule{
 		keys: "machine.install.image UnattendedInstallConfig.installer.image", effect: EffectUpgrade, source: bootTasks + " runtime/unattended_install.go",
 		note: "Never a difference: an upgrade takes its image from the inventory.",
 	},
+	{keys: "machine.install UnattendedInstallConfig", when: installMoved, effect: EffectNow, source: "runtime/unattended_install.go"},
 	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, source: bootTasks + " runtime/unattended_install.go"},
 }
 
@@ -95,7 +96,7 @@ var kubernetesRules = []rule{
 	{keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, source: "k8s/kubelet_config.go", note: "The kubelet restarts."},
 	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, source: "k8s/static_pod_config.go"},
 	{
-		keys: "machine.nodeTaints KubeNodeConfig.taints", when: onWorker, effect: EffectReinstall, source: "k8s/kubelet_spec.go k8s/node_apply.go",
+		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints, effect: EffectReinstall, source: "k8s/kubelet_spec.go k8s/node_apply.go",
 		note: "A worker sets its taints only when it registers (NodeRestriction). Use `kubectl taint` meanwhile.",
 	},
 	{
@@ -191,7 +192,7 @@ var volumeRules = []rule{
 
 // breakingRules compare values, so a setting that only moves into another document breaks nothing.
 var breakingRules = []rule{
-	{keys: "cluster.controlPlane.endpoint KubeClusterConfig.endpoint", when: otherValue(side.endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
+	{keys: "cluster.controlPlane.endpoint KubeClusterConfig.endpoint", when: otherValue(side.Endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
 	{
 		keys: "cluster.controlPlane.endpoint cluster.apiServer.extraArgs.service-account-issuer cluster.apiServer.extraArgs.api-audiences " +
 			"KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +

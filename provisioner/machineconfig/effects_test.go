@@ -157,6 +157,8 @@ func TestASettingThatKeepsItsValueBreaksNothing(t *testing.T) {
 		{"machine: network: {hostname: a}", "HostnameConfig hostname: a, auto: 'off'", "now"},
 		{"HostnameConfig hostname: a", "HostnameConfig hostname: a.example.com", "now"},
 		{"machine: features: {stableHostname: true}", "HostnameConfig auto: stable", "now reboot"},
+		{"worker + machine: nodeTaints: {a: b}", "worker + KubeNodeConfig taints: {a: b}", "now"},
+		{"machine: install: {disk: /dev/sda}", `UnattendedInstallConfig installer: {image: a}, provisioning: {diskSelector: {match: 'disk.dev_path == "/dev/sda"'}}`, "now"},
 		{data, data + ", volumeType: partition, filesystem: {type: xfs}", "now"},
 		{"", "machine: disks: [{device: /dev/sdb}]", "reboot"},
 		{"machine: systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}", "VolumeConfig name: STATE, " + luks, "reboot"},
@@ -198,7 +200,7 @@ func TestANewerVersionContractBreaksNothing(t *testing.T) {
 		for _, contract := range []string{"v1.9", "v1.13"} {
 			before, after := generated(contract), generated("v1.14")
 			for _, d := range []machineconfig.Drift{compare(t, before, after), compare(t, after, before)} {
-				if len(d.Keys) == 0 || d.Refusal != "" || len(d.Breaks()) > 0 || d.Whole.MachineType() != role {
+				if len(d.Keys) == 0 || d.Refusal != "" || len(d.Breaks()) > 0 || strings.Contains(effectsOf(d), "reinstall") || d.Whole.MachineType() != role {
 					t.Errorf("%s of %s: %s; %s", role, contract, keysOf(d), d.Refusal)
 				}
 			}

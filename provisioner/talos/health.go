@@ -32,6 +32,8 @@ type HealthRequest struct {
 	// OtherNodes means that Kubernetes has other nodes than these. The check then ends before the
 	// node compares them, because that would fail. Talos itself has been checked by then.
 	OtherNodes bool
+	// Endpoint is host and port of the Kubernetes API to check. "" means the endpoint in the node's config.
+	Endpoint string
 	// Timeout is how long the node waits for a healthy cluster. 0 means 5 min.
 	Timeout time.Duration
 }
@@ -46,7 +48,7 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 	}
 	return a.callWithin(ctx, timeout+healthGrace, host, func(ctx context.Context, c *session) error {
 		stream, err := c.ClusterHealthCheck(ctx, timeout, &clusterapi.ClusterInfo{
-			ControlPlaneNodes: request.ControlPlanes, WorkerNodes: request.Workers,
+			ControlPlaneNodes: request.ControlPlanes, WorkerNodes: request.Workers, ForceEndpoint: request.Endpoint,
 		})
 		if err != nil {
 			return callError(ctx, "checking the cluster", host, err)

@@ -54,7 +54,7 @@ func (p Plan) Approval() approval.Plan {
 		manifests := inPlace && n.Action == ActionDone && n.Role == ControlPlane // they are the last task of one
 		if n.Action == ActionUpgrade || n.Action == ActionResume || heldByPods(n) || manifests {
 			reboots := !inPlace && (!kind.Configures || len(n.Stops) > 0 || n.Action == ActionResume)
-			changes := changesOf(kind, reboots)
+			changes := withBreaking(changesOf(kind, reboots), n.machine.Drift.Accepted)
 			if n.machine.repair || n.machine.Last.Repair {
 				changes = append(changes, approval.Repair)
 			}
@@ -82,6 +82,7 @@ func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
 		if changed {
 			known, _ := earlier.Find(entry.Node, entry.ID) // a silent node does not tell what it would get
 			entry.Target = cmp.Or(entry.Target, targetOf(kind, m.Last.Config, m.Last.Schematic), known.Target)
+			entry.Changes = withBreaking(entry.Changes, known.Breaks(entry.Target))
 		}
 		p.Machines = append(p.Machines, entry)
 	}

@@ -25,6 +25,8 @@ type Drift struct {
 	Digest string
 	// NewHost is where the node will answer, if that changes.
 	NewHost string
+	// Breaks names what the change breaks in the cluster. Accepted are those of them that a person has accepted.
+	Breaks, Accepted []string
 	// Findings say why the node must not get the config, or why it could not be compared.
 	Findings []Finding
 }
@@ -85,6 +87,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
 	}
+	plan.Findings = append(plan.Findings, breakingFindings(plan)...)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
 		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged

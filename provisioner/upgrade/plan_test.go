@@ -263,7 +263,7 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeWrongMachine: true, upgrade.CodeUnfinished: true,
 		// Of a change of configs, in the tests of the command.
 		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
-		upgrade.CodeConfigWarning: true,
+		upgrade.CodeConfigWarning: true, upgrade.CodeConfigBreaking: true, upgrade.CodeEndpointDead: true,
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.

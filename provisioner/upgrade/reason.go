@@ -133,6 +133,10 @@ const (
 	CodeAPIRestarts Code = "api-server-restarts" // the API server of the only control plane restarts
 	CodeRepair      Code = "repair"              // a config has broken the node, so it gets the corrected one although the cluster is unhealthy
 	CodeQuorum      Code = "etcd-quorum"         // a control plane is not repaired, because etcd may need its member for the quorum
+
+	// These codes are about the breaking changes of machine configs.
+	CodeConfigBreaking Code = "config-breaking"      // the new machine config changes something that the running cluster depends on, such as the endpoint or a subnet
+	CodeEndpointDead   Code = "endpoint-unreachable" // the Kubernetes API does not answer at the endpoint in the new machine config
 )
 
 // reason says what a code prevents, and what a person can do.
@@ -223,7 +227,7 @@ var reasons = map[Code]reason{
 	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
 
 	CodeConfigUnknown:   {ScopeRun, "correct what the reason names, or leave the node out with --exclude; the talosconfig needs the role os:admin"},
-	CodeConfigForbidden: {ScopeRun, "correct the node's role, secretsBundle, versionContract or patches; only --reinstall makes such a change"},
+	CodeConfigForbidden: {ScopeRun, "correct the node's role, secretsBundle or patches; only --reinstall makes such a change"},
 	CodeConfigInvalid:   {ScopeRun, "correct the config; if it needs a newer Talos, upgrade first"},
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
 	CodeConfigUndone:    {ScopeRun, "correct the patch; if the cause was elsewhere, use `provision config apply --retry`"},
@@ -232,6 +236,9 @@ var reasons = map[Code]reason{
 	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},
 	CodeRepair:          {ScopeNote, "if the config is not the cause, leave the node out with --exclude"},
 	CodeQuorum:          {ScopeRun, "bring the other members back first; `talosctl etcd status` shows them"},
+
+	CodeConfigBreaking: {ScopeRun, "revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change"},
+	CodeEndpointDead:   {ScopeRun, "correct the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own"},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.

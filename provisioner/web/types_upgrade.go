@@ -45,6 +45,8 @@ type UpgradeRequest struct {
 	// Config changes the machine configs of the nodes instead. Retry also sends one that a node has undone before.
 	Config bool `json:"config,omitempty"`
 	Retry  bool `json:"retry,omitempty"`
+	// AllowBreaking names the breaking changes of machine configs that are accepted, separated by commas.
+	AllowBreaking string `json:"allowBreaking,omitempty"`
 	// Downgrade allows a version of Talos that is older than what runs.
 	Downgrade bool `json:"downgrade,omitempty"`
 	// Manifests is prune, apply or skip, for an upgrade of Kubernetes.

@@ -40,21 +40,24 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 	if err != nil {
 		return Node{}, err
 	}
-	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(n.ID())), func() (Node, error) { return compare(n, active, stored, wanted) })
+	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(n.ID())), func() (Node, error) { return compare(n, "", active, stored, wanted) })
+	if name := d.unstatedHostname(ctx, r, host); err == nil && name != "" {
+		d, err = compare(n, name, active, stored, wanted)
+	}
 	if err == nil && len(d.Keys) > 0 {
 		d.NewHost = newHost(host, n.IP, d.Active.Addresses(), d.Whole.Addresses())
 	}
 	return d, err
 }
 
-func compare(n inventory.Node, active, stored []byte, wanted machineconfig.Config) (d Node, err error) {
+func compare(n inventory.Node, hostname string, active, stored []byte, wanted machineconfig.Config) (d Node, err error) {
 	if d.Active, err = machineconfig.Parse(active); err != nil {
 		return d, errors.New("its machine config cannot be read")
 	}
 	if wanted, err = wanted.ForCard(n, d.Active.CardMAC()); err != nil {
 		return d, err
 	}
-	if d.Drift, err = machineconfig.Compare(d.Active, wanted); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
+	if d.Drift, err = machineconfig.Compare(d.Active.RunningAs(hostname), wanted); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
 		return d, err
 	}
 	next, err := machineconfig.Parse(stored)

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
@@ -82,6 +83,9 @@ type Upgrade struct {
 	runID     string
 	fleet     *observation.Fleet
 	clients   clients.Set
+	// endpoints has the answer of apiAt for each endpoint. movesEndpoint is true once a node is known to get another one.
+	endpoints     sync.Map
+	movesEndpoint atomic.Bool
 
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.

@@ -34,15 +34,21 @@ type nodeConfigs struct {
 	undone map[string]string
 	// previous has the previousConfigs of each node that has begun a trial.
 	previous sync.Map
+	// consent has the breaking changes that were accepted when it was planned.
+	consent consent
 }
 
 func (u *Upgrade) source(folder string) machineconfig.Source {
 	return machineconfig.Source{Inventory: folder, Registry: u.Config.Registry}
 }
 
-func (u *Upgrade) newConfigs() (*nodeConfigs, error) {
+func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
+	consent, err := u.readConsent(ctx)
+	if err != nil {
+		return nil, err
+	}
 	marks, err := u.State.Marks()
-	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks}
+	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks, consent: consent}
 	c.peers = sync.OnceValue(c.readPeers)
 	for _, n := range u.listed() {
 		if hasConfig(n) {
@@ -85,6 +91,9 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	_, found, digest, err := c.compare(ctx, name, host)
 	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
 	d.RestartsAPI = restartsAPI(found.Keys)
+	if found.Refusal == "" {
+		d.Breaks, d.Accepted = found.Breaks(), c.consent.of(name, digest, found.Breaks())
+	}
 	find := func(code upgrade.Code, format string, args ...any) upgrade.Drift {
 		d.Findings = []upgrade.Finding{upgrade.Find(code, name, format, args...)}
 		return d
@@ -100,6 +109,9 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return find(upgrade.CodeConfigInvalid, "its new address cannot be tried without the changes that need a reboot: make them one after the other")
 	case c.undone[undoneMark(c.u.Request.Cluster, name)] == digest && !c.u.Request.Retry:
 		return find(upgrade.CodeConfigUndone, "it has undone this very config in an earlier rollout")
+	}
+	if err := c.u.checkEndpoint(ctx, found); err != nil {
+		return find(upgrade.CodeEndpointDead, "%v", err)
 	}
 	d.Findings = c.validate(name, talosVersion, found.Active)
 	return d
@@ -124,6 +136,9 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 		return nil
 	case mode != talos.ApplyTry && pending:
 		return errors.New("it does not run the settings that it has tried")
+	}
+	if err := c.u.mayBreak(ctx, r, found); err != nil {
+		return err
 	}
 	return admin.Reconfigure(ctx, host, config.Data(), mode, undoAfter)
 }

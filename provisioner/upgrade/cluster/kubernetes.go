@@ -65,6 +65,7 @@ func (u *Upgrade) connect(ctx context.Context) (*kubernetes.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	cluster = u.followEndpoint(ctx, cluster)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.kubernetes = cluster

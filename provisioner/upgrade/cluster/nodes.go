@@ -84,6 +84,7 @@ func (t talosNodes) Health(ctx context.Context, host string, request talos.Healt
 	if err != nil {
 		return err
 	}
+	request.Endpoint = t.u.healthEndpoint(host)
 	return admin.Health(ctx, host, request, progress)
 }
 

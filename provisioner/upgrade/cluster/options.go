@@ -58,7 +58,7 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 		return o, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
 	}
 	if u.kind().Configures {
-		if o.Configs, err = u.newConfigs(); err != nil {
+		if o.Configs, err = u.newConfigs(ctx); err != nil {
 			return o, err
 		}
 	}
