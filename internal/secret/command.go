@@ -61,8 +61,11 @@ type Command struct {
 	Timeout time.Duration
 }
 
-// maxOutput is a little more than Talos takes as a machine config, so that a longer output is refused there.
+// maxOutput is a little more than Talos takes as a machine config.
 const maxOutput = 5 << 20
+
+// ErrTooLong means that a program was ended, because its output exceeded the limit.
+var ErrTooLong = errors.New("it printed more than 5 MiB, and was ended")
 
 // exitError is the end of a program with another status than 0.
 type exitError struct {
@@ -79,7 +82,7 @@ func (e exitError) Error() string {
 func (c Command) Run(ctx context.Context) ([]byte, error) {
 	timed, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	var output bounded
+	output := bounded{end: cancel}
 	command := program.Command(timed, c.Words)
 	command.Dir, command.Stdout = c.Dir, &output
 	if c.Stdin != nil {
@@ -90,6 +93,8 @@ func (c Command) Run(ctx context.Context) ([]byte, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", c.Words[0], ctx.Err())
+	case output.exceeded:
+		return nil, fmt.Errorf("%s: %w: run it by hand to see why", c.Words[0], ErrTooLong)
 	case timed.Err() != nil:
 		return nil, fmt.Errorf("%s gave no answer within %v: run it by hand to see why", c.Words[0], c.Timeout)
 	case errors.As(err, &exit):
@@ -102,26 +107,34 @@ func (c Command) Run(ctx context.Context) ([]byte, error) {
 	return output.kept.Bytes(), nil
 }
 
-type bounded struct{ kept bytes.Buffer }
+// bounded ends its program at the limit, because a part of a patch may be a valid patch.
+type bounded struct {
+	kept     bytes.Buffer
+	end      func()
+	exceeded bool
+}
 
-// Write accepts everything, so that the program does not fail because of it.
 func (b *bounded) Write(p []byte) (int, error) {
-	if room := maxOutput - b.kept.Len(); room > 0 {
-		_, _ = b.kept.Write(p[:min(room, len(p))])
+	if b.kept.Len()+len(p) > maxOutput {
+		b.exceeded = true
+		b.end()
+		return 0, ErrTooLong
 	}
-	return len(p), nil
+	return b.kept.Write(p)
 }
 
 // outputs are kept briefly: all nodes of one plan share a call, and the next plan sees a changed secret.
 var outputs = memo.Table[string]{Keep: 30 * time.Second, KeepFailure: keepFailure, Size: 4096}
 
-// Output returns what a command prints in a folder. Its errors are an ErrUnavailable.
+// Output returns what a command prints in a folder. Its errors are an ErrUnavailable, except for ErrTooLong.
 func Output(ctx context.Context, dir string, words []string) ([]byte, error) {
 	text, err := outputs.Get(memo.KeyOf(append([]string{dir}, words...)...), func() (string, error) {
 		output, err := Command{Words: words, Dir: dir, Timeout: timeout}.Run(ctx)
 		return string(output), err
 	})
-	if err != nil {
+	if errors.Is(err, ErrTooLong) {
+		return nil, fmt.Errorf("the command %w", err)
+	} else if err != nil {
 		return nil, unavailable{fmt.Errorf("the command %w", err)}
 	}
 	return []byte(text), nil

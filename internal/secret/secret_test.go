@@ -35,10 +35,12 @@ func FuzzWords(f *testing.F) {
 	})
 }
 
-func TestTheOutputOfACommandIsBounded(t *testing.T) {
-	output, err := secret.Output(t.Context(), "", []string{"head", "-c", "9000000", "/dev/zero"})
-	if err != nil || len(output) != 5<<20 {
-		t.Errorf("%d bytes, %v", len(output), err)
+func TestACommandIsEndedAtItsOutputLimit(t *testing.T) {
+	// The second one outlives its closed output, so only a signal ends it before the timeout.
+	for _, words := range [][]string{{"head", "-c", "9000000", "/dev/zero"}, {"sh", "-c", "head -c 9000000 /dev/zero; sleep 600"}} {
+		if output, err := secret.Output(t.Context(), "", words); !errors.Is(err, secret.ErrTooLong) || errors.Is(err, secret.ErrUnavailable) || output != nil {
+			t.Errorf("%s: %d bytes, %v", words, len(output), err)
+		}
 	}
 }
 
