@@ -70,6 +70,8 @@ type value struct {
 	// relative means that the path begins in the folder of an inventory file, so that it may be a
 	// file of the repository.
 	relative bool
+	// dir is the working directory of a program. Empty means that of this process.
+	dir string
 	// origin is its place, if that is not the place of its field.
 	origin inventory.Origin
 	// err says why a path is not known. It is refused, because a template that ran out of time here
@@ -125,7 +127,7 @@ func located(commands bool, of references) func(node) []value {
 			l, err := machineconfig.Source{Inventory: n.folder}.Locate(*n.Node, r)
 			v := value{written: r.Written, words: []string{l.Path}, relative: !filepath.IsAbs(r.Written), origin: r.Origin, err: err}
 			if l.Command != nil {
-				v.written, v.words = l.Command[0], l.Command
+				v.written, v.words, v.dir = l.Command[0], l.Command, l.Path
 			}
 			values = append(values, v)
 		}

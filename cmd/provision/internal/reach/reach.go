@@ -114,6 +114,8 @@ func (k kind) permits(v value, repository string, entries []string) bool {
 		return false
 	case slices.Contains(entries, anything), k.harmlessInside && v.relative && within(repository, v.words[0]), k.destination && len(entries) == 0:
 		return true
+	case k == program && code(v.words, v.dir, repository) != "":
+		return false
 	case k == host:
 		return slices.ContainsFunc(entries, func(entry string) bool { return covers(entry, v.words[0]) })
 	case k.path:
@@ -164,6 +166,10 @@ func (f field) refusal(n node, v value) inventory.Finding {
 		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
 		Hint: fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or write `%s: [%s]` below serve.git.allow if everybody who may push may use it",
 			f.path, f.kind.example),
+	}
+	if f.kind == program && code(v.words, v.dir, n.repository) != "" {
+		refusal.Message = fmt.Sprintf("%s names the program %q, which would run a file of the commit, and the commit is not verified", f.path, v.written)
+		refusal.Hint = "give serve.git.verifyKeys in provision.yaml, or install the script on this host and allow it by its absolute path"
 	}
 	if f.kind.destination {
 		refusal.Message = fmt.Sprintf("%s names %s %q, which serve.git.allow does not list", f.path, f.kind.name, v.written)
