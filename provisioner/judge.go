@@ -39,7 +39,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
 		p = judgeManual(p, m, request)
 	}
-	if p.Was != "" {
+	if p = c.judgeConfig(ctx, p, m); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
 	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {

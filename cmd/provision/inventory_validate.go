@@ -39,6 +39,7 @@ Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.
 	c.Flags().StringVar(&f.format, "format", "", "the same as -o")
 	c.Flags().Lookup("format").Hidden = true
 	c.Flags().BoolVar(&f.strict, "strict", false, "treat warnings as errors")
+	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "run no exec: command and no sops, for files that you do not trust; warn of what is left out")
 	return c
 }
 

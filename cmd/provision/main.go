@@ -96,6 +96,7 @@ type flags struct {
 	exclude   string
 	output    string
 	validates bool // secrets that are not available are left out
+	noExec    bool // no program of the inventory is run
 	compares  bool // plan also shows the rollouts
 	logLevel  string
 	noTUI     bool

@@ -45,6 +45,7 @@ inventory error; 3 a node is held for safety. Rollouts do not change the status.
 	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a run with --evict-bare-pods")
 	c.Flags().StringVar(&a.flags.kubeconfig, "kubeconfig", "", "plan a run with this --kubeconfig")
 	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a run with --all-at-once")
+	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "refuse an inventory whose plan needs a program, such as exec:, passwordCommand or sops")
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
@@ -63,6 +64,12 @@ func (s *session) readNodes(hostlist string) (err error) {
 func (s *session) choose() error {
 	if err := s.readNodes(s.flags.nodes); err != nil {
 		return err
+	}
+	if s.flags.noExec {
+		if findings := reach.Programs(s.config.Inventory, s.tree.Nodes); len(findings) > 0 {
+			s.printFindings(findings)
+			return usageError("the inventory needs programs: nothing was done")
+		}
 	}
 	if err := s.checkConfigs(); err != nil {
 		return err

@@ -32,6 +32,8 @@ type member struct {
 	inventory.Node
 	role   string // controlplane, worker, or "" without a machine config
 	config machineconfig.Config
+	// missing says which patch this host lacks. The node has no config then, and is not compared.
+	missing error
 	// machine is nil until the cluster was observed.
 	machine *observation.Machine
 }
@@ -117,7 +119,9 @@ func (r *Cluster) readConfigs(nodes []inventory.Node, source machineconfig.Sourc
 		group.Go(func() error {
 			config, ok, err := source.Read(n)
 			r.nodes[i], failures[i] = member{Node: n, config: config}, err
-			if ok && config.ControlPlane() {
+			if p, is := errors.AsType[*machineconfig.Problem](err); is && p.Finding.Rule == inventory.RuleConfigMissing && n.MachineType() != "" {
+				r.nodes[i].role, r.nodes[i].missing, failures[i] = n.MachineType(), err, nil
+			} else if ok && config.ControlPlane() {
 				r.nodes[i].role = roleControlPlane
 			} else if ok {
 				r.nodes[i].role = roleWorker
@@ -131,7 +135,7 @@ func (r *Cluster) readConfigs(nodes []inventory.Node, source machineconfig.Sourc
 		byID[m.ID()] = m
 	}
 	return func(n inventory.Node) (machineconfig.Config, bool) {
-		return byID[n.ID()].config, byID[n.ID()].role != ""
+		return byID[n.ID()].config, byID[n.ID()].config.Data() != nil
 	}, cmp.Or(failures...)
 }
 

@@ -72,6 +72,8 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
 	reader, reads := r.admin.(drift.Reader)
 	switch m := n.machine; {
+	case n.missing != nil:
+		return drift.Node{}, n.missing
 	case !reads || m == nil || m.Host == "":
 		return drift.Node{}, errors.New("the inventory has no ip, and its cluster does not list it")
 	case m.Probe.State != talos.Configured:

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -19,6 +20,8 @@ import (
 // bundles are shared by all nodes of a cluster, and must not be changed.
 var bundles = memo.Table[*secrets.Bundle]{Keep: time.Hour, Size: 64}
 
+var errTwoEncryptions = errors.New("has both aescbcencryptionsecret and secretboxencryptionsecret, and a bundle takes one of them")
+
 // parseBundle reads a secrets bundle. Its errors contain nothing from it (I9).
 func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
 	bundle, err := bundles.Get(memo.KeyOf(data), func() (*secrets.Bundle, error) {
@@ -30,8 +33,14 @@ func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
 		if err := root.Decode(bundle); err != nil {
 			return nil, err
 		}
+		if s := bundle.Secrets; s != nil && s.AESCBCEncryptionSecret != "" && s.SecretboxEncryptionSecret != "" {
+			return nil, errTwoEncryptions
+		}
 		return bundle, bundle.Validate(config.TalosVersionCurrent)
 	})
+	if errors.Is(err, errTwoEncryptions) {
+		return nil, hinted{fmt.Errorf("%s %w", name, err), "keep the latter, and move the former into a secret patch for the control planes as cluster.aescbcEncryptionSecret, as `cluster adopt` does"}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s is no whole secrets bundle as talosctl gen secrets writes it", name)
 	}
@@ -51,7 +60,7 @@ func (s Source) bundle(n inventory.Node) (*secrets.Bundle, part, error) {
 	}
 	bundle, err := parseBundle(p.file, p.data)
 	if err != nil {
-		return nil, p, problem(n, "secretsBundle", inventory.RuleConfigSyntax, "name the secrets that the cluster was made with", "%w", err)
+		return nil, p, problem(n, "secretsBundle", inventory.RuleConfigSyntax, cmp.Or(hintOf(err), "name the secrets that the cluster was made with"), "%w", err)
 	}
 	return bundle, p, nil
 }

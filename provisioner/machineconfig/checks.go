@@ -145,7 +145,7 @@ func (k *checker) image() {
 
 func (k *checker) imageVersion(image installerImage, hint string) {
 	switch _, isVersion := parseVersion(image.tag); {
-	case image.tag == k.node.TalosVersion:
+	case image.tag == k.node.TalosVersion, image.schematic == "" && !image.release && strings.HasPrefix(image.tag, k.node.TalosVersion+"-"): // a build of one's own
 	case !isVersion:
 		k.fail(inventory.RuleConfigImage, "use the tag "+k.node.TalosVersion, "installs %s, whose tag is not a version: its content may change", k.Install().Image)
 	default:

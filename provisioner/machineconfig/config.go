@@ -27,6 +27,7 @@ type text struct {
 	inputs *inputs // nil unless the config may depend on the card that boots
 	// protected are the texts that were decrypted or printed by a command.
 	protected [][]byte
+	inventory string // the folder of its Source
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid

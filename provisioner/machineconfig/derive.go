@@ -215,7 +215,7 @@ func (d *Derivation) editsOf(r RunningNode) ([]edit, error) {
 	if err := errors.Join(errFrom, errTo); err != nil {
 		return nil, err
 	}
-	return editsBetween(from, to, r.Node.KubernetesVersion), nil
+	return editsBetween(from, to, r.Node), nil
 }
 
 func (d *Derivation) check() error {

@@ -7,6 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -31,8 +32,12 @@ func (e edit) signature() string {
 }
 
 // editsBetween returns what turns the generated config into the running one, apart from versions.
-func editsBetween(generated, running tree, kubernetes string) []edit {
-	running.withoutVersions(generated, kubernetes)
+func editsBetween(generated, running tree, n inventory.Node) []edit {
+	installer, where := running.image(installerImages)
+	running.withoutVersions(generated, n.KubernetesVersion)
+	if installer = ownInstaller(installer, n); installer != "" {
+		running.set(documentID{kind: where.kind}, where.path, textNode(installer))
+	}
 	var edits []edit
 	for _, d := range generated {
 		if running.index(d.id()) < 0 {
@@ -44,7 +49,7 @@ func editsBetween(generated, running tree, kubernetes string) []edit {
 		hasImage := slices.ContainsFunc(componentImages, func(places []place) bool { return places[1].kind == d.kind && scalar(d.root, places[1].path...) != "" })
 		switch {
 		case before != nil && (!running.keepsOrder(generated, d.kind) || slices.Contains(expressionKinds, d.kind) && canonical(before) != canonical(d.root)):
-			if e.remove = true; d.kind == unattendedKind {
+			if e.remove = true; d.kind == unattendedKind && installer == "" {
 				setValue(d.root, []string{"installer", "image"}, nil) // the inventory adds it again
 			}
 			edits = append(edits, e)

@@ -46,7 +46,7 @@ func wholeKinds(kinds ...string) (all []place) {
 
 // harmless are the places that are not meant for secrets. Everything else counts as secret.
 var harmless = slices.Concat(ownNetwork, mainKeys("debug", "persist", "machine.certSANs", "machine.network", "machine.time", "machine.sysctls", "machine.sysfs",
-	"machine.install.disk", "machine.install.diskSelector", "machine.install.wipe", "machine.install.grubUseUKICmdline", "machine.install.legacyBIOSSupport",
+	"machine.install.image", "machine.install.disk", "machine.install.diskSelector", "machine.install.wipe", "machine.install.grubUseUKICmdline", "machine.install.legacyBIOSSupport",
 	"machine.features", "machine.kernel", "machine.udev", "machine.disks", "machine.nodeLabels", "machine.nodeTaints", "machine.nodeAnnotations", "machine.controlPlane",
 	"machine.kubelet", "machine.registries.mirrors", "machine.seccompProfiles", "cluster.clusterName", "cluster.controlPlane", "cluster.network", "cluster.discovery",
 	"cluster.coreDNS", "cluster.proxy", "cluster.allowSchedulingOnControlPlanes", "cluster.allowSchedulingOnMasters", "cluster.externalCloudProvider.enabled",
@@ -65,6 +65,8 @@ func (e edit) file() string {
 	text := canonical(e.value)
 	switch {
 	case strings.Contains(text, versionInTemplate) && slices.ContainsFunc(componentImages, func(images []place) bool { return within(images, e.place) }):
+		return imagesFile
+	case strings.Contains(text, talosInTemplate) && slices.ContainsFunc(installerImages, e.contains):
 		return imagesFile
 	case !within(harmless, e.place), suspect.MatchString(`"` + strings.Join(e.path, `""`) + `"` + text):
 		return secretFile

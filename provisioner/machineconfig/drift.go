@@ -94,6 +94,7 @@ func Compare(running, wanted Config) (Drift, error) {
 	if running.ControlPlane() && wanted.ControlPlane() && running.MachineType() != wanted.MachineType() { // init is a control plane too
 		tree(after).set(documentID{kind: mainKind}, []string{"machine", "type"}, textNode(running.MachineType()))
 	}
+	tree(after).keepInstaller(before)
 	if tree(after).keepKubernetes(before); tree(after).changed() {
 		if drift.Whole, err = tree(after).config(); err != nil {
 			return Drift{}, err

@@ -25,7 +25,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 		own := c.Check(n)
 		ofWhole = slices.Concat(own, c.verdict(n, parts, own))
 	}
-	m := member{node: n}
+	m := member{node: n, unnamed: len(parts) > 0 && c.Hostname() == ""}
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
 		m.config = c.machineCA()
 	}
@@ -56,6 +56,7 @@ type member struct {
 	// peer and exposure are zero unless the whole config is known.
 	peer     Peer
 	exposure exposure
+	unnamed  bool // its config has no hostname
 }
 
 // sameCluster compares the authorities of the Talos API. If a node has another one than the

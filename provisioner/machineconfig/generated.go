@@ -54,7 +54,7 @@ func ownPatch(text string) ([]patch, error) {
 		return nil, nil
 	}
 	loaded, err := configpatcher.LoadPatch([]byte(text))
-	return []patch{{part{field: "secretsBundle", file: inventoryPart, data: []byte(text)}, loaded}}, err
+	return []patch{{part: part{field: "secretsBundle", file: inventoryPart, data: []byte(text)}, steps: []configpatcher.Patch{loaded}}}, err
 }
 
 // contractOf checks the values that a config is generated from, and returns its version contract.

@@ -18,7 +18,7 @@ import (
 
 // generating returns a site with the control plane n1, whose config is generated. more are further files, and
 // "defaults" among them is added to the cluster's _defaults.yaml.
-func generating(t *testing.T, talos, contract string, more map[string]string) site {
+func generating(t testing.TB, talos, contract string, more map[string]string) site {
 	t.Helper()
 	secrets, err := bundle()
 	if err != nil {

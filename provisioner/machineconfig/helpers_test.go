@@ -31,7 +31,7 @@ type site struct {
 }
 
 // newSite writes files. Their paths are relative to the folder that contains nodes/.
-func newSite(t *testing.T, files map[string]string) site {
+func newSite(t testing.TB, files map[string]string) site {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -40,7 +40,7 @@ func newSite(t *testing.T, files map[string]string) site {
 	return site{dir, machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}}
 }
 
-func write(t *testing.T, file, text string) {
+func write(t testing.TB, file, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func write(t *testing.T, file, text string) {
 }
 
 // nodes loads the inventory, which may have warnings but no errors.
-func (s site) nodes(t *testing.T) []inventory.Node {
+func (s site) nodes(t testing.TB) []inventory.Node {
 	t.Helper()
 	tree, findings, err := inventory.Load(s.source.Inventory)
 	if err != nil || findings.HasErrors() {

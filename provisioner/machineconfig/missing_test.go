@@ -13,7 +13,7 @@ import (
 const layered = "configPatches: [../../c/all/, '../../c/{{ .labels.role }}/', '../../c/node/{{ .name }}/']\n"
 
 // adopted returns a clone with the layout of `cluster adopt`.
-func adopted(t *testing.T, more map[string]string) site {
+func adopted(t testing.TB, more map[string]string) site {
 	t.Helper()
 	files := map[string]string{"defaults": layered, "c/all/20-settings.yaml": sysctl("all", "1")}
 	for name, text := range more {

@@ -20,18 +20,19 @@ import (
 // patch is a strategic patch or a JSON patch (RFC 6902), as talosctl accepts them.
 type patch struct {
 	part
-	patch configpatcher.Patch
+	steps    []configpatcher.Patch
+	measured bool // the config is checked against the limits after each step
 }
 
 // patches reads the patches of a node in their order.
 func (s Source) patches(n inventory.Node) ([]patch, error) {
 	var patches []patch
-	onHost := &copies{source: s, node: n}
+	onHost, used := &copies{source: s, node: n}, &allowance{}
 	for _, r := range n.Patches() {
 		if s.static && secret.IsCommand(r.Written) {
 			continue
 		}
-		more, err := s.patchesOf(n, r, onHost)
+		more, err := s.patchesOf(n, r, onHost, used)
 		if p, isProblem := errors.AsType[*Problem](err); isProblem && r.Origin.File != "" { // several files may add to the list
 			p.Finding.File, p.Finding.Line, p.Finding.Column = r.Origin.File, r.Origin.Line, r.Origin.Column
 		}
@@ -43,7 +44,7 @@ func (s Source) patches(n inventory.Node) ([]patch, error) {
 	return patches, nil
 }
 
-func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copies) ([]patch, error) {
+func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copies, used *allowance) ([]patch, error) {
 	locations, err := s.Expand(n, r)
 	if err != nil {
 		return nil, err
@@ -57,11 +58,18 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		case err != nil:
 			return nil, err
 		}
+		if err := used.take(n, p); err != nil {
+			return nil, err
+		}
 		loaded, err := configpatcher.LoadPatch(p.data)
 		if err != nil {
 			return nil, refuseUnfilled(n, p, problem(n, r.Field, inventory.RuleConfigPatch, patchHint(err), "%s is no patch of a machine config: %w", p.file, redacted(err)))
 		}
-		patches = append(patches, patch{p, loaded})
+		next, err := used.steps(n, p, loaded)
+		if err != nil {
+			return nil, err
+		}
+		patches = append(patches, next)
 	}
 	return patches, nil
 }
@@ -96,20 +104,32 @@ func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) 
 			foreign = append(foreign, d)
 		}
 	}
-	var data []byte
 	patched := configpatcher.WithBytes(join(known))
-	for i, p := range patches {
-		if patched, err = configpatcher.Apply(patched, []configpatcher.Patch{p.patch}); err == nil && i == len(patches)-1 {
-			data, err = patched.Bytes()
+	for _, p := range patches {
+		if patched, err = p.apply(n, patched); err != nil {
+			return Config{}, err
 		}
-		if err != nil {
-			return Config{}, refuseUnfilled(n, p.part, problem(n, p.field, inventory.RuleConfigPatch, patchHint(err), "%s cannot be applied to the machine config: %w", p.file, redacted(err)))
-		}
+	}
+	data, err := patched.Bytes()
+	if err != nil {
+		return Config{}, patches[len(patches)-1].refuse(n, err)
 	}
 	if len(foreign) > 0 {
 		data = slices.Concat(bytes.TrimRight(data, "\n"), []byte("\n---\n"), join(foreign))
 	}
 	return Parse(data)
+}
+
+// failedDelete matches the library's error about a key that `$patch: delete` does not find. It has keys only.
+var failedDelete = regexp.MustCompile(`failed to delete path '(.*)': lookup failed$`)
+
+// refuse explains an error of the library about the patch.
+func (p patch) refuse(n inventory.Node, err error) error {
+	if m := failedDelete.FindStringSubmatch(err.Error()); m != nil {
+		return problem(n, p.field, inventory.RuleConfigPatch, "move the deletion into a patch that only nodes with this key read",
+			"%s deletes %s, which the machine config of %s does not have", p.file, m[1], n.ID())
+	}
+	return refuseUnfilled(n, p.part, problem(n, p.field, inventory.RuleConfigPatch, patchHint(err), "%s cannot be applied to the machine config: %w", p.file, redacted(err)))
 }
 
 func join(documents []document) []byte {

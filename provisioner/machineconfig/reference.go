@@ -62,6 +62,9 @@ func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error
 func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	p := part{field: field, file: l.String()}
 	data, err := s.inputs.read(fmt.Sprintf("%q", append([]string{l.Path}, l.Command...)), func() ([]byte, error) {
+		if l.Command != nil && s.noExec {
+			return nil, notRun(p.file)
+		}
 		if l.Command != nil {
 			s.trace.volatile()
 			return secret.Output(context.Background(), l.Path, l.Command)
@@ -70,11 +73,17 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 		s.trace.read(l.Path, data, err)
 		return data, err
 	})
+	if err == nil && s.noExec && secret.Encrypted(data) {
+		err = notRun(p.file)
+	}
 	if err == nil {
 		p.protected = l.Command != nil || secret.Encrypted(data)
 		p.data, err = secret.Decrypt(context.Background(), p.file, data)
 	}
 	switch {
+	case errors.Is(err, secret.ErrTooLong):
+		s.trace.volatile()
+		return p, problem(n, field, inventory.RuleConfigLimit, "", "%w", err)
 	case errors.Is(err, secret.ErrUnavailable):
 		s.trace.volatile()
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
@@ -85,6 +94,10 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	}
 	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
 	return p, encryptedFile(n, field, p.file, p.data)
+}
+
+func notRun(name string) error {
+	return fmt.Errorf("%s needs a program, and none is run: %w", name, secret.ErrUnavailable)
 }
 
 // loadField returns the plain text of what a field with one value names.

@@ -33,9 +33,11 @@ type Reviewer struct {
 	Log *slog.Logger
 	// WithoutSecrets makes a check do without the secrets that this host cannot get, and warn of each.
 	WithoutSecrets bool
-	// InstallsOnly is for a caller that changes no running node by itself. A missing patch of a node without install: true
-	// is then a warning. Source still returns no config for that node.
+	// InstallsOnly is for a caller that changes no running node by itself. A missing or unread patch of a node without
+	// install: true is then a warning. A rollout still refuses that node.
 	InstallsOnly bool
+	// NoExec runs no command and no sops, for files that are not trusted. What they would give is not available.
+	NoExec bool
 
 	known    map[string]reviewed // by the node's ID
 	rendered atomic.Int64        // number of configs in all checks
@@ -68,7 +70,7 @@ func digestOf(data []byte, err error) digest {
 }
 
 // Check renders the config of every node that has one. It reports errors in the config, in the
-// talosconfig, and between the configs of a cluster.
+// talosconfig, and between the configs of a cluster, and patches that no node reads.
 func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	all := make([]reviewed, len(nodes))
 	look := &look{Reviewer: r, folder: s.Inventory, files: map[string]digest{}}
@@ -89,7 +91,9 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	r.known = make(map[string]reviewed, len(all))
 	var findings inventory.Findings
 	clusters := map[string][]member{}
+	members := make([]member, 0, len(all))
 	for _, one := range all {
+		members = append(members, one.member)
 		r.known[one.member.node.ID()] = one
 		findings = append(findings, one.findings...)
 		clusters[one.member.node.Cluster] = append(clusters[one.member.node.Cluster], one.member)
@@ -97,6 +101,8 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 	}
+	unread, _ := s.unread(members, r.InstallsOnly)
+	findings = append(findings, unread...)
 	seen := map[inventory.Finding]bool{}
 	return slices.DeleteFunc(findings, func(f inventory.Finding) bool {
 		repeated := seen[f]
@@ -208,7 +214,7 @@ func (l *look) at(n inventory.Node) reviewed {
 	}
 	l.rendered.Add(1)
 	read := &trace{look: l, files: map[string]digest{}, lists: map[listing]digest{}}
-	s := Source{Inventory: l.folder, trace: read}
+	s := Source{Inventory: l.folder, trace: read, noExec: l.NoExec}
 	if l.WithoutSecrets {
 		s.leftOut = &leftOut{only: secret.ErrUnavailable}
 	} else if l.InstallsOnly && !n.Install {

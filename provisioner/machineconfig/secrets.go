@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -37,7 +38,7 @@ func ReadSecrets(file string) (*Secrets, error) {
 	}
 	bundle, err := parseBundle(file, data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: give another file, or none to make new secrets", err)
+		return nil, fmt.Errorf("%w: %s", err, cmp.Or(hintOf(err), "give another file, or none to make new secrets"))
 	}
 	return &Secrets{&held{map[string][]byte{SecretsFile: stored}}, bundle}, nil
 }

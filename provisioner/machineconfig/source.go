@@ -21,6 +21,7 @@ type Source struct {
 	Registry string
 
 	static   bool     // patches that a command prints are left out
+	noExec   bool     // no program is run
 	installs bool     // the config gets the inventory's version of Kubernetes, whatever its files say
 	leftOut  *leftOut // set when a check does without the secrets that are not available
 	trace    *trace   // set when many nodes are checked
@@ -109,7 +110,9 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	for _, p := range patches {
 		parts = append(parts, p.part)
 	}
-	return c.madeOf(parts), parts, nil
+	c = c.madeOf(parts)
+	c.text.inventory = s.Inventory
+	return c, parts, nil
 }
 
 // readWhole reads the config that machineConfig names.
@@ -159,7 +162,11 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	return p, encryptedFile(n, field, p.file, p.data)
 }
 
+// encryptedFile is the first reader of each text, and so checks the limits too.
 func encryptedFile(n inventory.Node, field, file string, data []byte) error {
+	if _, err := withinLimits(n, part{field: field, file: file, data: data}); err != nil {
+		return err
+	}
 	if err := refuseEncrypted(file, data); err != nil {
 		return problem(n, field, inventory.RuleConfigSecret, hintOf(err), "%w", err)
 	}

@@ -32,7 +32,8 @@ jobs:
         with:
           persist-credentials: false
       - name: Validate
-        run: provision inventory validate -o github
+        # --no-exec: the files may come from a fork.
+        run: provision inventory validate --no-exec -o github
 
   plan:
     needs: validate

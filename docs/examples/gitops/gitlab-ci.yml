@@ -25,8 +25,9 @@ validate:
   stage: validate
   script:
     # The report first, then the same for whoever reads the log; it fails on errors.
-    - provision inventory validate -o gitlab > gl-code-quality-report.json || true
-    - provision inventory validate
+    # --no-exec: the files may come from a fork.
+    - provision inventory validate --no-exec -o gitlab > gl-code-quality-report.json || true
+    - provision inventory validate --no-exec
   artifacts:
     when: always
     expire_in: 1 week

@@ -45,6 +45,9 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 		d, err = compare(n, name, active, stored, wanted)
 	}
 	if err == nil && len(d.Keys) > 0 {
+		if err := wanted.Lacks(n, d.Active, ""); err != nil {
+			return Node{}, err
+		}
 		d.NewHost = newHost(host, n.IP, d.Active.Addresses(), d.Whole.Addresses())
 	}
 	return d, err

@@ -24,6 +24,9 @@ func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.
 		if err != nil {
 			return []upgrade.Finding{upgrade.Find(upgrade.CodeConfigInvalid, name, "%v", err)}
 		}
+		if f, lacks := c.unread()[n.ID()]; lacks {
+			found = append(found, f)
+		}
 		findings := make([]upgrade.Finding, 0, len(found))
 		for _, f := range found {
 			code := upgrade.CodeConfigWarning

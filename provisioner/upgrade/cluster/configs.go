@@ -30,6 +30,7 @@ type nodeConfigs struct {
 	wanted    map[string]func() (machineconfig.Config, error)
 	validated sync.Map
 	peers     func() []machineconfig.Peer
+	unread    func() map[string]inventory.Finding
 	// undone has the marks of the state when the rollout was planned.
 	undone map[string]string
 	// previous has the previousConfigs of each node that has begun a trial.
@@ -50,6 +51,7 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 	marks, err := u.State.Marks()
 	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks, consent: consent}
 	c.peers = sync.OnceValue(c.readPeers)
+	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.listed()) })
 	for _, n := range u.listed() {
 		if hasConfig(n) {
 			c.wanted[n.Name] = sync.OnceValues(func() (machineconfig.Config, error) {

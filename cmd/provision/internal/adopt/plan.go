@@ -1,10 +1,12 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -77,6 +79,9 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	if err := checkUnused(o.Configs); err != nil {
 		return p, err
 	}
+	if err := p.checkRegistry(c.members); err != nil {
+		return p, err
+	}
 	running := make([]machineconfig.RunningNode, len(c.members))
 	for i, m := range c.members {
 		p.noteOddities(m)
@@ -109,6 +114,23 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	return p, nil
 }
 
+// checkRegistry refuses to move installations and upgrades from the cluster's own Image Factory to another one.
+func (p *Plan) checkRegistry(members []*member) error {
+	const public = "factory.talos.dev"
+	ours := cmp.Or(strings.TrimSuffix(p.options.Registry, "/"), public)
+	uses := func(m *member) bool { return m.config.InstallerRegistry() == ours }
+	for _, m := range members {
+		switch theirs := m.config.InstallerRegistry(); {
+		case theirs == "", theirs == ours:
+		case theirs != public && (ours == public || !slices.ContainsFunc(members, uses)):
+			return refuse("%s has its installer from %s, and installations and upgrades would take it from %s: write `upgrade: {registry: %s}` into provision.yaml", m.Hostname, theirs, ours, theirs)
+		default:
+			p.note("%s has its installer from %s. Installations and upgrades take it from %s, as upgrade.registry says.", m.Hostname, theirs, ours)
+		}
+	}
+	return nil
+}
+
 func (p *Plan) noteOddities(m *member) {
 	if m.pending {
 		p.note("%s has stored another config for its next boot. The files describe the one that it runs.", m.Hostname)
@@ -120,7 +142,7 @@ func (p *Plan) noteOddities(m *member) {
 		p.note("%s has no serial, UUID or physical MAC, so its Talos node ID identifies it. It is never installed or booted from the network.", m.Hostname)
 	}
 	if m.Schematic == "" && !m.Container {
-		p.note("%s runs an image that no Image Factory has made. Give it a schematic with its extensions before you upgrade or reinstall it.", m.Hostname)
+		p.note("%s runs an image that no Image Factory has made. An installer of your own stays in its patches, for reinstallations. Give it a schematic with its extensions before you upgrade it.", m.Hostname)
 	}
 }
 
