@@ -245,7 +245,7 @@ var fields = []field{
 	},
 	{
 		path: policyPath, kind: policy, example: `{windows: [{cron: "0 22 * * 1-5", duration: 6h, timeZone: Europe/Berlin}]}`, set: func(n *Node, v value) { n.Upgrade = v.policy },
-		doc: "When and how the cluster may be upgraded, for its _defaults.yaml. Without windows, those of provision.yaml count. Its checks and hooks are added to those of provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests say what the flags of `provision upgrade` say. It is one value and never merged with another.",
+		doc: "When and how the cluster may be upgraded, for its _defaults.yaml. Without windows, those of provision.yaml count. Its checks and hooks are added to those of provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests say what the flags of `provision upgrade` and `provision config apply` say. It is one value and never merged with another.",
 	},
 	{
 		path: "uuid", format: uuidFormat, example: "4c4c4544-0042-4310-8031-b2c04f333334", set: func(n *Node, v value) { n.UUID = v.text },

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 )
 
@@ -49,12 +50,17 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 	const patience = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	known, err := s.knownMachines(ctx)
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+		known, err := d.Machines(ctx)
+		if err != nil {
+			return err
+		}
+		r.SetMachines(known)
+		return recallPending(ctx, d, r)
+	})
 	if err != nil {
-		s.log.Info("the state does not tell which nodes were removed", "error", err)
-		return
+		s.log.Info("the state does not tell which nodes were removed, or which config keys are pending", "error", err)
 	}
-	r.SetMachines(known)
 }
 
 func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, asJSON bool) error {
@@ -90,10 +96,17 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	case !report.Healthy:
 		verdict = "healthy by its own check, but not as the inventory says"
 	}
+	var diffs []health.ConfigDiff
 	for _, n := range report.Nodes {
+		if n.Config != nil {
+			diffs = append(diffs, *n.Config)
+		}
 		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
 			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
 		}
+	}
+	if printPending(a.out, diffs) {
+		verdict += "; some config keys have had no effect yet"
 	}
 	return tell(a.out, "\n%s is %s\n", report.Cluster, verdict)
 }

@@ -69,6 +69,7 @@ func (a *app) configDiff(ctx context.Context) error {
 		err = a.printJSON(diffs)
 	default:
 		printDiffs(a.out, diffs)
+		printPending(a.out, diffs)
 	}
 	if err == nil && slices.ContainsFunc(diffs, func(d health.ConfigDiff) bool { return len(d.Keys) > 0 || d.Unknown != "" }) {
 		return &statusError{status: exitFailed}
@@ -132,6 +133,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	}
 	f.registerRollout(c, a, "change")
 	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "how long a node tries a config before it undoes it (default that of provision.yaml)")
+	c.Flags().StringVar(&f.Manifests, "manifests", "", "what happens to the objects that Talos keeps in the cluster: apply updates them even if no key has changed, prune also deletes the old ones that the plan names, skip leaves them pending (default upgrade.manifests or apply, after a change)")
 	c.Flags().BoolVar(&f.Retry, "retry", false, "send a config again that a node has undone before")
 	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes")
 	return c

@@ -18,6 +18,8 @@ type wholePlan struct {
 	provisioner.Plan
 	Rollouts   []web.Rollout `json:"rollouts,omitempty"`
 	Uncompared []string      `json:"uncompared,omitempty"`
+	// Pending are the nodes that have config keys without an effect yet.
+	Pending []web.PendingNode `json:"pending,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.
 	Suspensions []web.Suspension `json:"suspensions,omitempty"`
 }
@@ -40,10 +42,12 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 		c.Unknown = []string{err.Error()}
 	}
 	whole.Uncompared = append(whole.Uncompared, c.Unknown...)
+	selected := func(name string) bool {
+		return slices.ContainsFunc(p.Nodes, func(n provisioner.PlanNode) bool { return n.Node == name })
+	}
+	whole.Pending = slices.DeleteFunc(slices.Clone(c.Pending), func(n web.PendingNode) bool { return !selected(n.Node) })
 	for _, r := range c.Rollouts {
-		if slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool {
-			return slices.ContainsFunc(p.Nodes, func(selected provisioner.PlanNode) bool { return selected.Node == n.Node })
-		}) {
+		if slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return selected(n.Node) }) {
 			whole.Rollouts = append(whole.Rollouts, r)
 		}
 	}
@@ -76,6 +80,9 @@ func rolloutLists(p wholePlan) []risk {
 		}
 		command := strings.TrimSpace(rollout.Of(r.Kind).Command + " " + rollout.Of(r.Kind).FromInventory)
 		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes differ from the inventory (provision %s --cluster %s)", command, p.Cluster), lines: lines})
+	}
+	if len(p.Pending) > 0 {
+		lists = append(lists, pendingList(p.Pending))
 	}
 	if len(p.Uncompared) > 0 {
 		lists = append(lists, risk{heading: "This could not be compared with the inventory", lines: p.Uncompared})

@@ -35,42 +35,81 @@ func (k *kubernetes) restConfig(user string, groups ...string) (*rest.Config, er
 	return config, nil
 }
 
-// createManifests creates each object that does not exist, and changes none. From 1.13 on, Talos remembers what it has
-// seen, so an object that somebody deletes does not come back (controllers/k8s/manifest_apply.go).
-func (k *kubernetes) createManifests(ctx context.Context, manifests []*unstructured.Unstructured) error {
-	var client dynamic.Interface
-	for _, object := range manifests {
-		key := object.GroupVersionKind().GroupKind().String() + "/" + object.GetNamespace() + "/" + object.GetName()
-		if k.created[key] {
+// createManifests creates each object that does not exist, and changes none. From 1.13 on, Talos lists what it has
+// seen in an inventory, so an object that somebody deletes does not come back (controllers/k8s/manifest_apply.go).
+func (k *kubernetes) createManifests(ctx context.Context, objects *talosnode.Objects) error {
+	if len(objects.Manifests) == 0 {
+		return nil
+	}
+	config, err := k.restConfig("talos:admin")
+	if err != nil {
+		return err
+	}
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	inventories := client.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).Namespace(constants.KubernetesInventoryNamespace)
+	inventory, err := inventories.Get(ctx, constants.KubernetesBootstrapManifestsInventoryName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		inventory = &unstructured.Unstructured{}
+		inventory.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+		inventory.SetName(constants.KubernetesBootstrapManifestsInventoryName)
+	} else if err != nil {
+		return err
+	}
+	listed, _, _ := unstructured.NestedStringMap(inventory.Object, "data")
+	seen := map[string]string{}
+	maps.Copy(seen, listed)
+	for _, object := range objects.Manifests {
+		if _, known := seen[inventoryKey(object)]; known && objects.Inventory {
 			continue
 		}
-		if client == nil {
-			config, err := k.restConfig("talos:admin")
-			if err != nil {
-				return err
-			}
-			if client, err = dynamic.NewForConfig(config); err != nil {
-				return err
-			}
-		}
-		resource, _ := meta.UnsafeGuessKindToResource(object.GroupVersionKind())
-		err := createOnce(ctx, client.Resource(resource).Namespace(object.GetNamespace()), object)
-		if err != nil && object.GetNamespace() == "" { // its kind may need one
-			err = createOnce(ctx, client.Resource(resource).Namespace(metav1.NamespaceDefault), object)
-		}
-		if k.created[key] = err == nil; err != nil { // Talos goes on after a bad object too
-			k.fleet.config.Log.Warn("Kubernetes refuses a bootstrap manifest", "object", key, "error", err)
+		if created, err := createManifest(ctx, client, object.DeepCopy(), objects.Inventory); err == nil {
+			seen[inventoryKey(created)] = ""
+		} else { // Talos goes on after a bad object too
+			k.fleet.config.Log.Warn("Kubernetes refuses a bootstrap manifest", "object", inventoryKey(object), "error", err)
 		}
 	}
-	return nil
+	if !objects.Inventory || maps.Equal(seen, listed) {
+		return nil
+	}
+	inventory.SetManagedFields(nil)
+	if err := unstructured.SetNestedStringMap(inventory.Object, seen, "data"); err != nil {
+		return err
+	}
+	_, err = inventories.Apply(ctx, inventory.GetName(), inventory, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true})
+	return err
 }
 
-func createOnce(ctx context.Context, objects dynamic.ResourceInterface, object *unstructured.Unstructured) error {
-	_, err := objects.Get(ctx, object.GetName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		_, err = objects.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName})
+// inventoryKey is that of github.com/fluxcd/cli-utils, pkg/object/objmetadata.go.
+func inventoryKey(object *unstructured.Unstructured) string {
+	kind := object.GroupVersionKind()
+	return strings.Join([]string{object.GetNamespace(), strings.ReplaceAll(object.GetName(), ":", "__"), kind.Group, kind.Kind}, "_")
+}
+
+// createManifest returns the object as the API has it. A new one is marked as a part of the inventory, if there is one.
+func createManifest(ctx context.Context, client dynamic.Interface, object *unstructured.Unstructured, inventory bool) (*unstructured.Unstructured, error) {
+	if inventory {
+		err := unstructured.SetNestedField(object.Object, constants.KubernetesBootstrapManifestsInventoryName, "metadata", "annotations", "config.k8s.io/owning-inventory")
+		if err != nil {
+			return nil, err
+		}
 	}
-	return err
+	resource, _ := meta.UnsafeGuessKindToResource(object.GroupVersionKind())
+	created, err := createOnce(ctx, client.Resource(resource).Namespace(object.GetNamespace()), object)
+	if err != nil && object.GetNamespace() == "" { // its kind may need one
+		return createOnce(ctx, client.Resource(resource).Namespace(metav1.NamespaceDefault), object)
+	}
+	return created, err
+}
+
+func createOnce(ctx context.Context, objects dynamic.ResourceInterface, object *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	existing, err := objects.Get(ctx, object.GetName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return objects.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName})
+	}
+	return existing, err
 }
 
 // labelNode sends labels and taints in one update, and a worker does so as its kubelet (Talos: controllers/k8s/node_apply.go).

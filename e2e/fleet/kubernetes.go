@@ -35,10 +35,9 @@ type kubernetes struct {
 	work    sync.WaitGroup
 	// told is what the kubelets reported last, by node; report alone uses it.
 	told map[string]talosnode.NodeReport
-	// written are the newest objects that each node has sent, labelled the newest that its Node has taken, and
-	// created the objects of the manifests. report alone uses them too.
+	// written are the newest objects that each node has sent, and labelled the newest that its Node has taken.
+	// report alone uses them too.
 	written, labelled map[string]*talosnode.Objects
-	created           map[string]bool
 }
 
 // startKubernetes starts an API for each cluster.
@@ -80,7 +79,7 @@ func (f *Fleet) startAPI(ctx context.Context, cluster string) (*kubernetes, erro
 		return nil, err
 	}
 	k := &kubernetes{cluster: cluster, version: "v" + version, fleet: f, stop: func() {}, told: map[string]talosnode.NodeReport{}}
-	k.written, k.labelled, k.created = map[string]*talosnode.Objects{}, map[string]*talosnode.Objects{}, map[string]bool{}
+	k.written, k.labelled = map[string]*talosnode.Objects{}, map[string]*talosnode.Objects{}
 	if k.api, err = kubeapi.Start(ctx, kubeapi.Options{Dir: dir, Address: f.kubernetesAddress(cluster).String()}); err != nil {
 		return nil, err
 	}
@@ -148,7 +147,7 @@ func (k *kubernetes) reportNode(ctx context.Context, n talosnode.NodeReport) err
 	}
 	writes := n.Up && k.written[n.Name] != n.Objects
 	if writes {
-		if err := k.createManifests(ctx, n.Objects.Manifests); err != nil {
+		if err := k.createManifests(ctx, n.Objects); err != nil {
 			return err
 		}
 	}

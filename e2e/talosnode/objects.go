@@ -22,6 +22,8 @@ type Objects struct {
 	Labels, Taints map[string]string
 	// Manifests are the objects of a control plane's bootstrap manifests, in their order.
 	Manifests []*unstructured.Unstructured
+	// Inventory means that it lists them in a ConfigMap, as Talos does from 1.13 on (manifest_apply.go).
+	Inventory bool
 }
 
 // publishObjects is called once for each active config (Talos: node_label_spec.go, node_taint_spec.go
@@ -33,6 +35,8 @@ func (s *system) publishObjects(cfg config.Provider) {
 	}
 	s.publishNodeSpecs(objects)
 	if cfg.Machine().Type().IsControlPlane() {
+		minor, _ := minorOf(s.version) // the version was checked at the start
+		objects.Inventory = minor >= 13
 		manifests := manifestsOf(cfg)
 		s.addExtraManifests(cfg, manifests)
 		ids := slices.Sorted(maps.Keys(manifests))

@@ -61,6 +61,8 @@ type system struct {
 	images   map[string]bool
 	wants    Components // what the config names
 	log      []string   // what Talos writes to the kernel log about its installation
+	// controllerLog is what the controller of the extra manifests has logged about downloads.
+	controllerLog []string
 	// unreadyPods are the static pods with a status that is not ready.
 	unreadyPods []string
 }

@@ -29,7 +29,7 @@ type Policy struct {
 	Manifests      Manifests `yaml:"manifests" json:"manifests,omitempty"`
 }
 
-// Manifests says what an upgrade of Kubernetes does with the objects that Talos keeps in the cluster.
+// Manifests says what an upgrade of Kubernetes or a change of configs does with the objects that Talos keeps in the cluster.
 type Manifests string
 
 // UnmarshalText implements encoding.TextUnmarshaler.

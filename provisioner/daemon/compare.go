@@ -67,7 +67,12 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 	candidates := make([]candidate, 0, len(requests))
 	for _, r := range requests {
 		plan, err := d.difference(ctx, g, r)
-		candidates, c.Nodes = append(candidates, candidate{r, plan, err}), max(c.Nodes, len(plan.Nodes))
+		candidates = append(candidates, candidate{r, plan, err})
+	}
+	candidates = installKeysFirst(candidates)
+	for _, one := range candidates {
+		plan, err := one.plan, one.err
+		c.Nodes, c.Pending = max(c.Nodes, len(plan.Nodes)), append(c.Pending, pendingNodes(plan)...)
 		unknown := cluster.Uncompared(plan)
 		switch {
 		case err != nil:

@@ -173,7 +173,7 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has undone its new machine config, and no further node gets it: commit a correction", err)
 	case err == nil && r.Nodes == "":
-		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every node runs "+target, nil)
+		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
 	case err == nil:
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
 	case errors.Is(err, upgrade.ErrFailed) && r.Config:

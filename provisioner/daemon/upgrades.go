@@ -68,6 +68,9 @@ func upgradeDigest(p upgrade.Plan) string {
 	sum := sha256.New()
 	line := func(values ...any) { _, _ = fmt.Fprintf(sum, "%q\n", values) } // a hash never returns an error
 	line(p.Cluster, p.Software, p.Target, p.Stops, p.Continues)
+	for _, object := range p.Deletes {
+		line(object)
+	}
 	for _, n := range p.Nodes {
 		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -62,10 +63,22 @@ type Cluster struct {
 	nodes    []member
 	admin    Admin
 	observer *observation.Observer
+	pending  pending.Book
 }
 
 // SetMachines tells the cluster what the state knows, such as the nodes that were removed.
 func (r *Cluster) SetMachines(known *machines.Known) { r.observer.Known = known }
+
+// SetPending tells the cluster which config keys rollouts have left pending.
+func (r *Cluster) SetPending(book pending.Book) { r.pending = book }
+
+// pendingOf returns the pending keys of a node that runs a config.
+func (r *Cluster) pendingOf(n member, active machineconfig.Config) []machineconfig.Pending {
+	if active.Data() == nil {
+		return nil
+	}
+	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: active})
+}
 
 // observe finds the nodes, and leaves out those that are no members.
 func (r *Cluster) observe(ctx context.Context) error {

@@ -59,6 +59,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			defer progress()
 			found, err := r.drift(ctx, n)
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
+			d.Pending = r.pendingOf(n, found.Active)
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}

@@ -77,10 +77,12 @@ func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, 
 	case err != nil:
 		return false, c.failure(ctx, "read "+what, err)
 	case object.GetAnnotations()[annotationInventory] != constants.KubernetesBootstrapManifestsInventoryName:
+		o.Rehearsal.leave(what, o)
 		tell(what + " stays: Talos does not make it any more, and it does not say that it was Talos'")
 		return false, nil
-	case o.NoPrune:
-		tell(what + " stays, although Talos does not make it any more")
+	case o.NoPrune || !o.Rehearsal.mayDelete(key, o.DryRun):
+		o.Rehearsal.leave(what, o)
+		tell(what + obsoleteStays)
 		return false, nil
 	}
 	background := metav1.DeletePropagationBackground

@@ -35,6 +35,8 @@ type SyncOptions struct {
 	NoPrune bool
 	// Partial means that some manifests are missing, so it is unknown what is obsolete. It implies NoPrune.
 	Partial bool
+	// Rehearsal, unless it is nil, ties a real run to the dry run before it.
+	Rehearsal *Rehearsal
 }
 
 // done returns the words for something that is done, or that would be done.
@@ -68,7 +70,9 @@ func (c *Cluster) SyncManifests(ctx context.Context, objects []map[string]any, o
 		}
 		applied[key] = true
 	}
+	o.Rehearsal.begin(applied, o.DryRun)
 	if inventory == nil {
+		o.Rehearsal.nameDropped(applied, o, tell)
 		return nil
 	}
 	return c.prune(ctx, known, inventory, applied, o, tell)

@@ -1,5 +1,14 @@
 package machineconfig
 
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
 // Pending is a key whose new value a node has, but which has had no effect yet (I21). It has no value (I9).
 type Pending struct {
 	Path   string `json:"path"`
@@ -10,3 +19,51 @@ type Pending struct {
 
 // String returns the path and what it needs.
 func (p Pending) String() string { return p.Path + " needs " + p.Needs }
+
+// Fingerprint is the same for two configs of a node that have the same value at the Path of a Key. It may be stored: it
+// is keyed with the machine's token, so that not even a short value can be guessed from it (I9).
+func (c Config) Fingerprint(path string) string {
+	documents, _ := documentsOf(c.Data()) // Parse has read it
+	sum := hmac.New(sha256.New, []byte(scalar(tree(documents).root(documentID{kind: mainKind}), "machine", "token")))
+	for _, d := range documents {
+		if rest, inside := d.below(path); inside {
+			d, _ = d.normalized()
+			_, _ = sum.Write([]byte(valuesAt(d.root, rest))) // a hash never returns an error
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
+
+// below returns the part of a key's path that lies in the document. A hidden name stands for every document of its kind.
+func (d document) below(path string) (rest string, inside bool) {
+	if d.kind == mainKind {
+		return path, true
+	}
+	for _, name := range []string{"[" + d.id().name + "]", "[…]", ""} {
+		if rest, inside := cutKey(path, d.kind+name); inside {
+			return rest, true
+		}
+	}
+	return "", false
+}
+
+// valuesAt tries every key of a mapping, because a key may have dots itself.
+func valuesAt(node *yaml.Node, path string) string {
+	if path == "" {
+		return canonical(node)
+	}
+	var values strings.Builder
+	for _, key := range keysOf(node) {
+		if rest, inside := cutKey(path, key); inside {
+			values.WriteString(valuesAt(find(node, key), rest))
+		}
+	}
+	return values.String()
+}
+
+func cutKey(path, key string) (rest string, found bool) {
+	if path == key {
+		return "", true
+	}
+	return strings.CutPrefix(path, key+".")
+}

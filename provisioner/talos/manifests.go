@@ -1,12 +1,23 @@
 package talos
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"errors"
+	"io"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
 // MissingManifestsError says that a control plane lacks manifests that its machine config names. Talos
@@ -45,8 +56,10 @@ func (a Admin) Manifests(ctx context.Context, host string) ([]map[string]any, er
 			}
 		}
 		var missing []string
+		log := sync.OnceValue(func() string { return controllerLog(ctx, c) })
 		for _, m := range wanted.TypedSpec().ExtraManifests {
-			if !present[m.Priority+"-"+m.Name] { // Talos: ExtraManifestController.process
+			// Talos keeps the previous objects of a manifest whose new text it cannot get or parse (ExtraManifestController.process).
+			if !present[m.Priority+"-"+m.Name] || !parses(m.InlineManifest) || m.URL != "" && downloadFailed(log(), m.URL) {
 				missing = append(missing, manifestName(m))
 			}
 		}
@@ -56,6 +69,41 @@ func (a Admin) Manifests(ctx context.Context, host string) ([]map[string]any, er
 		return nil
 	})
 	return objects, err
+}
+
+// controllerLog returns as much as can be read of the log of Talos' controllers. It may quote the config (I9).
+func controllerLog(ctx context.Context, c *session) string {
+	var text strings.Builder
+	log, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, "controller-runtime", false, -1)
+	for err == nil && text.Len() < longestLog {
+		var data *common.Data
+		data, err = log.Recv()
+		text.Write(data.GetBytes())
+	}
+	return text.String()
+}
+
+// downloadFailed reports whether the last attempt for a URL has failed. No resource shows that if the URL of a named
+// manifest has changed (ExtraManifestController.processURL).
+func downloadFailed(log, address string) bool {
+	quoted := strconv.Quote(address)
+	return strings.LastIndex(log, "error downloading "+strings.ReplaceAll(quoted, `"`, `\"`)) > strings.LastIndex(log, "downloaded manifest "+quoted)
+}
+
+// parses reports whether Talos can read the text of a manifest (adapters/k8s/manifest.go).
+func parses(text string) bool {
+	for reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); ; {
+		document, err := reader.Read()
+		if err != nil {
+			return errors.Is(err, io.EOF)
+		}
+		if document, err = yaml.ToJSON(bytes.TrimSpace(document)); err != nil {
+			return false
+		}
+		if empty := slices.Contains([]string{"", "null", "{}"}, string(document)); !empty && new(unstructured.Unstructured).UnmarshalJSON(document) != nil {
+			return false
+		}
+	}
 }
 
 // manifestName leaves out the parts of a URL that may have a token (I9).

@@ -3,12 +3,14 @@ package talos_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
 
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -24,9 +26,10 @@ func TestI14AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
 	made, cfg := newCluster(t), config(version)
 	cfg.Address, cfg.FromDisk, cfg.Clusters, cfg.ReadyTime = host, true, new(talosnode.Clusters), time.Millisecond
 	cfg.Manifests = map[string]string{"https://example.test/csi.yaml": "apiVersion: storage.k8s.io/v1\nkind: CSIDriver\nmetadata: {name: csi}\n"}
+	base := slices.Clip(made.config(t, machinetype.TypeControlPlane))
 	cfg.Disk = talosnode.NewDisk(talosnode.DiskState{
 		Device: "/dev/vda", Version: version, Schematic: schematic, EtcdMember: 1,
-		MachineConfig: append(made.config(t, machinetype.TypeControlPlane), documents...),
+		MachineConfig: append(base, documents...),
 	}, nil)
 	startNode(t, talosnode.Start, cfg)
 	admin := made.admin(t)
@@ -37,6 +40,16 @@ func TestI14AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
 	}
 	if !slices.ContainsFunc(objects, func(o map[string]any) bool { return o["kind"] == "CSIDriver" }) {
 		t.Errorf("the downloaded manifest is not among %v", objects)
+	}
+	// Talos keeps the objects of the old URL under the same name.
+	swapped := strings.NewReplacer("moved.yaml", "csi.yaml", "csi.yaml", "typo.yaml").Replace(documents)
+	admin.Confirm = func(identity.Facts) error { return nil }
+	if err := admin.Reconfigure(t.Context(), host, append(base, swapped...), talos.ApplyNow, 0); err != nil {
+		t.Fatal(err)
+	}
+	_, err = admin.Manifests(t.Context(), host)
+	if missing, ok := errors.AsType[*talos.MissingManifestsError](err); !ok || !slices.Equal(missing.Names, []string{"csi"}) {
+		t.Errorf("after a change of the URLs, the error is %v", err)
 	}
 }
 

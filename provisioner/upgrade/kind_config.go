@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -29,6 +30,9 @@ type Drift struct {
 	Breaks, Accepted []string
 	// Findings say why the node must not get the config, or why it could not be compared.
 	Findings []Finding
+	// Pending are the keys that it has, but that have had no effect yet. Manifests is true if the run must apply them because of it.
+	Pending   []machineconfig.Pending
+	Manifests bool
 }
 
 // Configs compares and changes the machine configs of running nodes.
@@ -100,6 +104,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 			tasks[i].Group = ""
 		}
 	}
+	tasks = k.withManifests(&plan, tasks)
 	return plan, tasks, ctx.Err()
 }
 
@@ -107,6 +112,9 @@ func changeOf(r Record) string { return r.Component + " " + strings.Join(r.Keys,
 
 // Apply tries the config, or stages it for the reboot that follows.
 func (k configChange) Apply(ctx context.Context, w *Work) error {
+	if w.Record().Component == ComponentManifests {
+		return k.manifests().Apply(ctx, w)
+	}
 	mode, verdict := talos.ApplyStaged, VerdictConfig
 	if w.Record().Disruption == DisruptionTrial {
 		mode, verdict = talos.ApplyTry, VerdictUndone
@@ -124,6 +132,9 @@ func (k configChange) Apply(ctx context.Context, w *Work) error {
 // Verify makes a tried config permanent, or looks whether the node has booted the staged one.
 func (k configChange) Verify(ctx context.Context, w *Work) error {
 	r := w.Record()
+	if r.Component == ComponentManifests {
+		return k.manifests().Verify(ctx, w)
+	}
 	if r.Disruption == DisruptionTrial {
 		if err := k.r.o.Configs.Send(ctx, r, talos.ApplyNow, 0); err != nil {
 			return err

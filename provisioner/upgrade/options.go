@@ -94,6 +94,8 @@ type Options struct {
 	NetBoot NetBoot
 	// Configs is only needed for a change of machine configs.
 	Configs Configs
+	// ManifestStep ends a change of machine configs that concerns the manifests. Without it, they stay pending.
+	ManifestStep ManifestStep
 	// BMC may be nil.
 	BMC   BMC
 	Store Store

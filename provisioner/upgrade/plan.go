@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // Action is what a run will do with a node.
@@ -27,11 +29,14 @@ type PlanNode struct {
 	Version Version `json:"version"`
 	// Stops are the versions that it will run one after the other. The last one is the target.
 	Stops []Version `json:"stops"`
-	// Components are the parts of Kubernetes that change, if Kubernetes is upgraded.
+	// Components are the parts of Kubernetes that change, if Kubernetes is upgraded. In a change of configs, the node
+	// that applies the manifests has that one.
 	Components []string `json:"components,omitempty"`
 	// Keys describe how its machine config differs, and Config is the digest of the new one, if configs are changed.
 	Keys   []string `json:"keys,omitempty"`
 	Config string   `json:"config,omitempty"`
+	// Pending are the keys that it has already, but that have had no effect yet.
+	Pending []machineconfig.Pending `json:"pending,omitempty"`
 	// Schematic is the one that runs. TargetSchematic is the one that will run.
 	Schematic       string `json:"schematic"`
 	TargetSchematic string `json:"targetSchematic"`
@@ -77,6 +82,8 @@ type Plan struct {
 	// Reboots is the number of reboots. EstimatedMinutes is how long they take if each needs five minutes.
 	Reboots          int `json:"reboots,omitempty"`
 	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
+	// Deletes are the only objects in Kubernetes that a change of configs may delete, by their keys in Talos' inventory.
+	Deletes []string `json:"deletes,omitempty"`
 	// Snapshot is the folder that gets a snapshot of etcd before the first control plane changes. It is empty if none is taken.
 	Snapshot string     `json:"snapshot,omitempty"`
 	Nodes    []PlanNode `json:"nodes"`
@@ -182,7 +189,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.TargetSchematic = m.Running.Schematic
 	}
 	n.Version, _ = m.version()
-	n.Keys, n.Config = m.Drift.Keys, m.Drift.Digest
+	n.Keys, n.Config, n.Pending = m.Drift.Keys, m.Drift.Digest, m.Drift.Pending
 	switch {
 	case p.Excludes(m):
 		n.Action = ActionExclude

@@ -266,6 +266,7 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeConfigWarning: true, upgrade.CodeConfigBreaking: true, upgrade.CodeEndpointDead: true,
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
+		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.

@@ -98,6 +98,7 @@ const (
 	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is no node of the cluster, or would not be upgraded
 	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that no drain may evict
 	CodeNetBoot          Code = "network-boot"               // `--method pxe` cannot boot the node from the network, or the node would lose its data
+	CodeInstallUnapplied Code = "install-unapplied"          // the inventory changes a key of the machine config that only the installer reads, and the node does not have it yet
 	CodeAccessExpires    Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the text has the command that makes a new one
 	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig lacks the key usage that a stop (1.12.4 or newer) requires; the text has the command that makes a new one
 	CodeHealth           Code = "health"                     // the health check of Talos fails
@@ -137,6 +138,10 @@ const (
 	// These codes are about the breaking changes of machine configs.
 	CodeConfigBreaking Code = "config-breaking"      // the new machine config changes something that the running cluster depends on, such as the endpoint or a subnet
 	CodeEndpointDead   Code = "endpoint-unreachable" // the Kubernetes API does not answer at the endpoint in the new machine config
+
+	// These codes say what a change of machine configs has left without an effect.
+	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the text says what it needs
+	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
 )
 
 // reason says what a code prevents, and what a person can do.
@@ -205,6 +210,7 @@ var reasons = map[Code]reason{
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that can be upgraded"},
 	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
 	CodeNetBoot:          {ScopeNode, "upgrade it by its disk, without --method pxe, or correct in the inventory what the reason names"},
+	CodeInstallUnapplied: {ScopeNote, "first run `provision config apply --cluster NAME`; otherwise the key waits for the upgrade after this one"},
 	CodeAccessExpires:    {ScopeNote, "name the new talosconfig in the inventory"},
 	CodeNoClientAuth:     {ScopeRun, "name the new talosconfig in the inventory; otherwise nobody could reach the upgraded nodes"},
 	CodeHealth:           {ScopeRun, "run `talosctl health` to see more"},
@@ -239,6 +245,9 @@ var reasons = map[Code]reason{
 
 	CodeConfigBreaking: {ScopeRun, "revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change"},
 	CodeEndpointDead:   {ScopeRun, "correct the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own"},
+
+	CodePending:          {ScopeNote, "`provision config diff` shows it until then"},
+	CodeManifestsSkipped: {ScopeNote, "apply them later with `provision config apply --cluster NAME --manifests apply`, on all control planes"},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.

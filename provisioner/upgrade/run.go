@@ -118,7 +118,7 @@ func (r *Runner) end(ctx context.Context, err error) error {
 	}
 	run.Stopped = ""
 	// A node that has undone a config is as it was, so the next commit can correct the mistake.
-	undone := errors.Is(err, ErrFailed) && slices.ContainsFunc(r.records(), func(n Record) bool { return n.Verdict == VerdictUndone })
+	undone := errors.Is(err, ErrFailed) && slices.ContainsFunc(r.records(), Record.released)
 	inTurn := slices.ContainsFunc(r.records(), func(n Record) bool { return n.touched() && !slices.Contains(r.o.Exclude, n.Node) })
 	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !inTurn
 	switch {

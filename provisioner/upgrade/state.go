@@ -149,7 +149,7 @@ func (r Record) touched() bool {
 	case Gated:
 		return r.Step != string(stepNone)
 	case Failed:
-		return r.Verdict != VerdictUndone && r.FailedIn != Pending && (r.FailedIn != Gated || r.FailedStep != string(stepNone))
+		return !r.released() && r.FailedIn != Pending && (r.FailedIn != Gated || r.FailedStep != string(stepNone))
 	default:
 		return true
 	}

@@ -31,7 +31,7 @@ const (
 	VerdictUncordon       Verdict = "uncordon failed"       // it runs the target, but could not be uncordoned
 	VerdictNetBoot        Verdict = "network boot failed"   // with `--method pxe`: it did not boot the target from the network
 	VerdictComponent      Verdict = "component not up"      // a part of Kubernetes does not run in its new version in time, or the node refuses the change
-	VerdictManifests      Verdict = "manifests not applied" // every node runs the new Kubernetes, but the objects that Talos keeps in it are old
+	VerdictManifests      Verdict = "manifests not applied" // the nodes have their new Kubernetes or machine config, but the objects that Talos keeps in it are old
 	VerdictRemoval        Verdict = "removal failed"        // a step of `provision remove` failed
 	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config that it tried, or refused it; it is as it was
 	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the timer of a tried machine config
@@ -64,7 +64,7 @@ var remedies = map[Verdict]remedy{
 	VerdictUncordon:       {"it runs the new version, but is still cordoned; --continue uncordons it", ""},
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: look at the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
 	VerdictComponent:      {"look at `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue tries again", ""},
-	VerdictManifests:      {"every node runs the new version, but the objects that Talos keeps in Kubernetes are old; --continue applies them again", ""},
+	VerdictManifests:      {"the nodes have their change, but the objects that Talos keeps in Kubernetes are old: correct what the error names; `provision upgrade --continue`, or after a change of configs the next `provision config apply`, applies them again", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
 	VerdictUndone:         {"the node is as it was, and no further node gets the config: correct the patch, and apply it again", ""},
 	VerdictStranded:       {"look at the machine's console; a power cycle boots the config that it has stored; --continue looks again", ""},

@@ -4,6 +4,9 @@ import (
 	"context"
 	"net/url"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // Comparison says how the running nodes of a cluster differ from the inventory.
@@ -18,6 +21,14 @@ type Comparison struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Running are the nodes that said what they run.
 	Running []RunningNode `json:"running,omitempty"`
+	// Pending are the nodes that have config keys without an effect yet. They are no difference.
+	Pending []PendingNode `json:"pending,omitempty"`
+}
+
+// PendingNode is a node with its pending keys.
+type PendingNode struct {
+	Node string                  `json:"node"`
+	Keys []machineconfig.Pending `json:"keys"`
 }
 
 // RunningNode is what a node ran when it was compared.
@@ -107,4 +118,22 @@ func (c *Client) Compare(ctx context.Context, cluster string) (Comparison, error
 // Comparisons returns the daemon's last comparison of each cluster.
 func (c *Client) Comparisons(ctx context.Context) ([]Comparison, error) {
 	return get[[]Comparison](ctx, c, "/comparisons", nil)
+}
+
+// PendingKeeper is a Controller or a client that reads the state's record of the config keys that may be pending.
+type PendingKeeper interface {
+	PendingKeys(ctx context.Context) (pending.Book, error)
+}
+
+func (s *Server) pendingKeys(c *call) (pending.Book, error) {
+	keeper, able := s.control.(PendingKeeper)
+	if !able {
+		return pending.Book{}, nil
+	}
+	return keeper.PendingKeys(c.Context())
+}
+
+// PendingKeys implements PendingKeeper.
+func (c *Client) PendingKeys(ctx context.Context) (pending.Book, error) {
+	return get[pending.Book](ctx, c, "/pending-keys", nil)
 }

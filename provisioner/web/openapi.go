@@ -36,11 +36,13 @@ func (m media) MarshalJSON() ([]byte, error) {
 
 func jsonOf[T any]() media { return media{jsonType: schemaOf(reflect.TypeFor[T]())} }
 
-// schemaOf returns the schema of a list, or of a type that openapi.json describes by name.
+// schemaOf returns the schema of a list, of a map, or of a type that openapi.json describes by name.
 func schemaOf(t reflect.Type) schema {
 	switch t.Kind() {
 	case reflect.Slice:
 		return schema{"type": "array", "items": schemaOf(t.Elem())}
+	case reflect.Map:
+		return schema{"type": "object"}
 	case reflect.String:
 		return schema{"type": "string"}
 	default:

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -115,6 +116,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/upgrades/{cluster}/abandon":       {nil, web.UpgradeInfo{}},
 	"POST /api/v1/comparisons/{cluster}":            {nil, web.Comparison{}},
 	"GET /api/v1/comparisons":                       {nil, []web.Comparison{}},
+	"GET /api/v1/pending-keys":                      {nil, pending.Book{}},
 	"GET /api/v1/removals":                          {nil, []web.RemovalInfo{}},
 	"POST /api/v1/removals/plans":                   {web.RemovalRequest{}, web.RemovalPlanAnswer{}},
 	"POST /api/v1/removals":                         {web.RemovalRequest{}, web.RemovalInfo{}},

@@ -167,6 +167,10 @@ func upgradeRoutes() []route {
 		method: "POST", path: Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
 		id: "compare", summary: "Compare what the nodes of a cluster run with the inventory. This changes nothing.", result: "The differences.",
 	}, {
+		method: "GET", path: Prefix + "/pending-keys", role: roleRead, handler: returns((*Server).pendingKeys),
+		id: "pendingKeys", summary: "The config keys that rollouts have sent and that need the manifests, an upgrade or a reinstallation. A comparison says which are still pending.",
+		result: "The keys by installation, without values.",
+	}, {
 		method: "GET", path: Prefix + "/removals", role: roleRead, handler: reads(Controller.Removals),
 		id: "removals", summary: "The newest removal of a node from each cluster, as far as this daemon has begun them.", result: "The removals by cluster.",
 	}, {

@@ -49,7 +49,7 @@ type UpgradeRequest struct {
 	AllowBreaking string `json:"allowBreaking,omitempty"`
 	// Downgrade allows a version of Talos that is older than what runs.
 	Downgrade bool `json:"downgrade,omitempty"`
-	// Manifests is prune, apply or skip, for an upgrade of Kubernetes.
+	// Manifests is prune, apply or skip, for an upgrade of Kubernetes or a change of configs.
 	Manifests string `json:"manifests,omitempty"`
 	// OutsideWindow allows work outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`

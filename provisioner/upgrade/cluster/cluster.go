@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
@@ -27,6 +28,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -87,6 +89,10 @@ type Upgrade struct {
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
 
+	effects *effects
+	// manifestsFlag is Request.Manifests without the inventory's default.
+	manifestsFlag components.Manifests
+
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
 	kubernetes *kubernetes.Cluster
@@ -129,6 +135,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
 		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{}, moved: map[string]string{},
+		effects: newEffects(o.State), manifestsFlag: components.Manifests(o.Request.Manifests),
 	}
 	u.clients = clients.Of(ctx, u.realClients())
 	u.ctx, u.lost = context.WithCancelCause(ctx)
@@ -173,16 +180,21 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	if u.runner, err = u.newRunner(options); err != nil {
 		return upgrade.Plan{}, web.Invalid(err, "")
 	}
-	u.runID = u.runner.RunID()
+	unfinished, err := u.runner.Unfinished(ctx)
+	if err != nil {
+		return upgrade.Plan{}, err
+	}
+	u.runID = cmp.Or(unfinished, u.runner.RunID())
 	plan, err := u.runner.Plan(ctx)
 	if err != nil {
 		return plan, err
 	}
-	if plan.Continues != "" {
-		u.runID = plan.Continues
-	}
 	u.addIdentities(&plan)
-	return plan, nil
+	plan.Findings = append(plan.Findings, u.effects.findings()...)
+	if u.kind().Version == rollout.TalosVersion {
+		err = u.addUnapplied(ctx, &plan)
+	}
+	return plan, err
 }
 
 // RunID names the upgrade, or the unfinished one that continues. It is empty until Plan was called.
@@ -206,6 +218,9 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 		}
 	}
 	result, err := u.runner.Run(ctx)
+	if err == nil || errors.Is(err, upgrade.ErrHeld) {
+		err = errors.Join(err, u.tellPending(&result))
+	}
 	if u.kind().Configures {
 		err = errors.Join(err, u.noteUndone(result))
 	}

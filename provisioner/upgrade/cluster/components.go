@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -16,31 +18,50 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// runner is implemented by package upgrade for Talos, and by package components for Kubernetes.
+// runner is implemented by package upgrade for Talos, and by package components for Kubernetes and configs.
 type runner interface {
 	Plan(ctx context.Context) (upgrade.Plan, error)
 	Run(ctx context.Context) (upgrade.Result, error)
 	RunID() string
+	Unfinished(ctx context.Context) (string, error)
 }
 
 // newRunner makes the runner for the software that is upgraded.
 func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
-	if u.kind().Version != rollout.KubernetesVersion {
+	if u.kind().Version != rollout.KubernetesVersion && !u.kind().Configures {
 		return upgrade.New(o)
-	}
-	if err := u.checkKubernetesFlags(); err != nil {
-		return nil, err
 	}
 	if u.Request.Manifests != "" {
 		if err := new(maintenance.Manifests).UnmarshalText([]byte(u.Request.Manifests)); err != nil {
 			return nil, fmt.Errorf("--manifests: %w", err)
 		}
 	}
-	api := components.API(noKubernetes{errors.New("we cannot reach the Kubernetes API")})
-	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {
-		api = k.Cluster
+	options := components.Options{
+		Options: o, Nodes: talosNodes{u}, API: noKubernetes{errors.New("we cannot reach the Kubernetes API")}, Manifests: components.Manifests(u.Request.Manifests),
+		Applying: u.effects.manifests((*pending.Ledger).Begin), Applied: u.effects.manifests((*pending.Ledger).End),
 	}
-	return components.New(components.Options{Options: o, Nodes: talosNodes{u}, API: api, Manifests: components.Manifests(u.Request.Manifests)})
+	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {
+		options.API = k.Cluster
+	}
+	if u.kind().Configures {
+		options.MayPrune = u.prunes
+		return components.ForConfigs(options)
+	}
+	if err := u.checkKubernetesFlags(); err != nil {
+		return nil, err
+	}
+	return components.New(options)
+}
+
+// prunes reports whether the flag, or else the newest inventory, lets a change of configs delete objects.
+func (u *Upgrade) prunes() bool {
+	tree, _ := u.newestTree()
+	return cmp.Or(u.manifestsFlag, components.Manifests(tree.Policy(u.Request.Cluster).Manifests)) == components.ManifestsPrune
+}
+
+// asksForManifests reports whether a change of configs applies the manifests even if no key calls for it.
+func (u *Upgrade) asksForManifests() bool {
+	return u.manifestsFlag != "" && u.manifestsFlag != components.ManifestsSkip
 }
 
 // checkKubernetesFlags refuses flags that only matter for an upgrade with reboots and drains.

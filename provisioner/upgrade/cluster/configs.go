@@ -96,6 +96,10 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	if found.Refusal == "" {
 		d.Breaks, d.Accepted = found.Breaks(), c.consent.of(name, digest, found.Breaks())
 	}
+	if err == nil {
+		d.Pending, d.Manifests, err = c.u.effects.of(name, host, c.u.runID, found)
+		d.Manifests = d.Manifests || c.u.asksForManifests()
+	}
 	find := func(code upgrade.Code, format string, args ...any) upgrade.Drift {
 		d.Findings = []upgrade.Finding{upgrade.Find(code, name, format, args...)}
 		return d
@@ -140,6 +144,9 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 		return errors.New("it does not run the settings that it has tried")
 	}
 	if err := c.u.mayBreak(ctx, r, found); err != nil {
+		return err
+	}
+	if err := c.u.effects.add(host, r.Run, found); err != nil {
 		return err
 	}
 	return admin.Reconfigure(ctx, host, config.Data(), mode, undoAfter)

@@ -48,6 +48,7 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 	}
 	seen := admin.Inspect(ctx, host)
 	if seen.Reached {
+		t.u.effects.saw(host, seen)
 		t.u.mu.Lock()
 		t.u.factsOfNode[host] = seen.Facts
 		t.u.mu.Unlock()

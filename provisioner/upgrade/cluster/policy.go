@@ -72,7 +72,10 @@ func (u *Upgrade) policy() upgrade.Policy {
 
 // KeepApproval makes Run continue within the stored approval. It must be called after Plan.
 func (u *Upgrade) KeepApproval() {
-	if r, reboots := u.runner.(*upgrade.Runner); reboots {
+	switch r := u.runner.(type) { // those that reboot
+	case *upgrade.Runner:
+		r.KeepApproval()
+	case *components.ConfigRunner:
 		r.KeepApproval()
 	}
 }

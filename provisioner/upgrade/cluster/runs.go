@@ -65,6 +65,9 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {
 			return err
 		}
+		if err := s.u.effects.upgraded(record.Host); err != nil {
+			return err
+		}
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }

@@ -33,7 +33,7 @@ func TestTheStatusHasTheVersionOfTheLastFinishedTalosUpgrade(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		runs := runStore{&Upgrade{Options: Options{State: state}, software: step.software}}
+		runs := runStore{&Upgrade{Options: Options{State: state}, software: step.software, effects: newEffects(state)}}
 		record := upgrade.Record{Cluster: "a", Node: "n1", State: step.state, Target: target, Since: time.Now()}
 		if err := runs.Record(t.Context(), record, store.Event{}); err != nil {
 			t.Fatal(err)

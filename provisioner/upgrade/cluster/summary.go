@@ -26,7 +26,7 @@ func Summary(plan upgrade.Plan) web.Rollout {
 		}
 	}
 	for _, f := range plan.Findings {
-		if f.Code == upgrade.CodeManifest {
+		if slices.Contains([]upgrade.Code{upgrade.CodeManifest, upgrade.CodeManifestsSkipped, upgrade.CodeInstallUnapplied}, f.Code) {
 			r.Notes = append(r.Notes, f.Text)
 		}
 	}

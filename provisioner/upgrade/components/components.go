@@ -43,12 +43,18 @@ type Options struct {
 	Nodes     Nodes
 	API       API
 	Manifests Manifests
+	// MayPrune is asked right before objects are deleted (I18). Applying is called before the first object changes, and
+	// Applied when all manifests are rolled out. Each may be nil.
+	MayPrune          func() bool
+	Applying, Applied func() error
 }
 
 // Runner upgrades Kubernetes in one cluster.
 type Runner struct {
 	*upgrade.Runner
 	o Options
+	// rehearsal limits what a change of configs deletes. It is nil in an upgrade.
+	rehearsal *kubernetes.Rehearsal
 }
 
 // New returns an error if a necessary option is missing.
@@ -98,4 +104,4 @@ var allComponents = slices.Concat(controlPlaneComponents, []talos.Component{talo
 
 // bootstrapManifests stands for the objects that Talos creates in every cluster. They are updated in the last turn of a
 // run, by one control plane.
-const bootstrapManifests talos.Component = "manifests"
+const bootstrapManifests talos.Component = upgrade.ComponentManifests

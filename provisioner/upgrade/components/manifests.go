@@ -32,7 +32,7 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 		return nil, err
 	}
 	tell := func(line string) { lines = append(lines, line) }
-	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply, Partial: missing != nil}
+	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply || r.o.MayPrune != nil && !r.o.MayPrune(), Partial: missing != nil, Rehearsal: r.rehearsal}
 	if o.Partial {
 		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` there says why")
 	}
@@ -57,6 +57,11 @@ func (r *Runner) manifests(ctx context.Context, host string) (objects []map[stri
 
 // applyManifests publishes an event for each object that it changes or deletes.
 func (n node) applyManifests(ctx context.Context, w *upgrade.Work) error {
+	if n.r.o.Applying != nil {
+		if err := n.r.o.Applying(); err != nil {
+			return err
+		}
+	}
 	var done []string
 	err := n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
 		lines, err := n.r.syncManifests(ctx, n.record.Host, false)
@@ -77,9 +82,14 @@ func (r *Runner) manifestFindings(ctx context.Context, p upgrade.Plan) []upgrade
 	if name == "" || r.o.Manifests == ManifestsSkip {
 		return nil
 	}
+	return r.rehearse(ctx, p.Nodes[slices.IndexFunc(p.Nodes, func(n upgrade.PlanNode) bool { return n.Node == name })].Host)
+}
+
+// rehearse has a finding for each object that the present manifests of a control plane would change.
+func (r *Runner) rehearse(ctx context.Context, host string) []upgrade.Finding {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	lines, err := r.syncManifests(ctx, p.Nodes[slices.IndexFunc(p.Nodes, func(n upgrade.PlanNode) bool { return n.Node == name })].Host, true)
+	lines, err := r.syncManifests(ctx, host, true)
 	if err != nil {
 		lines = append(lines, "it is not known which other objects will change: "+err.Error())
 	}

@@ -13,8 +13,11 @@ import (
 // Verify waits until the component runs in its new version. It must stay so for a few polls, because a container
 // that crashes again and again is ready for short moments.
 func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
-	n, looks := node{c.r, w.Record()}, 0
-	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
+	n, looks, verdict := node{c.r, w.Record()}, 0, upgrade.VerdictComponent
+	if c.r.o.Software == upgrade.SoftwareConfig {
+		verdict = upgrade.VerdictManifests
+	}
+	err := n.retry(ctx, verdict, func(ctx context.Context) error {
 		if err := n.checkComponent(ctx); err != nil {
 			looks = 0
 			return err
@@ -23,6 +26,15 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 			return errors.New("it has just started")
 		}
 		return nil
+	})
+	if err != nil || n.component() != bootstrapManifests || c.r.o.Applied == nil {
+		return err
+	}
+	return n.retry(ctx, verdict, func(ctx context.Context) error {
+		if _, missing, err := c.r.manifests(ctx, n.record.Host); err != nil || missing != nil { // what is missing stays pending
+			return err
+		}
+		return c.r.o.Applied()
 	})
 }
 

@@ -75,6 +75,9 @@ func (c commands) toContinue(u web.UpgradeInfo, dry bool) string {
 	flags := []flag{
 		{"node", r.Nodes}, {"selector", r.Selector}, {"exclude", r.Exclude}, {"canary", r.Canary}, {"order", r.Order}, {"max-unavailable", r.MaxUnavailable},
 	}
+	if kind.Configures {
+		flags = append(flags, flag{"manifests", r.Manifests})
+	}
 	if kind.Versioned() {
 		flags = append(flags, flag{"to", r.To}, flag{"kubernetes", r.ToKubernetes}, flag{"manifests", r.Manifests})
 		if r.Method != "disk" { // the default

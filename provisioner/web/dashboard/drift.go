@@ -41,6 +41,8 @@ type drift struct {
 	Compared, Differing int
 	Rollouts            []driftRollout
 	Unknown             listed[string]
+	// Pending are the config keys that are stored, and have had no effect yet.
+	Pending listed[driftChange]
 }
 
 // driftRollout is a change that nodes need.
@@ -79,6 +81,15 @@ func driftOf(now *snapshot, cluster, node string) drift {
 			Changes: changesOf(nodes), Obstacles: listOf(r.Obstacles), Notes: listOf(r.Notes),
 		})
 	}
+	var keys []web.RolloutNode
+	for _, n := range c.Pending {
+		for _, key := range n.Keys {
+			if node == "" || n.Node == node {
+				keys = append(keys, web.RolloutNode{Node: n.Node, Change: key.String()})
+			}
+		}
+	}
+	d.Pending = changesOf(keys)
 	d.Time, d.Compared, d.Differing, d.Unknown = c.Time, c.Nodes, len(differing), listOf(c.Unknown)
 	return d
 }
@@ -114,6 +125,8 @@ func (d drift) Outcome() outcome {
 		return outcome{groupHeld, "unknown: not fully compared with git"}
 	case d.Outdated:
 		return outcome{groupNew, "unknown: git has changed"}
+	case len(d.Pending.Items) > 0:
+		return outcome{groupHeld, "config stored, effect pending"}
 	case d.Node != "": // a comparison does not say whether this node was among those that run
 		return outcome{groupNew, "no difference from git is known"}
 	}

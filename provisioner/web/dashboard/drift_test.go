@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
@@ -38,6 +39,18 @@ func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
 		t.Errorf("the page of node-02 has the difference of node-01: %s", said)
 	}
 	p.says("/nodes/k8s-prod/node-06", "not fully compared", "node-06 did not answer")
+}
+
+func TestI21AClusterWithAPendingKeyDoesNotEqualGit(t *testing.T) {
+	t.Parallel()
+	data, key := ofTwelve(), machineconfig.Pending{Path: "machine.install.disk", Effect: machineconfig.EffectReinstall, Needs: "a reinstallation"}
+	data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Pending: []web.PendingNode{{Node: "node-01", Keys: []machineconfig.Pending{key}}}}}
+	p := serve(t, data, nil)
+	p.says("/nodes/k8s-prod/node-01", key.String())
+	all := p.says("/", "effect pending") + p.says("/clusters/k8s-prod", "node-01 "+key.String())
+	if other := p.says("/nodes/k8s-prod/node-02"); strings.Contains(other, key.Path) || strings.Contains(all, "equals git") {
+		t.Errorf("the pages say %s\n%s", all, other)
+	}
 }
 
 func TestI14OnlyAClusterThatWasComparedEqualsGit(t *testing.T) {

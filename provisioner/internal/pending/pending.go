@@ -1,0 +1,109 @@
+// Package pending remembers the config keys that a node has got, but that have had no effect yet (I21).
+//
+// An entry is written before the config is sent, and says what was in effect then. Whether the key is pending follows
+// from what the node runs now. So a kill, an undone trial, a revert, and an upgrade or a reinstallation by talosctl
+// need no bookkeeping.
+package pending
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// needs has the effects that a stored config alone does not have. A reboot is part of the rollout.
+var needs = map[machineconfig.Effect]string{
+	machineconfig.EffectManifests: "the manifests to be applied (provision config apply)",
+	machineconfig.EffectUpgrade:   "the next upgrade of Talos",
+	machineconfig.EffectReinstall: "a reinstallation",
+}
+
+// Entry is a key that a rollout has sent to a node. Its JSON is stored.
+type Entry struct {
+	Path   string               `json:"path"`
+	Effect machineconfig.Effect `json:"effect"`
+	// Was is the fingerprint of the value that is in effect, or "" if that is unknown.
+	Was string `json:"was,omitempty"`
+	// Talos is the version and the schematic that ran.
+	Talos string `json:"talos"`
+	// Run is the last rollout that has changed the key.
+	Run string `json:"run"`
+}
+
+// Node is what a node runs now.
+type Node struct {
+	Running talos.Running
+	Active  machineconfig.Config
+}
+
+// Installation identifies what runs on a machine under any name (I11), until it is installed anew. A container has no
+// partitions. It is empty if the node has not said.
+func Installation(r talos.Running) string {
+	if r.Err != nil {
+		return r.SystemVolume
+	}
+	return cmp.Or(r.SystemVolume, r.Facts.NodeID, r.Facts.UUID)
+}
+
+func (n Node) talos() string { return n.Running.Version + " " + n.Running.Schematic }
+
+// fingerprints spares a rollout from parsing all configs again before each node.
+var fingerprints = memo.Table[string]{Keep: 5 * time.Minute, Size: 8192}
+
+func (n Node) fingerprint(path string) string {
+	sum, _ := fingerprints.Get(memo.KeyOf(n.Active.Digest(), path), func() (string, error) { return n.Active.Fingerprint(path), nil })
+	return sum
+}
+
+// awaits reports whether the effect of an entry is still to come.
+func (n Node) awaits(e Entry) bool {
+	upgraded := e.Effect == machineconfig.EffectUpgrade && n.Running.Err == nil && e.Talos != n.talos()
+	return !upgraded && e.Was != n.fingerprint(e.Path)
+}
+
+// Deferred returns the keys of a change that will be pending. Only control planes make manifests.
+func (n Node) Deferred(keys []machineconfig.Key) []machineconfig.Key {
+	return slices.DeleteFunc(slices.Clone(keys), func(k machineconfig.Key) bool {
+		return needs[k.Effect] == "" || k.Effect == machineconfig.EffectManifests && !n.Active.ControlPlane()
+	})
+}
+
+// Book has the entries of each Installation.
+type Book map[string][]Entry
+
+// Of returns the pending keys of a node.
+func (b Book) Of(n Node) (keys []machineconfig.Pending) {
+	for _, e := range b[Installation(n.Running)] {
+		if n.awaits(e) {
+			keys = append(keys, machineconfig.Pending{Path: e.Path, Effect: e.Effect, Needs: needs[e.Effect]})
+		}
+	}
+	return keys
+}
+
+// OwesManifests reports whether a run must apply the manifests because of a node. That includes a run that takes a
+// change back, because Talos may have created objects for it.
+func (b Book) OwesManifests(n Node, run string) bool {
+	return slices.ContainsFunc(b[Installation(n.Running)], func(e Entry) bool {
+		return e.Effect == machineconfig.EffectManifests && (e.Run == run || n.awaits(e))
+	})
+}
+
+// with returns the entries of a node that is about to get some keys. Of a key that changes twice, the first value stays in effect.
+func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
+	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool { return e.Run != run && !n.awaits(e) })
+	for _, k := range keys {
+		i := slices.IndexFunc(entries, func(e Entry) bool { return e.Effect == k.Effect && strings.HasPrefix(k.Path+".", e.Path+".") })
+		if i >= 0 {
+			entries[i].Run = run
+			continue
+		}
+		entries = append(entries, Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprint(k.Path), Talos: n.talos(), Run: run})
+	}
+	return entries
+}

@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// effects keeps the state's pending keys in step with a rollout (I21).
+type effects struct {
+	ledger func() (*pending.Ledger, error)
+
+	mu sync.Mutex
+	// running is what last identified its installation at each address, and open are the last pending keys of each node.
+	running map[string]talos.Running
+	open    map[string][]machineconfig.Pending
+}
+
+func newEffects(state *store.Store) *effects {
+	return &effects{
+		ledger:  sync.OnceValues(func() (*pending.Ledger, error) { return pending.Open(state) }),
+		running: map[string]talos.Running{}, open: map[string][]machineconfig.Pending{},
+	}
+}
+
+func (e *effects) saw(host string, r talos.Running) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if pending.Installation(r) != "" {
+		e.running[host] = r
+	}
+}
+
+func (e *effects) node(host string, active machineconfig.Config) pending.Node {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return pending.Node{Running: e.running[host], Active: active}
+}
+
+// of returns the pending keys of a node, and whether a run must apply the manifests because of it.
+func (e *effects) of(name, host, run string, found drift.Node) (keys []machineconfig.Pending, manifests bool, err error) {
+	ledger, err := e.ledger()
+	if err != nil {
+		return nil, false, err
+	}
+	n, book := e.node(host, found.Active), ledger.Book()
+	keys = book.Of(n)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.open[name] = keys
+	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(found.Keys))) > 0, nil
+}
+
+// add records what a config leaves pending, before it is sent.
+func (e *effects) add(host, run string, found drift.Node) error {
+	ledger, err := e.ledger()
+	if err != nil {
+		return err
+	}
+	return ledger.Add(e.node(host, found.Active), found.Keys, run)
+}
+
+// upgraded ends what has waited for the installer.
+func (e *effects) upgraded(host string) error {
+	ledger, err := e.ledger()
+	if err != nil {
+		return err
+	}
+	return ledger.End(machineconfig.EffectUpgrade, pending.Installation(e.node(host, machineconfig.Config{}).Running))
+}
+
+// manifests returns a function that changes the entries of all nodes, because the cluster has one set of objects.
+func (e *effects) manifests(change func(*pending.Ledger, machineconfig.Effect, ...string) error) func() error {
+	return func() error {
+		ledger, err := e.ledger()
+		if err != nil {
+			return err
+		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		installations := make([]string, 0, len(e.running))
+		for _, r := range e.running {
+			installations = append(installations, pending.Installation(r))
+		}
+		return change(ledger, machineconfig.EffectManifests, installations...)
+	}
+}
+
+func pathsWith(effect machineconfig.Effect, keys []machineconfig.Key) (paths []string) {
+	for _, k := range keys {
+		if k.Effect == effect {
+			paths = append(paths, k.Path)
+		}
+	}
+	return paths
+}
+
+// findings has one finding for each key that was pending at the last look.
+func (e *effects) findings() []upgrade.Finding {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	nodes := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(e.open)) {
+		for _, key := range e.open[name] {
+			nodes[key.String()] = append(nodes[key.String()], name)
+		}
+	}
+	found := make([]upgrade.Finding, 0, len(nodes))
+	for _, key := range slices.Sorted(maps.Keys(nodes)) {
+		found = append(found, upgrade.Find(upgrade.CodePending, "", "%s: %s", shorten(nodes[key]), key))
+	}
+	return found
+}
+
+// tellPending adds what is pending to the result of a rollout that has come to its end, and to its events.
+func (u *Upgrade) tellPending(result *upgrade.Result) error {
+	for _, f := range u.effects.findings() {
+		result.Findings = append(result.Findings, f)
+		if len(result.Nodes) == 0 { // a run that never began leaves no events
+			continue
+		}
+		event := store.Event{Time: time.Now().UTC(), Run: result.Run, Cluster: result.Cluster, State: string(upgrade.Pending), Message: "no effect yet: " + f.Text}
+		if err := u.State.Tell(event); err != nil {
+			return err
+		}
+		if u.Publish != nil {
+			u.Publish(event)
+		}
+	}
+	return nil
+}
+
+// addUnapplied notes in the plan of an upgrade of Talos which nodes lack a key that only the installer reads. A config that
+// cannot be compared is no reason against an upgrade, and `config diff` reports it.
+func (u *Upgrade) addUnapplied(ctx context.Context, plan *upgrade.Plan) error {
+	if !plan.Has(upgrade.ActionUpgrade) {
+		return nil
+	}
+	configs, err := u.newConfigs(ctx)
+	if err != nil {
+		return err
+	}
+	const parallel = 16
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	keys := make([]string, len(plan.Nodes))
+	for i, n := range plan.Nodes {
+		if n.Action == upgrade.ActionUpgrade && len(n.Stops) > 0 {
+			group.Go(func() error {
+				_, found, _, _ := configs.compare(ctx, n.Node, n.Host)
+				keys[i] = strings.Join(pathsWith(machineconfig.EffectUpgrade, found.Keys), ", ")
+				return nil
+			})
+		}
+	}
+	_ = group.Wait() // the functions return no error
+	nodes := map[string][]string{}
+	for i, n := range plan.Nodes {
+		nodes[keys[i]] = append(nodes[keys[i]], n.Node)
+	}
+	delete(nodes, "")
+	for _, paths := range slices.Sorted(maps.Keys(nodes)) {
+		f := upgrade.Find(upgrade.CodeInstallUnapplied, "", "%s: the inventory's %s is not applied, so this upgrade would use the old value", shorten(nodes[paths]), paths)
+		f.Hint = strings.ReplaceAll(f.Hint, "--cluster NAME", "--cluster "+plan.Cluster)
+		plan.Findings = append(plan.Findings, f)
+	}
+	return ctx.Err()
+}

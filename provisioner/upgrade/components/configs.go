@@ -1,0 +1,97 @@
+package components
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// ConfigRunner changes machine configs, and ends with the manifest step of an upgrade of Kubernetes.
+//
+// Only Talos can render the manifests of a config, and only of one that it runs. So a plan cannot name the objects that
+// its own change makes obsolete. They stay (I16), and the next plan names them.
+type ConfigRunner struct {
+	*upgrade.Runner
+	step *Runner
+}
+
+// ForConfigs returns an error if a necessary option is missing.
+func ForConfigs(o Options) (*ConfigRunner, error) {
+	if o.Nodes == nil || o.API == nil {
+		return nil, errors.New("a change of configs needs Nodes and API")
+	}
+	step := &Runner{rehearsal: &kubernetes.Rehearsal{}}
+	if o.Manifests != ManifestsSkip && !o.NoDrain {
+		o.ManifestStep = configStep{change{step}}
+	}
+	base, err := upgrade.New(o.Options)
+	if err != nil {
+		return nil, err
+	}
+	o.Options = base.Options()
+	step.o = o
+	return &ConfigRunner{base, step}, nil
+}
+
+// Plan looks at the cluster and returns what Run would do. It changes nothing.
+func (r *ConfigRunner) Plan(ctx context.Context) (upgrade.Plan, error) {
+	p, err := r.Runner.Plan(ctx)
+	i := slices.IndexFunc(p.Nodes, func(n upgrade.PlanNode) bool { return slices.Contains(n.Components, upgrade.ComponentManifests) })
+	if err != nil || i < 0 {
+		return p, err
+	}
+	f := upgrade.Find(upgrade.CodeManifest, "", "the rollout ends with the manifests: %s updates the objects that Talos keeps in Kubernetes, "+
+		"and deletes none unless this plan names it", p.Nodes[i].Node)
+	p.Findings = append(p.Findings, f)
+	if !slices.ContainsFunc(p.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeKubernetesAPI }) {
+		p.Findings = append(p.Findings, r.step.rehearse(ctx, p.Nodes[i].Host)...)
+		p.Deletes = slices.Clone(r.step.rehearsal.Deletes)
+	}
+	return p, nil
+}
+
+// Run changes the configs. Its result names the objects that are left behind.
+func (r *ConfigRunner) Run(ctx context.Context) (upgrade.Result, error) {
+	if r.Options().Unattended { // nobody has confirmed this plan
+		r.step.rehearsal.Deletes = nil
+	}
+	result, err := r.Runner.Run(ctx)
+	if left := r.step.rehearsal.Left; len(left) > 0 {
+		f := upgrade.Find(upgrade.CodeManifest, "", "these objects stay, although Talos does not make them any more: %s", strings.Join(left, ", "))
+		f.Hint = "delete them with kubectl; on Talos 1.13 and later, `provision config apply --cluster " + result.Cluster + " --manifests prune` does so"
+		result.Findings = append(result.Findings, f)
+	}
+	return result, err
+}
+
+// configStep is the manifest step, after a wait for the new manifests.
+type configStep struct{ change }
+
+// Apply waits until the control plane has all manifests of its config, and they have stopped changing. Talos renders and
+// downloads them after it has accepted the config, and keeps the old ones meanwhile (controllers/k8s/extra_manifest.go).
+func (s configStep) Apply(ctx context.Context, w *upgrade.Work) error {
+	n, looks := node{s.r, w.Record()}, 0
+	var last []map[string]any
+	err := n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
+		objects, err := s.r.o.Nodes.Manifests(ctx, n.record.Host)
+		if looks++; err != nil || !reflect.DeepEqual(objects, last) {
+			looks = 0
+		}
+		if last = objects; err == nil && looks < s.r.o.Timeouts.Stable {
+			return errors.New("the control plane keeps changing them")
+		}
+		return err
+	})
+	if err == nil {
+		err = w.Recheck(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return s.change.Apply(ctx, w)
+}

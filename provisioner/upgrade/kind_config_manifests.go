@@ -1,0 +1,79 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+)
+
+// ComponentManifests is the task in which a control plane brings the objects that Talos keeps in Kubernetes up to date.
+const ComponentManifests = "manifests"
+
+// ManifestStep carries that task out at the end of a change of configs. Its methods are those of Change.
+type ManifestStep interface {
+	Apply(ctx context.Context, w *Work) error
+	Verify(ctx context.Context, w *Work) error
+}
+
+// skippedManifests ends a step that an earlier process has begun, and leaves the manifests pending.
+type skippedManifests struct{}
+
+func (skippedManifests) Apply(ctx context.Context, w *Work) error {
+	return w.Step(ctx, "skips the manifests")
+}
+func (skippedManifests) Verify(context.Context, *Work) error { return nil }
+
+func (k configChange) manifests() ManifestStep {
+	if k.r.o.ManifestStep == nil {
+		return skippedManifests{}
+	}
+	return k.r.o.ManifestStep
+}
+
+// withManifests adds the manifest step to a plan, if a control plane needs it. It becomes a task when no other is left.
+func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
+	i := slices.IndexFunc(plan.Nodes, func(n PlanNode) bool { return n.Role == ControlPlane && n.machine.Drift.Manifests })
+	if i < 0 {
+		return tasks
+	}
+	n := &plan.Nodes[i]
+	if last := n.machine.Last; last.Component == ComponentManifests && last.State == Upgraded {
+		return tasks
+	}
+	if why := k.againstManifests(*plan); why != "" {
+		plan.Findings = append(plan.Findings, Find(CodeManifestsSkipped, "", "the manifests are not applied, because %s", why))
+		return tasks
+	}
+	if n.Components = []string{ComponentManifests}; n.Action == ActionDone {
+		n.Action = ActionUpgrade
+	}
+	if len(tasks) > 0 || plan.Has(ActionResume) {
+		return tasks
+	}
+	record := k.r.NewRecord(n.machine)
+	record.From, record.Target, record.Config = n.Version, n.Version, n.Config
+	record.Disruption, record.Component, record.Message = DisruptionNone, ComponentManifests, ComponentManifests
+	return []Task{{Record: record}}
+}
+
+// againstManifests says why the step does not run. It changes the whole cluster, so a selection of some control planes
+// does not ask for it (I16), and the others may still have the old manifests.
+func (k configChange) againstManifests(plan Plan) string {
+	switch {
+	case k.r.o.NoDrain:
+		return "--no-drain does without the Kubernetes API"
+	case k.r.o.ManifestStep == nil:
+		return "--manifests or upgrade.manifests says skip"
+	}
+	for _, n := range slices.Concat(plan.with(ActionExclude), plan.with(ActionHold)) {
+		if n.Role == ControlPlane {
+			return "the control plane " + n.Node + " is left out or held"
+		}
+	}
+	return ""
+}
+
+// released reports whether a failed task has left its node in a state that the next change of configs can begin with.
+// The run then ends, so that a correction does not have to wait for --abandon.
+func (r Record) released() bool {
+	return r.Verdict == VerdictUndone || r.Verdict == VerdictManifests && r.Config != ""
+}
