@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -32,10 +30,11 @@ and render writes the config for talosctl.`,
 func configDiffCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff",
-		Short: "Show which keys differ between the running nodes and the inventory; touches nothing",
-		Long: `diff reads the machine config that each node runs, and names the keys that differ from
-the inventory's, and those that need a reboot. It shows no values, because any of them
-may be secret. The installer and the versions of Kubernetes are left to upgrades.
+		Short: "Show how the running nodes differ from the inventory, with values; touches nothing",
+		Long: `diff reads the machine config that each node runs, and compares it with the inventory in
+the local folder. For each key that differs, it shows the old and the new value, when the
+change takes effect, and which file sets it. A value that may be secret is (hidden). The
+installer and the versions of Kubernetes are left to upgrades.
 
 Exit status: 0 nothing differs; 1 a node differs, or cannot be compared; 2 usage,
 configuration or inventory error.`,
@@ -56,6 +55,7 @@ func (a *app) configDiff(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.tellFolder()
 	a.recallMachines(ctx, r)
 	var done atomic.Int64
 	var diffs []health.ConfigDiff
@@ -68,45 +68,13 @@ func (a *app) configDiff(ctx context.Context) error {
 	case s.asJSON:
 		err = a.printJSON(diffs)
 	default:
-		printDiffs(a.out, diffs)
+		printDiffs(a.out, diffs, paletteOf(a.out))
 		printPending(a.out, diffs)
 	}
 	if err == nil && slices.ContainsFunc(diffs, func(d health.ConfigDiff) bool { return len(d.Keys) > 0 || d.Unknown != "" }) {
 		return &statusError{status: exitFailed}
 	}
 	return err
-}
-
-// printDiffs prints the nodes with the same differences together.
-func printDiffs(w io.Writer, diffs []health.ConfigDiff) {
-	var differ, reboots, unknown int
-	text := func(d health.ConfigDiff) string {
-		lines := machineconfig.Describe(d.Keys)
-		if d.Refusal != "" {
-			lines = append(lines, "REFUSED: "+d.Refusal)
-		}
-		if d.Unknown != "" {
-			lines = append(lines, "not compared: "+d.Unknown)
-		}
-		return strings.Join(lines, "\n")
-	}
-	for _, g := range grouped(diffs, text, func(d health.ConfigDiff) string { return d.Node }) {
-		if g.key != "" {
-			sayList(w, foldNames(g.names), strings.Split(g.key, "\n"))
-			say(w, "\n")
-		}
-	}
-	for _, d := range diffs {
-		switch {
-		case d.Unknown != "":
-			unknown++
-		case d.Reboot:
-			differ, reboots = differ+1, reboots+1
-		case len(d.Keys) > 0:
-			differ++
-		}
-	}
-	say(w, "%d as the inventory says, %d to change, %d of them with a reboot, %d not compared\n", len(diffs)-differ-unknown, differ, reboots, unknown)
 }
 
 func configApplyCommand(a *app) *cobra.Command {

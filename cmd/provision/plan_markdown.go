@@ -38,6 +38,9 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 	p := whole.Plan
 	var text strings.Builder
 	say(&text, "### Plan of `%s`\n\n%s\n", strings.ReplaceAll(p.Cluster, "`", ""), markdownCounts(p))
+	if read := whole.Inventory.public(); read != "" {
+		say(&text, "\nInventory: %s.\n", escapeMarkdown(read))
+	}
 	if p.Resumes != "" {
 		say(&text, "\nRun %s was not finished; it goes on.\n", escapeMarkdown(p.Resumes))
 	}
@@ -68,6 +71,7 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 		writeBounded(&text, "\n**"+escapeMarkdown(r.heading)+"**\n\n", lines, maxMarkdown*7/8)
 	}
 	writeBounded(&text, "\n**What stands in the way, and what to do**\n\n", notes, maxMarkdown)
+	writeDiffBlock(&text, whole.diffs, maxMarkdown)
 	_, err := io.WriteString(w, text.String())
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -22,6 +23,10 @@ type wholePlan struct {
 	Pending []web.PendingNode `json:"pending,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.
 	Suspensions []web.Suspension `json:"suspensions,omitempty"`
+	// Inventory is what the plan was made from.
+	Inventory inventoryRead `json:"inventory,omitzero"`
+
+	diffs []health.ConfigDiff // only for Markdown
 }
 
 // compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not

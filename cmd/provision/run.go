@@ -75,6 +75,7 @@ func (a *app) provision(ctx context.Context) error {
 		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout,
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
+		read := s.tellInventory(ctx, d, f.compares)
 		answer, err := s.plan(ctx, d, request)
 		switch {
 		case err != nil:
@@ -84,6 +85,7 @@ func (a *app) provision(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			whole.Inventory, whole.diffs = read, s.diffsForComment(ctx, d, whole)
 			return cmp.Or(s.printPlan(whole), planStatus(answer.Plan))
 		case f.dryRun:
 			return cmp.Or(s.printPlan(wholePlan{Plan: answer.Plan}), planStatus(answer.Plan))

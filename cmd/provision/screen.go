@@ -182,7 +182,7 @@ func (s *session) onBoard(ctx context.Context, v view, work func(context.Context
 func (d *display) options() board.Options {
 	o := board.Options{
 		Title: d.title, Began: d.began, Nodes: d.nodes, Events: d.events, Lookup: d.lookup, Out: terminalOf(d.out), Environ: os.Environ(), Now: time.Now,
-		Color: os.Getenv("NO_COLOR") == "", ASCII: !speaksUTF8(),
+		Color: allowsColor(), ASCII: !speaksUTF8(),
 	}
 	if in := terminalOf(d.in); in != nil {
 		o.In = in

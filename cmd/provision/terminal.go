@@ -30,6 +30,9 @@ func (a *app) boardable() bool {
 
 func ableTerm(term string) bool { return term != "" && term != "dumb" }
 
+// allowsColor follows no-color.org.
+func allowsColor() bool { return os.Getenv("NO_COLOR") == "" }
+
 // inForeground returns true if this process may change the terminal. The system stops a background process
 // that tries to.
 func inForeground(terminal *os.File) bool {

@@ -140,6 +140,7 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 		if f.abandon {
 			return s.abandonUpgrade(ctx, d, f.UpgradeRequest)
 		}
+		s.tellInventory(ctx, d, f.Config)
 		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
 		}

@@ -76,6 +76,11 @@ func (d *digester) digest(ctx context.Context, folder string, visit func(folder 
 	return "sha256:" + hex.EncodeToString(w.sum.Sum(nil)), nil
 }
 
+// Digest returns the ID that a generation of a folder has.
+func Digest(ctx context.Context, folder string) (string, error) {
+	return (&digester{maxBytes: DefaultMaxBytesOfFolder}).digest(ctx, folder, nil)
+}
+
 // digestWalk is one walk of a digester.
 type digestWalk struct {
 	*digester

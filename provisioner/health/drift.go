@@ -17,6 +17,8 @@ type ConfigDiff struct {
 	Node   string              `json:"node"`
 	Keys   []machineconfig.Key `json:"keys"`
 	Reboot bool                `json:"reboot"`
+	// Changes are the keys with their values, as far as these are not secret. Only Cluster.Diff fills them in.
+	Changes []machineconfig.Change `json:"changes,omitempty"`
 	// Refusal says why the node must not get the inventory's config.
 	Refusal string `json:"refusal,omitempty"`
 	// Unknown says why the node could not be compared.
@@ -37,8 +39,10 @@ func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, erro
 		return nil, err
 	}
 	var diffs []ConfigDiff
-	for _, d := range r.diffs(ctx, progress) {
+	var differ machineconfig.Differ
+	for i, d := range r.diffs(ctx, progress) {
 		if d != nil {
+			d.Changes = differ.Changes(r.nodes[i].drift)
 			diffs = append(diffs, *d)
 		}
 	}
@@ -58,6 +62,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 		group.Go(func() error {
 			defer progress()
 			found, err := r.drift(ctx, n)
+			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
 			d.Pending = r.pendingOf(n, found.Active)
 			if diffs[i] = d; err != nil {

@@ -1,8 +1,8 @@
 // Package machineconfig prepares the machine configs of nodes. It reads or generates them, fills in
 // templates, applies patches, and reports errors before a machine is touched.
 //
-// A machine config contains the keys of a cluster. Only Data returns its text, and no error of this
-// package contains a value of it (I9).
+// A machine config contains the keys of a cluster. Only Data returns its text, only a Change has some of
+// its values, and no error of this package contains one (I9).
 package machineconfig
 
 import (
@@ -21,13 +21,13 @@ type Config struct {
 
 // text is behind a pointer, so that formatting a value that contains a Config never prints it.
 type text struct {
-	data   []byte
-	digest string
-	facts  facts
-	inputs *inputs // nil unless the config may depend on the card that boots
-	// protected are the texts that were decrypted or printed by a command.
-	protected [][]byte
-	inventory string // the folder of its Source
+	data      []byte
+	digest    string
+	facts     facts
+	inputs    *inputs // nil unless the config may depend on the card that boots
+	recipe    *recipe // nil unless a Source has made it
+	bundle    []byte  // the secrets from which it was generated, before any patch
+	inventory string  // the folder of its Source
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid
@@ -71,17 +71,6 @@ func (c Config) Install() Install { return c.of().facts.install }
 func (c Config) Kinds() []string { return c.of().facts.kinds }
 
 func (c Config) hasKind(kind string) bool { return slices.Contains(c.Kinds(), kind) }
-
-// madeOf returns a copy that knows its protected parts. The original may be shared.
-func (c Config) madeOf(parts []part) Config {
-	own := *c.of()
-	for _, p := range parts {
-		if p.protected {
-			own.protected = append(own.protected, p.data)
-		}
-	}
-	return Config{&own}
-}
 
 // of also works for the zero value.
 func (c Config) of() *text {

@@ -1,7 +1,6 @@
 package machineconfig
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +39,8 @@ type Drift struct {
 	// Live has only those changes of Whole that need no reboot. It is empty if there are none, or if they
 	// make no valid config without the others.
 	Live Config
+
+	compared *compared
 }
 
 // NeedsReboot reports whether any key does.
@@ -104,6 +105,7 @@ func Compare(running, wanted Config) (Drift, error) {
 		}
 	}
 	found := differences(before, after)
+	drift.compared = &compared{running, wanted, found}
 	c, verdicts := comparison{side{running, before}, side{wanted, after}}, make([]verdict, len(found))
 	for i, d := range found {
 		verdicts[i] = c.verdictOf(d)
@@ -169,7 +171,7 @@ func appendDifferences(found []difference, d difference) []difference {
 	return found
 }
 
-// key describes a difference. The name of a document is a value, so it is hidden if it was protected.
+// key describes a difference.
 func (d difference) key(wanted Config, v verdict) Key {
 	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect}
 	k.Breaks = strings.Join(breakageNames(func(b *breakage) bool { return slices.Contains(v.breaks, b) }), ",")
@@ -178,17 +180,7 @@ func (d difference) key(wanted Config, v verdict) Key {
 	} else if canonical(d.after) == "" {
 		k.Change = removed
 	}
-	path := d.path
-	if name := d.name; d.kind != mainKind {
-		if slices.ContainsFunc(wanted.of().protected, func(text []byte) bool { return name != "" && bytes.Contains(text, []byte(name)) }) {
-			name = "…"
-		}
-		if name != "" {
-			name = "[" + name + "]"
-		}
-		path = append([]string{d.kind + name}, path...)
-	}
-	k.Path = strings.Join(path, ".")
+	k.Path = wanted.pathOf(d)
 	return k
 }
 

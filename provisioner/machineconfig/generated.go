@@ -46,7 +46,7 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "correct or remove it", "%w", err)
 	}
 	patches, err := ownPatch(own)
-	return base, patches, err
+	return base.generatedFrom(from.data), patches, err
 }
 
 func ownPatch(text string) ([]patch, error) {

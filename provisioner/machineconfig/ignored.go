@@ -16,6 +16,10 @@ type ignoreFile struct {
 	lines []string
 }
 
+func newIgnoreFile(path string, data []byte) ignoreFile {
+	return ignoreFile{path, strings.FieldsFunc(string(data), func(r rune) bool { return r == '\n' || r == '\r' })}
+}
+
 // ignoreFiles are those that apply to a folder, from the root of the repository downwards.
 type ignoreFiles []ignoreFile
 
@@ -26,7 +30,7 @@ func ignoresOf(folder string) ignoreFiles {
 	for dir := absolute(folder); ; dir = filepath.Dir(dir) {
 		path := filepath.Join(dir, ".gitignore")
 		if data, err := readFile(path); err == nil {
-			files = append(files, ignoreFile{path, strings.FieldsFunc(string(data), func(r rune) bool { return r == '\n' || r == '\r' })})
+			files = append(files, newIgnoreFile(path, data))
 		}
 		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil || dir == filepath.Dir(dir) {
 			slices.Reverse(files)
@@ -46,18 +50,37 @@ func segments(path string) []string {
 	return strings.FieldsFunc(absolute(path), func(r rune) bool { return r == filepath.Separator })
 }
 
-// cover reports whether git ignores a path. The last matching line decides.
+// cover reports whether git ignores a path. Nothing below an ignored folder can be included again.
 func (files ignoreFiles) cover(path string, isDir bool) bool {
-	var patterns []gitignore.Pattern
-	for _, f := range files {
+	names := segments(path)
+	for i := range names {
+		if files.exclude(names[:i+1], isDir || i < len(names)-1) {
+			return true
+		}
+	}
+	return false
+}
+
+// exclude asks the last line that matches a path itself. go-git also matches what is below, so "!folder/" would include it all.
+func (files ignoreFiles) exclude(path []string, isDir bool) bool {
+	above := path[:len(path)-1]
+	for _, f := range slices.Backward(files) {
 		domain := segments(filepath.Dir(f.path))
-		for _, line := range f.lines {
-			if !strings.HasPrefix(line, "#") {
-				patterns = append(patterns, gitignore.ParsePattern(line, domain))
+		if len(domain) > len(above) || !slices.Equal(domain, above[:len(domain)]) {
+			continue
+		}
+		for _, line := range slices.Backward(f.lines) {
+			p := gitignore.ParsePattern(line, domain)
+			if !strings.Contains(strings.TrimRight(line, "/ "), "/") { // a name, at any depth
+				p = gitignore.ParsePattern(line, above)
+			}
+			result := p.Match(path, isDir)
+			if result != gitignore.NoMatch && !strings.HasPrefix(line, "#") && (strings.Contains(line, "**") || p.Match(above, true) != result) {
+				return result == gitignore.Exclude
 			}
 		}
 	}
-	return gitignore.NewMatcher(patterns).Match(segments(path), isDir)
+	return false
 }
 
 // isIgnored reports whether git ignores a file, which is how a repository says that it is secret.

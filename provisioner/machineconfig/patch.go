@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -65,6 +66,7 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		if err != nil {
 			return nil, refuseUnfilled(n, p, problem(n, r.Field, inventory.RuleConfigPatch, patchHint(err), "%s is no patch of a machine config: %w", p.file, redacted(err)))
 		}
+		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
 		next, err := used.steps(n, p, loaded)
 		if err != nil {
 			return nil, err

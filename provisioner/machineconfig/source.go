@@ -110,7 +110,7 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	for _, p := range patches {
 		parts = append(parts, p.part)
 	}
-	c = c.madeOf(parts)
+	c = c.madeOf(s, parts)
 	c.text.inventory = s.Inventory
 	return c, parts, nil
 }

@@ -40,7 +40,7 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 	if err != nil {
 		return Node{}, err
 	}
-	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(n.ID())), func() (Node, error) { return compare(n, "", active, stored, wanted) })
+	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(wanted.Provenance()), []byte(n.ID())), func() (Node, error) { return compare(n, "", active, stored, wanted) })
 	if name := d.unstatedHostname(ctx, r, host); err == nil && name != "" {
 		d, err = compare(n, name, active, stored, wanted)
 	}

@@ -1,0 +1,333 @@
+package machineconfig_test
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// withPatches returns a site with the folder of patches p/, in which git ignores private*.
+func withPatches(t *testing.T, contract string, files map[string]string) site {
+	t.Helper()
+	all := map[string]string{"defaults": "configPatches: [../../p/]\n", "p/.gitignore": "private*\n", ".git/HEAD": ""}
+	maps.Copy(all, files)
+	return generating(t, "v1.14.1", contract, all)
+}
+
+func (s site) read(t *testing.T) machineconfig.Config {
+	t.Helper()
+	c, _, err := s.source.Read(s.one(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// changesTo returns the changes of a node that runs one config and is to get another. It knows nothing of where the first came from.
+func changesTo(t *testing.T, running, wanted machineconfig.Config) []machineconfig.Change {
+	t.Helper()
+	parsed, err := machineconfig.Parse(running.Data())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return new(machineconfig.Differ).Changes(compare(t, parsed, wanted))
+}
+
+func textOfChanges(changes []machineconfig.Change) string {
+	var text strings.Builder
+	for _, c := range changes {
+		fmt.Fprintf(&text, "%s %v\n%s\n", c.Key, c.SetBy, strings.Join(c.Diff, "\n"))
+	}
+	return text.String()
+}
+
+func fileWith(path, content string) string {
+	return fmt.Sprintf("{path: %s, op: create, permissions: 420, content: %q}", path, content)
+}
+
+func TestADiffHasTheValuesOfPlainPatchesAndTheirFiles(t *testing.T) {
+	t.Parallel()
+	files := func(entries ...string) string { return "machine: {files: [" + strings.Join(entries, ", ") + "]}" }
+	link := document + "LinkConfig\nname: eno1\n"
+	for name, tt := range map[string]struct{ before, after, private, want string }{
+		"a sysctl": {sysctl("vm.a", "128"), "# why\nmachine:\n  sysctls:\n    vm.a: '1024' # a comment\n", "",
+			"machine.sysctls.vm.a changed [p/a.yaml:4]\n-vm.a: \"128\"\n+vm.a: \"1024\"\n"},
+		"a label that is gone": {"machine: {nodeLabels: {zone: north}}", "", "", "machine.nodeLabels.zone removed []\n-zone: north\n"},
+		"a deleted default": {"", "machine:\n  features:\n    kubePrism:\n      port: {$patch: delete}\n", "",
+			"machine.features.kubePrism.port removed [p/a.yaml:4]\n-port: 7445\n"},
+		"a new document": {"", "---\n" + link + "mtu: 9000", "", "LinkConfig[eno1] added [p/a.yaml:2]\n+mtu: 9000\n"},
+		"addresses": {link + "addresses: [{address: 10.0.0.5/24}, {address: 203.0.113.5/24}]", link + "addresses: [{address: 10.0.0.6/24}]", "",
+			"LinkConfig[eno1].addresses changed [p/a.yaml:4]\n addresses:\n-  - address: 10.0.0.5/24\n-  - address: (hidden)\n+  - address: 10.0.0.6/24\n"},
+		"a line of a file": {
+			files(fileWith("/var/a", "x"), fileWith("/var/b", "1\n2\n3\n4\nold\nolder\n6\n7\n8\n")), files(fileWith("/var/a", "x"), fileWith("/var/b", "1\n2\n3\n4\nnew\n6\n7\n8\n")), "",
+			"machine.files changed [p/a.yaml:1]\n files:\n …\n   - path: /var/b\n     content: |\n …\n       3\n       4\n-      (hidden)\n+      new\n       6\n       7\n",
+		},
+		"a plain entry beside a secret one": {"", files(fileWith("/var/a", "open")), files(fileWith("/var/b", "one\ntwo\n")),
+			"machine.files added [p/a.yaml:1 p/private.yaml]\n+files:\n+  - path: /var/a\n+    content: open\n+    op: create\n+    permissions: 0o644\n" +
+				"+  - path: (hidden)\n+    content: (hidden)\n+    op: create\n+    permissions: 0o644\n"},
+		"a number that has become secret": {link + "mtu: 1500", link, link + "mtu: 9000", "LinkConfig[…].mtu changed [p/private.yaml]\n-mtu: (hidden)\n+mtu: (hidden)\n"},
+		"a JSON patch":                    {"", "- op: add\n  path: /machine/env\n  value: {A: b}", "", "machine.env.A added [p/a.yaml:3]\n+A: b\n"},
+	} {
+		contract := "v1.11"
+		if strings.Contains(tt.after, "kind") {
+			contract = "v1.14"
+		}
+		after := map[string]string{"p/a.yaml": tt.after}
+		if tt.private != "" {
+			after["p/private.yaml"] = tt.private
+		}
+		got := changesTo(t, withPatches(t, contract, map[string]string{"p/a.yaml": tt.before}).read(t), withPatches(t, contract, after).read(t))
+		if diff := cmp.Diff(tt.want, textOfChanges(got)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestADiffHasTheValuesOfTheInventory(t *testing.T) {
+	t.Parallel()
+	withMTU := func(mtu string) machineconfig.Config {
+		return patched(t, "v1.14", "", "ip: 10.20.0.11/24\ninterface: eno1\nmtu: "+mtu+"\n")
+	}
+	got := changesTo(t, withMTU("1500"), withMTU("9000"))
+	if len(got) != 1 || !cmp.Equal(got[0].Diff, []string{"-mtu: 1500", "+mtu: 9000"}) || !strings.Contains(fmt.Sprint(got[0].SetBy), "inventory") {
+		t.Errorf("%s", textOfChanges(got))
+	}
+}
+
+func TestAPatchThatGitIncludesAgainIsPublic(t *testing.T) {
+	t.Parallel()
+	for _, ignore := range []string{"*\n!*/\n!*.yaml\n", "/p/*\n!/p/a.yaml\n", "a.yaml\n!p/**\n"} {
+		wanted := withPatches(t, "v1.13", map[string]string{".gitignore": ignore, "p/a.yaml": sysctl("a", "1")}).read(t)
+		contains(t, textOfChanges(changesTo(t, withPatches(t, "v1.13", nil).read(t), wanted)), `+a: "1"`)
+	}
+}
+
+func TestNodesWithTheSameChangeShareItsLinesUnlessItIsSecretForOne(t *testing.T) {
+	t.Parallel()
+	var differ machineconfig.Differ
+	running := withPatches(t, "v1.13", nil).read(t)
+	linesWith := func(file string) []string {
+		return differ.Changes(compare(t, running, withPatches(t, "v1.13", map[string]string{file: sysctl("a", "1")}).read(t)))[0].Diff
+	}
+	first, second, private := linesWith("p/a.yaml"), linesWith("p/b.yaml"), linesWith("p/private.yaml")
+	if &first[0] != &second[0] || first[0] != `+a: "1"` || private[0] != "+…: (hidden)" {
+		t.Errorf("%q, %q and %q", first, second, private)
+	}
+}
+
+// hidingPlaces are patches with room for a value. Those that are tunable show an old value of unknown origin.
+var hidingPlaces = []struct {
+	patch   string
+	tunable bool
+}{
+	{"machine: {sysctls: {a.b: VALUE}}", true},
+	{"machine: {nodeLabels: {a: VALUE}}", true},
+	{"machine: {nodeAnnotations: {hook: 'https://example.net/VALUE'}}", false},
+	{"machine: {env: {A: VALUE}}", false},
+	{"machine: {files: [{path: /var/VALUE, op: create, content: \"[a]\\nb = VALUE\\n\"}]}", false},
+	{"machine: {kubelet: {extraArgs: {a: VALUE}}}", false},
+	{"machine: {udev: {rules: [RUN=VALUE]}}", false},
+	{"machine: {registries: {mirrors: {docker.io: {endpoints: ['https://example.net/VALUE']}}}}", false},
+	{"machine: {pods: [{spec: {VALUE: 1, b: [VALUE]}}]}", false},
+	{"cluster: {inlineManifests: [{name: VALUE, contents: \"kind: Secret\\ndata: VALUE\\n\"}]}", false},
+	{"cluster: {extraManifests: ['https://example.net/a?VALUE']}", false},
+	{document + "ExtensionServiceConfig\nname: a\nenvironment: [A=VALUE]", false},
+	{document + "KmsgLogConfig\nname: a\nurl: tcp://VALUE:514", false},
+}
+
+func showsNone(t *testing.T, changes []machineconfig.Change, planted string) {
+	t.Helper()
+	text, err := json.Marshal(changes)
+	if err != nil || len(changes) == 0 || strings.Contains(string(text), planted) {
+		t.Errorf("nothing differs, or %s is shown: %v\n%s", planted, err, textOfChanges(changes))
+	}
+}
+
+// plantedEverywhere has a secret in each hiding place, and as the name of a key and of a document.
+func plantedEverywhere(secret string) map[string]string {
+	files := map[string]string{
+		"key.yaml":  "machine: {registries: {config: {" + secret + ".example: {auth: {username: me}}}}}",
+		"name.yaml": document + "StaticHostConfig\nname: " + secret + "\nhostnames: [a]",
+	}
+	for i, h := range hidingPlaces {
+		files[fmt.Sprintf("%02d.yaml", i)] = strings.ReplaceAll(h.patch, "VALUE", secret)
+	}
+	return files
+}
+
+// siteFrom returns a site whose patches reach the program in one of the ways that keep them secret.
+func siteFrom(t *testing.T, way string, keys needs.Keys, patches map[string]string) site {
+	t.Helper()
+	outside, files := t.TempDir(), map[string]string{}
+	var references []string
+	for name, text := range patches {
+		write(t, filepath.Join(outside, name), text)
+		switch way {
+		case "ignored":
+			files["p/private-"+name] = text
+		case "ignored folder":
+			files["p/"+name], files[".gitignore"], files["p/.gitignore"] = text, "/p/\n", "!*.yaml\n"
+		case "included folder":
+			files["p/"+name], files[".gitignore"] = text, "/p/*.yaml\n!p/\n"
+		case "excluded":
+			files["p/"+name], files[".git/info/exclude"] = text, "/p/*.yaml\n"
+		case "sops":
+			keys.Encrypt(t, filepath.Join(outside, name))
+			encrypted, _ := os.ReadFile(filepath.Join(outside, name))
+			files["p/"+name] = string(encrypted)
+		case "command":
+			references = append(references, "exec:cat "+filepath.Join(outside, name))
+		case "absolute":
+			references = append(references, filepath.Join(outside, name))
+		}
+	}
+	if references != nil {
+		files["defaults"] = "configPatches: ['" + strings.Join(references, "', '") + "']\n"
+	}
+	s := withPatches(t, "v1.13", files)
+	for name := range patches {
+		if way == "link" && os.Symlink(filepath.Join(outside, name), filepath.Join(s.dir, "p", name)) != nil {
+			t.Fatal("no link was made")
+		}
+	}
+	return s
+}
+
+func showsNothingFrom(t *testing.T, way string, keys needs.Keys) {
+	t.Helper()
+	empty, old := withPatches(t, "v1.13", nil).read(t), plantedEverywhere("planted1")
+	running, wanted := siteFrom(t, way, keys, old).read(t), siteFrom(t, way, keys, plantedEverywhere("planted2")).read(t)
+	showsNone(t, changesTo(t, empty, wanted), "planted")
+	rotated := changesTo(t, running, wanted)
+	for i, c := range rotated {
+		if c.Change == "removed" { // the path of a key that is gone must name it
+			rotated[i].Path = ""
+		}
+	}
+	showsNone(t, rotated, "planted")
+}
+
+func TestI9ADiffHasNothingFromASecretSource(t *testing.T) {
+	t.Parallel()
+	for _, way := range []string{"ignored", "ignored folder", "included folder", "excluded", "command", "absolute", "link"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			showsNothingFrom(t, way, needs.Keys{})
+		})
+	}
+}
+
+func TestI9AnInventoryThatGitIgnoresAsAWholeShowsOnlyKeys(t *testing.T) {
+	t.Parallel()
+	wanted := withPatches(t, "v1.13", map[string]string{".gitignore": "*\n", "p/a.yaml": sysctl("a", "1")}).read(t)
+	contains(t, textOfChanges(changesTo(t, withPatches(t, "v1.13", nil).read(t), wanted)), "machine.sysctls.a added", "+a: (hidden)")
+}
+
+func TestI9ADiffHasNothingFromSops(t *testing.T) { showsNothingFrom(t, "sops", needs.Sops(t)) }
+
+func TestI9ADiffHasNoSecretThatAPlainPatchRepeats(t *testing.T) {
+	t.Parallel()
+	private := "machine: {env: {B: planted1}}"
+	running := withPatches(t, "v1.11", map[string]string{"p/private.yaml": private}).read(t)
+	copies := plantedEverywhere("planted1")
+	copies["copy.json"] = `[{"op": "copy", "from": "/machine/env", "path": "/machine/sysctls"}]`
+	copies["label.yaml.tmpl"] = "machine: {nodeLabels: {a: 'x{{ \"planted\" }}1y'}}"
+	for name, text := range copies {
+		showsNone(t, changesTo(t, running, withPatches(t, "v1.11", map[string]string{"p/private.yaml": private, "p/z" + name: text}).read(t)), "planted")
+	}
+}
+
+func TestI9ADiffHasNoFieldThatTalosRedacts(t *testing.T) {
+	t.Parallel()
+	for _, patch := range []string{
+		"machine: {registries: {config: {a.example: {auth: {username: me, password: planted}}}}, nodeLabels: {a: planted}}",
+		"machine: {network: {interfaces: [{interface: wg0, wireguard: {privateKey: planted}}]}}",
+		document + "RegistryAuthConfig\nname: a.example\nidentityToken: planted",
+		document + "SideroLinkConfig\napiUrl: https://a.example/?jointoken=planted",
+	} {
+		without, with := patched(t, "v1.13", "", ""), patched(t, "v1.13", patch, "")
+		showsNone(t, append(changesTo(t, without, with), changesTo(t, with, without)...), "planted")
+	}
+}
+
+func TestI9ADiffHasNothingFromABundle(t *testing.T) {
+	t.Parallel()
+	secrets, err := bundle()
+	if err != nil {
+		t.Fatal(err)
+	}
+	bare, _ := machineconfig.Parse([]byte("version: v1alpha1\nmachine: {type: controlplane}\n"))
+	for _, contract := range []string{"v1.11", "v1.14"} {
+		c := patched(t, contract, "", "")
+		text := textOfChanges(append(changesTo(t, bare, c), changesTo(t, c, bare)...))
+		contains(t, text, "https://10.20.0.10:6443")
+		for _, m := range regexp.MustCompile(`(?m): (\S+)$`).FindAllStringSubmatch(secrets, -1) {
+			decoded, _ := base64.StdEncoding.DecodeString(m[1])
+			for _, piece := range append(strings.Split(string(decoded), "\n"), m[1]) {
+				if len(piece) >= 16 && strings.Contains(text, piece) {
+					t.Errorf("%s shows %s:\n%s", contract, piece, text)
+				}
+			}
+		}
+	}
+}
+
+func TestI9AWholeConfigShowsOnlyWhatIsHarmless(t *testing.T) {
+	t.Parallel()
+	wholeWith := func(n string) machineconfig.Config {
+		text := whole("type: worker, sysctls: {a: '"+n+"'}, env: {A: planted"+n+"}") + "---\n" + document + "FutureConfig\nmtu: 100" + n + "\nloop: &a [*a]\n"
+		return newSite(t, map[string]string{"c.yaml": text, "nodes/k8s/n1.yaml": "machineConfig: ../../c.yaml\n"}).read(t)
+	}
+	want := "machine.env.A changed [c.yaml]\n-A: (hidden)\n+A: (hidden)\nmachine.sysctls.a changed [c.yaml]\n-a: \"1\"\n+a: \"2\"\n" +
+		"FutureConfig.mtu changed [c.yaml]\n-mtu: (hidden)\n+mtu: (hidden)\n"
+	if diff := cmp.Diff(want, textOfChanges(changesTo(t, wholeWith("1"), wholeWith("2")))); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// Each place is empty, plain or secret before and after an edit, so secrets are added, rotated, deleted and made public.
+func TestI9ARandomEditShowsEveryNewPlainValueAndNoSecret(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // it must repeat
+		before, after := map[string]string{}, map[string]string{}
+		var secret, open []string
+		for i, h := range hidingPlaces {
+			plant := func(files map[string]string, name string) string {
+				value := fmt.Sprintf("v%08x", random.Uint32())
+				files[fmt.Sprintf("p/%s%02d.yaml", name, i)] = strings.ReplaceAll(h.patch, "VALUE", value)
+				return value
+			}
+			was, is := random.IntN(3), random.IntN(3)
+			if was > 0 {
+				if old := plant(before, "private"); !h.tunable || is == 2 {
+					secret = append(secret, old)
+				}
+			}
+			if is == 1 {
+				open = append(open, plant(after, "a"))
+			} else if is == 2 {
+				secret = append(secret, plant(after, "private"))
+			}
+		}
+		changes := changesTo(t, withPatches(t, "v1.13", before).read(t), withPatches(t, "v1.13", after).read(t))
+		for _, value := range secret {
+			showsNone(t, changes, value)
+		}
+		if contains(t, textOfChanges(changes), open...); t.Failed() {
+			t.Fatalf("seed %d", seed)
+		}
+	}
+}
