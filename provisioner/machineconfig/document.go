@@ -55,10 +55,12 @@ func documentsOf(data []byte) ([]document, error) {
 // split splits at the lines with "---".
 func split(data []byte) [][]byte {
 	var parts [][]byte
-	begin := 0
-	for _, cut := range separator.FindAllIndex(data, -1) {
-		parts = append(parts, data[begin:cut[0]])
-		begin = cut[1]
+	begin, end := 0, 0
+	for line := range bytes.Lines(data) {
+		if bytes.HasPrefix(line, []byte("---")) && separator.Match(line) { // on a whole config, the pattern is slow
+			parts, begin = append(parts, data[begin:end]), end+len(line)
+		}
+		end += len(line)
 	}
 	return append(parts, data[begin:])
 }

@@ -54,7 +54,9 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 }
 
 func compare(n inventory.Node, hostname string, active, stored []byte, wanted machineconfig.Config) (d Node, err error) {
-	if d.Active, err = machineconfig.Parse(active); err != nil {
+	if slices.Equal(active, wanted.Data()) { // as on most nodes, and parsing is dear
+		d.Active = wanted
+	} else if d.Active, err = machineconfig.Parse(active); err != nil {
 		return d, errors.New("its machine config cannot be read")
 	}
 	if wanted, err = wanted.ForCard(n, d.Active.CardMAC()); err != nil {
