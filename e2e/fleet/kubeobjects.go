@@ -62,7 +62,7 @@ func (k *kubernetes) createManifests(ctx context.Context, objects *talosnode.Obj
 	seen := map[string]string{}
 	maps.Copy(seen, listed)
 	for _, object := range objects.Manifests {
-		if _, known := seen[inventoryKey(object)]; known && objects.Inventory {
+		if objects.Inventory && isListed(seen, object) {
 			continue
 		}
 		if created, err := createManifest(ctx, client, object.DeepCopy(), objects.Inventory); err == nil {
@@ -86,6 +86,13 @@ func (k *kubernetes) createManifests(ctx context.Context, objects *talosnode.Obj
 func inventoryKey(object *unstructured.Unstructured) string {
 	kind := object.GroupVersionKind()
 	return strings.Join([]string{object.GetNamespace(), strings.ReplaceAll(object.GetName(), ":", "__"), kind.Group, kind.Kind}, "_")
+}
+
+// isListed also finds an object that has got the default namespace.
+func isListed(inventory map[string]string, object *unstructured.Unstructured) bool {
+	_, listed := inventory[inventoryKey(object)]
+	_, defaulted := inventory[metav1.NamespaceDefault+inventoryKey(object)]
+	return listed || defaulted && object.GetNamespace() == ""
 }
 
 // createManifest returns the object as the API has it. A new one is marked as a part of the inventory, if there is one.
