@@ -114,6 +114,10 @@ func TestI18AContinuedRolloutBreaksOnlyWhatWasApproved(t *testing.T) {
 	if s.apply("--continue").says(t, exitDone); s.stores("approved.local") != 2 || len(s.sentTo("other.local")) > 0 {
 		t.Errorf("%d nodes have the approved domain, and %q got the other one", s.stores("approved.local"), s.sentTo("other.local"))
 	}
+	// Without the Kubernetes API, the manifest of CoreDNS keeps the old domain.
+	if diff := s.provision("config", "diff"); !strings.Contains(diff.out, "cluster.network.dnsDomain needs the manifests") {
+		t.Errorf("the domain is not pending:\n%s", diff.out)
+	}
 }
 
 func TestTheDaemonLeavesABreakingChangeToAPerson(t *testing.T) {

@@ -11,6 +11,8 @@ type breakage struct {
 	name, harm string
 	// forbidden is true if no flag accepts it.
 	forbidden bool
+	// rendered is true if Talos writes the value into the manifests of CoreDNS, kube-proxy or Flannel (k8s/control_plane.go).
+	rendered bool
 }
 
 // BreaksEndpoint is the name in Key.Breaks for another endpoint of the Kubernetes API.
@@ -20,10 +22,10 @@ const BreaksEndpoint = "endpoint"
 const BreaksHostname = "hostname"
 
 var (
-	breaksEndpoint   = &breakage{name: BreaksEndpoint, harm: "the kubelet moves to another endpoint of the Kubernetes API, and kubeconfigs keep the old one"}
+	breaksEndpoint   = &breakage{name: BreaksEndpoint, harm: "the kubelet moves to another endpoint of the Kubernetes API, and kubeconfigs keep the old one", rendered: true}
 	breaksIssuer     = &breakage{name: "issuer", harm: "the API server rejects the service account tokens of running pods until they are renewed"}
-	breaksSubnets    = &breakage{name: "subnets", harm: "existing Nodes, pods and Services keep addresses of the old subnet"}
-	breaksDomain     = &breakage{name: "dns-domain", harm: "running pods and their certificates keep the old cluster domain"}
+	breaksSubnets    = &breakage{name: "subnets", harm: "existing Nodes, pods and Services keep addresses of the old subnet", rendered: true}
+	breaksDomain     = &breakage{name: "dns-domain", harm: "running pods and their certificates keep the old cluster domain", rendered: true}
 	breaksHostname   = &breakage{name: BreaksHostname, harm: "the kubelet registers a new Node, and pods and local volumes stay bound to the old one"}
 	breaksVolumes    = &breakage{name: "volumes", harm: "a volume is unmounted or fails, and workloads lose access to its data"}
 	breaksRole       = &breakage{name: "role", harm: "a control plane cannot become a worker in place, nor the reverse", forbidden: true}
@@ -46,8 +48,17 @@ func breakageNames(matches func(*breakage) bool) (names []string) {
 // Breaks returns the names of all that the keys break.
 func (d Drift) Breaks() []string {
 	return breakageNames(func(b *breakage) bool {
-		return slices.ContainsFunc(d.Keys, func(k Key) bool { return k.Breaks != "" && slices.Contains(strings.Split(k.Breaks, ","), b.name) })
+		return slices.ContainsFunc(d.Keys, func(k Key) bool { return k.has(b) })
 	})
+}
+
+// ChangesManifests reports whether the key changes the bootstrap manifests. Some breaking keys do that too.
+func (k Key) ChangesManifests() bool {
+	return k.Effect == EffectManifests || slices.ContainsFunc(breakages, func(b *breakage) bool { return b.rendered && k.has(b) })
+}
+
+func (k Key) has(b *breakage) bool {
+	return k.Breaks != "" && slices.Contains(strings.Split(k.Breaks, ","), b.name)
 }
 
 // Harm says what happens to a running cluster, for a name in Key.Breaks.

@@ -22,6 +22,9 @@ func EffectTables() string {
 			accepted = "Always refused"
 		}
 		fmt.Fprintf(&page, "\n### `%s`\n\n%s: %s.\n\n", b.name, accepted, b.harm)
+		if b.rendered {
+			page.WriteString("The rollout ends with the manifests, which contain the value.\n\n")
+		}
 		writeRules(&page, func(r rule) bool { return r.breaks == b })
 	}
 	return page.String()

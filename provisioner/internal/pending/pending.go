@@ -68,7 +68,13 @@ func (n Node) awaits(e Entry) bool {
 
 // Deferred returns the keys of a change that will be pending. Only control planes make manifests.
 func (n Node) Deferred(keys []machineconfig.Key) []machineconfig.Key {
-	return slices.DeleteFunc(slices.Clone(keys), func(k machineconfig.Key) bool {
+	keys = slices.Clone(keys)
+	for i, k := range keys {
+		if k.ChangesManifests() {
+			keys[i].Effect = machineconfig.EffectManifests
+		}
+	}
+	return slices.DeleteFunc(keys, func(k machineconfig.Key) bool {
 		return needs[k.Effect] == "" || k.Effect == machineconfig.EffectManifests && !n.Active.ControlPlane()
 	})
 }
