@@ -18,15 +18,7 @@ import (
 func TestAnAdoptedClusterIsConfiguredUpgradedRebootedAndShrunk(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	taloslab.Run(t, 50*time.Minute, func(l *taloslab.Lab) {
-		c := l.StartCluster(taloslab.Spec{Name: "prod", ControlPlanes: 3, Workers: 1})
-		adopt(l, c)
-		for _, step := range []func(*testing.T, *taloslab.Lab, *taloslab.Cluster){changeSysctl, upgradeKubernetes, rebootUnderBudget, removeControlPlane} {
-			if step(t, l, c); t.Failed() {
-				return
-			}
-		}
-	})
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Workers: 1}, changeSysctl, upgradeKubernetes, rebootUnderBudget, removeControlPlane)
 }
 
 func changeSysctl(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
@@ -164,8 +156,7 @@ func rebootUnderBudget(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	}
 }
 
-// removeControlPlane takes the one that holds the VIP, which is the hardest to lose.
-func removeControlPlane(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+func vipHolder(t *testing.T, c *taloslab.Cluster) int {
 	t.Helper()
 	holder := slices.IndexFunc(c.Nodes, func(n *taloslab.Node) bool {
 		return strings.Contains(c.Type("talosctl -n "+n.Address.String()+" get addresses", time.Minute), c.Endpoint.String()+"/32")
@@ -173,6 +164,13 @@ func removeControlPlane(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	if holder < 0 {
 		t.Fatal("no node holds the VIP")
 	}
+	return holder
+}
+
+// removeControlPlane takes the one that holds the VIP, which is the hardest to lose.
+func removeControlPlane(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+	t.Helper()
+	holder := vipHolder(t, c)
 	gone, stays := c.Nodes[holder], c.Nodes[(holder+1)%c.ControlPlanes]
 	outage := probeAPI(t, l, c)
 	enter(l, "provision remove "+gone.Name+" --cluster prod")
