@@ -24,7 +24,7 @@ func TestBadConfigsOfControlPlanesAreRefusedRolledBackOrRepaired(t *testing.T) {
 func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, hostnameOfAnother, refusedLabels, killedInATrial)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial)
 }
 
 // untouched returns a function that fails the test if a node has stored another config since, or has booted.
@@ -119,6 +119,17 @@ func hostnameOfAnother(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	l.WriteFile(patch, "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: "+c.Nodes[0].Name+"\n")
 	enter(l, "provision inventory validate; test $? = 2")
 	enter(l, applyConfigs+" --allow-breaking hostname; test $? = 3")
+	revert(l, patch)
+}
+
+func unknownSysctl(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+	t.Helper()
+	const patch, key = "configs/prod/worker/61-sysctl.yaml", "net.ipv4.no_such_key"
+	l.WriteFile(patch, "machine: {sysctls: {"+key+": '1'}}\n")
+	enter(l, applyConfigs+" --try-timeout 90s; test $? = 1")
+	if bytes.Contains(c.Nodes[1].Config(), []byte(key)) {
+		t.Error("the worker has kept a sysctl that its kernel lacks")
+	}
 	revert(l, patch)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
 // Effects are what a node has made of its active config. Values that a version does not report are empty.
@@ -26,6 +27,8 @@ type Effects struct {
 	Advertised []netip.Addr
 	// Crashes counts how often each service has crashed since it was last healthy.
 	Crashes map[string]int
+	// Unset are the sysctls and sysfs keys of the config that do not have their values in the kernel.
+	Unset []string
 }
 
 // PodEffect is a static pod. Its status does not say of which definition it is: the kubelet polls the
@@ -47,7 +50,7 @@ type PodEffect struct {
 func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
 	found := Effects{Pods: map[string]PodEffect{}, Labels: map[string]string{}, Taints: map[string]string{}, Crashes: map[string]int{}}
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		if err := errors.Join(found.readPods(ctx, c), found.readNode(ctx, c), found.readEtcd(ctx, c), found.readCrashes(ctx, c)); err != nil {
+		if err := errors.Join(found.readPods(ctx, c), found.readNode(ctx, c), found.readEtcd(ctx, c), found.readCrashes(ctx, c), found.readKernelParams(ctx, c)); err != nil {
 			return callError(ctx, "reading the effects of the machine config", host, err)
 		}
 		return nil
@@ -150,6 +153,29 @@ func (e *Effects) readCrashes(ctx context.Context, c *session) error {
 	for _, node := range answer.GetMessages() {
 		for _, s := range node.GetServices() {
 			e.Crashes[s.GetId()] = len(crashesOf(s))
+		}
+	}
+	return nil
+}
+
+// readKernelParams relies on Talos writing a status only for a value that the kernel has taken
+// (controllers/runtime/kernel_param_spec.go).
+func (e *Effects) readKernelParams(ctx context.Context, c *session) error {
+	specs, err := safe.StateListAll[*runtime.KernelParamSpec](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the kernel parameters", err)
+	}
+	statuses, err := safe.StateListAll[*runtime.KernelParamStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the statuses of the kernel parameters", err)
+	}
+	current := map[string]string{}
+	for s := range statuses.All() {
+		current[s.Metadata().ID()] = s.TypedSpec().Current
+	}
+	for s := range specs.All() {
+		if value, set := current[s.Metadata().ID()]; !s.TypedSpec().IgnoreErrors && (!set || value != s.TypedSpec().Value) {
+			e.Unset = append(e.Unset, s.Metadata().ID())
 		}
 	}
 	return nil

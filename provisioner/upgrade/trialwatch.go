@@ -123,7 +123,7 @@ func (n *node) examine(ctx context.Context, host string) diagnosis {
 		return d
 	}
 	if t := n.trial; t != nil {
-		d.crash, d.problem = cmp.Or(t.crashingService(seen, now), t.crashingPod(seen, now)), cmp.Or(d.problem, t.pendingPod(now))
+		d.crash, d.problem = cmp.Or(t.crashingService(seen, now), t.crashingPod(seen, now)), cmp.Or(d.problem, t.pendingPod(now), t.unsetParams(now))
 	}
 	if d.problem == "" {
 		d.problem = cmp.Or(n.memberProblem(ctx, host, now), n.objectProblem(ctx, seen, now))
@@ -157,6 +157,15 @@ func (t *trial) pendingPod(now talos.Effects) string {
 		}
 	}
 	return ""
+}
+
+// unsetParams names the kernel parameters that have been refused since the trial began.
+func (t *trial) unsetParams(now talos.Effects) string {
+	unset := slices.DeleteFunc(slices.Clone(now.Unset), func(key string) bool { return slices.Contains(t.before.Unset, key) })
+	if len(unset) == 0 {
+		return ""
+	}
+	return "its kernel lacks " + strings.Join(unset, ", ") + ", or refuses the value"
 }
 
 // crashingPod names a changed static pod that keeps crashing by its own fault. The API server exits without etcd, and
