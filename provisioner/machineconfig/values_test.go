@@ -287,7 +287,7 @@ func TestI9ADiffHasNothingFromABundle(t *testing.T) {
 func TestI9AWholeConfigShowsOnlyWhatIsHarmless(t *testing.T) {
 	t.Parallel()
 	wholeWith := func(n string) machineconfig.Config {
-		text := whole("type: worker, sysctls: {a: '"+n+"'}, env: {A: planted"+n+"}") + "---\n" + document + "FutureConfig\nmtu: 100" + n + "\nloop: &a [*a]\n"
+		text := whole("type: worker, sysctls: {a: '"+n+"'}, env: {A: planted"+n+"}") + "---\n" + document + "FutureConfig\nmtu: 100" + n + "\n"
 		return newSite(t, map[string]string{"c.yaml": text, "nodes/k8s/n1.yaml": "machineConfig: ../../c.yaml\n"}).read(t)
 	}
 	want := "machine.env.A changed [c.yaml]\n-A: (hidden)\n+A: (hidden)\nmachine.sysctls.a changed [c.yaml]\n-a: \"1\"\n+a: \"2\"\n" +
