@@ -14,6 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -211,7 +212,15 @@ func TestAClusterOfTalosctlIsAdoptedAndThenFollowsItsCommits(t *testing.T) {
 		t.Errorf("a sysctl has rebooted a node: %v", boots)
 	}
 
-	reboots := map[string]string{"configs/prod/all/60-file.sops.yaml": "machine: {files: [{path: /var/key, op: create, content: " + laterSecret + "}]}\n"}
+	// A patch that only the operator's clone has is no order to remove its settings (I20).
+	o.run(folderOf(o.Fleet), "git", "rm", "--cached", "configs/prod/all/50-hugepages.yaml")
+	o.commit(map[string]string{"configs/prod/all/.gitignore": "/50-hugepages.yaml\n"})
+	d.until("the refusal", func() bool { return d.inventory().Refused != nil })
+	if found := d.inventory().Refused.Findings; found[0].Rule != inventory.RuleConfigMissing || o.storing("vm.nr_hugepages") != 3 {
+		t.Errorf("%d nodes have the sysctl after %v", o.storing("vm.nr_hugepages"), found)
+	}
+
+	reboots := map[string]string{"configs/prod/all/.gitignore": "", "configs/prod/all/60-file.sops.yaml": "machine: {files: [{path: /var/key, op: create, content: " + laterSecret + "}]}\n"}
 	reboots["configs/prod/all/70-firewall.yaml"] = closedFirewall
 	o.commit(reboots)
 	d.until("the suspension after the bad patch", func() bool {
