@@ -74,7 +74,7 @@ func TestAValueControlsNoTerminalAndNoPipeline(t *testing.T) {
 
 func TestNoValueLeavesItsBlockInAComment(t *testing.T) {
 	t.Parallel()
-	lines := []string{" ```", " <b>out</b>", " " + strings.Repeat("`", 5000), "+x\r```\r# out", " ~~~", "+" + strings.Repeat("é", 5000)}
+	lines := append(make([]string, 0, 1006), " ```", " <b>out</b>", " "+strings.Repeat("`", 5000), "+x\r```\r# out", " ~~~", "+"+strings.Repeat("é", 5000))
 	for i := range 1000 {
 		lines = append(lines, fmt.Sprint("+", i))
 	}

@@ -98,7 +98,8 @@ func configMaps(value string, names ...string) string {
 	var patch strings.Builder
 	patch.WriteString("cluster:\n  inlineManifests:\n")
 	for _, name := range names {
-		fmt.Fprintf(&patch, "  - name: %s\n    contents: '{apiVersion: v1, kind: ConfigMap, metadata: {name: %[1]s, namespace: default}, data: {value: %s}}'\n", name, value)
+		object := fmt.Sprintf("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: default}\ndata: {value: %s}\n", name, value)
+		fmt.Fprintf(&patch, "  - name: %s\n    contents: %q\n", name, object)
 	}
 	return patch.String()
 }

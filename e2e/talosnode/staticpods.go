@@ -63,6 +63,12 @@ func (s *system) syncStaticPods() {
 		return
 	}
 	s.cluster.change(func() { s.self.pods = want })
+	s.mirrorPods()
+}
+
+// mirrorPods lets Kubernetes see the static pods that run, after its lag.
+func (s *system) mirrorPods() {
+	lags := s.node.cfg.Lags
 	mirror := func() { s.cluster.change(func() { s.self.runs.Pods = s.self.pods }) }
 	if lags.MirrorPod == 0 {
 		mirror()

@@ -104,7 +104,7 @@ func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 			t.Parallel()
 			s := patchedCluster(t, staticNetwork, tc.runs, "controlplane", "worker")
 			nodes := s.nodes(t)
-			var peers []machineconfig.Peer
+			peers := make([]machineconfig.Peer, 0, len(nodes))
 			var running machineconfig.Config
 			for _, n := range nodes {
 				var err error

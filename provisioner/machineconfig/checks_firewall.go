@@ -120,15 +120,21 @@ func (c Config) Peer(n inventory.Node) Peer {
 	return p
 }
 
-// clusterPorts are the connections between nodes (Talos documentation, "Ingress Firewall").
-var clusterPorts = []struct {
+type clusterPort struct {
 	port                           int
 	service                        string
 	onWorkers                      bool // all are on control planes
 	fromControlPlanes, fromWorkers bool
 	// bypassed means that a cluster can work without the direct connection, for example through a load balancer.
 	bypassed bool
-}{
+}
+
+func (c clusterPort) usedBy(p Peer) bool {
+	return p.controlPlane && c.fromControlPlanes || !p.controlPlane && c.fromWorkers
+}
+
+// clusterPorts are the connections between nodes (Talos documentation, "Ingress Firewall").
+var clusterPorts = []clusterPort{
 	{port: constants.EtcdClientPort, service: "etcd", fromControlPlanes: true},
 	{port: constants.EtcdPeerPort, service: "etcd", fromControlPlanes: true},
 	{port: constants.DefaultControlPlanePort, service: "kube-apiserver", fromControlPlanes: true, fromWorkers: true, bypassed: true},
@@ -168,7 +174,7 @@ func (e exposure) shutsOut(n inventory.Node, peers []Peer) inventory.Findings {
 		var names []string
 		report := k.warn
 		for _, p := range peers {
-			if p.name == n.Name || p.controlPlane && !need.fromControlPlanes || !p.controlPlane && !need.fromWorkers {
+			if p.name == n.Name || !need.usedBy(p) {
 				continue
 			}
 			if !open || len(p.addresses) > 0 && !slices.ContainsFunc(p.addresses, func(a netip.Addr) bool { return e.admitsFrom(port, a) }) {

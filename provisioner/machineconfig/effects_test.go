@@ -25,15 +25,15 @@ func written(t *testing.T, parts string) machineconfig.Config {
 			text = strings.Replace(text, "controlplane", "worker", 1)
 		case "endpoint:":
 			text = strings.Replace(text, "https://a:6443", rest, 1)
+		case "machine:":
+			text = strings.Replace(text, "%M", rest+", %M", 1)
+		case "cluster:":
+			text = strings.Replace(text, "%C", rest+", %C", 1)
 		case "KubeClusterConfig":
 			text = strings.Replace(text, "controlPlane: {endpoint: 'https://a:6443'}, ", "", 1)
 			fallthrough
 		default:
 			text += "---\n{apiVersion: v1alpha1, kind: " + head + ", " + rest + "}\n"
-		case "machine:":
-			text = strings.Replace(text, "%M", rest+", %M", 1)
-		case "cluster:":
-			text = strings.Replace(text, "%C", rest+", %C", 1)
 		}
 	}
 	c, err := machineconfig.Parse([]byte(strings.NewReplacer("%M", "", "%C", "").Replace(text)))

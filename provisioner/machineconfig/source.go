@@ -178,7 +178,7 @@ func encryptedFile(n inventory.Node, field, file string, data []byte) error {
 
 // readFile reads a regular file. Its errors contain the name.
 func readFile(file string) ([]byte, error) {
-	info, err := os.Stat(file)
+	info, err := os.Stat(file) //nolint:gosec // the user names the files, also those of git through the environment
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", file, withoutPath(err))
@@ -187,7 +187,7 @@ func readFile(file string) ([]byte, error) {
 	case info.Size() > maxConfig:
 		return nil, hinted{fmt.Errorf("read %s: it has %d bytes, and Talos takes %d: this is no machine config", file, info.Size(), maxConfig), "give the path of a smaller file"}
 	}
-	data, err := os.ReadFile(file)
+	data, err := os.ReadFile(file) //nolint:gosec // as above
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, withoutPath(err))
 	}

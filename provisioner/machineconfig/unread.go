@@ -123,7 +123,7 @@ const strayDepth, strayEntries = 2, 50_000
 // straysIn returns the unread files in and below a folder that look like patches. Backups have other extensions.
 func (r *usage) straysIn(root string) (found []stray) {
 	entries, nodes := 0, absolute(r.source.Inventory)
-	_ = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error { // what cannot be listed is no finding
+	_ = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		switch entries++; {
 		case entries > strayEntries:
 			return fs.SkipAll
@@ -137,7 +137,7 @@ func (r *usage) straysIn(root string) (found []stray) {
 				found = append(found, stray{path: path, text: string(data)})
 			}
 		}
-		return nil
+		return nil //nolint:nilerr // what cannot be listed is no finding
 	})
 	return append(found, r.staleLines(root)...)
 }

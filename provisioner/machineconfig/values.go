@@ -28,12 +28,15 @@ type Differ struct{ known map[memo.Key][][]string }
 
 // Changes returns a change for each key of a drift.
 func (v *Differ) Changes(d Drift) []Change {
-	var changes []Change
+	if len(d.Keys) == 0 {
+		return nil
+	}
+	changes := make([]Change, 0, len(d.Keys))
 	for _, k := range d.Keys {
 		changes = append(changes, Change{Key: k})
 	}
 	c := d.compared
-	if c == nil || len(changes) == 0 || len(c.found) != len(changes) { // a caller may have replaced the keys
+	if c == nil || len(c.found) != len(changes) { // a caller may have replaced the keys
 		return changes
 	}
 	signature := c.signature()

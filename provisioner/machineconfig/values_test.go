@@ -316,9 +316,10 @@ func TestI9ARandomEditShowsEveryNewPlainValueAndNoSecret(t *testing.T) {
 					secret = append(secret, old)
 				}
 			}
-			if is == 1 {
+			switch is {
+			case 1:
 				open = append(open, plant(after, "a"))
-			} else if is == 2 {
+			case 2:
 				secret = append(secret, plant(after, "private"))
 			}
 		}

@@ -27,7 +27,7 @@ func (n *node) readyToGoDown(ctx context.Context) error {
 		case etcd.Leader() == "" && !n.record.Repair:
 			err = errors.New("no control plane is the leader of etcd")
 		case own.Err != nil || own.Leader != own.MemberID || n.r.controlPlanes() == 1:
-			return nil
+			return nil //nolint:nilerr // only a repair gets here with a member that is down, and that leads nobody
 		default:
 			err = n.forfeit(ctx)
 		}

@@ -79,17 +79,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if r.kind, err = r.change(); err != nil {
 		return Plan{}, err
 	}
-	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
-	if err == nil {
-		err = r.recall(ctx, run)
-	}
-	if !found || !run.Finished.IsZero() {
-		run = Run{}
-	}
-	other := run.ID != "" && (run.Software != r.o.Software || run.Target != r.o.Target)
-	if err == nil && run.ID != "" && !other {
-		_, err = r.loadRecords(ctx, run)
-	}
+	run, other, err := r.loadUnfinished(ctx)
 	if err == nil {
 		plan, err = r.plan(ctx, "")
 	}
@@ -115,6 +105,21 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 		plan.Snapshot = r.o.Snapshots.Folder()
 	}
 	return plan, nil
+}
+
+// loadUnfinished returns the cluster's unfinished run, or the zero Run. other is true if it has another kind or target.
+func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err error) {
+	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
+	if err == nil {
+		err = r.recall(ctx, run)
+	}
+	if err != nil || !found || !run.Finished.IsZero() {
+		return Run{}, false, err
+	}
+	if other = run.Software != r.o.Software || run.Target != r.o.Target; !other {
+		_, err = r.loadRecords(ctx, run)
+	}
+	return run, other, err
 }
 
 // loadRecords reads the nodes of a run from the store.

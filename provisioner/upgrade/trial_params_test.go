@@ -15,7 +15,7 @@ func TestI21ASysctlThatTheKernelRefusesIsNotKept(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 0, "v1.13.4")
 			o := w.options("v1.13.4")
-			x := watch(w, &o, "new/")
+			x := watch(w, &o)
 			x.report = func(_ *box, trying bool, _ time.Duration) (e talos.Effects) {
 				if trying || refusedBefore {
 					e.Unset = []string{key}

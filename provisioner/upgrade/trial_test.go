@@ -27,8 +27,8 @@ type watched struct {
 	restored map[string]time.Time
 }
 
-func watch(w *world, o *upgrade.Options, wanted string) *watched {
-	x := &watched{configs: configsOf(w, wanted), tried: map[string]time.Time{}, restored: map[string]time.Time{}}
+func watch(w *world, o *upgrade.Options) *watched {
+	x := &watched{configs: configsOf(w, "new/"), tried: map[string]time.Time{}, restored: map[string]time.Time{}}
 	w.onRecord = func(r upgrade.Record) {
 		if !r.Tried.IsZero() {
 			x.tried[r.Node] = r.Tried
@@ -123,7 +123,7 @@ func TestI21AStaticPodThatCrashesAfterItsPredecessorWasReadyEndsTheTrialAtOnce(t
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 0, "v1.13.4")
 		o := w.options("v1.13.4")
-		x := watch(w, &o, "new/")
+		x := watch(w, &o)
 		x.report = replacedPods(func(time.Duration) (api, other talos.PodEffect) {
 			return talos.PodEffect{Restarts: 2, Exit: "exit code 7"}, talos.PodEffect{}
 		})
@@ -140,7 +140,7 @@ func TestAPodThatCrashesWhileTheAPIServerStartsIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 0, "v1.13.4")
 		o := w.options("v1.13.4")
-		x := watch(w, &o, "new/")
+		x := watch(w, &o)
 		x.report = replacedPods(func(since time.Duration) (api, other talos.PodEffect) {
 			if since > time.Minute {
 				return talos.PodEffect{Ready: true}, talos.PodEffect{Ready: true, Restarts: 4}
@@ -173,7 +173,7 @@ func TestI21ATrialComparesWhatItChangesWithTheNodeObject(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := newWorld(t, 1, 0, "v1.13.4")
 					o := w.options("v1.13.4")
-					x := watch(w, &o, "new/")
+					x := watch(w, &o)
 					x.report = func(b *box, trying bool, _ time.Duration) talos.Effects {
 						spec := map[bool]keys{false: tc.before, true: tc.wanted}[trying]
 						if what == "label" {
@@ -199,7 +199,7 @@ func TestAConfigThatBreaksACheckOfTheUserIsNotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 2, "v1.13.4")
 		o := w.options("v1.13.4")
-		x := watch(w, &o, "new/")
+		x := watch(w, &o)
 		o.Custom = checkOf(w, func(b *box) bool { return b.active().live == "new" })
 		result, err := x.run(o)
 		x.wantUndone(result, err, "the check storage does not pass")
@@ -215,7 +215,7 @@ func TestAControlPlaneHasTimeToMoveItsMemberOfEtcd(t *testing.T) {
 			w := newWorld(t, 3, 0, "v1.13.4")
 			o := w.options("v1.13.4")
 			o.Exclude = []string{"cp-1", "cp-3"}
-			x, b := watch(w, &o, "new/"), w.boxes["cp-2"]
+			x, b := watch(w, &o), w.boxes["cp-2"]
 			w.onCall = func(string, string) { b.Host = map[bool]string{true: moved, false: old}[b.active().live == "new"] }
 			x.newHost, x.peer = moved, func(*box) string {
 				if back, restored := x.restored["cp-2"]; b.tries == 0 || time.Since(x.tried["cp-2"]) < lag || restored && time.Since(back) > lag {
@@ -297,7 +297,7 @@ func TestTheHolderOfTheVIPGetsAConfigLast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, controlPlanes, 1, "v1.13.4")
 			o := w.options("v1.13.4")
-			x, holder := watch(w, &o, "new/"), w.controlPlanes()[controlPlanes/2]
+			x, holder := watch(w, &o), w.controlPlanes()[controlPlanes/2]
 			x.vip = holder.Host
 			plan, _, err := applyPlan(w, o)
 			if found := plan.All(); err != nil || len(found) != 1 || found[0].Code != code || found[0].Node != holder.Name {

@@ -116,7 +116,7 @@ func hashesAt(root, name string) map[string]plumbing.Hash {
 			content, _ := fs.ReadFile(files, file)
 			hashes[file] = plumbing.ComputeHash(plumbing.BlobObject, content)
 		}
-		return nil
+		return nil //nolint:nilerr // see the first case
 	})
 	return hashes
 }
