@@ -72,6 +72,9 @@ func keyHeading(k machineconfig.Key, setBy []string) string {
 		if k.Breaks != "" {
 			effect += " " + k.Breaks
 		}
+		if k.Needs != "" {
+			effect += ", needs " + k.Needs
+		}
 		if k.Reboot && k.Effect != machineconfig.EffectReboot {
 			effect += ", needs a reboot"
 		}

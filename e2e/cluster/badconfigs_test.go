@@ -150,8 +150,8 @@ func refusedLabels(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		t.Fatal(err)
 	}
 	enter(l, applyConfigs+" --retry")
-	if labels := nodesOf(t, l, c)[worker.Name].Labels; labels["tier"] != "web" {
-		t.Errorf("the Node has the labels %v", labels)
+	if labels := nodesOf(t, l, c)[worker.Name].Labels; labels["tier"] != "web" || len(diffOf(t, l, worker).Pending) > 0 {
+		t.Errorf("nothing may be pending, and the Node has the labels %v", labels)
 	}
 }
 

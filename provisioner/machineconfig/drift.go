@@ -21,6 +21,8 @@ type Key struct {
 	Effect Effect `json:"effect,omitempty"`
 	// Breaks names what a breaking change breaks, separated by commas, such as "endpoint,issuer".
 	Breaks string `json:"breaks,omitempty"`
+	// Needs is what a person must do first, such as "kubectl taint".
+	Needs string `json:"needs,omitempty"`
 }
 
 // The changes of a key.
@@ -55,6 +57,9 @@ func Describe(keys []Key) []string {
 		var remarks []string
 		if remark := effectRemarks[k.Effect]; remark != "" {
 			remarks = append(remarks, remark+k.Breaks)
+		}
+		if k.Needs != "" {
+			remarks = append(remarks, "needs "+k.Needs)
 		}
 		if k.Reboot {
 			remarks = append(remarks, "needs a reboot")
@@ -173,7 +178,7 @@ func appendDifferences(found []difference, d difference) []difference {
 
 // key describes a difference.
 func (d difference) key(wanted Config, v verdict) Key {
-	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect}
+	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect, Needs: v.needs}
 	k.Breaks = strings.Join(breakageNames(func(b *breakage) bool { return slices.Contains(v.breaks, b) }), ",")
 	if canonical(d.before) == "" {
 		k.Change = added

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,8 @@ type rule struct {
 	effect Effect
 	// reboot is for a key that needs a reboot besides its effect.
 	reboot bool
+	// needs is what a person must do first.
+	needs string
 	// breaks makes it a row that adds to the others, because a breaking key may need a reboot too.
 	breaks *breakage
 	// source has the files of Talos that read the keys: below sourceFolder, or from its root if they begin with a slash.
@@ -68,6 +71,7 @@ type side struct {
 type verdict struct {
 	effect Effect
 	breaks []*breakage
+	needs  string
 	// staged is the part of the config that must wait for a reboot, or nil.
 	staged *place
 }
@@ -82,9 +86,10 @@ func (c comparison) verdictOf(d difference) verdict {
 		case r.breaks != nil:
 			v.effect, v.breaks = EffectBreaking, append(v.breaks, r.breaks)
 		case above:
-			found = true
+			found, v.needs = true, cmp.Or(v.needs, r.needs)
 			v.add(c.effectOf(r.rule), r.reboot, r.place)
 		default:
+			v.needs = cmp.Or(v.needs, r.needs)
 			v.add(c.effectOf(r.rule), r.reboot, d.place)
 		}
 	}

@@ -96,8 +96,8 @@ var kubernetesRules = []rule{
 	{keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, source: "k8s/kubelet_config.go", note: "The kubelet restarts."},
 	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, source: "k8s/static_pod_config.go"},
 	{
-		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints, effect: EffectReinstall, source: "k8s/kubelet_spec.go k8s/node_apply.go",
-		note: "A worker sets its taints only when it registers (NodeRestriction). Use `kubectl taint` meanwhile.",
+		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints, effect: EffectNow, needs: "kubectl taint", source: "k8s/kubelet_spec.go k8s/node_apply.go",
+		note: "A worker may not change its taints (NodeRestriction), so the trial fails unless `kubectl taint` has made the change.",
 	},
 	{
 		keys: "machine.nodeLabels machine.nodeAnnotations machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig", effect: EffectNow,

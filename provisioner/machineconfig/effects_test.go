@@ -47,7 +47,7 @@ func written(t *testing.T, parts string) machineconfig.Config {
 func effectsOf(d machineconfig.Drift) string {
 	all := make([]string, 0, len(d.Keys))
 	for _, k := range d.Keys {
-		text := strings.TrimSuffix(string(k.Effect)+":"+k.Breaks, ":")
+		text := strings.TrimSuffix(string(k.Effect)+":"+k.Breaks+k.Needs, ":")
 		if k.Reboot && k.Effect != machineconfig.EffectReboot {
 			text += "+reboot"
 		}
@@ -89,8 +89,8 @@ func TestI21AKeySaysWhenItTakesEffect(t *testing.T) {
 		{domain + "}", domain + "cni: {name: none}}, proxy: {disabled: true}", "manifests"},
 		{"worker", "worker + cluster: network: {cni: {name: none}}", "now"},
 		{"", "machine: nodeTaints: {a: b}", "now"},
-		{"worker", "worker + machine: nodeTaints: {a: b}", "reinstall"},
-		{"worker", "worker + KubeNodeConfig taints: {a: b}", "reinstall"},
+		{"worker", "worker + machine: nodeTaints: {a: b}", "now:kubectl taint"},
+		{"worker", "worker + KubeNodeConfig taints: {a: b}", "now:kubectl taint"},
 		{"machine: install: {disk: /dev/sda}", "machine: install: {disk: /dev/sdb}", "reinstall"},
 		{"", "machine: install: {extraKernelArgs: [a]}", "upgrade"},
 		{"", "SecurityProfileConfig workloadIsolation: true", "reboot"},
