@@ -32,7 +32,7 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 		say(s.out, "\n%s %s: %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), n.Message, n.Error, n.Hint)
 	}
 	for _, f := range result.Findings {
-		say(s.out, "\n%s\n", f)
+		say(s.out, "\n%s\n", lines(f))
 	}
 	if len(cordoned) > 0 {
 		say(s.out, "\nleft cordoned: %s\n", strings.Join(cordoned, ", "))

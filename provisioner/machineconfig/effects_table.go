@@ -198,6 +198,7 @@ var breakingRules = []rule{
 			"KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +
 			"KubeAPIServerConfig.extraArgs.service-account-issuer KubeAPIServerConfig.extraArgs.api-audiences",
 		when: tokensRejected, breaks: breaksIssuer, source: "k8s/control_plane_final.go",
+		note: "To keep tokens valid, pin the old URL in the two extra arguments. With contract v1.14, list it in both lists of `accepted`, and the new URL among the audiences.",
 	},
 	{keys: podSubnetKeys, when: replaced(podSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
 	{keys: serviceSubnetKeys, when: replaced(serviceSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},

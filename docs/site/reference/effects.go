@@ -12,9 +12,9 @@ const effectsPage = `# Effects of config changes
 | --- | --- |
 | ` + "`now`" + ` | when the node gets the config |
 | ` + "`reboot`" + ` | after the reboot that the rollout makes |
-| ` + "`manifests`" + ` | when the bootstrap manifests are applied; on a worker the key is only stored |
-| ` + "`upgrade`" + ` | at the next Talos upgrade |
-| ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped |
+| ` + "`manifests`" + ` | with the manifest step, which needs all control planes and no ` + "`--no-drain`" + `; a worker only stores the key |
+| ` + "`upgrade`" + ` | at the next Talos upgrade, so apply the config first |
+| ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped; only a new STATE partition ends the pending key |
 | ` + "`breaking`" + ` | as its other row says, and breaks something in the running cluster |
 
 A row covers everything below its keys, and the most specific row wins. A document that is added or removed has the last
