@@ -153,6 +153,28 @@ func TestAPodThatCrashesWhileTheAPIServerStartsIsWaitedFor(t *testing.T) {
 	})
 }
 
+// As on real Talos: the statuses come every 15 seconds, and the first with a ready API server has restarts from before.
+func TestRestartsBetweenTwoStatusesAreNotBlamedOnTheConfig(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 0, "v1.13.4")
+		o := w.options("v1.13.4")
+		x := watch(w, &o)
+		x.report = replacedPods(func(since time.Duration) (api, other talos.PodEffect) {
+			switch {
+			case since < 15*time.Second:
+				return talos.PodEffect{}, talos.PodEffect{Restarts: 1, Exit: "exit code 1"}
+			case since < 2*time.Minute:
+				return talos.PodEffect{Ready: true}, talos.PodEffect{Restarts: 3, Exit: "exit code 1"}
+			}
+			return talos.PodEffect{Ready: true}, talos.PodEffect{Ready: true, Restarts: 4}
+		})
+		if _, err := x.run(o); err != nil || w.boxes["cp-1"].stored.live != "new" {
+			t.Errorf("the run ended with %v", err)
+		}
+	})
+}
+
 func TestI21ATrialComparesWhatItChangesWithTheNodeObject(t *testing.T) {
 	t.Parallel()
 	type keys = map[string]string

@@ -29,12 +29,17 @@ type trial struct {
 	checks map[string]time.Time
 	// excused counts the restarts of each pod while something that it needs was down.
 	excused map[string]int
+	// serving has the containers of the API server at the last look, if it was ready.
+	serving string
 }
 
 const (
 	// movingMember multiplies the trial of a control plane with a new address. Its etcd is out for up to three
 	// minutes, until Talos has changed its peer address (controllers/etcd/advertised_peer.go).
 	movingMember = 3
+	// restartingAPI multiplies the trial of a config that restarts the API server. The scheduler and the controller
+	// manager exit meanwhile, and come back after the kubelet's backoff.
+	restartingAPI = 2
 	// A service restarts after five seconds, and a pod at once and then after ten.
 	serviceCrashLoop, podCrashLoop = 4, 2
 
@@ -47,8 +52,12 @@ func watching(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		limits, began := n.r.o.Timeouts, time.Now()
 		t := &trial{length: limits.Try, checks: map[string]time.Time{}, excused: map[string]int{}}
-		if n.record.Role == ControlPlane && n.record.NewHost != "" {
+		switch r := n.record; {
+		case r.Role != ControlPlane:
+		case r.NewHost != "":
 			t.length *= movingMember
+		case n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String()).RestartsAPI:
+			t.length *= restartingAPI
 		}
 		for _, c := range n.r.o.Custom.Look(ctx, []string{n.record.Node}) {
 			if c.Err == nil {
@@ -71,7 +80,7 @@ func watching(step handler) handler {
 		if err != nil {
 			return transition{}, cmp.Or(ctx.Err(), Failure(VerdictConfig, "read its state before the trial: %w", err))
 		}
-		n.trial = t
+		n.trial, t.serving = t, t.before.Pods[apiServerPod].Containers
 		return step(ctx, n)
 	}
 }
@@ -169,13 +178,16 @@ func (t *trial) unsetParams(now talos.Effects) string {
 }
 
 // crashingPod names a changed static pod that keeps crashing by its own fault. The API server exits without etcd, and
-// the other pods without the API server.
+// the other pods without the API server. Statuses are polled, so that must have been ready at two looks in a row.
 func (t *trial) crashingPod(seen talos.Running, now talos.Effects) (crash string) {
-	api := now.Pods[apiServerPod]
+	api, last := now.Pods[apiServerPod], t.serving
+	if t.serving = ""; api.Ready && !t.isOld(apiServerPod, api) {
+		t.serving = api.Containers
+	}
 	for _, name := range slices.Sorted(maps.Keys(now.Pods)) {
 		pod := now.Pods[name]
 		was, existed := t.before.Pods[name]
-		served := api.Ready && !t.isOld(apiServerPod, api)
+		served := t.serving != "" && t.serving == last
 		if name == apiServerPod {
 			served = seen.Etcd.Healthy
 		}

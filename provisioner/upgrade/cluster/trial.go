@@ -92,6 +92,7 @@ func (c *nodeConfigs) Restore(ctx context.Context, r upgrade.Record, host string
 // apiServerKeys begin the keys that replace the pod of the API server. Its config files have one version with that of the
 // scheduler (Talos: controllers/k8s/render_config_static_pods.go and control_plane_static_pod.go).
 var apiServerKeys = []string{
+	"cluster.controlPlane", "cluster.network.serviceSubnets", "cluster.network.dnsDomain", "KubeClusterConfig", "KubeNetworkConfig.serviceSubnets", "KubeNetworkConfig.dnsDomain",
 	"cluster.apiServer", "cluster.scheduler.config", "KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAuditPolicyConfig",
 	"KubeAuthenticationConfig", "KubeAuthorizerConfig", "KubeEtcdEncryptionConfig", "KubeServiceAccountConfig", "KubeSchedulerConfig.config",
 }
