@@ -91,8 +91,11 @@ func (s screen) isSecret(p place, value string) bool {
 	return !slices.Contains(grammar, p.last()) && s.anySecret(func(x *index) bool { return x.partial || x.leaves[l] || x.texts[strings.TrimSpace(value)] })
 }
 
+// loginInURL is a secret even in a plain patch: logs and comments may have more readers than the repository.
+var loginInURL = regexp.MustCompile(`://[^/\s]+@`)
+
 func (s screen) repeatsSecret(text string) bool {
-	return s.anySecret(func(x *index) bool { return x.quotedIn(text) })
+	return loginInURL.MatchString(text) || s.anySecret(func(x *index) bool { return x.quotedIn(text) })
 }
 
 // showsValue reports whether a value of one line may be shown.

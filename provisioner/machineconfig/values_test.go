@@ -256,6 +256,7 @@ func TestI9ADiffHasNoFieldThatTalosRedacts(t *testing.T) {
 		"machine: {network: {interfaces: [{interface: wg0, wireguard: {privateKey: planted}}]}}",
 		document + "RegistryAuthConfig\nname: a.example\nidentityToken: planted",
 		document + "SideroLinkConfig\napiUrl: https://a.example/?jointoken=planted",
+		"machine: {env: {https_proxy: 'http://me:planted@proxy.example:3128'}}", // Talos would not redact this one
 	} {
 		without, with := patched(t, "v1.13", "", ""), patched(t, "v1.13", patch, "")
 		showsNone(t, append(changesTo(t, without, with), changesTo(t, with, without)...), "planted")
