@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -28,12 +29,20 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 	if !named && !n.goal.Installs() {
 		return "", nil
 	}
-	if len(n.volumes) == 0 {
+	_, lists := n.c.opts.Prober.(preflight.VolumeWiper)
+	if len(n.volumes) == 0 && (n.volumes != nil || !lists) {
 		return "", n.authorize(preflight.Configure, nil, verdict{})
 	}
-	m, err := n.check(ctx, preflight.Sweep)
-	if err != nil {
+	m, err := n.checkVolumes(ctx)
+	switch {
+	case err != nil:
 		return "", err
+	case m.Volumes == nil && named:
+		f := failed(CauseVolumes, "its volumes cannot be read in maintenance mode, so old ones may be left; %s", n.diskNote())
+		f.Hint = "name it with --reinstall again"
+		return "", f
+	case m.Volumes == nil && len(n.volumes) == 0:
+		return "", n.authorize(preflight.Configure, nil, verdict{})
 	}
 	if n.goal.Installs() {
 		if _, err := n.decide(ctx, m, preflight.Configure); err != nil {
@@ -46,6 +55,21 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		m.SystemDisk = "" // no installer overwrites the install disk, so its old system volumes are swept too
 	}
 	return replaces, n.sweep(ctx, m)
+}
+
+// checkVolumes observes a machine in maintenance until it has listed its volumes. A probe that runs out of time
+// leaves them unknown, which is not empty (I14).
+func (n *node) checkVolumes(ctx context.Context) (*observation.Machine, error) {
+	const looks = 5
+	for look := 1; ; look++ {
+		m, err := n.check(ctx, preflight.Sweep)
+		if err != nil || m.Volumes != nil || look == looks {
+			return m, err
+		}
+		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // sweep wipes the old system volumes of a machine in maintenance, if it has any.

@@ -3,7 +3,6 @@ package provisioner
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -301,8 +300,8 @@ func (w *world) Probe(ctx context.Context, host string) talos.Observation {
 	if m.ready {
 		o.Stage, o.Ready = "maintenance", true
 		m.answered = time.Now()
-		if m.volumes != nil {
-			o.Disks, o.Volumes = m.disks(), slices.Clone(m.volumes)
+		if o.Volumes = append([]talos.Volume{}, m.volumes...); m.volumes != nil { // nil would mean unreadable
+			o.Disks = m.disks()
 		}
 	}
 	return o

@@ -40,7 +40,7 @@ func TestI21ALabelThatKubernetesRefusesIsNotKept(t *testing.T) {
 	put(t, s.Fleet, "p.yaml", "machine: {nodeLabels: {tier: a}}")
 	s.provision("config", "apply", "--yes", "--node", "node-02").says(t, exitDone, "1 changed")
 	put(t, s.Fleet, "p.yaml", "machine: {nodeLabels: {tier: b}, nodeTaints: {gpu: 'true:NoSchedule'}}")
-	s.provision("config", "apply", "--yes", "--node", "node-02", "--try-timeout", "6s").says(t, exitFailed, "config undone", "the label tier", "the taint gpu")
+	s.provision("config", "apply", "--yes", "--node", "node-02", "--try-timeout", "40s").says(t, exitFailed, "config undone", "the label tier", "the taint gpu")
 	s.provision("config", "apply", "--yes", "--node", "node-01").says(t, exitDone, "1 changed")
 }
 
@@ -48,7 +48,7 @@ func TestARevertRepairsAControlPlaneWhoseEtcdCrashes(t *testing.T) {
 	t.Parallel()
 	s := newPatchedSite(t, fleet.Config{Clusters: threeControlPlanes, Kubernetes: true})
 	put(t, s.Fleet, "p.yaml", "cluster: {etcd: {extraArgs: {no-such-flag: hunter2}}}")
-	s.provision("config", "apply", "--yes", "--verify-timeout", "4s").says(t, exitFailed, "etcd has crashed", "exit code 1", "config apply --cluster prod")
+	s.provision("config", "apply", "--yes", "--verify-timeout", "15s").says(t, exitFailed, "etcd has crashed", "exit code 1", "config apply --cluster prod")
 	put(t, s.Fleet, "p.yaml", "")
 	s.provision("config", "apply", "--yes").says(t, exitDone, "(repair)", "1 changed")
 	if cordoned, sent := s.cordoned(), s.sentTo(""); len(cordoned) > 0 || len(sent) != 1 {

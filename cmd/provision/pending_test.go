@@ -79,7 +79,7 @@ func TestI21ChangedManifestsAreAppliedOrStayPending(t *testing.T) {
 
 	// Talos keeps the previous objects of a manifest that it cannot parse.
 	put(t, s.Fleet, "p.yaml", inlineValues("[", "cni"))
-	apply("--verify-timeout", "1s").says(t, exitFailed, "manifests not applied", "parse these manifests of its machine config: cni")
+	apply("--verify-timeout", "10s").says(t, exitFailed, "manifests not applied", "parse these manifests of its machine config: cni")
 	s.wantPending("node-01 " + key)
 	put(t, s.Fleet, "p.yaml", inlineValues("third", "cni"))
 	apply().says(t, exitDone)

@@ -51,7 +51,7 @@ func (b *boot) probeSize(ctx context.Context, server netip.AddrPort, name string
 	if err != nil {
 		return 0, err
 	}
-	defer t.close()
+	// The socket stays open until the boot ends. A server may answer the abort, and no other transfer must get that.
 	answer, err := t.roundTrip(ctx, readRequest(name, b.profile.probe.options...))
 	if err != nil {
 		return 0, fmt.Errorf("asking %s for the size of %s: %w", server, name, err)
