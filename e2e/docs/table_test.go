@@ -23,6 +23,7 @@ var rules = []rule{
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
 	{page: "docs/configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
+	{match: re(`provision config apply .* --allow-breaking hostname`), way: elsewhere, by: "TestTheDaemonLeavesABreakingChangeToAPerson"},
 	{match: re(`git mv configs/.*`), way: elsewhere, by: "TestI20AnAdoptedClusterLosesNothingToAMissingInput"},
 	{match: re(`git mv nodes/.*`), way: elsewhere, by: "TestI11ARenamedClusterIsDoneAndNotTouched"},
 	{match: re(`(make|provision) demo`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
