@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
@@ -20,7 +20,6 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // BenchmarkConfigDiff measures the CPU time of `config diff` for emulated nodes: 1,000, or BENCH_NODES. The command is a
@@ -70,32 +69,33 @@ func generatedFleet(b *testing.B, nodes int) *fleet.Fleet {
 			b.Fatal(err)
 		}
 	}
+	supply := func(*fleet.Fleet) (map[string][]byte, error) {
+		bundle, err := secrets.NewBundle(secrets.NewClock(), config.TalosVersion1_13)
+		must(err)
+		text, err := yaml.Marshal(bundle)
+		must(err)
+		must(os.WriteFile(filepath.Join(dir, "secrets.yaml"), text, 0o600))
+		keys.Encrypt(b, filepath.Join(dir, "secrets.yaml"))
+		must(os.WriteFile(filepath.Join(dir, "p.yaml"), []byte("machine: {sysctls: {vm.a: '1'}}"), 0o600))
+		// With discovery, each emulated node would keep a resource for every other one.
+		must(os.WriteFile(filepath.Join(dir, "q.yaml"), []byte("cluster: {discovery: {enabled: false}}"), 0o600))
+		must(os.WriteFile(filepath.Join(dir, "nodes/prod/_defaults.yaml"), []byte("netmask: 16\ninterface: eth0\ninstallDisk: /dev/vda\nsecretsBundle: ../../secrets.yaml\n"+
+			"clusterEndpoint: https://10.0.0.1:6443\nversionContract: v1.13\nkubernetesVersion: v1.35.0\nconfigPatches: [../../p.yaml, ../../q.yaml]\n"), 0o600))
+		source, configs := machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}, map[string][]byte{}
+		tree, _, err := inventory.Load(source.Inventory)
+		must(err)
+		for _, n := range tree.Nodes {
+			c, _, err := source.Read(n)
+			must(err)
+			configs[n.Name] = c.Data()
+		}
+		return configs, nil
+	}
 	f, err := fleet.Start(b.Context(), fleet.Config{
-		Dir: dir, Network: loopback.Reserve(b, 100, 249), Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: nodes - 3}}, Installed: true, MachineConfigs: true,
+		Dir: dir, Network: loopback.Reserve(b, 100, 249), Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: nodes - 3}}, Installed: true, Supply: supply,
 	})
 	must(err)
 	b.Cleanup(func() { must(f.Close()) })
 	must(f.AwaitReady(b.Context()))
-	first, err := configloader.NewFromBytes(f.Machines()[0].StoredConfig())
-	must(err)
-	bundle, err := secrets.NewBundleFromConfig(secrets.NewClock(), first)
-	must(err)
-	text, err := yaml.Marshal(bundle)
-	must(err)
-	must(os.WriteFile(filepath.Join(dir, "secrets.yaml"), text, 0o600))
-	keys.Encrypt(b, filepath.Join(dir, "secrets.yaml"))
-	must(os.WriteFile(filepath.Join(dir, "p.yaml"), []byte("machine: {sysctls: {vm.a: '1'}}"), 0o600))
-	must(os.WriteFile(filepath.Join(dir, "nodes/prod/_defaults.yaml"), []byte("netmask: 16\ninterface: eth0\ninstallDisk: /dev/vda\nsecretsBundle: ../../secrets.yaml\n"+
-		"clusterEndpoint: https://10.0.0.1:6443\nversionContract: v1.13\nkubernetesVersion: v1.35.0\nconfigPatches: [../../p.yaml]\n"), 0o600))
-	source := machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}
-	tree, _, err := inventory.Load(source.Inventory)
-	must(err)
-	for _, n := range tree.Nodes {
-		config, _, err := source.Read(n)
-		must(err)
-		access, err := source.Access(n)
-		must(err)
-		must(talos.Admin{Access: access}.Reconfigure(b.Context(), n.IP, config.Data(), talos.ApplyNow, 0))
-	}
 	return f
 }
