@@ -20,6 +20,7 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver and kube-controller-manager, from conda-forge or built from e2e/kubernetes/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sops/          sops, from conda-forge or built from deploy/image/sops/go.mod
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/helm/          Helm, from conda-forge or built from its Go module
 set -eu
 
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision
@@ -45,6 +46,8 @@ KUBE_MODULE=$(cd "$(dirname "$0")" && pwd)/kubernetes
 SOPS=$CACHE/sops/sops
 SOPS_MODULE=$(cd "$(dirname "$0")/.." && pwd)/deploy/image/sops
 SOPS_VERSION=$(sed -n 's|^.*github.com/getsops/sops/v3 v\([0-9.]*\).*$|\1|p' "$SOPS_MODULE/go.mod")
+HELM=$CACHE/helm/helm
+HELM_VERSION=4.2.0
 
 # iPXE comes from Debian 13, because older builds support neither autoexec.ipxe nor arm64.
 IPXE_SUITE=trixie
@@ -146,6 +149,11 @@ sops_good() {
 	"$SOPS" --version --disable-version-check 2>/dev/null | grep -qxF "sops $SOPS_VERSION"
 }
 
+# helm_good succeeds if Helm exists and has its version.
+helm_good() {
+	"$HELM" version --template '{{ .Version }}' 2>/dev/null | cut -d + -f 1 | grep -qxF "v$HELM_VERSION"
+}
+
 # kernel_good DIR
 kernel_good() {
 	present "$1/boot/vmlinuz-*" || return 1
@@ -153,7 +161,7 @@ kernel_good() {
 }
 
 unpacked_good() {
-	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good
+	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good
 }
 
 report() {
@@ -161,6 +169,7 @@ report() {
 	say "talosctl: $TALOSCTL"
 	say "Kubernetes: $KUBE"
 	say "sops: $SOPS"
+	say "Helm: $HELM"
 	for f in "$KERNEL"/boot/vmlinuz-* "$KERNEL_ARM64"/boot/vmlinuz-*; do say "guest kernel: $f"; done
 	say "everything is here"
 }
@@ -343,6 +352,18 @@ build_sops() {
 		fail "sops cannot be built: check the network (a Go module proxy) and the space in the Go caches"
 }
 
+fetch_helm() {
+	fetch_conda "kubernetes-helm=$HELM_VERSION" "${HELM%/*}" helm && helm_good
+}
+
+# build_helm builds Helm from source, because Debian 12 has no package of it.
+build_helm() {
+	command -v go >/dev/null 2>&1 || fail "there is no Go to build Helm with: install the version that go.mod names"
+	say "building Helm $HELM_VERSION, which takes some minutes; micromamba would download it instead"
+	CGO_ENABLED=0 GOBIN=${HELM%/*} go install -trimpath -ldflags "-s -w -X helm.sh/helm/v4/internal/version.version=v$HELM_VERSION" "helm.sh/helm/v4/cmd/helm@v$HELM_VERSION" ||
+		fail "Helm cannot be built: check the network (a Go module proxy) and the space in the Go caches"
+}
+
 # build_kube builds the programs of Kubernetes from source, in a separate module. The first build takes
 # longer than all other steps together. A program gets its version only from a linker flag.
 build_kube() {
@@ -389,6 +410,7 @@ main() {
 	talosctl_good || build_talosctl
 	kube_good || fetch_kube || build_kube
 	sops_good || fetch_sops || build_sops
+	helm_good || fetch_helm || build_helm
 	report
 }
 
