@@ -20,6 +20,8 @@ import (
 
 type clusterInitFlags struct {
 	endpoint, kubernetes, talos, out, disk, secrets, schematic, pods, services string
+
+	switches layout.Switches
 }
 
 func clusterInitCommand(a *app) *cobra.Command {
@@ -67,6 +69,7 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	p.StringVar(&f.services, "service-subnet", "", "subnet of the services, which must not contain a machine (default: 10.96.0.0/12)")
 	p.StringVar(&f.out, "out", "", "folder to write to (default: configs/CLUSTER beside the inventory)")
 	p.StringVar(&f.secrets, "secrets", "", "use the secrets in this file or pipe instead of new ones; sops may have encrypted them")
+	addSwitchFlags(c)
 	_ = c.MarkFlagDirname("out") // it fails only for an unknown flag
 	return c
 }
@@ -74,6 +77,9 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, given *pflag.FlagSet) error {
 	s, err := a.open()
 	if err != nil {
+		return err
+	}
+	if f.switches, err = switchesOf(given); err != nil {
 		return err
 	}
 	if s.tree, err = a.growingInventory(s.config); err != nil {
@@ -102,6 +108,9 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 
 // initConfigs writes the configs, and leaves the inventory alone.
 func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.Configs) error {
+	if err := f.refuseSwitches(); err != nil {
+		return err
+	}
 	cluster, err := f.cluster(layout.New(s.tree, name, nil), s.config.Upgrade.Registry)
 	if err != nil {
 		return err
@@ -174,8 +183,9 @@ func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *la
 	}
 	var result initResult
 	if c.inputs != nil {
+		c.inputs.Switches = f.switches
 		result, err = s.writeInputs(c, cluster, f.kubernetes != "")
-	} else {
+	} else if err = f.refuseSwitches(); err == nil {
 		result, err = s.writeWholeConfigs(c, cluster, configs)
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
+	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -40,6 +41,9 @@ type Inputs struct {
 	bundle   bundle
 	contract string
 	subnets  string // the new text of subnetsFile, or "" if that stays
+
+	Switches Switches
+	recipes  []patches.File // what the switches change
 }
 
 // OpenInputs returns nil for a cluster that has whole configs, or that runs without generated ones.
@@ -83,6 +87,9 @@ func (in *Inputs) Complete(want machineconfig.Cluster) (machineconfig.Cluster, e
 			return want, fmt.Errorf("%w: %s must be written again, and you have edited or moved it: change the subnets in your patches, or name their folder with --out", ErrRefused, in.path(subnetsFile))
 		}
 		in.subnets = want.SubnetPatch(in.contract)
+	}
+	if err := in.planRecipes(contract); err != nil {
+		return want, err
 	}
 	if in.bundle, err = in.findBundle(want.Secrets); err != nil {
 		return want, err
@@ -170,8 +177,8 @@ func (in *Inputs) Write(from machineconfig.Cluster, files machineconfig.Files) (
 		}
 		written = append(written, name)
 	}
-	slices.Sort(written)
-	return written, nil
+	recipes, err := in.writeRecipes()
+	return slices.Sorted(slices.Values(append(written, recipes...))), err
 }
 
 // talosconfig returns nil if the file is missing, encrypted or broken.

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+)
+
+func TestTheCNICanBeChosenUntilTheClusterRuns(t *testing.T) {
+	t.Parallel()
+	s := newBootedSite(t)
+	installs := func(flannel, proxy bool) {
+		t.Helper()
+		s.config(0) // the worker's is valid too
+		c, err := configloader.NewFromBytes([]byte(s.config(1)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if hasFlannel, hasProxy := c.K8sFlannelCNIConfig() != nil, c.K8sProxyConfig().Enabled(); hasFlannel != flannel || hasProxy != proxy {
+			t.Errorf("Flannel %v and kube-proxy %v, want %v and %v", hasFlannel, hasProxy, flannel, proxy)
+		}
+	}
+	s.changesNothing(plainAnswers+" --cni cilium", exitUsage, "--cni none")
+	s.changesNothing("--endpoint https://k8s.example.com:6443 --cni none", exitUsage, "--control-planes")
+	s.init(plainAnswers+" --kubernetes-version 1.36.3 --cni none --kube-proxy=false").says(t, exitDone, "cni.yaml")
+	installs(false, false)
+	s.init("--talos-version v1.13.9").says(t, exitDone)
+	installs(false, false)
+	s.init("--kube-proxy").says(t, exitDone)
+	installs(false, true)
+	s.put("configs/prod/all/cni.yaml", "# edited\n"+textOf(t, s.path("configs/prod/all/cni.yaml")))
+	s.changesNothing("--cni flannel", exitRefused, "cni.yaml")
+	s.record(2, "run-1")
+	s.changesNothing("--cni none", exitDone, "up to date")
+	s.changesNothing("--kube-proxy=false", exitRefused, "installed")
+}

@@ -1,0 +1,5 @@
+# Talos installs no CNI. Nodes become Ready once you have installed one.
+cluster:
+  network:
+    cni:
+      name: none
