@@ -130,7 +130,6 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 
 	// Upgrades.
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes v1\.36\.3( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
-	{match: re(`provision reboot --cluster k8s-prod --dry-run`), way: elsewhere, by: "TestARebootTakesEachNodeOnceAndKeepsABoundedNumberOfSnapshots"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
 		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `take the stops one after the other`},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
