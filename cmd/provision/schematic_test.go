@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
 )
 
 const (
@@ -55,4 +57,18 @@ func TestShowTellsTheIDOfASchematicAndWhereItIsFrom(t *testing.T) {
 	writeFile(t, filepath.Join(filepath.Dir(config), "nodes", "k8s", "node-1.yaml"), "serial: A1\n"+noapicSchematic+"\n")
 	wants(t, provision(t, "inventory", "validate", "--config", config), exitUsage,
 		"_defaults.yaml:2:14: error: node-1 has schematicID "+plainSchematic+", but the id of its schematic (k8s/node-1.yaml:2) is "+noapicID)
+}
+
+// An upgrade fetches no boot file, so nothing else would tell the factory of a new extension.
+func TestAnUpgradeRegistersASchematicThatTheFactoryLacks(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, RegisterSchematics: true})
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "schematicID: "+fleet.VanillaSchematic, noapicSchematic)
+	r, _ := s.run("--single-node")
+	r.says(t, exitDone)
+	for _, m := range s.Machines() {
+		if got := m.Disk.State().Schematic; got != noapicID {
+			t.Errorf("%s has the schematic %s, want %s", m.Name, got, noapicID)
+		}
+	}
 }

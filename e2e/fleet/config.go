@@ -46,7 +46,7 @@ type Config struct {
 	// that it writes describes hardware that Talos does not report.
 	Containers bool
 	// Kubernetes gives each cluster a real Kubernetes API, where its nodes register. It needs
-	// MachineConfigs or Supply, and kube-apiserver and etcd from e2e/deps.sh. Without these
+	// MachineConfigs, Supply or a Rack, and kube-apiserver and etcd from e2e/deps.sh. Without these
 	// programs, Start returns kubeapi.ErrNotBuilt.
 	Kubernetes bool
 	// Profile is the vendor of every BMC, by default Supermicro.
@@ -56,6 +56,8 @@ type Config struct {
 	// Releases are the versions that have installers and that the factory lists. If it is empty,
 	// every version has an installer, and there is no list.
 	Releases []string
+	// RegisterSchematics makes the factory lack every schematic but VanillaSchematic until it is registered.
+	RegisterSchematics bool
 	// Network is a /16 of 127.0.0.0/8 for all addresses of the fleet, by default 127.80.0.0/16.
 	Network netip.Prefix
 	// Rack, if set, puts the fleet on a bridge. Network may then be any network.
@@ -121,7 +123,7 @@ func (c Config) complete() (Config, error) {
 			c.Nodes += one.ControlPlanes + one.Workers
 		}
 	}
-	if (c.Kubernetes || c.Installed) && !c.MachineConfigs && c.Supply == nil {
+	if (c.Kubernetes && c.Rack == nil || c.Installed) && !c.MachineConfigs && c.Supply == nil {
 		return c, errors.New("start a fleet with Kubernetes or installed machines: it needs machine configs")
 	}
 	if c.Rack != nil && (c.MachineConfigs || c.SharedBMCs || len(c.Faults) > 0) {

@@ -30,34 +30,69 @@ type factory struct {
 	mu       sync.Mutex
 	requests int
 	versions map[string]image // by the SHA-256 of a file in hex
+	// schematics are the registered ones, by ID. If it is nil, every schematic exists.
+	schematics map[string]bool
 }
 
 // image is the version and schematic of a file.
 type image struct{ version, schematic string }
 
-func startFactory(ctx context.Context, address netip.Addr, size int, releases []string) (*factory, error) {
+func startFactory(ctx context.Context, address netip.Addr, config Config) (*factory, error) {
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", netip.AddrPortFrom(address, 0).String())
 	if err != nil {
 		return nil, fmt.Errorf("start the local image factory: %w", err)
 	}
-	f := &factory{url: "http://" + listener.Addr().String(), size: size, versions: map[string]image{}}
+	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, versions: map[string]image{}}
+	if config.RegisterSchematics {
+		f.schematics = map[string]bool{VanillaSchematic: true}
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /image/{schematic}/{version}/{name}", f.serve)
+	mux.HandleFunc("POST /schematics", f.register)
 	mux.HandleFunc("GET /versions", func(w http.ResponseWriter, r *http.Request) {
-		if len(releases) == 0 {
+		if len(config.Releases) == 0 {
 			http.NotFound(w, r)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(releases)
+		_ = json.NewEncoder(w).Encode(config.Releases)
 	})
 	f.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = f.server.Serve(listener) }() // ends with close
 	return f, nil
 }
 
+// register stores a schematic. The Image Factory builds images only for stored schematics, and answers
+// 404 for others, in its registry too (siderolabs/image-factory, internal/frontend/http/registry.go). It
+// hashes the schematic as it marshals it, so this one accepts only that form.
+func (f *factory) register(w http.ResponseWriter, r *http.Request) {
+	digest := sha256.New()
+	if _, err := io.Copy(digest, r.Body); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	id := hex.EncodeToString(digest.Sum(nil))
+	f.mu.Lock()
+	if f.schematics != nil {
+		f.schematics[id] = true
+	}
+	f.mu.Unlock()
+	w.WriteHeader(http.StatusCreated)
+	_, _ = fmt.Fprintf(w, `{"id": %q}`, id)
+}
+
+func (f *factory) has(schematic string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.schematics == nil || f.schematics[schematic]
+}
+
 func (f *factory) serve(w http.ResponseWriter, r *http.Request) {
+	if !f.has(r.PathValue("schematic")) {
+		http.NotFound(w, r)
+		return
+	}
 	content := f.content(r.PathValue("schematic"), r.PathValue("version"), r.PathValue("name"))
 	digest := sha256.Sum256(content)
 	f.mu.Lock()

@@ -101,7 +101,7 @@ func Start(ctx context.Context, config Config) (_ *Fleet, err error) {
 	if config.Rack != nil {
 		return f, f.startRack(life)
 	}
-	if f.factory, err = startFactory(life, f.address(factoryOffset), config.ImageSize, config.Releases); err != nil {
+	if f.factory, err = startFactory(life, f.address(factoryOffset), config); err != nil {
 		return nil, err
 	}
 	f.relay, err = firmware.NewRelay(netip.AddrPortFrom(f.address(relayOffset), relayPort), netip.AddrPortFrom(f.address(controllerOffset), dhcpPort))

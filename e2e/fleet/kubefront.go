@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	stdx509 "crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -21,10 +22,15 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 // kubernetesAddress returns the address that the control planes of a cluster share.
 func (f *Fleet) kubernetesAddress(cluster string) netip.Addr {
+	if f.config.Rack != nil {
+		return f.config.Rack.Endpoint
+	}
 	return f.address(kubernetesOffset + slices.Index(f.clusterNames(), cluster))
 }
 
@@ -55,9 +61,14 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 	return nil
 }
 
-// frontTLS returns TLS settings with the cluster's Kubernetes authority, which is in the configs of
-// its control planes.
+// frontTLS returns TLS settings with the cluster's Kubernetes CA, which is in the configs of its
+// control planes. A rack has none until its first control plane is installed.
 func (k *kubernetes) frontTLS(address netip.Addr) (*tls.Config, error) {
+	if k.fleet.config.Rack != nil {
+		return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return k.installedTLS(address)
+		}}, nil
+	}
 	i := slices.IndexFunc(k.fleet.machines, func(m *Machine) bool { return m.Cluster == k.cluster && m.Role == RoleControlPlane })
 	if i < 0 {
 		return nil, fmt.Errorf("the cluster has no control plane: give it one")
@@ -66,6 +77,21 @@ func (k *kubernetes) frontTLS(address netip.Addr) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	return apiServerTLS(data, address)
+}
+
+func (k *kubernetes) installedTLS(address netip.Addr) (*tls.Config, error) {
+	nodes := k.nodes()
+	for _, m := range k.fleet.machines {
+		if slices.ContainsFunc(nodes, func(n talosnode.NodeReport) bool { return n.Name == m.Name && n.ControlPlane }) {
+			return apiServerTLS(m.StoredConfig(), address)
+		}
+	}
+	return nil, errors.New("no control plane is installed")
+}
+
+// apiServerTLS returns the TLS settings of the API server of a control plane with this machine config.
+func apiServerTLS(data []byte, address netip.Addr) (*tls.Config, error) {
 	config, err := configloader.NewFromBytes(data)
 	if err != nil {
 		return nil, fmt.Errorf("read a machine config: %w", err)

@@ -21,6 +21,8 @@ type Rack struct {
 	Bridge string
 	// BMCs is the network of the BMCs. The first one is at .2.
 	BMCs netip.Prefix
+	// Endpoint is the address of the API with Config.Kubernetes. The machine configs must name it.
+	Endpoint netip.Addr
 }
 
 // The ports of a Rack.
@@ -35,7 +37,7 @@ func (f *Fleet) FactoryURL() string { return f.factory.url }
 func (f *Fleet) startRack(ctx context.Context) (err error) {
 	rack := f.config.Rack
 	f.tftpPort, f.bmcPort = rackTFTPPort, rackBMCPort
-	if f.factory, err = startFactory(ctx, f.address(relayOffset), f.config.ImageSize, f.config.Releases); err != nil {
+	if f.factory, err = startFactory(ctx, f.address(relayOffset), f.config); err != nil {
 		return err
 	}
 	if f.relay, err = firmware.NewSegment(rack.Bridge); err != nil {
@@ -52,7 +54,13 @@ func (f *Fleet) startRack(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return f.startBMCs(ctx)
+	if err := f.startBMCs(ctx); err != nil || !f.config.Kubernetes {
+		return err
+	}
+	if err := rack.change(netlink.AddrAdd, rack.Endpoint); err != nil {
+		return err
+	}
+	return f.startKubernetes(ctx)
 }
 
 // change adds an address to the bridge or removes it. It ignores the zero value.

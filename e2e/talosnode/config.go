@@ -103,6 +103,8 @@ type Config struct {
 	// Releases are the versions whose installers are in the registry. If it is empty, all versions
 	// are.
 	Releases []string
+	// HasSchematic reports whether the registry has the installers of a schematic. If it is nil, it has all.
+	HasSchematic func(id string) bool
 	// Faults are the faults of the node.
 	Faults Faults
 

@@ -99,6 +99,9 @@ func (s *system) registryHas(image string) error {
 	_, err := minorOf(tag)
 	all := len(s.node.cfg.Releases) == 0 || !strings.Contains(image, "installer") // Kubernetes has versions of its own
 	published := !tagged || err == nil && (all || slices.Contains(s.node.cfg.Releases, tag))
+	if _, schematic := installerImage(image, "", ""); schematic != "" && s.node.cfg.HasSchematic != nil {
+		published = published && s.node.cfg.HasSchematic(schematic)
+	}
 	if published && !s.node.cfg.Faults.PullFails {
 		return nil
 	}

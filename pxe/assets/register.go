@@ -2,12 +2,14 @@ package assets
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/schematic"
@@ -56,25 +58,42 @@ func (c *Cache) registerOnce(ctx context.Context, id string, text []byte) error 
 	if c.registered[id] {
 		return nil
 	}
-	if err := c.register(ctx, id, text); err != nil {
+	if err := register(ctx, c.opts.Client, c.opts.Factory, id, text); err != nil {
 		return err
 	}
+	c.log.Info("registered a schematic", "id", id, "factory", c.opts.Factory)
 	c.registered[id] = true
 	return nil
 }
 
+// Register stores a schematic at an Image Factory, which has no installer for it before. client and
+// factory have the meaning that they have in Options.
+func Register(ctx context.Context, client *http.Client, factory string, s schematic.Schematic) error {
+	text, err := s.Text()
+	if err != nil {
+		return err
+	}
+	id, err := s.ID()
+	if err != nil {
+		return err
+	}
+	client = guarded(client)
+	defer client.CloseIdleConnections()
+	return register(ctx, client, strings.TrimRight(cmp.Or(factory, DefaultFactory), "/"), id, text)
+}
+
 // register sends the schematic. The factory must return the id that was computed here. Another id
 // would mean that it understood another schematic.
-func (c *Cache) register(ctx context.Context, id string, text []byte) error {
+func register(ctx context.Context, client *http.Client, factory, id string, text []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	url := c.opts.Factory + "/schematics"
+	url := factory + "/schematics"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/yaml")
-	resp, err := c.opts.Client.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("POST %s: %w", url, unreachable(err))
 	}
@@ -99,6 +118,5 @@ func (c *Cache) register(ctx context.Context, id string, text []byte) error {
 		}
 		return fmt.Errorf("the factory gives this schematic the id %s, here it was computed as %s; set schematicID to the factory's if it is the image that you want", clip(answer.ID), id)
 	}
-	c.log.Info("registered a schematic", "id", id, "factory", c.opts.Factory)
 	return nil
 }

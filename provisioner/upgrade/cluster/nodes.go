@@ -89,14 +89,6 @@ func (t talosNodes) Health(ctx context.Context, host string, request talos.Healt
 	return admin.Health(ctx, host, request, progress)
 }
 
-func (t talosNodes) Pull(ctx context.Context, host, image string, progress func(string)) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return admin.Pull(ctx, host, image, progress)
-}
-
 func (t talosNodes) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
 	admin, err := t.admin(host)
 	if err != nil {
