@@ -127,6 +127,7 @@ func (k *kubernetes) report(ctx context.Context) {
 	defer poll.Stop()
 	for ctx.Err() == nil {
 		changed := k.fleet.clusters.Watch(k.cluster)
+		k.fleet.clusters.SetCNI(k.cluster, k.api.HasCNI())
 		for _, n := range k.nodes() {
 			if err := k.reportNode(ctx, n); err != nil {
 				k.fleet.config.Log.Debug("a node cannot report to Kubernetes", "node", n.Name, "error", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/siderolabs/crypto/x509"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 )
 
@@ -40,10 +41,11 @@ type API struct {
 	// Endpoint is the URL, such as https://127.0.0.1:6443.
 	Endpoint string
 
-	authority *x509.CertificateAuthority
-	server    *process
-	etcd      *process
-	kubelet   *kubelet
+	authority  *x509.CertificateAuthority
+	server     *process
+	etcd       *process
+	kubelet    *kubelet
+	daemonSets cache.Store
 	// stopping is the context of the kubelet and the controllers. Stop cancels it.
 	stopping context.Context
 	stop     context.CancelFunc

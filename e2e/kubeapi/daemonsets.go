@@ -2,8 +2,11 @@ package kubeapi
 
 import (
 	"context"
+	"path"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/tools/cache"
@@ -17,12 +20,24 @@ func (a *API) startDaemonSets() {
 			a.kubelet.running.Go(func() { a.rollOut(a.stopping, set.Namespace, set.Name) })
 		}
 	}
-	_, controller := cache.NewInformerWithOptions(cache.InformerOptions{
+	sets, controller := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.NewListWatchFromClient(a.Client.AppsV1().RESTClient(), "daemonsets", metav1.NamespaceAll, fields.Everything()),
 		ObjectType:    &appsv1.DaemonSet{},
 		Handler:       cache.ResourceEventHandlerFuncs{AddFunc: see, UpdateFunc: func(_, obj any) { see(obj) }},
 	})
+	a.daemonSets = sets
 	a.kubelet.running.Go(func() { controller.RunWithContext(a.stopping) })
+}
+
+// HasCNI reports whether a DaemonSet mounts the folder from which containerd reads the config of a CNI. Those of Cilium,
+// Calico and Flannel do (Talos: controllers/k8s/internal/k8stemplates/flannel.go).
+func (a *API) HasCNI() bool {
+	return slices.ContainsFunc(a.daemonSets.List(), func(obj any) bool {
+		set, ok := obj.(*appsv1.DaemonSet)
+		return ok && slices.ContainsFunc(set.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.HostPath != nil && path.Clean(v.HostPath.Path) == "/etc/cni/net.d"
+		})
+	})
 }
 
 // rollOut reports the status. What fails because of a newer change is done for that one.

@@ -153,6 +153,7 @@ type cluster struct {
 	outages    int
 	ballots    []*ballot
 	vipOutages int
+	cni        bool          // see SetCNI
 	changed    chan struct{} // closed at the next change
 }
 

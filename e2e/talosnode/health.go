@@ -156,7 +156,7 @@ var healthChecks = []healthCheck{
 // only the CNI "none" counts as no CNI. 1.14 skips without Flannel.
 func (s *system) skips(condition string) bool {
 	cfg := s.active()
-	noCNI := !s.hasNetwork() || s.act.healthNeedsFlannel && cfg.K8sFlannelCNIConfig() == nil
+	noCNI := !installsCNI(cfg) || s.act.healthNeedsFlannel && cfg.K8sFlannelCNIConfig() == nil
 	proxy, dns := cfg.K8sProxyConfig(), cfg.K8sCoreDNSConfig()
 	return map[string]bool{nodesReady: noCNI, proxyReady: proxy == nil || !proxy.Enabled(), dnsReady: noCNI || dns == nil || !dns.Enabled()}[condition]
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/provisioner/clock"
 )
@@ -87,17 +86,6 @@ func (s *system) join() {
 	s.progress.etcdWaits = s.node.cfg.ReadyTime <= 0 && !s.installs && !s.node.cfg.Faults.NoTime
 }
 
-// hasNetwork reports whether the config installs a network plug-in. Without one, no node becomes
-// Ready (Talos' documentation, "Deploying Cilium CNI").
-func (s *system) hasNetwork() bool {
-	raw := s.active().RawV1Alpha1()
-	if raw == nil || raw.ClusterConfig == nil || raw.ClusterConfig.ClusterNetwork == nil {
-		return true
-	}
-	cni := raw.ClusterConfig.ClusterNetwork.CNI
-	return cni == nil || cni.CNIName != constants.NoneCNI
-}
-
 // memberID returns the ID of the node's etcd member.
 func (s *system) memberID() uint64 {
 	digest := sha256.Sum256([]byte("etcd member " + s.key() + " " + newUUID()))
@@ -126,10 +114,8 @@ func (s *system) bootSequence() {
 	if clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 		return
 	}
-	if !s.node.cfg.Faults.NeverReady && s.hasNetwork() {
-		s.cluster.change(func() { s.self.ready = true })
-	}
 	s.work.Go(s.superviseKubelet)
+	s.becomeReady()
 	s.waitUntil(func() bool { return false }) // keeps the resources up to date until the boot ends
 }
 
