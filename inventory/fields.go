@@ -39,6 +39,7 @@ type value struct {
 	flag      bool
 	list      []string
 	schematic *schematic.Schematic // with its id as text
+	file      string               // of the schematic, if it has one
 	policy    *maintenance.Policy
 }
 
@@ -217,7 +218,7 @@ var fields = []field{
 	},
 	{
 		path: schematicPath, kind: image, example: "{customization: {extraKernelArgs: [net.ifnames=0]}}", set: func(n *Node, v value) { n.Schematic, n.SchematicID = v.schematic, v.text },
-		doc: "Schematic of the Talos image, as the Image Factory reads it, in place of schematicID: the id is computed from it. It is one value and never merged with another.",
+		doc: "Schematic of the Talos image, as the Image Factory reads it, or the path of a file with it, relative to the inventory file with this field. The id is computed from it, and replaces a schematicID from above. It is one value and never merged with another.",
 	},
 	{
 		path: "schematicID", format: schematicFormat, example: schematic.Vanilla, set: func(n *Node, v value) { n.SchematicID = v.text },
@@ -282,18 +283,19 @@ const labelsPath = "labels"
 
 // misplaced explains keys that people expect, but that have another name or place.
 var misplaced = map[string]string{
-	"bmc.host":     "did you mean bmc.address?",
-	"bmc.hostname": "did you mean bmc.address?",
-	"bmc.ip":       "did you mean bmc.address?",
-	"bmc.url":      "did you mean bmc.address?",
-	"bmc.user":     "did you mean bmc.username?",
-	"hostname":     "a node's hostname is the name of its file",
-	"name":         "a node's hostname is the name of its file",
-	"secureboot":   "did you mean secureBoot?",
-	"filename":     "a node's hostname is the name of its file",
-	"version":      "did you mean talosVersion?",
-	"dns":          "did you mean dns0 and dns1?",
-	"<<":           "merge keys are not read: put shared values into a _defaults.yaml, or write them out",
+	"bmc.host":      "did you mean bmc.address?",
+	"bmc.hostname":  "did you mean bmc.address?",
+	"bmc.ip":        "did you mean bmc.address?",
+	"bmc.url":       "did you mean bmc.address?",
+	"bmc.user":      "did you mean bmc.username?",
+	"hostname":      "a node's hostname is the name of its file",
+	"name":          "a node's hostname is the name of its file",
+	"secureboot":    "did you mean secureBoot?",
+	"filename":      "a node's hostname is the name of its file",
+	"version":       "did you mean talosVersion?",
+	"dns":           "did you mean dns0 and dns1?",
+	"customization": "a schematic file is no node: move it out of the inventory, or begin its name with _",
+	"<<":            "merge keys are not read: put shared values into a _defaults.yaml, or write them out",
 }
 
 // FieldInfo describes one field of the inventory for people.

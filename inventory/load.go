@@ -23,8 +23,7 @@ const maxFile = 1 << 20
 // are skipped. Errors in the files are in the findings, and the tree contains everything that can
 // be read. The error only means that the folder itself cannot be read.
 func Load(dir string) (*Tree, Findings, error) {
-	tree, findings, _, err := NewLoader(dir).Reload()
-	return tree, findings, err
+	return LoadWith(dir, SchematicsOf(dir))
 }
 
 // read returns the content of a regular file in the inventory. A symbolic link may lead to another

@@ -21,6 +21,8 @@ type Loader struct {
 	settling time.Duration
 	files    map[string]*loaded // by path
 	folders  map[string]folderValues
+
+	readSchematic SchematicReader
 }
 
 // loaded is what is remembered of a file.
@@ -43,7 +45,7 @@ type folderValues struct {
 
 // NewLoader makes a loader for the inventory below a folder.
 func NewLoader(dir string) *Loader {
-	return &Loader{dir: dir, settling: settling, files: map[string]*loaded{}, folders: map[string]folderValues{}}
+	return &Loader{dir: dir, settling: settling, files: map[string]*loaded{}, folders: map[string]folderValues{}, readSchematic: SchematicsOf(dir)}
 }
 
 // Reload returns the current inventory like Load, and the sorted paths of the files that were read
@@ -81,8 +83,9 @@ func (l *Loader) Files() []string { return slices.Sorted(maps.Keys(l.files)) }
 func (l *Loader) read(root *os.Root, files []file) (changed []string) {
 	kept := make(map[string]*loaded, len(files))
 	var stale []string
+	schematics := l.readSchematic.once()
 	for _, f := range files {
-		if known := l.files[f.path]; known != nil && known.stamp.same(f.stamp) {
+		if known := l.files[f.path]; known != nil && known.stamp.same(f.stamp) && known.layer.stillHas(schematics) {
 			kept[f.path] = known
 		} else {
 			stale = append(stale, f.path)
@@ -123,7 +126,7 @@ func (l *Loader) parseFile(root *os.Root, name string) *loaded {
 	if finding != nil {
 		return &loaded{stamp: stamp, layer: &layer{damaged: true}, findings: Findings{*finding}}
 	}
-	layer, findings := parse(name, content)
+	layer, findings := parse(name, content, l.readSchematic)
 	return &loaded{stamp: stamp, layer: &layer, findings: findings}
 }
 

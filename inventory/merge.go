@@ -45,6 +45,7 @@ func (l *layer) over(below *values) *values {
 		}
 	}
 	merged.extendPatches(l, below)
+	merged.replaceSchematicID(below)
 	return merged
 }
 

@@ -25,39 +25,46 @@ type layer struct {
 	// damaged means that something was left out. Therefore a value that seems to be missing may
 	// only be mistyped.
 	damaged bool
+	// schematics has the content of the schematic file that it names.
+	schematics map[string][]byte
 }
 
 // parser converts the text of one file into a layer and findings.
 type parser struct {
-	file     string
-	layer    layer
-	findings Findings
+	file       string
+	layer      layer
+	findings   Findings
+	schematics SchematicReader
 }
 
 // parse reads one file. It keeps the text of scalars, so "0123", "1e5" and "0x1F" do not change.
-func parse(file string, content []byte) (layer, Findings) {
-	p := &parser{file: file}
+func parse(file string, content []byte, schematics SchematicReader) (layer, Findings) {
+	p := &parser{file: file, schematics: schematics}
+	if root := p.root(content); root != nil {
+		p.mapping(root, "")
+	}
+	return p.layer, p.findings
+}
+
+// root returns the mapping of a file. It is nil for an empty file, and after an error.
+func (p *parser) root(content []byte) *yaml.Node {
 	if at := invalidUTF8(content); at >= 0 {
 		line := 1 + bytes.Count(content[:at], []byte("\n"))
 		p.drop(Finding{Rule: RuleNotUTF8, Line: line, Message: "the file is not UTF-8 text", Hint: "save it as UTF-8"})
-		return p.layer, p.findings
+		return nil
 	}
-	root, err := document(content)
-	if err != nil {
+	switch root, err := document(content); {
+	case err != nil:
 		p.drop(syntaxFinding(err))
-		return p.layer, p.findings
-	}
-	switch {
 	case root == nil || isNull(root):
-		return p.layer, nil // an empty file has no values
 	case root.Kind != yaml.MappingNode:
 		p.drop(at(root, RuleSyntax, "", "the file is not a mapping", "write lines like \"serial: ABC123\""))
 	case bytes.IndexByte(content, '*') >= 0 && expandsTooFar(root): // an alias begins with *
 		p.drop(at(root, RuleAliases, "", "the file's aliases repeat its values too often", "write the values out"))
 	default:
-		p.mapping(root, "")
+		return root
 	}
-	return p.layer, p.findings
+	return nil
 }
 
 // mapping reads the whole file or a section of it.
@@ -119,6 +126,9 @@ func (p *parser) read(f field, val *yaml.Node, l *leaf) bool {
 	case words:
 		return p.readWords(f, val, l)
 	case image:
+		if val.Kind == yaml.ScalarNode {
+			return p.readSchematicFile(val, l)
+		}
 		return p.readSchematic(val, l)
 	case policy:
 		return p.readPolicy(val, l)

@@ -16,7 +16,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, content []byte) {
-		l, findings := parse("f.yaml", content)
+		l, findings := parse("f.yaml", content, func(string) ([]byte, error) { return content, nil })
 		if l.damaged && !findings.HasErrors() {
 			t.Errorf("something is left out without an error")
 		}

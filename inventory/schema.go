@@ -97,7 +97,9 @@ func (f field) shape() schema {
 			PropertyNames: &schema{Not: matching(`[Pp][Aa][Ss][Ss]([Ww][Oo][Rr][Dd]|[Ww][Dd]|[Pp][Hh][Rr][Aa][Ss][Ee])`)},
 		}
 	case image:
-		return schematicSchema()
+		s := schematicSchema()
+		s.Type, s.Not = []string{"object", "string", "null"}, &schematicFormat.schema
+		return s
 	case policy:
 		return schemaOf(reflect.TypeFor[maintenance.Policy]())
 	default:

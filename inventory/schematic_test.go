@@ -78,7 +78,7 @@ func TestMistakesInASchematicHaveTheirPlace(t *testing.T) {
 		"misspelt":            {"schematic:\n  customization:\n    extraKernelArg: [a]\n", inventory.RuleUnknownKey, "c/n1.yaml:3:5: error: unknown key schematic.customization.extraKernelArg; did you mean extraKernelArgs?"},
 		"nothing like it":     {"schematic: {a: b}\n", inventory.RuleUnknownKey, "unknown key schematic.a; the keys here are customization, overlay, owner"},
 		"a merge key":         {"labels: &a {}\nschematic: {<<: *a}\n", inventory.RuleUnknownKey, "unknown key schematic.<<"},
-		"an id":               {"schematic: " + schematic + "\n", inventory.RuleWrongType, "schematic must be a mapping, not the text"},
+		"an id":               {"schematic: " + schematic + "\n", inventory.RuleWrongType, "did you mean schematicID?"},
 		"text for a list":     {"schematic: {customization: {extraKernelArgs: quiet}}\n", inventory.RuleWrongType, "c/n1.yaml:1:46: error: schematic.customization.extraKernelArgs must be a list, not the text \"quiet\""},
 		"a mapping in a list": {"schematic: {customization: {extraKernelArgs: [{a: b}]}}\n", inventory.RuleWrongType, "schematic.customization.extraKernelArgs[0] must be one value"},
 		"text for a flag":     {"schematic: {customization: {secureboot: {includeWellKnownCertificates: 'yes'}}}\n", inventory.RuleWrongType, "must be true or false"},

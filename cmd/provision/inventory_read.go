@@ -123,6 +123,9 @@ func configPaths(folder string, tree *inventory.Tree, cluster string) []string {
 		}
 		whole := inventory.Reference{Field: "machineConfig", Written: n.MachineConfig, Origin: n.Origin("machineConfig")}
 		bundle := inventory.Reference{Field: "secretsBundle", Written: n.SecretsBundle, Origin: n.Origin("secretsBundle")}
+		if file := n.SchematicFile(); file != "" && !filepath.IsAbs(file) {
+			paths[filepath.Join(folder, file)] = true
+		}
 		for _, r := range append(n.Patches(), whole, bundle) {
 			l, err := machineconfig.Source{Inventory: folder}.Locate(n, r)
 			if err != nil || r.Written == "" || l.Command != nil {

@@ -32,6 +32,7 @@ type factory struct {
 	versions map[string]image // by the SHA-256 of a file in hex
 	// schematics are the registered ones, by ID. If it is nil, every schematic exists.
 	schematics map[string]bool
+	texts      map[string]string // of those that were sent, by ID
 }
 
 // image is the version and schematic of a file.
@@ -43,7 +44,7 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 	if err != nil {
 		return nil, fmt.Errorf("start the local image factory: %w", err)
 	}
-	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, versions: map[string]image{}}
+	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, versions: map[string]image{}, texts: map[string]string{}}
 	if config.RegisterSchematics {
 		f.schematics = map[string]bool{VanillaSchematic: true}
 	}
@@ -67,13 +68,14 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 // 404 for others, in its registry too (siderolabs/image-factory, internal/frontend/http/registry.go). It
 // hashes the schematic as it marshals it, so this one accepts only that form.
 func (f *factory) register(w http.ResponseWriter, r *http.Request) {
-	digest := sha256.New()
-	if _, err := io.Copy(digest, r.Body); err != nil {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	id := hex.EncodeToString(digest.Sum(nil))
+	id := fmt.Sprintf("%x", sha256.Sum256(text))
 	f.mu.Lock()
+	f.texts[id] = string(text)
 	if f.schematics != nil {
 		f.schematics[id] = true
 	}
@@ -86,6 +88,12 @@ func (f *factory) has(schematic string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.schematics == nil || f.schematics[schematic]
+}
+
+func (f *factory) text(schematic string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.texts[schematic]
 }
 
 func (f *factory) serve(w http.ResponseWriter, r *http.Request) {

@@ -105,6 +105,8 @@ type Config struct {
 	Releases []string
 	// HasSchematic reports whether the registry has the installers of a schematic. If it is nil, it has all.
 	HasSchematic func(id string) bool
+	// SchematicText returns the content of a schematic, or "". It may be nil.
+	SchematicText func(id string) string
 	// Faults are the faults of the node.
 	Faults Faults
 

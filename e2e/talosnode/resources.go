@@ -195,6 +195,9 @@ func (s *system) systemResources() []resource.Resource {
 			Name: "schematic", Version: s.schematic, Author: "Image Factory",
 			Description: "Virtual extension which specifies the schematic ID of the image built with Image Factory.",
 		}
+		if text := s.node.cfg.SchematicText; text != nil { // image-factory, internal/artifacts/schematic.go
+			extension.TypedSpec().Metadata.ExtraInfo = text(s.schematic)
+		}
 		all = append(all, extension)
 	}
 	if disk := s.disk(); disk.Device != "" {

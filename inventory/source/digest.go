@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/inventory"
 )
 
 // Limits for a tree, in addition to its bytes.
@@ -78,7 +79,8 @@ func (d *digester) digest(ctx context.Context, folder string, visit func(folder 
 
 // Digest returns the ID that a generation of a folder has.
 func Digest(ctx context.Context, folder string) (string, error) {
-	return (&digester{maxBytes: DefaultMaxBytesOfFolder}).digest(ctx, folder, nil)
+	d := &directory{folder: folder, digester: digester{maxBytes: DefaultMaxBytesOfFolder}, loader: inventory.NewLoader(folder)}
+	return d.digest(ctx, nil)
 }
 
 // digestWalk is one walk of a digester.

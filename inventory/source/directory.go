@@ -32,7 +32,7 @@ type DirectoryOptions struct {
 // need not exist.
 //
 // The digest of a generation includes every file of the folder, so a changed machine config makes a
-// new generation. Files elsewhere, and files whose names begin with a dot, are not included.
+// new generation. Except for schematic files, files elsewhere and files whose names begin with a dot are not included.
 func NewDirectory(o DirectoryOptions) (*Source, error) {
 	if o.Path == "" {
 		return nil, errors.New("inventory source: no folder is given: set its path")
@@ -62,6 +62,8 @@ type directory struct {
 	digester digester
 	loader   *inventory.Loader
 	former   former
+	// loaded is the digest that the folder had when digest last asked the loader for its schematic files.
+	loaded string
 
 	mu      sync.Mutex
 	watched *watched // nil unless Run is running
@@ -88,7 +90,7 @@ func (d *directory) head(ctx context.Context) (*candidate, error) {
 				return err
 			},
 			keep: func() error {
-				if err := d.former.save(id, d.folder, d.loader.Files()); err != nil {
+				if err := d.former.save(id, d.folder, d.loader.Files(), d.loader.Schematics()); err != nil {
 					d.options.Log.Warn("the inventory cannot be kept for the next start, which will need a good one", "file", d.former.file, "error", err)
 				}
 				return nil
@@ -110,7 +112,20 @@ func (d *directory) digest(ctx context.Context, watched *watched) (string, error
 	if errors.Is(err, errUnsettled) {
 		return "", fmt.Errorf("read the inventory %s: %w; wait for whoever writes them", d.folder, errUnsettled)
 	}
-	return id, err
+	if err != nil {
+		return "", err
+	}
+	if id != d.loaded || len(d.loader.Schematics()) > 0 {
+		_, _, _, _ = d.loader.Reload() // the load of the generation reports an error
+		d.loaded = id
+	}
+	schematics := d.loader.Schematics()
+	for name := range schematics {
+		if watched != nil {
+			watched.file(d.folder, name)
+		}
+	}
+	return withSchematics(id, schematics), nil
 }
 
 func (d *directory) current() *watched {

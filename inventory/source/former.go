@@ -2,6 +2,8 @@ package source
 
 import (
 	"archive/zip"
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -12,13 +14,13 @@ import (
 )
 
 // former is the file with the node files of a folder's last good generation, for the next process.
-// It does not contain files to which the nodes refer, such as machine configs with their keys.
+// Of the files to which the nodes refer it only contains schematics, and no machine configs with their keys.
 type former struct {
 	file string // "" keeps nothing
 }
 
 // save replaces the saved files with those of a generation.
-func (f former) save(id, folder string, names []string) (err error) {
+func (f former) save(id, folder string, names []string, schematics map[string][]byte) (err error) {
 	if f.file == "" {
 		return nil
 	}
@@ -38,6 +40,11 @@ func (f former) save(id, folder string, names []string) (err error) {
 			err = add(archive, root, name)
 		}
 	}
+	for name, content := range schematics {
+		if err == nil {
+			err = put(archive, keptSchematic(name), bytes.NewReader(content))
+		}
+	}
 	if err = errors.Join(err, archive.Close(), next.Sync(), next.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.file+".new"))
 	}
@@ -50,6 +57,15 @@ func add(archive *zip.Writer, root *os.Root, name string) error {
 		return err
 	}
 	defer func() { _ = from.Close() }()
+	return put(archive, name, from)
+}
+
+// keptSchematic returns the name of a schematic file in the archive. The inventory skips names with a dot.
+func keptSchematic(name string) string {
+	return fmt.Sprintf(".schematics/%x", sha256.Sum256([]byte(name)))
+}
+
+func put(archive *zip.Writer, name string, from io.Reader) error {
 	to, err := archive.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store})
 	if err != nil {
 		return err
@@ -82,5 +98,5 @@ func (f former) load() (tree *inventory.Tree, findings inventory.Findings, err e
 	if err := os.CopyFS(folder, archive); err != nil {
 		return nil, nil, fmt.Errorf("unpack the last good inventory from %s: %w", f.file, err)
 	}
-	return inventory.Load(folder)
+	return inventory.LoadWith(folder, func(name string) ([]byte, error) { return inventory.SchematicsOf(folder)(keptSchematic(name)) })
 }

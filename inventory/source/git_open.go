@@ -61,7 +61,9 @@ func (g *git) opened(hash string, commit *Commit, tree string, keep func() error
 	}
 	return opened{
 		folder: folder, checkout: tree, commit: commit, keep: keep, drop: drop,
-		load: func() (*inventory.Tree, inventory.Findings, error) { return inventory.Load(folder) },
+		load: func() (*inventory.Tree, inventory.Findings, error) {
+			return inventory.LoadWith(folder, schematicsOfCommit(tree, folder))
+		},
 	}, nil
 }
 

@@ -43,10 +43,7 @@ func (w *watched) begin(folder string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.way, w.tree, w.seen = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, path := range way {
-		w.way[path] = true
-		w.add(filepath.Dir(path), false)
-	}
+	w.follow(way)
 	return real
 }
 
@@ -56,6 +53,24 @@ func (w *watched) folder(path string) {
 	defer w.mu.Unlock()
 	w.tree[path] = true
 	w.add(path, true)
+}
+
+// file watches the path to a file, which may be outside of the tree. A relative name begins in folder.
+func (w *watched) file(folder, name string) {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(folder, name)
+	}
+	way, _ := wayTo(name)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.follow(way)
+}
+
+func (w *watched) follow(way []string) {
+	for _, path := range way {
+		w.way[path] = true
+		w.add(filepath.Dir(path), false)
+	}
 }
 
 // end ends a walk, and removes the watches of folders that were not in it.

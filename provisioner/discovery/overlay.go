@@ -40,7 +40,7 @@ func loadChanged(dir string, changed map[string][]byte, keep func(name string) b
 			return nil, nil, fmt.Errorf("try the changed inventory: %w", err)
 		}
 	}
-	return inventory.Load(copied)
+	return inventory.LoadWith(copied, inventory.SchematicsOf(dir))
 }
 
 // eachFile visits the YAML files of an inventory. The folder need not exist.

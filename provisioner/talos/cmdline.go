@@ -21,12 +21,17 @@ func readCmdline(ctx context.Context, c *session) string {
 	if err != nil {
 		return ""
 	}
-	args := strings.Fields(r.TypedSpec().Cmdline)
+	return strings.Join(HideSecretArgs(strings.Fields(r.TypedSpec().Cmdline)), " ")
+}
+
+// HideSecretArgs returns kernel arguments without the values that may hold a secret (I9).
+func HideSecretArgs(args []string) []string {
+	args = slices.Clone(args)
 	for i, arg := range args {
 		name, _, hasValue := strings.Cut(arg, "=")
 		if hasValue && slices.ContainsFunc(secretArgs, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			args[i] = name + "=" + hidden
 		}
 	}
-	return strings.Join(args, " ")
+	return args
 }

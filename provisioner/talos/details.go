@@ -6,8 +6,11 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
+	"github.com/siderolabs/talos/pkg/machinery/extensions"
 	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/talos-provision/provision/inventory/schematic"
 )
 
 // Details describe how a node was installed and booted, as far as this matters for an upgrade.
@@ -26,6 +29,8 @@ type Details struct {
 	UpgradeFallback string
 	// Extensions are the installed system extensions.
 	Extensions []Extension
+	// Schematic is the content of the running image's schematic, or nil if the node does not report it. It may hold secrets.
+	Schematic *schematic.Schematic `json:"-"`
 	// ExtraKernelArgs and GrubUseUKICmdline come from machine.install in the machine config.
 	ExtraKernelArgs   []string
 	GrubUseUKICmdline bool
@@ -108,20 +113,26 @@ func (d *Details) readFallback(ctx context.Context, c *session) error {
 	return nil
 }
 
-func (d *Details) readExtensions(ctx context.Context, c *session) (err error) {
-	d.Extensions, err = readExtensions(ctx, c)
+func (d *Details) readExtensions(ctx context.Context, c *session) error {
+	all, err := readExtensions(ctx, c)
+	for _, m := range all {
+		d.Extensions = append(d.Extensions, Extension{Name: m.Name, Version: m.Version})
+		// The Image Factory stores the schematic there (image-factory, internal/artifacts/schematic.go).
+		if content, err := schematic.Parse([]byte(m.ExtraInfo)); m.Name == "schematic" && err == nil {
+			d.Schematic = &content
+		}
+	}
 	return err
 }
 
-func readExtensions(ctx context.Context, c *session) ([]Extension, error) {
+func readExtensions(ctx context.Context, c *session) ([]extensions.Metadata, error) {
 	list, err := safe.StateListAll[*runtime.ExtensionStatus](ctx, c.COSI)
 	if err != nil {
 		return nil, unlessAbsent("the extensions", err)
 	}
-	var extensions []Extension
+	all := make([]extensions.Metadata, 0, list.Len())
 	for extension := range list.All() {
-		m := extension.TypedSpec().Metadata
-		extensions = append(extensions, Extension{Name: m.Name, Version: m.Version})
+		all = append(all, extension.TypedSpec().Metadata)
 	}
-	return extensions, nil
+	return all, nil
 }

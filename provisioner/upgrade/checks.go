@@ -133,7 +133,7 @@ func checkSchematic(_ planner, m Machine, n *PlanNode) []Finding {
 	case !schematicPattern.MatchString(n.TargetSchematic):
 		return []Finding{Find(CodeSchematic, m.Name, "neither the node nor the inventory names its schematic (%q)", n.TargetSchematic)}
 	case n.TargetSchematic != m.Running.Schematic:
-		return []Finding{Find(CodeSchematicChanges, m.Name, "the schematic changes from %q to %s", m.Running.Schematic, n.TargetSchematic)}
+		return []Finding{Find(CodeSchematicChanges, m.Name, "the schematic changes from %q to %s: %s", m.Running.Schematic, n.TargetSchematic, m.schematicChange(n.TargetSchematic))}
 	}
 	return nil
 }

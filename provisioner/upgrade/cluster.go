@@ -3,6 +3,7 @@ package upgrade
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -19,6 +20,8 @@ type Member struct {
 	Host string
 	// Schematic is the schematic to upgrade to. Empty keeps the one that runs.
 	Schematic string
+	// SchematicContent is what Schematic consists of, or nil if only its ID is known.
+	SchematicContent *schematic.Schematic
 	// SecureBoot is true if the node boots the signed image.
 	SecureBoot bool
 	// Image is the installer to use. Empty means the Image Factory's.

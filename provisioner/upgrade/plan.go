@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -40,7 +42,9 @@ type PlanNode struct {
 	// Schematic is the one that runs. TargetSchematic is the one that will run.
 	Schematic       string `json:"schematic"`
 	TargetSchematic string `json:"targetSchematic"`
-	SecureBoot      bool   `json:"secureBoot"`
+	// SchematicChange says how they differ, if they do.
+	SchematicChange *schematic.Diff `json:"schematicChange,omitempty"`
+	SecureBoot      bool            `json:"secureBoot"`
 	// Image is the installer of the first stop.
 	Image     string `json:"image"`
 	API       API    `json:"api"`
@@ -187,6 +191,9 @@ func (p planner) planNode(m Machine) PlanNode {
 	}
 	if n.TargetSchematic == "" {
 		n.TargetSchematic = m.Running.Schematic
+	}
+	if m.Running.Reached && n.TargetSchematic != n.Schematic && p.Software.kind().Version == kinds.TalosVersion {
+		n.SchematicChange = m.schematicChange(n.TargetSchematic)
 	}
 	n.Version, _ = m.version()
 	n.Keys, n.Config, n.Pending = m.Drift.Keys, m.Drift.Digest, m.Drift.Pending

@@ -182,7 +182,7 @@ var reasons = map[Code]reason{
 	CodeKubernetesAPI:    {ScopeRun, "give a --kubeconfig that reaches the Kubernetes API, or use --no-drain to upgrade without evicting pods"},
 	CodeKubernetesUnsure: {ScopeRun, "name the version with --running-kubernetes"},
 	CodeSchematic:        {ScopeNode, "give the node a schematic or schematicID in the inventory; otherwise it would lose its extensions"},
-	CodeSchematicChanges: {ScopeNote, "the inventory asks for it; remove schematicID there to keep the schematic that runs"},
+	CodeSchematicChanges: {ScopeNote, "the inventory asks for it; remove schematic and schematicID there to keep the schematic that runs"},
 	CodeSecureBootSwitch: {ScopeNode, "an upgrade cannot switch Secure Boot (siderolabs/talos#9245): correct secureBoot in the inventory, or reinstall the node"},
 	CodeSecureBootUnsure: {ScopeNode, "run the command again; if that does not help, look at `talosctl get securitystate` of the node"},
 	CodeKernelArgs:       {ScopeNote, "put the arguments into the schematic, because Talos will remove the legacy API"},

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -78,6 +79,8 @@ type RolloutNode struct {
 	// Change says what differs, for people.
 	Change  string `json:"change"`
 	Reboots int    `json:"reboots,omitempty"`
+	// Schematic says how its schematic changes, if it does.
+	Schematic *schematic.Diff `json:"schematic,omitempty"`
 }
 
 // Comparer is a Controller or a client that can compare clusters with the inventory.

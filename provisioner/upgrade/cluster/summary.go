@@ -49,8 +49,8 @@ func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
 			node.Change += " -> " + stop.String()
 		}
 	}
-	if n.TargetSchematic != "" && n.TargetSchematic != n.Schematic {
-		node.Change += ", another schematic"
+	if node.Schematic = n.SchematicChange; node.Schematic != nil {
+		node.Change += ", " + node.Schematic.String()
 	}
 	return node
 }

@@ -1,0 +1,139 @@
+package inventory
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/secret"
+)
+
+// SchematicReader returns the content of a schematic file. The name is absolute, or begins in the inventory's folder.
+type SchematicReader func(name string) ([]byte, error)
+
+// SchematicsOf returns the reader for the inventory in a folder. Unlike the files of nodes, schematic files may be outside of it.
+func SchematicsOf(dir string) SchematicReader {
+	return func(name string) ([]byte, error) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(dir, name)
+		}
+		info, err := os.Stat(name)
+		switch {
+		case err != nil:
+			return nil, err
+		case !info.Mode().IsRegular(): // opening a named pipe would block
+			return nil, errors.New("it is not a regular file")
+		case info.Size() > maxFile:
+			return nil, errors.New("it is larger than 1 MiB")
+		}
+		f, err := os.Open(name) //nolint:gosec // the inventory names it
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = f.Close() }()
+		return io.ReadAll(io.LimitReader(f, info.Size()))
+	}
+}
+
+// LoadWith is Load with another reader of schematic files, for a copy of an inventory or one that is not trusted.
+func LoadWith(dir string, schematics SchematicReader) (*Tree, Findings, error) {
+	l := NewLoader(dir)
+	l.readSchematic = schematics
+	tree, findings, _, err := l.Reload()
+	return tree, findings, err
+}
+
+// Schematics returns the content of each schematic file that the last Reload could read, by its name for a SchematicReader.
+// The content of the others is nil.
+func (l *Loader) Schematics() map[string][]byte {
+	all := map[string][]byte{}
+	for _, f := range l.files {
+		maps.Copy(all, f.layer.schematics)
+	}
+	return all
+}
+
+// SchematicFile returns the file of the node's schematic as a name for a SchematicReader, or "".
+func (n Node) SchematicFile() string {
+	if l := n.values.leaf(schematicPath); l != nil {
+		return l.value.file
+	}
+	return ""
+}
+
+// stillHas reports whether the schematic files are as they were when the layer was read.
+func (l *layer) stillHas(read SchematicReader) bool {
+	for name, was := range l.schematics {
+		if now, err := read(name); was == nil || err != nil || !bytes.Equal(now, was) {
+			return false
+		}
+	}
+	return true
+}
+
+// once returns a reader that reads each file once. It is not safe for concurrent use.
+func (read SchematicReader) once() SchematicReader {
+	known := map[string]func() ([]byte, error){}
+	return func(name string) ([]byte, error) {
+		if known[name] == nil {
+			content, err := read(name)
+			known[name] = func() ([]byte, error) { return content, err }
+		}
+		return known[name]()
+	}
+}
+
+// readSchematicFile reads the schematic that a path names. Mistakes in it are reported at its own lines.
+func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
+	name := val.Value
+	switch {
+	case !p.isText(schematicPath, val):
+		return false
+	case schematicPattern.MatchString(name):
+		p.drop(at(val, RuleWrongType, schematicPath, "schematic must be a mapping or the path of a file, not an ID", "did you mean schematicID?"))
+		return false
+	case strings.Contains(name, "{{") || secret.IsCommand(name):
+		p.drop(at(val, RuleInvalid, schematicPath, "the path of a schematic cannot be a template or a command", "name the file in the _defaults.yaml of the nodes that use it"))
+		return false
+	case !path.IsAbs(name):
+		name = path.Join(path.Dir(p.file), name)
+	}
+	content, err := p.schematics(name)
+	p.layer.schematics = map[string][]byte{name: content}
+	if err != nil {
+		if withPath, ok := errors.AsType[*fs.PathError](err); ok {
+			err = withPath.Err
+		}
+		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s cannot be read: %v", clip(val.Value), err),
+			"write the file, or correct the path: relative ones begin in the folder of the file that states them"))
+		return false
+	}
+	file := &parser{file: name}
+	switch root := file.root(content); {
+	case secret.Encrypted(content):
+		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory gets it as it is"})
+	case root != nil:
+		file.readSchematic(root, l)
+	case !file.layer.damaged:
+		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is empty", Hint: "a plain Talos is \"customization: {}\""})
+	}
+	l.value.file, p.findings, p.layer.damaged = name, append(p.findings, file.findings...), p.layer.damaged || file.layer.damaged
+	return !file.layer.damaged
+}
+
+// replaceSchematicID lets a file's schematic take the place of a schematicID from above. The reverse stays an error, because
+// the ID that `cluster adopt` writes for a node would hide every edit of the cluster's schematic.
+func (v *values) replaceSchematicID(below *values) {
+	if own := v.leaf(schematicPath); own != nil && own != below.leaf(schematicPath) && v.leaf("schematicID") == below.leaf("schematicID") {
+		v.unset("schematicID")
+	}
+}
