@@ -92,8 +92,11 @@ var (
 	contractPattern = regexp.MustCompile(`^v1\.\d{1,3}(\.\d{1,3})?$`)
 	endpointPattern = regexp.MustCompile(`^https://[^\s/@?#]+/?$`)
 
-	contractFormat    = formatOf(contractPattern, "write the minor version of Talos, like v1.14", "a version contract")
-	endpointFormat    = formatOf(endpointPattern, "write it like https://10.20.0.10:6443", "the URL of a Kubernetes API")
+	contractFormat = formatOf(contractPattern, "write the minor version of Talos, like v1.14", "a version contract")
+	endpointFormat = formatOf(endpointPattern, "write it like https://10.20.0.10:6443", "the URL of a Kubernetes API")
+	rangeFormat    = formatOf(regexp.MustCompile(`^[0-9A-Fa-f.:]+-[0-9A-Fa-f.:]+/\d{1,3}$`), "write it like 10.20.0.11-10.20.0.60/24", "a range of addresses")
+	// A selector of Talos would take * for any text.
+	modelFormat       = formatOf(regexp.MustCompile(`^[!-)+-~]([ -)+-~]*[!-)+-~])?$`), "write it as `provision describe` shows it, without *", "the model of a disk")
 	networkFromFormat = formatOf(regexp.MustCompile(`^(inventory|patches)$`), "write inventory or patches", "a source of the network")
 )
 

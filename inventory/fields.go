@@ -47,6 +47,10 @@ type value struct {
 // and documentation are made from them.
 var fields = []field{
 	{
+		path: "addresses", format: rangeFormat, example: "10.20.0.11-10.20.0.60/24", set: func(n *Node, v value) { n.Addresses = v.text },
+		doc: "Range from which new nodes get their ip, for the cluster's _defaults.yaml. A node with it and without an ip stops in maintenance.",
+	},
+	{
 		path: "arch", format: archFormat, example: "arm64", set: func(n *Node, v value) { n.Arch = v.text },
 		doc: "CPU architecture of the machine, amd64 (default) or arm64.",
 	},
@@ -159,6 +163,10 @@ var fields = []field{
 	{
 		path: "installDisk", format: diskFormat, example: "/dev/nvme0n1", set: func(n *Node, v value) { n.InstallDisk = v.text },
 		doc: "Disk on which Talos is installed. It goes into a generated machine config.",
+	},
+	{
+		path: "installDiskModel", format: modelFormat, example: "SAMSUNG MZ7L3480", set: func(n *Node, v value) { n.InstallDiskModel = v.text },
+		doc: "Model of the install disk, as Talos reports it. Without installDisk it selects the disk, and must match exactly one.",
 	},
 	{
 		path: "interface", format: cardFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },

@@ -42,9 +42,13 @@ type Node struct {
 	MTU       string `json:"mtu,omitempty"`
 	// VIP is the address that the control planes share. Workers ignore it.
 	VIP string `json:"vip,omitempty"`
+	// Addresses is the range from which new nodes get their IP, as FIRST-LAST/BITS.
+	Addresses string `json:"addresses,omitempty"`
 
 	// InstallDisk is the path of the disk that the generated node patch installs on.
 	InstallDisk string `json:"installDisk,omitempty"`
+	// InstallDiskModel selects the disk if InstallDisk is empty.
+	InstallDiskModel string `json:"installDiskModel,omitempty"`
 
 	Serial      string   `json:"serial,omitempty"`
 	BoardSerial string   `json:"boardSerial,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -139,6 +140,9 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 	var found etcdCensus
 	for _, n := range c.current().of(first.Cluster) {
 		config, has, err := c.configOf(n)
+		if len(machineconfig.Lacking(n, config)) > 0 && outsideEtcd(ctx, observer, n) {
+			continue
+		}
 		if err != nil {
 			found.doubt = fmt.Sprintf("it is not known whether %s is a control plane: %v", n.Name, err)
 			continue

@@ -37,7 +37,7 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	}
 	disk, err := n.config.SelectDisk(disks)
 	if err != nil {
-		return transition{}, n.c.withDiskHint(n.Node, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err))
+		return transition{}, n.c.withDiskHint(n.Node, disks, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err))
 	}
 	config, warnings, err := n.checkCards(ctx, host)
 	if err != nil {

@@ -16,8 +16,8 @@ func (n *node) noteHardware(o talos.Observation) {
 }
 
 // withDiskHint lets a failure of the install disk name the line that chose the disk, if the source of
-// the configs can tell it.
-func (c *Controller) withDiskHint(n inventory.Node, f *Failure) *Failure {
+// the configs can tell it. It proposes one of the disks of a machine in maintenance, which may be nil.
+func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failure) *Failure {
 	c.mu.Lock()
 	configs, canTell := c.inventory.Configs.(interface{ DiskOrigin(inventory.Node) string })
 	c.mu.Unlock()
@@ -26,6 +26,10 @@ func (c *Controller) withDiskHint(n inventory.Node, f *Failure) *Failure {
 	}
 	if origin := configs.DiskOrigin(n); origin != "" {
 		f.Hint = fmt.Sprintf("correct %s, and run again; `provision describe %s` shows the disks", origin, n.ID())
+	}
+	h := hardwareOf(talos.Observation{Disks: disks}, nil)
+	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" {
+		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, `provision cluster init %s --install-disk auto` writes installDisk: %s", f.Advice(), disk.Summary(), n.Cluster, h.PathOf(disk))
 	}
 	return f
 }

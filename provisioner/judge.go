@@ -32,7 +32,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if m.RunsConfig() {
 		p.configured = m
 	}
-	if mistake := c.checkFile(&p, request); mistake != nil {
+	if mistake := c.checkFile(&p, m, request); mistake != nil {
 		return p.refuse(mistake)
 	}
 	p.Was = m.Known.Was()
@@ -42,6 +42,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeConfig(ctx, p, m); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
+	p.Reason += p.lackNote()
 	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
 		p.Warnings = append(p.Warnings, change)
 	}
@@ -49,7 +50,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 }
 
 // checkFile fills in what follows from the node's file, and returns its first mistake.
-func (c *Controller) checkFile(p *PlanNode, request Request) *Failure {
+func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Request) *Failure {
 	args, err := p.node.BootCommandLine()
 	if err != nil {
 		return failed(CauseArguments, "render the kernel command line: %w", err)
@@ -58,8 +59,11 @@ func (c *Controller) checkFile(p *PlanNode, request Request) *Failure {
 		return failed(CauseArguments, "its kernelArgs have %s, with which Talos wipes its disk and reboots at every boot: take it out, and name the node with --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
-	var missing *Failure
-	if p.Until, p.config, missing = c.goalOf(p.node, request.Until); missing != nil {
+	goal, missing := c.goalWithin(p, m, request.Until)
+	if missing != nil {
+		return missing
+	}
+	if p.Until, p.config, missing = c.goalOf(p.node, goal); missing != nil {
 		return missing
 	}
 	if clash := c.checkDelivery(p.node, p.Until, args); clash != nil {
@@ -176,6 +180,9 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	}
 	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {
 		return p
+	}
+	if _, err := p.config.SelectDisk(m.Probe.Disks); err != nil && len(m.Probe.Disks) > 0 {
+		p.Warnings = append(p.Warnings, "its install disk is not certain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
 	}
 	if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
 		reason += "; its install disk holds another system"

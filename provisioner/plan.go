@@ -73,6 +73,8 @@ type PlanNode struct {
 	Manual bool `json:"manual,omitempty"`
 	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// Lacks names the values without which a new node stops in maintenance.
+	Lacks []string `json:"lacks,omitempty"`
 	// Warnings say what could not be checked, and what else the run would change.
 	Warnings []string `json:"warnings,omitempty"`
 

@@ -45,7 +45,7 @@ func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.C
 	}
 	target, err := config.SelectDisk(wiped(disks))
 	if err != nil {
-		return c.withDiskHint(m.Node, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+		return c.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
 	m.Disks, m.InstallDisk = disks, target.DevPath
 	return nil, ""

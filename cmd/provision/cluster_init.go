@@ -35,8 +35,10 @@ a flag. It writes the answers into the inventory, from which the machine configs
 generated. The secrets, a talosconfig for talosctl and a folder for your patches go
 into configs/CLUSTER. Git ignores the files with keys, unless sops has encrypted them.
 
-Run it again to correct an answer or to add nodes. It keeps the cluster's keys, and
-changes no value of a node that is installed. It touches no machine.
+It records the range, and each node's NIC and disk model, so a clone needs no state.
+
+Run it again to correct an answer, to add nodes, or after a disk was replaced. It keeps
+the cluster's keys, and changes no config of a node that is installed. It touches no machine.
 
 With --endpoint, and no flag for roles or the network, it only writes whole configs and
 overwrites nothing. That form is for scripts that write the inventory themselves. A
@@ -151,15 +153,10 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	l := layout.New(s.tree, name, records)
 	inputs := layout.OpenInputs(configs, l, s.config.Inventory)
 	c := &clusterAnswers{
-		Layout: l, inputs: inputs, site: layout.Site{Subnets: s.config.DHCP.Subnets},
-		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag),
+		Layout: l, inputs: inputs, site: s.layoutSite(),
+		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag), asked: s.terminal,
 	}
 	c.SetImage(f.talos, f.schematic)
-	for _, prefixes := range ports() {
-		for _, p := range prefixes {
-			c.site.Host = append(c.site.Host, p.Addr())
-		}
-	}
 	if was := configs.From.Endpoint; was != c.Endpoint() || c.Runs() { // a person chose it, or nodes depend on it
 		f.endpoint = cmp.Or(f.endpoint, was)
 	}
@@ -167,8 +164,20 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 		return nil, err
 	}
 	err = c.finish()
+	c.Record(machineconfig.Source{Inventory: s.config.Inventory})
 	f.endpoint = cmp.Or(f.endpoint, c.Endpoint())
 	return c, err
+}
+
+// layoutSite returns the addresses that no node may get.
+func (s *session) layoutSite() layout.Site {
+	site := layout.Site{Subnets: s.config.DHCP.Subnets}
+	for _, prefixes := range ports() {
+		for _, p := range prefixes {
+			site.Host = append(site.Host, p.Addr())
+		}
+	}
+	return site
 }
 
 // initCluster writes the cluster's files, and then the inventory that names them. Everything that can be

@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
-	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // clusterAnswers has the answers to the questions of `cluster init`.
@@ -22,8 +19,10 @@ type clusterAnswers struct {
 	hasEndpoint, hasDisk bool
 	// replacesDisks means that nodes which have an install disk get the answer too.
 	replacesDisks bool
-	bondMembers   []string
-	bondGiven     bool
+	// asked means that a person sees the proposals, so a disk that is gone may get one.
+	asked       bool
+	bondMembers []string
+	bondGiven   bool
 }
 
 const (
@@ -44,7 +43,10 @@ var clusterQuestions = []question[clusterAnswers]{
 	{
 		flag: "addresses", help: "free addresses for the nodes: FIRST-LAST, or FIRST-LAST/BITS in another network than that of the boot",
 		ask: "Which addresses are free for the nodes? (FIRST-LAST)", required: true,
-		known:   func(c *clusterAnswers) bool { return len(c.Where((*layout.Node).LacksAddress)) == 0 },
+		known: func(c *clusterAnswers) bool {
+			_, hasRoom := c.PoolWithRoom(c.site)
+			return hasRoom || len(c.Where((*layout.Node).LacksAddress)) == 0
+		},
 		propose: func(c *clusterAnswers) string { return c.LikelyPool(c.site) },
 		set: func(c *clusterAnswers, answer string) (err error) {
 			c.pool, err = c.ParsePool(answer, c.site)
@@ -93,7 +95,7 @@ var clusterQuestions = []question[clusterAnswers]{
 	{
 		flag: diskFlag, help: "disk to install on: a path such as /dev/sda or /dev/disk/by-id/…, or auto for the smallest disk that each node has reported (default auto)",
 		ask:     "Which disk does Talos OVERWRITE? (a path, or auto for the proposed ones)",
-		known:   func(c *clusterAnswers) bool { return len(c.withoutDisk()) == 0 },
+		known:   func(c *clusterAnswers) bool { return len(c.needingDisk()) == 0 },
 		explain: (*clusterAnswers).proposedDisks,
 		propose: func(*clusterAnswers) string { return autoDisk },
 		set:     (*clusterAnswers).setDisks,
@@ -126,17 +128,21 @@ func (c *clusterAnswers) bond(which func(*layout.Node) bool, mode string) error 
 
 // withoutDisk returns the nodes that cannot be installed, because nothing names their disk.
 func (c *clusterAnswers) withoutDisk() []*layout.Node {
-	return c.Where(func(n *layout.Node) bool { return n.IsPending() && n.InstallDisk == "" && !c.hasDisk })
+	return c.Where(func(n *layout.Node) bool { return n.IsPending() && !n.NamesDisk() && !c.hasDisk })
+}
+
+// needingDisk returns the nodes that the question about the disk is for. The smallest disk of a machine that
+// has lost its own may be one with data, so a script gets that only with the flag.
+func (c *clusterAnswers) needingDisk() []*layout.Node {
+	if !c.asked {
+		return c.withoutDisk()
+	}
+	return append(c.withoutDisk(), c.Where((*layout.Node).LostDisk)...)
 }
 
 // proposedDisks returns a line for each group of nodes with the same proposal.
 func (c *clusterAnswers) proposedDisks() []string {
-	groups := grouped(c.withoutDisk(), func(n *layout.Node) string {
-		if disk, found := n.LikelyDisk(); found {
-			return fmt.Sprintf("%s is proposed; other disks: %d", diskSummary(disk), len(n.Hardware.Disks)-1)
-		}
-		return "no suitable disk was reported"
-	}, func(n *layout.Node) string { return n.Name })
+	groups := grouped(c.needingDisk(), diskProposal, func(n *layout.Node) string { return n.Name })
 	texts := make([]string, len(groups))
 	for i, g := range groups {
 		texts[i] = foldNames(g.names) + ": " + g.key
@@ -144,13 +150,19 @@ func (c *clusterAnswers) proposedDisks() []string {
 	return texts
 }
 
-func diskSummary(d store.Disk) string {
-	return fmt.Sprintf("%s (%s)", d.Path, strings.TrimSpace(humanize.Bytes(d.Size)+" "+d.Model))
+func diskProposal(n *layout.Node) (text string) {
+	if n.LostDisk() {
+		text = "its install disk " + n.NamedDisk() + " was not found; "
+	}
+	if disk, found := n.LikelyDisk(); found {
+		return fmt.Sprintf("%s%s is proposed; other disks: %d", text, disk.Summary(), len(n.Hardware.Disks)-1)
+	}
+	return text + "no suitable disk was reported"
 }
 
 // setDisks changes all nodes or none, because a person may answer again.
 func (c *clusterAnswers) setDisks(answer string) error {
-	nodes := c.withoutDisk()
+	nodes := c.needingDisk()
 	if c.replacesDisks {
 		nodes = c.Where((*layout.Node).IsPending)
 	}
@@ -187,6 +199,10 @@ func (c *clusterAnswers) finish() error {
 	}
 	if c.pool.Network.IsValid() {
 		if err := c.Assign(c.pool, c.site); err != nil {
+			return err
+		}
+	} else if pool, hasRoom := c.PoolWithRoom(c.site); hasRoom {
+		if err := c.AssignLacking(pool, c.site); err != nil {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -72,24 +71,26 @@ func (r initResult) printInstructions(w io.Writer) {
 func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) error {
 	say(w, "\n")
 	err := tableOf(w, []string{"NODE", "ROLE", "ADDRESS", "LINK", "INSTALL DISK"}, c.Nodes, func(n *layout.Node) []string {
-		link := cmp.Or(n.Interface, "boot card")
-		if len(n.Bond.Members) > 0 {
-			link = "bond of " + strings.Join(n.Bond.Members, " ")
+		disk := cmp.Or(n.NamedDisk(), r.from.InstallDisk)
+		switch reported, found := n.ChosenDisk(); {
+		case found && reported.Path == disk:
+			disk = reported.Summary()
+		case found:
+			disk += ", now " + reported.Summary()
+		case n.LostDisk():
+			disk += ", NOT FOUND"
 		}
-		if n.VLAN != "" {
-			link += ", VLAN " + n.VLAN
-		}
-		disk := cmp.Or(n.InstallDisk, r.from.InstallDisk)
-		if reported, found := n.Disk(disk); found {
-			disk = diskSummary(reported)
-		}
-		return []string{n.Name, n.Role(), orDash(n.IP), link, orDash(disk)}
+		return []string{n.Name, n.Role(), orDash(n.IP), n.Link(), orDash(disk)}
 	})
 	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
 	next.cluster, next.sudo = r.Cluster, next.server == ""
 	if open := c.withoutDisk(); len(open) > 0 {
-		next.exclude = foldNames(layout.Names(open))
-		say(w, "No disk is known for %s. Run this command again after a run with --until maintenance has booted them.\n", next.exclude)
+		say(w, "No disk is known for %s. The next run takes them to maintenance; then run this command again.\n", foldNames(layout.Names(open)))
 	}
+	lost := c.Where((*layout.Node).LostDisk)
+	for _, n := range lost {
+		say(w, "%s: %s. To take it, run this command with --install-disk auto; or write installDisk into %s.\n", n.Name, diskProposal(n), n.File)
+	}
+	next.exclude = foldNames(layout.Names(lost))
 	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))
 }

@@ -97,7 +97,7 @@ func TestANewClusterHasEachVersionOnceAndPatchesInLayers(t *testing.T) {
 		}
 	}
 	s.add(5)
-	provision(t, "inventory", "validate", "--config", s.path("provision.yaml")).says(t, exitUsage, "prod/n-5 has no role")
+	provision(t, "inventory", "validate", "--config", s.path("provision.yaml")).says(t, exitDone, "prod/n-5 has no role")
 	s.init("--addresses 192.0.2.10-192.0.2.30").says(t, exitDone)
 	if !strings.Contains(textOf(t, s.path("configs/prod/talosconfig")), s.node(4).IP) {
 		t.Error("the talosconfig lacks the new node")

@@ -265,7 +265,7 @@ func TestClusterInitLeavesAValidInventoryWithPrefixesSparesAndAnotherVersion(t *
 		w, _ := n.Network()
 		got[i] = fmt.Sprintf("%s %s %t", w.Address, n.TalosVersion, n.GeneratesConfig())
 	}
-	want := []string{"192.0.2.20/26 v1.13.9 true", "192.0.2.21/26 v1.13.9 true", "192.0.2.22/26 v1.13.9 true", "invalid Prefix v1.13.9 false"}
+	want := []string{"192.0.2.20/26 v1.13.9 true", "192.0.2.21/26 v1.13.9 true", "192.0.2.22/26 v1.13.9 true", "invalid Prefix v1.13.9 true"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the nodes (-want +got):\n%s", diff)
 	}

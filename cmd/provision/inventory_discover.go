@@ -26,6 +26,7 @@ type discoverFlags struct {
 	timeout                                                       time.Duration
 	insecure, write, install                                      bool
 	changed                                                       func(flag string) bool
+	completion
 }
 
 func discoverCommand(a *app) *cobra.Command {
@@ -39,6 +40,10 @@ have gets a new node file. If a node has this bmc.address, or is recognised and 
 none, the missing values are added to its file. Without --write, discover only shows
 what it would write. See docs/discover.md.
 
+With --complete, a new node also gets a role, the next free address of the cluster's
+range, and the network, NIC and install disk that its siblings have. It needs no state.
+A node whose disk cannot be told stops in maintenance, and discover says so.
+
 User and password come from the flags. Without them, they come from the node with that
 bmc.address, or from _defaults.yaml.
 
@@ -46,7 +51,8 @@ Exit status: 0 done; 1 no BMC answered, one refused the password, or the scan wa
 stopped; 2 usage, configuration or inventory error; 3 some machines are in conflict
 and need your decision, and the others were written.`,
 		Example: `  provision inventory discover --bmc 10.99.0.0/28 --cluster k8s-prod
-  provision inventory discover --bmc bmcs.txt --cluster k8s-prod --write`,
+  provision inventory discover --bmc bmcs.txt --cluster k8s-prod --write
+  provision inventory discover --bmc 10.99.0.15 --cluster k8s-prod --install --complete --write`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f.changed = cmd.Flags().Changed
@@ -57,6 +63,7 @@ and need your decision, and the others were written.`,
 	f.addBMCFlags(p)
 	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "names of new nodes; the numbers continue after the highest one of the cluster")
 	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
+	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
 	return c
 }
@@ -104,6 +111,9 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
+	if err := f.completion.prepare(s, f.changed); err != nil {
+		return err
+	}
 	seen, fields, stopped, err := s.scanBMCs(ctx, f)
 	if err != nil {
 		return err
@@ -112,6 +122,9 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
 		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install,
 	})
+	if err == nil && f.complete {
+		err = f.completion.apply(s, &d.report)
+	}
 	if err != nil {
 		return &statusError{exitUsage, err.Error()}
 	}
@@ -137,7 +150,7 @@ func (s *session) scanBMCs(ctx context.Context, f discoverFlags) (seen []discove
 			if err != nil {
 				return nil, err
 			}
-			return client, nil
+			return f.completion.watch(n, client), nil
 		},
 	}
 	seen, stopped, err = scanner.Scan(ctx, jobs)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -18,6 +19,10 @@ import (
 // machine (I11). The mark is markOff if the inventory did not want the node installed. Otherwise it is a
 // digest of the node's entry in the inventory.
 const markOff = "off"
+
+// markUnfinished precedes the digest of a node that the daemon could only take to maintenance, because its
+// entry lacked a value.
+const markUnfinished = "unfinished "
 
 // baseline is the name of the mark for the first inventory of this site. If it exists, a node without a
 // mark came later. Each site has its own baseline, because the sites may start at different times.
@@ -108,7 +113,7 @@ func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, e
 		}
 		before, marked := previousMark(marks, m, n)
 		switch mark := markOf(n); {
-		case marked && before == mark && marks[markName(m)] == mark:
+		case marked && before == mark && marks[markName(m)] == mark, before == markUnfinished+mark:
 		case begun && settings.AutoInstall && n.Install && before != mark && d.shouldInstall(m, before, marked):
 			found.install[n.Cluster] = append(found.install[n.Cluster], n)
 		default:
@@ -155,10 +160,13 @@ func previousMark(marks map[string]string, m machines.Found, n inventory.Node) (
 
 // shouldInstall decides whether to install a node with install: true without a request. The machine must
 // be new, or the inventory did not want it installed before. It may also have failed before it got a
-// machine config, if its entry in the inventory has changed since.
+// machine config, or have lacked a value, if its entry in the inventory has changed since.
 func (d *Daemon) shouldInstall(m machines.Found, before string, marked bool) bool {
 	if !marked || before == markOff {
 		return true
+	}
+	if strings.HasPrefix(before, markUnfinished) {
+		return m.Installed() == ""
 	}
 	record, found, err := d.opts.Store.Node(m.Cluster, m.Node)
 	return err == nil && found && provisioner.State(record.State) == provisioner.Failed && m.Installed() == ""
@@ -184,8 +192,12 @@ func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cl
 	for i, m := range known.FindAll(tree.Nodes) {
 		found[tree.Nodes[i].ID()] = m
 	}
-	for _, n := range nodes {
-		marks[markName(found[n.ID()])] = markOf(n)
+	for i, n := range nodes {
+		mark := markOf(n)
+		if len(plan.Nodes[i].Lacks) > 0 {
+			mark = markUnfinished + mark
+		}
+		marks[markName(found[n.ID()])] = mark
 		names = append(names, n.Name)
 	}
 	j, err := d.launch(l, plan, "a change of the inventory", true, marks)

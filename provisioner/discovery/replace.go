@@ -27,6 +27,18 @@ func SetFields(dir, file string, fields []Field) (Change, error) {
 	return Change{File: file, Before: before, After: after}, nil
 }
 
+// With returns the change with more fields in its file, as SetFields gives them.
+func (c Change) With(fields []Field) (Change, error) {
+	after, err := setFields(c.After, fields)
+	if err != nil {
+		return c, fmt.Errorf("change %s: %w; write %s into it by hand", c.File, err, describe(fields))
+	}
+	if c.After = after; c.IsNew() && slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "ip" }) {
+		c.After = bytes.Replace(after, []byte(waitsForIP), []byte(waitsForMark), 1)
+	}
+	return c, nil
+}
+
 func setFields(before []byte, fields []Field) ([]byte, error) {
 	content := bytes.TrimPrefix(before, []byte("\ufeff")) // the parser's columns do not count this mark
 	mark := before[:len(before)-len(content)]

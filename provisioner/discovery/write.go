@@ -67,6 +67,12 @@ func describe(fields []Field) string {
 	return strings.Join(texts, ", ")
 }
 
+// The lines of a new node that is not to be installed.
+const (
+	waitsForMark = "install: false # true has the next run of the cluster install it\n"
+	waitsForIP   = "install: false # set ip first, then true\n"
+)
+
 // NewFile returns the text of a node's new file. It begins with a comment that says where the node
 // comes from. It only contains install: true if a person asked for it, because a machine that
 // merely answered must not be installed by the next run.
@@ -82,9 +88,9 @@ func NewFile(from string, fields []Field, install bool) []byte {
 	case install:
 		b.WriteString("install: true\n")
 	case slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "ip" }):
-		b.WriteString("install: false # true has the next run of the cluster install it\n")
+		b.WriteString(waitsForMark)
 	default:
-		b.WriteString("install: false # set ip first, then true\n")
+		b.WriteString(waitsForIP)
 	}
 	for _, section := range []string{"labels", "bmc"} {
 		begun := false

@@ -34,7 +34,7 @@ type member struct {
 	role   string // controlplane, worker, or "" without a machine config
 	config machineconfig.Config
 	drift  machineconfig.Drift // of the last comparison
-	// missing says which patch this host lacks. The node has no config then, and is not compared.
+	// missing says which patch this host lacks, or which value the node lacks. The node has no config then, and is not compared.
 	missing error
 	// machine is nil until the cluster was observed.
 	machine *observation.Machine
@@ -133,7 +133,8 @@ func (r *Cluster) readConfigs(nodes []inventory.Node, source machineconfig.Sourc
 		group.Go(func() error {
 			config, ok, err := source.Read(n)
 			r.nodes[i], failures[i] = member{Node: n, config: config}, err
-			if p, is := errors.AsType[*machineconfig.Problem](err); is && p.Finding.Rule == inventory.RuleConfigMissing && n.MachineType() != "" {
+			p, is := errors.AsType[*machineconfig.Problem](err)
+			if is && (p.Finding.Rule == inventory.RuleConfigMissing && n.MachineType() != "" || len(machineconfig.Lacking(n, config)) > 0) {
 				r.nodes[i].role, r.nodes[i].missing, failures[i] = n.MachineType(), err, nil
 			} else if ok && config.ControlPlane() {
 				r.nodes[i].role = roleControlPlane

@@ -56,7 +56,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for i, n := range r.nodes {
-		if n.role == "" {
+		if n.role == "" && n.missing == nil {
 			continue
 		}
 		group.Go(func() error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -73,6 +74,9 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 			h.add("not asked: the inventory has no ip, and its cluster does not list it")
 		default:
 			h.compareMachine(n)
+		}
+		if errors.Is(n.missing, machineconfig.ErrNoRole) {
+			h.add("it is a member, and has no role in the inventory")
 		}
 		if h.Config != nil && len(h.Config.Keys) > 0 {
 			h.add("%s", h.Config)

@@ -14,10 +14,14 @@ import (
 // DiskOrigin returns the key that chooses the install disk of a node, with its file and line, such as
 // "installDisk in nodes/prod/node-01.yaml:4". It reads the files again, and returns "" if it finds none.
 func (s Source) DiskOrigin(n inventory.Node) string {
-	if n.InstallDisk != "" { // Check refuses a config that names another disk
-		o := n.Origin("installDisk")
+	if n.InstallDisk+n.InstallDiskModel != "" { // Check refuses a config that names another disk
+		field := "installDisk"
+		if n.InstallDisk == "" {
+			field = "installDiskModel"
+		}
+		o := n.Origin(field)
 		o.File = filepath.Join(s.Inventory, o.File)
-		return "installDisk in " + o.String()
+		return field + " in " + o.String()
 	}
 	c, parts, err := s.read(n)
 	if err != nil {

@@ -17,6 +17,10 @@ import (
 // review checks the config and the talosconfig of one node.
 func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	c, parts, err := s.read(n)
+	todo, lacks, checkable := s.unfinished(n, c)
+	if !checkable {
+		return todo, member{node: n}
+	}
 	var ofFiles, ofWhole inventory.Findings
 	if !s.leftOut.skips(err) {
 		ofFiles = findingOf(err)
@@ -24,6 +28,9 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if len(parts) > 0 {
 		own := c.Check(n)
 		ofWhole = slices.Concat(own, c.verdict(n, parts, own))
+	}
+	if lacks {
+		ofWhole = append(slices.DeleteFunc(ofWhole, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }), todo...)
 	}
 	m := member{node: n, unnamed: len(parts) > 0 && c.Hostname() == ""}
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in

@@ -62,8 +62,10 @@ func contractOf(n inventory.Node) (*config.VersionContract, error) {
 	contract, err := config.ParseContractFromVersion(n.VersionContract)
 	runs, _ := parseVersion(n.TalosVersion)
 	switch errEndpoint := checkEndpoint(n.ClusterEndpoint); {
+	case n.Labels["role"] == "":
+		return nil, noRole(n)
 	case n.MachineType() == "":
-		return nil, problem(n, "labels.role", inventory.RuleConfigType, "write labels: {role: worker} or labels: {role: controlplane} into its file", "%s has no role, so its machine config cannot be generated", n.ID())
+		return nil, problem(n, "labels.role", inventory.RuleConfigType, "write worker or controlplane", "%s has the role %q, for which no machine config can be generated", n.ID(), n.Labels["role"])
 	case err != nil || contract.Minor > newestKnown:
 		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("write the minor version of Talos that the cluster was made with, at most v1.%d", newestKnown), "this program cannot generate configs for the version contract %q", n.VersionContract)
 	case contract.Minor > runs[1]:

@@ -49,7 +49,8 @@ type generatedPatch struct {
 			Disk     string `yaml:"disk,omitempty"`
 			Image    string `yaml:"image,omitempty"`
 			Selector struct {
-				Patch string `yaml:"$patch"`
+				Patch string `yaml:"$patch,omitempty"`
+				Model string `yaml:"model,omitempty"`
 			} `yaml:"diskSelector,omitempty"`
 		} `yaml:"install,omitempty"`
 	} `yaml:"machine"`
@@ -147,11 +148,11 @@ func (p *generatedPatch) serverDocuments(w inventory.Network) {
 // installDisk sets the disk in the form that the base config uses. If that says nothing about the
 // installation, the installer is named too.
 func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *config.VersionContract) (err error) {
-	if n.InstallDisk == "" {
+	if n.InstallDisk+n.InstallDiskModel == "" {
 		return nil
 	}
 	install, image := base.Install(), ""
-	if !install.Given {
+	if !install.Given && !n.GeneratesConfig() { // withInstaller knows the registry
 		image = InstallerImage(n.TalosVersion, n.SchematicID, n.SecureBoot)
 	}
 	d := runtime.NewUnattendedInstallConfigV1Alpha1()
@@ -159,6 +160,9 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 	case slices.Contains(base.Kinds(), d.Kind()):
 	case !install.Given && contract.UnattendedInstallConfig():
 		d.Installer.Image, d.ProvisioningSpec.Wipe = image, new(false) // as talosctl gen config writes it
+	case n.InstallDisk == "":
+		p.Machine.Install.Selector.Model, p.Machine.Install.Image = n.InstallDiskModel, image
+		return nil
 	default:
 		p.Machine.Install.Disk, p.Machine.Install.Image = n.InstallDisk, image
 		if install.Selector != nil { // it would have priority over the disk
@@ -166,7 +170,7 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 		}
 		return nil
 	}
-	d.ProvisioningSpec.DiskSelector.Match, err = cel.ParseBooleanExpression(matchOfPath(n.InstallDisk), celenv.DiskLocator())
+	d.ProvisioningSpec.DiskSelector.Match, err = cel.ParseBooleanExpression(matchOfNode(n), celenv.DiskLocator())
 	p.documents, p.unattended = append(p.documents, d), d
 	return err
 }
@@ -202,6 +206,14 @@ func installerPatch(base Config, image string) *runtime.UnattendedInstallConfigV
 	return d
 }
 
+// matchOfNode returns the expression that selects the disk that the inventory names.
+func matchOfNode(n inventory.Node) string {
+	if n.InstallDisk == "" {
+		return fmt.Sprintf("disk.model == %q", n.InstallDiskModel)
+	}
+	return matchOfPath(n.InstallDisk)
+}
+
 // matchOfPath returns the expression that selects the disk with a path.
 func matchOfPath(path string) string {
 	if strings.HasPrefix(path, "/dev/disk/") {
@@ -215,9 +227,14 @@ const useNodePatch = `let the inventory set it: the whole of ` + NodePatchFile +
 
 // inventoryDisk refuses a config that would overwrite another disk than the inventory names.
 func (k *checker) inventoryDisk() {
-	i, disk := k.Install(), k.node.InstallDisk
-	if disk == "" || !i.Given || i.Selector == nil && i.Disk == disk || i.Match == matchOfPath(disk) {
+	i, field, disk := k.Install(), "installDisk", k.node.InstallDisk
+	follows := i.Selector == nil && i.Disk == disk
+	if disk == "" { // the selector would overrule the path of a patch
+		field, disk = "installDiskModel", k.node.InstallDiskModel
+		follows = i.Selector["model"] == disk && (i.Disk == "" || !k.node.GeneratesConfig())
+	}
+	if disk == "" || !i.Given || follows || i.Match == matchOfNode(k.node) {
 		return
 	}
-	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, and installDisk is %s (%s)", i.says(), disk, k.node.Origin("installDisk"))
+	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, and %s is %s (%s)", i.says(), field, disk, k.node.Origin(field))
 }

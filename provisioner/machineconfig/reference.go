@@ -37,6 +37,9 @@ func referenceOf(n inventory.Node, field, written string) inventory.Reference {
 // the card that boots, so the file that was checked is the one that is read.
 func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error) {
 	name := r.Written
+	if n.Labels["role"] == "" && configByRole(n) && roleInPath.MatchString(name) {
+		return Location{}, noRole(n)
+	}
 	if strings.Contains(name, "{{") {
 		filled, err := fill(r.Field, []byte(name), n.BootedFrom(""), Config{})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -41,6 +42,7 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 	m.Host, m.Probe, m.Running = at.host, at.probe, at.running
 	m.Conflict = cmp.Or(o.wrongBMC(m), o.wrongTalos(m, seen), o.wrongName(m), o.namesake(m, seen))
 	m.Role, m.Anonymous = o.roleOf(m), o.anonymous(m)
+	m.Unfinished = !m.RunsConfig() && o.unfinished(n)
 	switch m.System {
 	case Configured:
 		m.SystemDisk = m.Running.SystemDisk
@@ -53,6 +55,11 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 		}
 	case Silent, Unproven:
 	}
+}
+
+func (o *Observer) unfinished(n inventory.Node) bool {
+	config, _ := o.Config(n)
+	return len(machineconfig.Lacking(n, config)) > 0
 }
 
 // hasUUID reports whether a Talos runs on the machine that a BMC has reported, whatever the files say.

@@ -88,6 +88,9 @@ type Machine struct {
 	// Listed is whether the cluster lists a member with the node's name or address. The cluster is only
 	// asked about a machine that was not found otherwise.
 	Listed Answer
+	// Unfinished means that no run would install it, because the inventory lacks its role, address or disk.
+	// It is not set for a machine that runs a config.
+	Unfinished bool
 	// Role is ControlPlane if any source says so.
 	Role Role
 
@@ -151,15 +154,18 @@ func (m *Machine) failedToBoot() bool {
 }
 
 // Member reports whether the node belongs to its cluster. It does unless it was removed, or the
-// inventory does not want it installed and everything confirms that it is not.
+// inventory does not want it installed, or not yet, and everything confirms that it is not. A cluster may
+// have no list of members. An unfinished node without an ip is then taken for new.
 func (m *Machine) Member() bool {
 	switch {
 	case m.RunsConfig():
 		return true
 	case !m.Known.Removed.IsZero():
 		return false
-	case m.Node.Install, m.Known.Installed() != "", m.Probe.State == talos.Configured:
+	case m.Node.Install && !m.Unfinished, m.Known.Installed() != "", m.Probe.State == talos.Configured:
 		return true
+	case m.Unfinished && m.Node.IP == "" && m.Listed != Yes:
+		return false
 	}
 	return m.System != Maintenance && m.Listed != No
 }

@@ -66,7 +66,7 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 		return seen
 	}
 	seen = o.ask(ctx, n, seen, slices.Concat(t.Hosts, []string{m.Record.Address, m.Known.Address, o.leaseOf(m)})...)
-	if found() || m.Powered() == No && !t.Loss {
+	if found() || m.Powered() == No && !t.Loss && !o.unfinished(n) { // only its cluster can tell that such a node is no member
 		return seen
 	}
 	if t.Loss {

@@ -24,6 +24,9 @@ type Pool struct {
 	Network netip.Prefix
 }
 
+// String returns the pool as the key addresses has it.
+func (p Pool) String() string { return fmt.Sprintf("%s-%s/%d", p.First, p.Last, p.Network.Bits()) }
+
 func contains(r settings.Range, a netip.Addr) bool {
 	return a.IsValid() && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0
 }
@@ -141,27 +144,64 @@ func (l *Layout) LikelyPool(site Site) string {
 	return fmt.Sprintf("%s-%s", free[0], free[count-1])
 }
 
-// Assign gives an address of the pool to each node that is to be installed and has none of them.
-// Control planes get the first ones.
+// RecordedPool returns the range that the inventory has for the cluster, or "".
+func (l *Layout) RecordedPool() string {
+	for _, n := range slices.Concat(l.Where((*Node).LacksAddress), l.Nodes) {
+		if n.Addresses != "" {
+			return n.Addresses
+		}
+	}
+	return ""
+}
+
+// PoolWithRoom returns the recorded range, if it has an address for each node that lacks one.
+func (l *Layout) PoolWithRoom(site Site) (p Pool, found bool) {
+	p, err := l.ParsePool(l.RecordedPool(), site)
+	count := len(l.Where((*Node).LacksAddress))
+	return p, err == nil && len(l.free(p, site, count)) == count
+}
+
+// Assign records the pool, and gives one of its addresses to each node that is to be installed and has none of
+// them.
 func (l *Layout) Assign(p Pool, site Site) error {
-	moves := func(n *Node) bool { return n.IsPending() && (!contains(p.Range, address(n.IP)) || n.IP == n.VIP) }
-	nodes := slices.Concat(
-		l.Where(func(n *Node) bool { return moves(n) && n.IsControlPlane() }),
-		l.Where(func(n *Node) bool { return moves(n) && !n.IsControlPlane() }),
-	)
+	l.recordPool(p)
+	err := l.assign(p, site, l.Where(func(n *Node) bool { return n.IsPending() && (!contains(p.Range, address(n.IP)) || n.IP == n.VIP) }))
+	for _, n := range l.Where((*Node).IsPending) {
+		n.enter(p.Network)
+	}
+	return err
+}
+
+// AssignLacking is Assign for a recorded pool. It moves no node that has an address.
+func (l *Layout) AssignLacking(p Pool, site Site) error {
+	return l.assign(p, site, l.Where((*Node).LacksAddress))
+}
+
+func (l *Layout) recordPool(p Pool) {
+	for _, n := range l.Nodes {
+		n.Addresses = p.String()
+	}
+}
+
+// assign gives control planes the first addresses.
+func (l *Layout) assign(p Pool, site Site, nodes []*Node) error {
+	isWorker := func(n *Node) bool { return !n.IsControlPlane() }
+	nodes = slices.Concat(slices.DeleteFunc(slices.Clone(nodes), isWorker), slices.DeleteFunc(slices.Clone(nodes), (*Node).IsControlPlane))
 	free := l.free(p, site, len(nodes))
 	if len(free) < len(nodes) {
-		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: give a larger range", p.First, p.Last, len(free), len(nodes))
+		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: give a larger range with --addresses", p.First, p.Last, len(free), len(nodes))
 	}
 	for i, n := range nodes {
 		n.IP = free[i].String()
-	}
-	for _, n := range l.Where((*Node).IsPending) {
-		if networkAround(n.IP, n.Netmask) != p.Network {
-			n.Netmask = Netmask(p.Network)
-		}
+		n.enter(p.Network)
 	}
 	return nil
+}
+
+func (n *Node) enter(network netip.Prefix) {
+	if networkAround(n.IP, n.Netmask) != network {
+		n.Netmask = Netmask(network)
+	}
 }
 
 // NeedsGateway reports whether the gateway that the nodes have is in another network than the pool.

@@ -24,13 +24,22 @@ type key struct {
 	of     func(inventory.Node) string
 }
 
-// keys join the items of a list with spaces. No value contains one.
+// records are the keys that only write down what is so already. An installed node may get them.
+var records = []string{"interface", "installDiskModel", "addresses"}
+
+// keys join the items of a list with spaces.
 var keys = []key{
 	{"ip", false, writtenIP},
 	{"installDisk", false, func(n inventory.Node) string { return n.InstallDisk }},
+	{"installDiskModel", false, func(n inventory.Node) string { return n.InstallDiskModel }},
+	{"interface", false, func(n inventory.Node) string { return n.Interface }},
 	{"labels." + RoleLabel, false, func(n inventory.Node) string { return n.Labels[RoleLabel] }},
 	{"bond.mode", false, func(n inventory.Node) string { return n.Bond.Mode }},
 	{"bond.members", false, func(n inventory.Node) string { return strings.Join(n.Bond.Members, " ") }},
+	{"addresses", true, func(n inventory.Node) string { return n.Addresses }},
+	{"dns0", true, func(n inventory.Node) string { return n.DNS0 }},
+	{"dns1", true, func(n inventory.Node) string { return n.DNS1 }},
+	{"ntp", true, func(n inventory.Node) string { return n.NTP }},
 	{"netmask", true, writtenNetmask},
 	{"gateway", true, func(n inventory.Node) string { return n.Gateway }},
 	{"vlan", true, func(n inventory.Node) string { return n.VLAN }},
@@ -93,13 +102,18 @@ func (l *Layout) changes(dir string, use func(*editor) error) ([]discovery.Chang
 	if err := use(&e); err != nil {
 		return nil, err
 	}
-	changes := make([]discovery.Change, 0, len(e.fields))
+	changes := slices.Clone(l.unwritten)
 	for _, file := range slices.Sorted(maps.Keys(e.fields)) {
-		change, err := discovery.SetFields(dir, file, e.fields[file])
+		var err error
+		if i := slices.IndexFunc(changes, func(c discovery.Change) bool { return c.File == file }); i >= 0 {
+			changes[i], err = changes[i].With(e.fields[file])
+		} else {
+			changes = append(changes, discovery.Change{})
+			changes[len(changes)-1], err = discovery.SetFields(dir, file, e.fields[file])
+		}
 		if err != nil {
 			return nil, err
 		}
-		changes = append(changes, change)
 	}
 	return changes, nil
 }
@@ -134,14 +148,18 @@ func (e *editor) setKey(k key) error {
 	common := k.shared && !slices.ContainsFunc(e.Nodes, func(n *Node) bool { return k.of(n.Node) != k.of(e.Nodes[0].Node) })
 	for _, n := range e.Nodes {
 		before, after := k.of(n.before), k.of(n.Node)
+		values := strings.Fields(after)
+		if k.name != "bond.members" && after != "" {
+			values = []string{after}
+		}
 		switch {
 		case before == after:
-		case n.Installed:
+		case n.Installed && !slices.Contains(records, k.name):
 			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not follow: keep that value", ErrRefused, n.Name, k.name, before, after)
 		case common:
-			e.set(e.fileFor(n, k.name), k.name, strings.Fields(after)...)
+			e.set(e.fileFor(n, k.name), k.name, values...)
 		default:
-			e.set(n.File, k.name, strings.Fields(after)...)
+			e.set(n.File, k.name, values...)
 		}
 	}
 	return nil

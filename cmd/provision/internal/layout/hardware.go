@@ -11,26 +11,33 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// minDisk is the size in bytes below which a disk is not proposed for Talos and its images.
-const minDisk = 10_000_000_000
+// LikelyDisk returns the disk to propose for Talos.
+func (n *Node) LikelyDisk() (store.Disk, bool) { return n.Hardware.LikelyDisk(n.InstallDiskModel) }
 
-// LikelyDisk returns the disk that has Talos already, because Talos would stay there. Otherwise it
-// returns the smallest one, because servers keep their data on the larger ones. USB sticks, memory
-// cards and the virtual media of BMCs are never proposed.
-func (n *Node) LikelyDisk() (disk store.Disk, found bool) {
-	if n.Hardware == nil {
-		return disk, false
+// NamesDisk reports whether the inventory chooses the node's install disk.
+func (n *Node) NamesDisk() bool { return n.InstallDisk+n.InstallDiskModel != "" }
+
+// LostDisk reports whether a node that is to be installed has reported disks, and not the one that the
+// inventory names. The state has one stable name of each disk, so another name is recognised by the serial
+// in it, or gets the benefit of the doubt until a run has refused it.
+func (n *Node) LostDisk() bool {
+	if _, found := n.ChosenDisk(); found || !n.IsPending() || !n.NamesDisk() || n.Hardware == nil || len(n.Hardware.Disks) == 0 {
+		return false
 	}
-	if i := slices.IndexFunc(n.Hardware.Disks, func(d store.Disk) bool { return d.System }); i >= 0 {
-		return n.Hardware.Disks[i], true
+	if n.diskRefused || !strings.HasPrefix(n.InstallDisk, "/dev/disk/") {
+		return true
 	}
-	disks := slices.DeleteFunc(slices.Clone(n.Hardware.Disks), func(d store.Disk) bool {
-		return d.ReadOnly || d.Size < minDisk || d.Type == "sd" || d.Transport == "usb" || d.Transport == "iscsi"
+	return strings.HasPrefix(n.InstallDisk, "/dev/disk/by-id/") && !slices.ContainsFunc(n.Hardware.Disks, func(d store.Disk) bool {
+		return d.Serial != "" && strings.Contains(n.InstallDisk, d.Serial)
 	})
-	if len(disks) == 0 {
-		return disk, false
+}
+
+// ChosenDisk returns the reported disk that the inventory names.
+func (n *Node) ChosenDisk() (store.Disk, bool) {
+	if n.InstallDisk == "" {
+		return n.Hardware.OnlyDiskOf(n.InstallDiskModel)
 	}
-	return slices.MinFunc(disks, func(a, b store.Disk) int { return cmp.Compare(a.Size, b.Size) }), true
+	return n.Disk(n.InstallDisk)
 }
 
 // Disk returns the reported disk with a path.
@@ -45,8 +52,7 @@ func (n *Node) Disk(path string) (store.Disk, bool) {
 	return store.Disk{}, false
 }
 
-// SetDisk chooses the install disk by its path, or the likely one for "". A disk among several is
-// noted by its stable name, because Linux may number them differently at the next boot.
+// SetDisk chooses the install disk by its path, or the likely one for "".
 func (n *Node) SetDisk(path string) error {
 	disk, found := n.Disk(path)
 	if path == "" {
@@ -55,10 +61,8 @@ func (n *Node) SetDisk(path string) error {
 	switch {
 	case found && disk.ReadOnly:
 		return fmt.Errorf("%s of %s cannot be written: `provision describe %[2]s` shows its disks", path, n.Name)
-	case found && len(n.Hardware.Disks) > 1:
-		n.InstallDisk = cmp.Or(disk.StablePath, disk.Path)
 	case found:
-		n.InstallDisk = disk.Path
+		n.InstallDisk = n.Hardware.PathOf(disk)
 	case path == "":
 	case !strings.HasPrefix(path, "/dev/"):
 		return fmt.Errorf("%q is not a disk: write its path, like /dev/sda", path)

@@ -117,11 +117,8 @@ func (in *Inputs) Describe(endpoint, kubernetes string, replaces bool) {
 	}
 }
 
-// takesInputs reports whether the node's config is to be generated. A spare gets none, because that would
-// lack its disk.
-func (n *Node) takesInputs() bool {
-	return n.GeneratesConfig() || n.MachineConfig == "" && !n.isSpare()
-}
+// takesInputs reports whether the node's config is to be generated.
+func (n *Node) takesInputs() bool { return n.MachineConfig == "" }
 
 // References returns how a file of the inventory names the bundle and the patches. The talosconfig is
 // only for talosctl.

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -30,6 +32,8 @@ type Layout struct {
 	Name  string
 	Nodes []*Node
 	tree  *inventory.Tree
+	// unwritten are the changes that the tree has, and the files do not have yet.
+	unwritten []discovery.Change
 }
 
 // Node has the values that a node is going to have.
@@ -39,6 +43,9 @@ type Node struct {
 	Hardware  *store.Hardware
 	Installed bool
 	before    inventory.Node
+	// bootMAC is the NIC that booted last, and diskRefused means that the last run did not find the install disk.
+	bootMAC     string
+	diskRefused bool
 }
 
 // New returns the layout that the inventory has. The records are those of the cluster in the state.
@@ -51,7 +58,10 @@ func New(tree *inventory.Tree, name string, records []store.Node) *Layout {
 	for _, n := range tree.Nodes {
 		if n.Cluster == name {
 			r := known[n.Name]
-			l.Nodes = append(l.Nodes, &Node{Node: n, before: n, Hardware: r.Hardware, Installed: r.ConfiguredBy != ""})
+			l.Nodes = append(l.Nodes, &Node{
+				Node: n, before: n, Hardware: r.Hardware, Installed: r.ConfiguredBy != "",
+				bootMAC: r.BootMAC, diskRefused: provisioner.Cause(r.Cause) == provisioner.CauseInstallDisk,
+			})
 		}
 	}
 	return l
@@ -59,6 +69,12 @@ func New(tree *inventory.Tree, name string, records []store.Node) *Layout {
 
 // Role returns the value of RoleLabel.
 func (n *Node) Role() string { return n.Labels[RoleLabel] }
+
+func (n *Node) setRole(role string) {
+	labels := map[string]string{} // the nodes of a folder share their map
+	maps.Copy(labels, n.Labels)
+	n.Labels, labels[RoleLabel] = labels, role
+}
 
 // IsControlPlane reports whether that is the node's role.
 func (n *Node) IsControlPlane() bool { return n.Role() == ControlPlane }
@@ -116,14 +132,12 @@ func (l *Layout) SetControlPlanes(hostlist string) error {
 		if role := n.Role(); role != "" && role != ControlPlane && role != Worker {
 			return fmt.Errorf("%s: the label role chooses the machine config, and is %q: give that label another name", n.Origin("labels."+RoleLabel), role)
 		}
-		labels := map[string]string{} // the nodes of a folder share their map
-		maps.Copy(labels, n.Labels)
-		n.Labels, labels[RoleLabel] = labels, Worker
+		n.setRole(Worker)
 		if slices.ContainsFunc(chosen, func(c inventory.Node) bool { return c.Name == n.Name }) {
 			if n.isSpare() && n.before.Labels[RoleLabel] != ControlPlane {
 				return fmt.Errorf("%s cannot be a control plane, because no run would install it: write `install: true` into %s, or choose another node", n.Name, n.File)
 			}
-			labels[RoleLabel] = ControlPlane
+			n.setRole(ControlPlane)
 		}
 	}
 	return nil

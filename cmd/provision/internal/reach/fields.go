@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -125,6 +126,9 @@ func located(commands bool, of references) func(node) []value {
 				continue
 			}
 			l, err := machineconfig.Source{Inventory: n.folder}.Locate(*n.Node, r)
+			if errors.Is(err, machineconfig.ErrNoRole) { // nothing reads it until a commit gives the role
+				continue
+			}
 			v := value{written: r.Written, words: []string{l.Path}, relative: !filepath.IsAbs(r.Written), origin: r.Origin, err: err}
 			if l.Command != nil {
 				v.written, v.words, v.dir = l.Command[0], l.Command, l.Path

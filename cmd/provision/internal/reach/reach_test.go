@@ -20,6 +20,7 @@ import (
 var harmless = strings.Fields(`
 	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
 	clusterEndpoint networkFrom nodeID versionContract schematicID secureBoot serial talosVersion uuid
+	addresses installDiskModel
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
 	bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
 	bmc.neverOff bmc.timeout
