@@ -94,7 +94,7 @@ const (
 	RuleConfigPKI      Rule = "config-pki"
 	RuleConfigClient   Rule = "config-client-certificate"
 
-	RuleUnfinished Rule = "node-unfinished"
+	RuleConfigUnfinished Rule = "config-unfinished"
 
 	RuleConfigInputs    Rule = "config-inputs"
 	RuleConfigUnchecked Rule = "config-unchecked"
@@ -204,7 +204,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigMissing, Error, "A patch that git ignores is missing, or a command prints nothing."},
 	{RuleConfigUnread, Warning, "No node reads a patch. It is an error if the patch is evidently meant for a node."},
 	{RuleConfigLimit, Error, "A machine config, a patch or the output of a command is too large or too deeply nested."},
-	{RuleUnfinished, Warning, "A node lacks its role, address or install disk, so a run takes it no further than maintenance."},
+	{RuleConfigUnfinished, Warning, "A node lacks its role, address or install disk, so a run takes it no further than maintenance."},
 	{RuleConfigInputs, Error, "A value that a machine config is generated from is missing or does not fit."},
 	{RuleConfigUnfilled, Error, "A machine config or a secrets bundle has a reference of envsubst, 1Password, vals or a template that nothing has filled in."},
 	{RuleConfigSyntax, Error, "A machine config or talosconfig is not what its name says."},

@@ -43,6 +43,10 @@ var rules = []rule{
 	// The commands of bmc.md are executed line by line in the tests of their package.
 	{page: "docs/bmc.md", match: re(`provision (bmc|console) .*`), way: elsewhere, by: "TestTheCommandsOfTheBMCPageRun"},
 
+	// These pages need a cluster that `cluster init` has laid out, and more hardware.
+	{page: "docs/howto/add-a-node.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestANewNodeStopsNothingAndOneCommitTakesItToReady"},
+	{page: "docs/howto/replace-a-disk.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestAReplacedDiskIsNoticedAndTheNewOneProposed"},
+
 	// Installing.
 	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
 	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},

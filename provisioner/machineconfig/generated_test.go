@@ -128,7 +128,7 @@ func TestWhatWouldLosePatchesOrCannotBeGeneratedIsRefused(t *testing.T) {
 		"another spelling":        {map[string]string{"defaults": "configPatches: ['../../{{ .labels.role }}/']", "control-plane/a.yaml": ""}, inventory.RuleConfigFile},
 		"another tool's template": {map[string]string{"defaults": "configPatches: [../../all/]", "all/a.yaml.tpl": ""}, inventory.RuleConfigFile},
 		"a command that fails":    {map[string]string{"defaults": "configPatches: ['exec:false hunter2']"}, inventory.RuleConfigSecret},
-		"no role":                 {map[string]string{"nodes/k8s/n1.yaml": ""}, inventory.RuleConfigType},
+		"a misspelt role":         {map[string]string{"nodes/k8s/n1.yaml": "labels: {role: master}"}, inventory.RuleConfigType},
 		"a contract that is new":  {map[string]string{"defaults": "versionContract: v1.14"}, inventory.RuleConfigInputs},
 		"half a bundle":           {map[string]string{"secrets.yaml": "cluster: {id: hunter2}"}, inventory.RuleConfigSyntax},
 	} {

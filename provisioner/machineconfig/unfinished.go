@@ -17,7 +17,7 @@ var ErrNoRole = errors.New("has no role")
 var roleInPath = regexp.MustCompile(`\{\{[^}]*\.[lL]abels\.role\b`)
 
 func noRole(n inventory.Node) *Problem {
-	return problem(n, "labels.role", inventory.RuleUnfinished, "write labels: {role: worker} or labels: {role: controlplane} into its file",
+	return problem(n, "labels.role", inventory.RuleConfigUnfinished, "write labels: {role: worker} or labels: {role: controlplane} into its file",
 		"%s %w, so its machine config cannot be made", n.ID(), ErrNoRole)
 }
 
@@ -60,7 +60,7 @@ func (s Source) unfinished(n inventory.Node, c Config) (findings inventory.Findi
 	values := Lacking(n, c)
 	if len(values) > 0 && (n.Install || n.IP != "") {
 		findings = inventory.Findings{{
-			Severity: inventory.Warning, Rule: inventory.RuleUnfinished, File: n.File, Line: 1, Column: 1,
+			Severity: inventory.Warning, Rule: inventory.RuleConfigUnfinished, File: n.File, Line: 1, Column: 1,
 			Message: fmt.Sprintf("%s has no %s, so a run takes it no further than maintenance", n.ID(), strings.Join(values, " and no ")),
 			Hint:    Completion(n) + "; if it is installed, restore what it had",
 		}}
