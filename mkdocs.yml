@@ -90,6 +90,7 @@ nav:
   - Add a node: howto/add-a-node.md
   - Rename a node or a cluster: howto/rename-a-node.md
   - Reinstall one node: howto/reinstall-a-node.md
+  - Replace a system disk: howto/replace-a-disk.md
   - Take a node out: howto/take-a-node-out.md
   - Replace a mainboard: howto/replace-a-mainboard.md
   - Move a cluster to another subnet: howto/move-to-another-subnet.md

@@ -13,7 +13,7 @@ import (
 func TestANodeThatLacksAValueIsAWarningAndAWrongValueAnError(t *testing.T) {
 	t.Parallel()
 	const (
-		node      = "install: true\nserial: S1001\n"
+		node      = "install: true\nserial: S1001\nkernelArgs: talos.platform=metal slab_nomerge pti=on\n"
 		worker    = node + "labels: {role: worker}\n"
 		addressed = "ip: 10.20.0.11/24\ngateway: 10.20.0.1\ninterface: eno1\n"
 	)
