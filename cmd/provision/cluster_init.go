@@ -21,6 +21,8 @@ import (
 type clusterInitFlags struct {
 	endpoint, kubernetes, talos, out, disk, secrets, schematic, pods, services string
 
+	encryption *encryption
+
 	switches layout.Switches
 }
 
@@ -33,7 +35,8 @@ func clusterInitCommand(a *app) *cobra.Command {
 the install disk from what the nodes have reported in maintenance. Each question has
 a flag. It writes the answers into the inventory, from which the machine configs are
 generated. The secrets, a talosconfig for talosctl and a folder for your patches go
-into configs/CLUSTER. Git ignores the files with keys, unless sops has encrypted them.
+into configs/CLUSTER. Git ignores the files with keys. With --sops, or a rule in
+.sops.yaml, the secrets are encrypted instead and belong into git.
 
 It records the range, and each node's NIC and disk model, so a clone needs no state.
 
@@ -63,6 +66,7 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	}
 	p := c.Flags()
 	addQuestionFlags(p, clusterQuestions)
+	addSopsFlag(p)
 	p.StringVar(&f.endpoint, "endpoint", "", "URL of the cluster's Kubernetes API, such as that of a load balancer (default: the virtual IP, or else the first control plane)")
 	p.StringVar(&f.talos, "talos-version", "", "version of Talos (default: talosVersion of the cluster's nodes)")
 	p.StringVar(&f.kubernetes, "kubernetes-version", "", "version of Kubernetes (default: one that the version of Talos supports)")
@@ -97,6 +101,9 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 	}
 	// Scripts that give --endpoint add to the inventory themselves, which would then have keys twice.
 	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool { return q.flag != diskFlag && given.Changed(q.flag) })
+	if f.encryption, err = s.clusterEncryption(ctx, name, configs, f.endpoint != "" && !laysOut, given); err != nil {
+		return err
+	}
 	if f.endpoint != "" && !laysOut {
 		f.disk = given.Lookup(diskFlag).Value.String()
 		return s.initConfigs(name, f, configs)
@@ -160,9 +167,10 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	if was := configs.From.Endpoint; was != c.Endpoint() || c.Runs() { // a person chose it, or nodes depend on it
 		f.endpoint = cmp.Or(f.endpoint, was)
 	}
-	if err := askQuestions(ctx, s.app, clusterQuestions, c, given); err != nil {
+	if err := askQuestions(ctx, s.app, withSopsQuestion(s.app, f.encryption, clusterQuestions), c, given); err != nil {
 		return nil, err
 	}
+	configs.Encrypt = f.encryption.bundleEncrypter(ctx)
 	err = c.finish()
 	c.Record(machineconfig.Source{Inventory: s.config.Inventory})
 	f.endpoint = cmp.Or(f.endpoint, c.Endpoint())

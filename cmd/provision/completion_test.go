@@ -105,7 +105,7 @@ func TestTabCompletesFromTheInventory(t *testing.T) {
 		"assets import a.iso ?":                     {nil, cobra.ShellCompDirectiveDefault},
 		"plan k8s-p?":                               {[]string{"k8s-prod"}, none},
 		"plan --cluster k8s-dev ?":                  {[]string{"node-01"}, none},
-		"serve ?":                                   {nil, none},
+		"serve ?":                                   {[]string{"config"}, none},
 		"upg?":                                      {[]string{"upgrade"}, none},
 		"inventory va?":                             {[]string{"validate"}, none},
 	} {

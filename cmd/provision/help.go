@@ -78,7 +78,7 @@ func printUsage(c *cobra.Command) error {
 		}
 	}
 	line := c.UseLine()
-	if c.HasAvailableSubCommands() {
+	if isGroup(c) {
 		line = c.CommandPath() + " COMMAND"
 	}
 	section("Usage", "  "+line)
@@ -93,7 +93,7 @@ func printUsage(c *cobra.Command) error {
 	for _, heading := range []string{ownHeading, timeoutHeading, selectionHeading, globalHeading} {
 		section(heading, flagsBelow(c, heading).FlagUsages())
 	}
-	if c.HasAvailableSubCommands() {
+	if isGroup(c) {
 		fmt.Fprintf(&text, "\n`%s --help` shows the flags of a command.\n", line)
 	}
 	_, err := fmt.Fprint(c.OutOrStderr(), text.String()[1:])

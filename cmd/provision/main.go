@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
 )
@@ -122,6 +123,7 @@ type flags struct {
 func main() {
 	a := &app{in: os.Stdin, out: os.Stdout, errOut: os.Stderr, terminal: isTerminal(os.Stdin)}
 	a.flags.sudo = os.Getenv("SUDO_USER") != ""
+	sops.UseCallersKey()
 	os.Exit(run(os.Args[1:], a))
 }
 

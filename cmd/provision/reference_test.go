@@ -107,13 +107,13 @@ Flags win over the environment, which wins over [provision.yaml](../../configura
 func referenceSection(c *cobra.Command) string {
 	level := strings.Repeat("#", min(len(strings.Fields(c.CommandPath())), 3))
 	text := fmt.Sprintf("\n%s %s\n\n%s.\n", level, c.CommandPath(), c.Short)
-	if c.DisableFlagsInUseLine = true; !c.HasSubCommands() {
+	if c.DisableFlagsInUseLine = true; !isGroup(c) {
 		text += "\n```\n" + c.UseLine() + "\n```\n"
 	}
 	if long := strings.TrimSpace(strings.TrimPrefix(c.Long, c.Short+".")); long != "" {
 		text += "\n" + long + "\n"
 	}
-	if c.Example != "" && !c.HasSubCommands() {
+	if c.Example != "" && !isGroup(c) {
 		text += "\n```\n" + strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n") + "\n```\n"
 	}
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -153,7 +153,7 @@ func TestEveryCommandHasAnExampleAndItsExitStatuses(t *testing.T) {
 		if c.Example == "" {
 			t.Errorf("%s has no Example", c.CommandPath())
 		}
-		if !c.HasSubCommands() && !strings.Contains(c.Long, exitHeading) {
+		if !isGroup(c) && !strings.Contains(c.Long, exitHeading) {
 			t.Errorf("%s does not explain its exit statuses: end its Long text with %q and what they mean", c.CommandPath(), exitHeading)
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {

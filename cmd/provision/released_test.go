@@ -99,7 +99,11 @@ func unpackReleased(t *testing.T, name, dir string) {
 			continue
 		}
 		content, err := io.ReadAll(archive)
-		if err := errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600)); err != nil {
+		write := func() error { return os.WriteFile(path, content, 0o600) }
+		if header.Typeflag == tar.TypeSymlink {
+			write = func() error { return os.Symlink(header.Linkname, path) }
+		}
+		if err := errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), write()); err != nil {
 			t.Fatal(err)
 		}
 	}

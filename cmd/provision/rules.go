@@ -124,6 +124,12 @@ func (r rule) works(flag string) bool {
 	return slices.Contains(r.selects, flag) || slices.Contains(r.uses, flag) || flag == "output" && r.formats != nil
 }
 
+// worksItself is the annotation of a command that has subcommands, and a job of its own.
+const worksItself = "worksItself"
+
+// isGroup reports whether a command only contains others.
+func isGroup(c *cobra.Command) bool { return c.HasSubCommands() && c.Annotations[worksItself] == "" }
+
 // applyRules gives every command its argument, and its own copies of the shared flags. A copy has the
 // value of the original, but can be hidden for one command.
 func (a *app) applyRules(root *cobra.Command) {
@@ -132,9 +138,9 @@ func (a *app) applyRules(root *cobra.Command) {
 		if c == root {
 			return
 		}
-		r, leaf := ruleOf(pathBelow(c)), !c.HasSubCommands()
+		r, leaf := ruleOf(pathBelow(c)), !isGroup(c)
 		flags := c.Flags()
-		if !leaf { // cobra completes no subcommand after a flag that is not persistent
+		if c.HasSubCommands() { // cobra completes no subcommand after a flag that is not persistent
 			flags = c.PersistentFlags()
 		}
 		shared.VisitAll(func(f *pflag.Flag) {

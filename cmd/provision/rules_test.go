@@ -17,7 +17,7 @@ import (
 
 // leaves returns the commands that do something.
 func leaves(root *cobra.Command) []*cobra.Command {
-	return slices.DeleteFunc(documented(root), (*cobra.Command).HasSubCommands)
+	return slices.DeleteFunc(documented(root), isGroup)
 }
 
 func TestEveryCommandHasARuleAndOneTopic(t *testing.T) {

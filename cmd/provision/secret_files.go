@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
 )
@@ -21,7 +22,13 @@ func checkSecretFile(file string) (problem, fix string) {
 	if err != nil || !info.Mode().IsRegular() {
 		return "", "" // the error is reported when the file is read
 	}
-	may := map[os.FileMode]string{readable: "read", writable: "change", readable | writable: "read and change"}[info.Mode()&(readable|writable)]
+	mode := info.Mode() & (readable | writable)
+	if mode&readable != 0 {
+		if data, _ := os.ReadFile(file); secret.Encrypted(data) { // as git checks it out
+			mode &^= readable
+		}
+	}
+	may := map[os.FileMode]string{readable: "read", writable: "change", readable | writable: "read and change"}[mode]
 	if may == "" {
 		return "", ""
 	}

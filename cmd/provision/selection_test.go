@@ -31,7 +31,7 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 	anyCluster := []string{"init", "cluster adopt", "inventory discover", "inventory import", "stop", "watch"}
 	eachCommand(testRoot(), func(c *cobra.Command) {
 		path := pathBelow(c)
-		if !c.Runnable() || c.HasSubCommands() && path != "" || c.Name() == guardCommandName {
+		if !c.Runnable() || isGroup(c) && path != "" || c.Name() == guardCommandName {
 			return
 		}
 		for flag, nobody := range map[string]string{"cluster": "nowhere", "node": "nobody", "selector": "role=nothing", "exclude": "nobody"} {

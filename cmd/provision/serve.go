@@ -27,7 +27,7 @@ import (
 )
 
 func serveCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use:   "serve",
 		Short: "Run as a service: boot services, controller and admin API",
 		Long: `serve leads its site. It answers machines that boot, and follows the inventory in a
@@ -43,9 +43,12 @@ Exit status: 0 stopped; 1 the state, the inventory or a port is unavailable;
 2 usage or configuration error.`,
 		Example: `  provision serve --config provision.yaml
   provision serve --log-level info`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.serve(cmd.Context()) },
+		Args:        cobra.NoArgs,
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.serve(cmd.Context()) },
+		Annotations: map[string]string{worksItself: "true"},
 	}
+	c.AddCommand(serveConfigCommand(a))
+	return c
 }
 
 func (a *app) serve(ctx context.Context) (err error) {
@@ -65,7 +68,8 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	o.Metrics = metrics.New(version)
+	inventory := &followed{session: s}
+	o.Metrics, o.Password = metrics.New(version), inventory.password
 	if o.Cache, err = s.assetCache(nil, o.Metrics); err != nil {
 		return err
 	}
@@ -77,8 +81,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	src, err := s.inventorySource(d)
-	if err != nil {
+	if err := inventory.open(ctx, d); err != nil {
 		return usageError("%v", err)
 	}
 	admin, err := s.adminServer(d, o.Metrics)
@@ -95,7 +98,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	defer func() { _ = admin.Close() }()
 	s.restoreOwners()
 	s.tellService(admin.Addr())
-	return s.serveAll(ctx, d, src, admin, hooks)
+	return s.serveAll(ctx, d, inventory.src, admin, hooks)
 }
 
 // tellService prints what the service serves and where. A service that prints nothing looks as if it

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"path/filepath"
-	"strings"
+	"context"
+	"log/slog"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -13,37 +13,44 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
-// inventorySource returns the source of the daemon's inventory: a folder, or a branch of a git remote.
-func (s *session) inventorySource(d *daemon.Daemon) (*source.Source, error) {
-	configs := &machineconfig.Reviewer{Log: s.log, InstallsOnly: !s.config.Serve.AutoConfigure}
-	options := source.Options{
-		OnGeneration: d.Apply, OnRefusal: d.Refuse, Log: s.log,
-		Check: func(folder string, nodes []inventory.Node) inventory.Findings {
-			if refused := checkReach(s.config.Serve.Git, folder, nodes); len(refused) > 0 {
-				return refused // the other checks would read the files
-			}
-			return append(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes)...)
-		},
+// followed is the inventory that a daemon follows.
+type followed struct {
+	session *session
+	src     *source.Source
+	git     settings.Git // with the inherited permissions
+}
+
+// open makes the source of the daemon's inventory: a folder, or a branch of a git remote.
+func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
+	c, log := &f.session.config, f.session.log
+	f.git = c.Serve.Git
+	options := source.Options{OnGeneration: d.Apply, OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c.Serve, &f.git, log)}
+	if f.git.URL == "" {
+		f.src, err = source.NewDirectory(source.DirectoryOptions{Options: options, Path: c.Inventory, Former: c.FormerInventory()})
+		return err
 	}
-	git := s.config.Serve.Git
-	if git.URL == "" {
-		return source.NewDirectory(source.DirectoryOptions{Options: options, Path: s.config.Inventory, Former: s.config.FormerInventory()})
+	if f.src, err = newGitSource(f.git, c.Checkouts(), options); err != nil {
+		return err
 	}
+	f.git.Allow = reach.Allowed(f.git.Allow).With(f.session.inherited(ctx, f.src))
+	return nil
+}
+
+// inventoryCheck returns what a daemon checks beyond the node files.
+func inventoryCheck(c settings.Serve, g *settings.Git, log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
+	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.AutoConfigure}
+	return func(folder string, nodes []inventory.Node) inventory.Findings {
+		if refused := checkReach(*g, folder, nodes); len(refused) > 0 {
+			return refused // the other checks would read the files
+		}
+		return append(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes)...)
+	}
+}
+
+func newGitSource(git settings.Git, checkouts string, options source.Options) (*source.Source, error) {
 	return source.NewGit(source.GitOptions{
-		Options: options, URL: git.URL, Branch: git.Branch, Path: git.Path, Poll: git.Poll, Folder: s.config.Checkouts(),
+		Options: options, URL: git.URL, Branch: git.Branch, Path: git.Path, Poll: git.Poll, Folder: checkouts,
 		TokenEnv: git.TokenEnv, TokenFile: git.TokenFile, CAFile: git.CAFile, KeyFile: git.KeyFile, KnownHosts: git.KnownHosts,
 		VerifyKeys: git.VerifyKeys, AllowRewind: git.AllowRewind,
 	})
-}
-
-// checkReach returns what a commit names on this host without permission. folder is its inventory.
-func checkReach(g settings.Git, folder string, nodes []inventory.Node) inventory.Findings {
-	switch {
-	case g.URL == "":
-		return nil
-	case len(g.VerifyKeys) > 0:
-		return reach.Allowed(g.Allow).Misdirected(nodes)
-	}
-	repository := strings.TrimSuffix(folder, filepath.Join("/", g.Path))
-	return reach.Allowed(g.Allow).Refusals(repository, folder, nodes)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
@@ -20,6 +21,9 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
+
+// passwordFile is where init writes the password of the BMCs.
+const passwordFile = "bmc-password"
 
 // setup has the answers to the questions of init. The files are written from it.
 type setup struct {
@@ -32,6 +36,8 @@ type setup struct {
 
 	file          string       // provision.yaml
 	password      string       // written only into PasswordFile
+	encrypted     bool         // PasswordFile is a file of sops, and belongs into git
+	plainCopy     string       // the file from which it was encrypted
 	host          netip.Prefix // this host's address in the provisioning network
 	cluster, bmcs string       // for the command that init shows at the end
 	attended      bool         // a person answers
@@ -49,8 +55,13 @@ provision.yaml and the inventory's _defaults.yaml, keeps the password out of git
 offers to fetch iPXE, runs the doctor, and shows the next command. Each question has a
 flag. Without a terminal, init uses the flags and its proposals. It overwrites no file.
 
+With --sops, the password is encrypted and belongs into git. It comes from the question,
+--bmc-password-file or BMC_PASSWORD. In a folder that has a provision.yaml, --sops only
+replaces the plain BMC passwords and secrets bundles by encrypted ones with the same values.
+
 Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.`,
 		Example: `  provision init
+  provision init --sops
   provision init --interface eth1 --range 10.20.0.100-10.20.0.199 --bmc 10.99.0.0/28 --bmc-password-file bmc-password`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,10 +70,14 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 				TalosVersion: gendata.VersionTag, Schematic: schematic.Vanilla, attended: a.terminal,
 			}
 			s.Inventory = cmp.Or(a.flags.inventory, filepath.Join(filepath.Dir(s.file), settings.Default().Inventory))
-			if err := checkNewConfig(s.file); err != nil { // before anybody answers questions in vain
+			e, err := a.newEncryption(cmd.Flags(), filepath.Dir(s.file), filepath.Join(filepath.Dir(s.file), passwordFile))
+			if err != nil {
 				return err
 			}
-			if err := askQuestions(cmd.Context(), a, questions, s, cmd.Flags()); err != nil {
+			if e.chosen && exists(s.file) {
+				return a.convertFolder(cmd.Context(), e)
+			}
+			if err := a.askSetup(cmd.Context(), s, e, cmd.Flags()); err != nil {
 				return err
 			}
 			if err := a.writeSetup(s); err != nil {
@@ -89,9 +104,21 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 		},
 	}
 	addQuestionFlags(c.Flags(), questions)
+	addSopsFlag(c.Flags())
 	acceptAs(c, "name", "cluster")
 	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "do not check the host and the network afterwards")
 	return c
+}
+
+// askSetup has the questions answered. The password is encrypted last, because that may create a key and a rule.
+func (a *app) askSetup(ctx context.Context, s *setup, e *encryption, flags *pflag.FlagSet) error {
+	if err := cmp.Or(checkNewConfig(s.file), checkNew(filepath.Join(s.Inventory, "_defaults.yaml"))); err != nil { // before anybody answers in vain
+		return err
+	}
+	if err := askQuestions(ctx, a, withSopsQuestion(a, e, questions), s, flags); err != nil {
+		return err
+	}
+	return s.encryptPassword(ctx, e)
 }
 
 // configTemplate is the text of provision.yaml.
@@ -195,8 +222,12 @@ func (a *app) writeSetup(s *setup) error {
 		{filepath.Join(s.Inventory, "_defaults.yaml"), defaults, 0o644},
 		{s.file, config, 0o644}, // the last one, so that the other files exist if it exists
 	}
+	plain := s.plainCopy
+	if !s.encrypted {
+		plain = s.PasswordFile
+	}
 	if s.password != "" {
-		files = append([]file{{s.PasswordFile, s.password + "\n", 0o600}}, files...)
+		files = append([]file{{s.PasswordFile, strings.TrimSuffix(s.password, "\n") + "\n", 0o600}}, files...)
 	}
 	for _, f := range files {
 		if err := checkNew(f.path); err != nil {
@@ -204,7 +235,7 @@ func (a *app) writeSetup(s *setup) error {
 		}
 	}
 	ignored := []string{"ipxe"} // downloads do not belong into the repository
-	if inside, err := layout.RelativePath(filepath.Dir(s.file), s.PasswordFile); s.PasswordFile != "" && err == nil && filepath.IsLocal(inside) {
+	if inside, err := layout.RelativePath(filepath.Dir(s.file), plain); plain != "" && err == nil && filepath.IsLocal(inside) {
 		ignored = append(ignored, inside)
 	}
 	if err := gitignore.Add(filepath.Dir(s.file), ignored...); err != nil {
@@ -220,6 +251,9 @@ func (a *app) writeSetup(s *setup) error {
 	}
 	for _, f := range files {
 		say(a.out, "wrote %s\n", f.path)
+	}
+	if isRegular(s.plainCopy) {
+		say(a.out, "%s is not needed any more.\n", s.plainCopy)
 	}
 	return nil
 }

@@ -65,14 +65,14 @@ var questions = []question[setup]{
 	},
 	{
 		flag: "bmc-password-file", help: "file with the password of that account (default: the variable BMC_PASSWORD has the password)",
-		ask: "What is its password? (it is not shown; it is written into the file bmc-password, which only you can read; leave it empty to use the variable BMC_PASSWORD)",
+		ask: "What is its password? (it is not shown; it is written into a file that only you can read; leave it empty to use the variable BMC_PASSWORD)",
 		set: func(s *setup, answer string) error {
 			s.PasswordFile = answer
 			return nil
 		},
 		setSecret: func(s *setup, secret string) error {
 			if s.password = secret; secret != "" {
-				s.PasswordFile = filepath.Join(filepath.Dir(s.file), "bmc-password")
+				s.PasswordFile = filepath.Join(filepath.Dir(s.file), passwordFile)
 			}
 			return nil
 		},

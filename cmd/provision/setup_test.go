@@ -30,7 +30,7 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			file := filepath.Join(dir, "provision.yaml")
-			args := append([]string{"init", "--no-doctor", "--config", file}, tt.args...)
+			args := append([]string{"init", "--no-doctor", "--sops=false", "--config", file}, tt.args...)
 			r := provisionAt(t, strings.NewReader(tt.typed), tt.typed != "", args...)
 			r.says(t, exitDone, "wrote "+file, "Next: provision inventory discover "+tt.next)
 			if strings.Contains(r.out+r.err, "s3cret") {

@@ -26,7 +26,7 @@ func (a *app) suggest(root *cobra.Command) {
 			switch {
 			case err == nil:
 				return nil
-			case len(args) > 0 && c.HasAvailableSubCommands():
+			case len(args) > 0 && c.HasAvailableSubCommands() && (isGroup(c) || nearestCommand(c, args[0]) != ""):
 				return a.unknownCommand(c, args[0])
 			case len(args) > 0 && check(c, nil) == nil && check(c, args[:1]) != nil:
 				return usageError("%q takes no arguments, but was given %q: see `%s --help`", c.CommandPath(), args[0], c.CommandPath())

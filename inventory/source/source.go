@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -152,6 +153,17 @@ func (s *Source) Status() Status {
 	status := s.status
 	status.Looking = s.answered.Load() < s.asked.Load()
 	return status
+}
+
+// KeptFolder returns the inventory of the commit that was in use before this process, or "". It does not judge it.
+func (s *Source) KeptFolder(ctx context.Context) string {
+	s.looking.Lock()
+	defer s.looking.Unlock()
+	g, isGit := s.origin.(*git)
+	if !isGit || g.kept(ctx) == nil || g.shelf.find(ctx, g.base) == nil {
+		return ""
+	}
+	return filepath.Join(g.shelf.tree(g.base), filepath.FromSlash(g.options.Path))
 }
 
 // Reload asks Run to read the source now, including a refused generation. It does not wait.

@@ -40,6 +40,16 @@ func (f Files) Only(name string) Files {
 	return Files{f.KubernetesVersion, &held{content}}
 }
 
+// Replace returns the files with one of them converted and renamed, if they have it.
+func (f Files) Replace(name, newName string, convert func([]byte) ([]byte, error)) (_ Files, err error) {
+	content := maps.Clone(f.all())
+	if text, has := content[name]; has {
+		delete(content, name)
+		content[newName], err = convert(text)
+	}
+	return Files{f.KubernetesVersion, &held{content}}, err
+}
+
 // all also works for the zero value.
 func (f Files) all() map[string][]byte {
 	if f.held == nil {

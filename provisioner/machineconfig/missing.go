@@ -22,6 +22,28 @@ type incomplete struct{ error }
 
 func (i incomplete) Unwrap() []error { return []error{i.error, errIncomplete, secret.ErrUnavailable} }
 
+// leftBehind is a secret that git ignores, and that a clone therefore lacks.
+type leftBehind struct{ error }
+
+func (l leftBehind) Unwrap() []error { return []error{l.error, secret.ErrUnavailable} }
+
+// commitHints say, by field, how a secret gets into git. listedPatch judges patches.
+var commitHints = map[string]string{
+	"secretsBundle": "copy it from the host that has it, or run `provision init --sops` there and commit the result",
+	"machineConfig": commitEncrypted,
+	"talosconfig":   commitEncrypted,
+}
+
+const commitEncrypted = "copy it from a host that has it, or commit it encrypted with sops and put ! before its line"
+
+// unreadable returns the problem with a file that cannot be read.
+func (s Source) unreadable(n inventory.Node, field string, l Location, err error) error {
+	if hint := commitHints[field]; hint != "" && errors.Is(err, fs.ErrNotExist) && s.isIgnored(l.Path) {
+		return problem(n, field, inventory.RuleConfigFile, hint, "%w", leftBehind{fmt.Errorf("git ignores this secret: %w", err)})
+	}
+	return problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+}
+
 // expectedIn returns the names of the patches that a folder must have, because git ignores them by name. One that
 // was encrypted or made a template since has left its line behind, and is not expected.
 func expectedIn(folder, pattern string, present []string) (names []string) {
@@ -86,6 +108,6 @@ func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location,
 	case c.replace(named[i]):
 		return part{}, nil
 	}
-	hint := fmt.Sprintf("copy it from a host that has it, or commit it encrypted with sops and put ! before its line; to do without its settings, remove the line %s from %s", named[i].line, named[i].by)
+	hint := fmt.Sprintf("%s; to do without its settings, remove the line %s from %s", commitEncrypted, named[i].line, named[i].by)
 	return p, problem(n, r.Field, inventory.RuleConfigMissing, hint, "%w", incomplete{fmt.Errorf("the patch %s is ignored by git and missing here, so the machine config would lack its settings", l.Path)})
 }

@@ -93,7 +93,7 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	case err != nil && p.protected:
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
 	case err != nil:
-		return p, problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+		return p, s.unreadable(n, field, l, err)
 	}
 	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
 	return p, encryptedFile(n, field, p.file, p.data)

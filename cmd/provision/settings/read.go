@@ -77,6 +77,7 @@ type configReader struct {
 	file     string
 	mistakes []string
 	places   places
+	absolute bool // paths are made so
 }
 
 // expected describes the values of a type by an example. For other types, their kind says enough.
@@ -159,7 +160,11 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 	case err != nil, t.Kind() == reflect.Int && n.Tag == "!!float": // the library would cut off the fraction
 		r.mistake(n, "%s is %q: write %s", key, n.Value, expects(t))
 	case t.Kind() == reflect.String && isPath(key):
-		n.Value = r.beside(n.Value)
+		if n.Value = r.beside(n.Value); r.absolute {
+			n.Value, n.Tag = Absolute(n.Value), "!!str"
+		}
+	case r.absolute && strings.HasSuffix(key, ".program[0]") && strings.Contains(n.Value, "/"):
+		n.Value = Absolute(n.Value)
 	}
 }
 

@@ -20,6 +20,23 @@ type bundle struct {
 	missing machineconfig.Files // the copy to write, if any
 }
 
+// Encrypter returns the encrypted form of a file with a plain text.
+type Encrypter func(file string, text []byte) ([]byte, error)
+
+// newBundle returns the bundle to write, if any: the copy of a given one, or the generated one.
+func (in *Inputs) newBundle(generated machineconfig.Files) (machineconfig.Files, error) {
+	files := in.bundle.missing
+	if in.bundle.secrets == nil {
+		files = generated.Only(machineconfig.SecretsFile)
+	}
+	if in.Encrypt == nil {
+		return files, nil
+	}
+	return files.Replace(machineconfig.SecretsFile, encryptedSecretsFile, func(text []byte) ([]byte, error) {
+		return in.Encrypt(in.path(machineconfig.SecretsFile), text)
+	})
+}
+
 // findBundle returns the secrets that the cluster has, or else those of the file that a person has given.
 func (in *Inputs) findBundle(given string) (bundle, error) {
 	b, err := in.presentBundle()
@@ -58,7 +75,7 @@ func (in *Inputs) locate(n inventory.Node) (machineconfig.Location, error) {
 // be missing.
 func (in *Inputs) presentBundle() (b bundle, err error) {
 	if in.model == nil {
-		if b.path = in.path(machineconfig.SecretsFile); in.has(encryptedSecretsFile) {
+		if b.path = in.path(machineconfig.SecretsFile); in.has(encryptedSecretsFile) || in.Encrypt != nil && !exists(b.path) {
 			b.path = in.path(encryptedSecretsFile)
 		}
 		if exists(b.path) {
@@ -92,6 +109,8 @@ func (in *Inputs) givenBundle(present bundle, file string) (bundle, error) {
 		return present, nil
 	case secrets.Encrypted():
 		name = encryptedSecretsFile
+	case in.Encrypt != nil:
+		return bundle{secrets: secrets, path: in.path(encryptedSecretsFile), missing: secrets.Copy(name)}, nil
 	}
 	return bundle{secrets: secrets, path: in.path(name), missing: secrets.Copy(name)}, nil
 }

@@ -35,6 +35,8 @@ type Configs struct {
 	From machineconfig.Cluster `json:"from"`
 	// Sums tell the files as they were generated from those that a person has edited.
 	Sums map[string]string `json:"sha256"`
+	// Encrypt is nil if a new bundle of generated configs is written in plain text.
+	Encrypt Encrypter `json:"-"`
 }
 
 // OpenConfigs reads what is known about a folder, which need not exist.

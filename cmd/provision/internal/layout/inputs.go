@@ -141,13 +141,17 @@ func (in *Inputs) PlainBundle() bool {
 // Write writes the files that are missing or out of date, and returns their names. The secrets go first,
 // because all other files can be made again.
 func (in *Inputs) Write(from machineconfig.Cluster, files machineconfig.Files) (written []string, err error) {
+	bundle, err := in.newBundle(files)
+	if err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(in.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the folder of the configs: %w", err)
 	}
 	if err := gitignore.Add(in.Dir, machineconfig.SecretsFile, machineconfig.TalosconfigFile); err != nil {
 		return nil, err
 	}
-	secrets := []machineconfig.Files{in.bundle.missing, files.Only(machineconfig.SecretsFile)}
+	secrets := []machineconfig.Files{bundle}
 	if !in.has(machineconfig.TalosconfigFile) {
 		secrets = append(secrets, files.Only(machineconfig.TalosconfigFile))
 	} else if moved, err := in.moveTalosconfig(from); err != nil {

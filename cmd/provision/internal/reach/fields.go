@@ -2,7 +2,6 @@ package reach
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +20,8 @@ type field struct {
 	values func(node) []value
 }
 
+const sopsField = "sops"
+
 // fields lists all of them. A test fails for a field of the inventory that is neither here nor known
 // to be harmless.
 var fields = []field{
@@ -28,7 +29,7 @@ var fields = []field{
 	{"bmc.caFile", file, func(n node) []value { return plain(n.BMC.CAFile) }},
 	{"bmc.passwordCommand", program, func(n node) []value { return command(n.BMC.PasswordCommand) }},
 	{"bmc.passwordEnv", variable, func(n node) []value { return plain(n.BMC.PasswordEnv) }},
-	{"bmc.passwordFile", file, func(n node) []value { return plain(n.BMC.PasswordFile) }},
+	{passwordField, file, node.hostPassword},
 	{"configPatches", file, located(false, inventory.Node.Patches)},
 	{"configPatches.exec", program, located(true, inventory.Node.Patches)},
 	{"machineConfig", file, located(false, machineConfig)},
@@ -46,7 +47,7 @@ var fields = []field{
 	{"upgrade.hooks.after.program", program, hooks(func(_ node, h maintenance.Hook) []value { return command(h.After.Program) })},
 	{"upgrade.hooks.before.jobFile", job, hooks(func(n node, h maintenance.Hook) []value { return n.policyFile(h.Before.JobFile) })},
 	{"upgrade.hooks.before.program", program, hooks(func(_ node, h maintenance.Hook) []value { return command(h.Before.Program) })},
-	{"sops", key, node.encryptedFiles},
+	{sopsField, key, node.encryptedFiles},
 }
 
 // origin returns the place of a field. The section upgrade is one value, and has one place.
@@ -62,6 +63,8 @@ type node struct {
 	*inventory.Node
 	folder, repository string
 	encrypted          map[string]bool // by path, for all nodes
+	// passwordCommitted means that bmc.passwordFile is a file of the repository.
+	passwordCommitted bool
 }
 
 // value is one thing that a field names.
@@ -142,6 +145,9 @@ func located(commands bool, of references) func(node) []value {
 // encryptedFiles returns the repository's own files that sops would decrypt. Files of the host were
 // allowed by their paths, and are not read here.
 func (n node) encryptedFiles() (values []value) {
+	if n.passwordCommitted {
+		values = append(values, value{written: n.BMC.PasswordFile, words: []string{anything}, origin: n.Origin(passwordField)})
+	}
 	source := machineconfig.Source{Inventory: n.folder}
 	for _, r := range slices.Concat(n.Patches(), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
 		if l, err := source.Locate(*n.Node, r); err != nil || l.Command != nil || !within(n.repository, l.Path) {
@@ -160,13 +166,7 @@ func (n node) encryptedFiles() (values []value) {
 	return values
 }
 
-func isEncrypted(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	data, err := os.ReadFile(path)
-	return err == nil && secret.Encrypted(data)
-}
+func isEncrypted(path string) bool { return secret.Encrypted(contentOf(path)) }
 
 func (n node) policyFile(written string) []value {
 	if written == "" || filepath.IsAbs(written) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -60,7 +61,7 @@ func (a Allowed) Check() error {
 			return fmt.Errorf("%s is no field that needs to be allowed: write one of %s", path, strings.Join(paths, ", "))
 		}
 		for n, entry := range a[path] {
-			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) {
+			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) && !fields[i].kind.takesDigest(entry) {
 				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
 			}
 			if fields[i].kind == host && !isHostOrNetwork(entry) {
@@ -90,21 +91,31 @@ func (a Allowed) Misdirected(nodes []inventory.Node) inventory.Findings {
 func (a Allowed) refusals(fields []field, repository, folder string, nodes []inventory.Node) inventory.Findings {
 	var findings inventory.Findings
 	reported := map[inventory.Finding]bool{} // many nodes share one default
-	encrypted := map[string]bool{}
+	a.eachRefused(fields, repository, folder, nodes, func(f field, n node, v value) {
+		if refusal := f.refusal(n, v); !reported[refusal] {
+			reported[refusal], findings = true, append(findings, refusal)
+		}
+	})
+	return findings
+}
+
+func (a Allowed) eachRefused(fields []field, repository, folder string, nodes []inventory.Node, visit func(field, node, value)) {
+	encrypted, passwords := map[string]bool{}, map[string]bool{}
 	for i := range nodes {
-		n := node{&nodes[i], folder, repository, encrypted}
+		n := node{Node: &nodes[i], folder: folder, repository: repository, encrypted: encrypted}
+		file := n.BMC.PasswordFile
+		if _, known := passwords[file]; !known {
+			passwords[file] = a.CommittedPassword(repository, folder, file) != ""
+		}
+		n.passwordCommitted = passwords[file]
 		for _, f := range fields {
 			for _, v := range f.values(n) {
-				if f.kind.permits(v, repository, a[f.path]) {
-					continue
-				}
-				if refusal := f.refusal(n, v); !reported[refusal] {
-					reported[refusal], findings = true, append(findings, refusal)
+				if !f.kind.permits(v, repository, a[f.path]) {
+					visit(f, n, v)
 				}
 			}
 		}
 	}
-	return findings
 }
 
 // permits is the rule. entries are what provision.yaml allows in the value's field.
@@ -119,9 +130,19 @@ func (k kind) permits(v value, repository string, entries []string) bool {
 	case k == host:
 		return slices.ContainsFunc(entries, func(entry string) bool { return covers(entry, v.words[0]) })
 	case k.path:
-		return slices.ContainsFunc(entries, func(folder string) bool { return within(folder, v.words[0]) })
+		return slices.ContainsFunc(entries, func(entry string) bool {
+			return within(entry, v.words[0]) || k.takesDigest(entry) && entry == k.entry(v, repository, "")
+		})
 	}
-	return slices.ContainsFunc(entries, func(line string) bool { return slices.Equal(strings.Fields(line), v.words) })
+	return slices.ContainsFunc(entries, func(line string) bool {
+		unquoted, _ := secret.Words(line)
+		return slices.Equal(strings.Fields(line), v.words) || slices.Equal(unquoted, v.words)
+	})
+}
+
+// takesDigest reports whether an entry allows a file of the repository by its content.
+func (k kind) takesDigest(entry string) bool {
+	return k.path && !k.harmlessInside && digestEntry.MatchString(entry)
 }
 
 // isHostOrNetwork is false for a URL, and for a host with a port.
@@ -166,6 +187,12 @@ func (f field) refusal(n node, v value) inventory.Finding {
 		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
 		Hint: fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or write `%s: [%s]` below serve.git.allow if everybody who may push may use it",
 			f.path, f.kind.example),
+	}
+	switch entry := f.kind.entry(v, n.repository, ""); {
+	case f.kind.takesDigest(entry):
+		refusal.Hint = fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or add %s to `%s` below serve.git.allow to allow this content", entry, f.path)
+	case f.kind.path && v.relative && !within(n.repository, v.words[0]):
+		refusal.Hint = "move it into the repository, or name it by its absolute path and add that to `" + f.path + "` below serve.git.allow"
 	}
 	if f.kind == program && code(v.words, v.dir, n.repository) != "" {
 		refusal.Message = fmt.Sprintf("%s names the program %q, which would run a file of the commit, and the commit is not verified", f.path, v.written)

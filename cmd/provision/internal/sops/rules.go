@@ -1,4 +1,4 @@
-// Package sops encrypts new files by the creation rules of a repository.
+// Package sops encrypts files by the creation rules of a repository, and creates the rule and the age key for them.
 package sops
 
 import (
