@@ -79,12 +79,13 @@ func (d *daemonSetup) remoteProblems() (errs, warnings []string) {
 func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	c := d.config
 	c.Serve.AutoConfigure = c.Serve.AutoConfigure || slices.Contains(d.flags.auto, "configure")
-	c.Serve.Git = settings.Git{URL: d.git.URL, Branch: d.git.Branch, Path: d.git.Path}
-	if !strings.HasPrefix(d.git.URL, "file:") {
-		if d.top == "" || d.upstream.Local == "" || d.git.Branch != d.upstream.Branch {
-			say(d.errOut, "warning: the branch %s was not checked, because it is not checked out here\n", d.git.Branch)
-			return nil, nil //nolint:nilnil // nothing is refused
-		}
+	c.Serve.Git = settings.Git{URL: d.git.URL, Branch: d.git.Branch, Path: d.git.Path, VerifyKeys: d.git.VerifyKeys}
+	onServer := !strings.HasPrefix(d.git.URL, "file:")
+	if onServer && (d.upstream.Local == "" || d.git.Branch != d.upstream.Branch) || slices.ContainsFunc(d.git.VerifyKeys, func(file string) bool { return !exists(file) }) {
+		say(d.errOut, "warning: the branch %s was not checked, because it is not checked out here, or a file of verifyKeys is missing\n", d.git.Branch)
+		return nil, nil //nolint:nilnil // nothing is refused
+	}
+	if onServer {
 		c.Serve.Git.URL, c.Serve.Git.Branch = (&url.URL{Scheme: "file", Path: d.top}).String(), d.upstream.Local
 	}
 	dir, err := os.MkdirTemp("", "provision-checkout-")

@@ -104,6 +104,21 @@ func TestI9ServeConfigPrintsNoLoginAndNamesWhatARemoteNeeds(t *testing.T) {
 	}
 }
 
+func TestServeConfigForSignedCommitsAllowsNothingAndChecksTheSignature(t *testing.T) {
+	t.Parallel()
+	repository := newSignedRepository(t)
+	s := bootedSite{t, repository.dir}
+	s.put("nodes/prod/n1.yaml", "serial: A1\nbmc: {address: 192.0.2.1, username: op, passwordEnv: RACK_1}\n")
+	s.put("provision.yaml", "inventory: nodes\nserve: {git: {url: 'file://"+s.dir+"', path: nodes, verifyKeys: ["+repository.signer+"]}}\n")
+	for _, signed := range []bool{false, true} {
+		repository.commit("Add a node", signed)
+		r := provision(t, "serve", "config", "--config", s.path("provision.yaml"))
+		if g := printedConfig(t, r).Serve.Git; g.Allow != nil || len(g.VerifyKeys) != 1 || (r.status == exitDone) != signed {
+			t.Errorf("signed: %t: %+v", signed, r)
+		}
+	}
+}
+
 func TestServeConfigNamesAnIgnoredSecretAndItsRemedyWorks(t *testing.T) {
 	newcomer(t)
 	s, _ := plainSite(t)

@@ -20,6 +20,8 @@ var rules = []rule{
 
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
 
+	{page: "docs/operations.md", match: re(`provision serve config .*`), way: elsewhere, by: "TestTheDaemonStartsFromServeConfigAndReachesTheBMCs"},
+
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
 	{page: "docs/configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
