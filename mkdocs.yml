@@ -94,7 +94,6 @@ nav:
   - Take a node out: howto/take-a-node-out.md
   - Replace a mainboard: howto/replace-a-mainboard.md
   - Move a cluster to another subnet: howto/move-to-another-subnet.md
-  - Install a network plug-in of your own: howto/install-a-network-plugin.md
   - One VLAN per cluster: howto/vlan-per-cluster.md
   - A site without internet: howto/air-gapped.md
   - Secure Boot: howto/secure-boot.md

@@ -20,6 +20,7 @@ const (
 	free                // a mapping with any keys and scalar values
 	image               // an Image Factory schematic, which is one value
 	policy              // a maintenance.Policy, which is one value
+	steps               // the maintenance.BootstrapSteps, which are one value
 )
 
 // field is one key of the inventory.
@@ -41,6 +42,8 @@ type value struct {
 	schematic *schematic.Schematic // with its id as text
 	file      string               // of the schematic, if it has one
 	policy    *maintenance.Policy
+	steps     maintenance.BootstrapSteps
+	places    []Origin // of the steps
 }
 
 // fields lists all keys of inventory files. To add a field, add an entry here and to Node. Schema
@@ -127,7 +130,11 @@ var fields = []field{
 	{
 		path: "bootTimeout", format: timeoutFormat, example: "30m", set: func(n *Node, v value) { n.BootTimeout = v.text },
 		doc: "How long each stage of this machine's boot may take, its self-test included. It replaces budgets.bootTimeout of provision.yaml.",
+	}, {
+		path: bootstrapPath, kind: steps, example: "[{name: cni, manifests: cni.yaml}]", set: func(n *Node, v value) { n.Bootstrap = v.steps },
+		doc: "Steps that run once in a new cluster, for its _defaults.yaml. Each has a name, manifests (with an optional namespace) or program, and an optional timeout.",
 	},
+
 	{
 		path: "cluster", format: clusterFormat, example: "k8s-prod", set: func(n *Node, v value) { n.Cluster = v.text },
 		doc: "Cluster of the node, when it is not the first folder of its path.",

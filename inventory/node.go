@@ -93,6 +93,8 @@ type Node struct {
 	// Upgrade has the cluster's settings for upgrades, or is nil. All nodes of a cluster have the
 	// same.
 	Upgrade *maintenance.Policy `json:"upgrade,omitempty"`
+	// Bootstrap has the steps that follow the bootstrap of the cluster. All its nodes have the same.
+	Bootstrap maintenance.BootstrapSteps `json:"bootstrap,omitempty"`
 
 	bootMAC string  // see BootedFrom
 	values  *values // for the origin of values; nil for a node that was not loaded from files

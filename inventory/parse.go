@@ -130,6 +130,8 @@ func (p *parser) read(f field, val *yaml.Node, l *leaf) bool {
 			return p.readSchematicFile(val, l)
 		}
 		return p.readSchematic(val, l)
+	case steps:
+		return p.readBootstrap(val, l)
 	case policy:
 		return p.readPolicy(val, l)
 	case flag:

@@ -111,8 +111,8 @@ func (p *parser) partsMean(node *yaml.Node, t reflect.Type, path string) bool {
 	return good
 }
 
-// policyAgrees checks that all nodes of a cluster have the same settings, because an upgrade always
-// applies to a whole cluster.
+// policyAgrees checks that all nodes of a cluster have the same settings, because an upgrade and
+// the bootstrap steps always apply to a whole cluster.
 func policyAgrees(nodes []Node) Findings {
 	var findings Findings
 	first := map[string]Node{}
@@ -125,6 +125,10 @@ func policyAgrees(nodes []Node) Findings {
 		if n.Upgrade != other.Upgrade && !reflect.DeepEqual(n.Upgrade, other.Upgrade) {
 			findings = append(findings, n.report(RulePolicyDiffers, policyPath, "write it once, in the _defaults.yaml of the cluster's folder",
 				"upgrade says something else for %s than for %s of the same cluster", n.Name, other.Name)...)
+		}
+		if !reflect.DeepEqual(n.Bootstrap, other.Bootstrap) || n.BootstrapOrigin(0) != other.BootstrapOrigin(0) { // paths begin at the file
+			findings = append(findings, n.report(RuleBootstrapStep, bootstrapPath, "write it once, in the _defaults.yaml of the cluster's folder",
+				"bootstrap is not the same for %s and for %s of the same cluster", n.Name, other.Name)...)
 		}
 	}
 	return findings

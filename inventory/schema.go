@@ -100,6 +100,8 @@ func (f field) shape() schema {
 		s := schematicSchema()
 		s.Type, s.Not = []string{"object", "string", "null"}, &schematicFormat.schema
 		return s
+	case steps:
+		return schemaOf(reflect.TypeFor[maintenance.BootstrapSteps]())
 	case policy:
 		return schemaOf(reflect.TypeFor[maintenance.Policy]())
 	default:

@@ -27,11 +27,11 @@ func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
 func (p Plan) approval(earlier *approval.Plan, machineOf func(int, PlanNode) machines.Found) approval.Plan {
 	before, request := *cmp.Or(earlier, &approval.Plan{}), p.request
 	request.NoDrain = request.NoDrain || p.givesUpCluster()
-	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted}
+	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted, Bootstrap: p.steps.approved()}
 	// The inventory approves an automatic run each time.
 	limited := request.Continued && !request.Automatic && earlier != nil
 	if limited {
-		approved.Accepted, approved.Granted = before.Accepted, before.Granted
+		approved.Accepted, approved.Granted, approved.Bootstrap = before.Accepted, before.Granted, before.Bootstrap
 	}
 	others := slices.Clone(before.Machines)
 	for i, n := range p.included() {

@@ -35,6 +35,7 @@ func (n *node) bootstrap(ctx context.Context) error {
 		return err
 	case found.member != "":
 		n.bootstrapped = true // the cluster exists, and this node joins it
+		n.run.steps.etcdExists()
 		n.releaseBootstrap(ctx)
 		return nil
 	case found.doubt != "":
@@ -56,10 +57,14 @@ func (n *node) bootstrap(ctx context.Context) error {
 		n.bootstrapWaits = refusals[0].Text
 		return nil
 	}
+	if err := n.openSteps(); err != nil {
+		return err
+	}
 	err = permit.Bootstrap(ctx, n.admin)
 	switch {
 	case err == nil, errors.Is(err, talos.ErrAlreadyBootstrapped):
 		n.bootstrapped = true
+		n.run.steps.etcdExists()
 		return nil // the claim is kept until the node is Ready, because others see no etcd member before
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -172,7 +177,7 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 
 // askEtcd reports whether etcd runs on a control plane. If this is not known, doubt says why.
 func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
-	name, hosts, fresh := inventoried.Name, []string{inventoried.IP}, false
+	name, fresh := inventoried.Name, false
 	if n := c.lookup(inventoried.ID()); n != nil {
 		record := n.snapshot()
 		state := State(record.State)
@@ -186,16 +191,9 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 		case state.GivenUp():
 			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and run again, or remove it from the inventory", name, state)
 		}
-		hosts, fresh = n.hosts(), record.SeenInMaintenance
-	} else if inventoried.IP == "" {
-		if m, err := observer.One(ctx, observation.Target{Node: inventoried}); err == nil && m.RunsConfig() {
-			hosts = []string{m.Host}
-		}
+		fresh = record.SeenInMaintenance
 	}
-	for _, host := range hosts {
-		if host == "" {
-			continue
-		}
+	for _, host := range c.hostsOf(ctx, observer, inventoried) {
 		running := c.adminOf(inventoried).Inspect(ctx, host)
 		if !running.Reached {
 			continue

@@ -26,6 +26,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -87,6 +88,8 @@ type Configs interface {
 type Inventory struct {
 	// Nodes are the nodes of all clusters, because machines are identified over all of them (I1).
 	Nodes []inventory.Node
+	// Folder is where their files are. The paths of bootstrap steps begin there.
+	Folder string
 	// Configs makes the machine configs. If it is nil, no node has one.
 	Configs Configs
 	// Access returns what reaches the configured nodes of n's cluster. It returns nil without an
@@ -159,6 +162,8 @@ type Controller struct {
 	moves      moveSet
 	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
 	saveRecord func(store.Node, store.Event, ...store.Machine) error
+	// connectAPI is bootstrap.Connect, except in tests.
+	connectAPI func(kubeconfig []byte) (bootstrap.API, error)
 
 	refreshing sync.Mutex // held by refreshFleet
 	beginning  sync.Mutex // held by beginRun and EndDeparted
@@ -201,6 +206,7 @@ func New(opts Options) (*Controller, error) {
 		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
 		moves:       allowedMoves(),
 		saveRecord:  opts.Store.Record,
+		connectAPI:  bootstrap.Connect,
 
 		inventory: opts.Inventory,
 		running:   map[string]*run{},

@@ -131,7 +131,10 @@ type Plan struct {
 	Nodes   []PlanNode `json:"nodes"`
 	// NewState means that the state knows no machine, so it cannot tell which ones are installed.
 	NewState bool `json:"newState,omitempty"`
+	// Bootstrap are the cluster's bootstrap steps. It is empty if none is due and the state knows nothing about them.
+	Bootstrap []PlanStep `json:"bootstrap,omitempty"`
 
+	steps   plannedSteps
 	request Request
 	id      string // of the run
 	site    string
@@ -150,6 +153,9 @@ func (p Plan) Digest() string {
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 	}
 	_, _ = fmt.Fprintf(sum, "%q %q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.granted, p.request.AllAtOnce, p.request.WipeVolumes)
+	for _, s := range p.steps.approved() {
+		_, _ = fmt.Fprintf(sum, "%q %q %q %t\n", p.Cluster, s.Name, s.Digest, s.Requested)
+	}
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
@@ -210,6 +216,9 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
 	c.judgeGuards(ctx, &plan, known)
+	if err := c.judgeSteps(ctx, &plan, known); err != nil {
+		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
+	}
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

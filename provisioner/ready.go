@@ -22,9 +22,10 @@ func awaitReady(ctx context.Context, n *node) (transition, error) {
 	})
 }
 
-// readyTimeLeft does not count while a control plane waits for a person, because the bootstrap waits for it.
+// readyTimeLeft does not count while a control plane waits for a person, because the bootstrap waits for it. Nor does it
+// while a bootstrap step runs.
 func (n *node) readyTimeLeft() time.Duration {
-	since := n.snapshot().Since
+	since := latest(n.snapshot().Since, n.run.steps.lastWork())
 	if waited := n.run.waitedForPerson.Load(); waited != nil {
 		since = latest(since, *waited)
 	}
@@ -41,6 +42,9 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 			continue
 		}
 		n.waiting.crashes = running.Crashes
+		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
+			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
+		}
 		if n.defaultGoal && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf(
 				"runs as %s in Kubernetes, which has no network plug-in, as the machine configs say: install the network plug-in now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
@@ -82,7 +86,7 @@ func notReady(r talos.Running) string {
 // after the cluster is up.
 func (n *node) awaitsNetwork(r talos.Running) bool {
 	others := slices.ContainsFunc(r.Unmet, func(unmet string) bool { return !strings.HasPrefix(unmet, "nodeReady: ") })
-	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.c.bringsNetwork(n.Cluster)
+	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.c.bringsNetwork(n.Cluster)
 }
 
 // bringsNetwork reports whether the machine configs of a cluster install a network plug-in, or
@@ -107,6 +111,8 @@ func (n *node) readyFailed() (transition, error) {
 	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
 	if crashes := n.waiting.crashes; len(crashes) > 0 {
 		failure.Hint = fmt.Sprintf("check the machine config for what Talos names; `talosctl logs %s --nodes %s` has the whole log; run again to continue waiting", crashes[0].Service, n.host())
+	} else if !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI {
+		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, look at the CNI's pods, and run again"
 	} else if !n.c.bringsNetwork(n.Cluster) {
 		failure.Hint = "the machine configs install no network plug-in, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
 	} else if n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready") {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +57,10 @@ type Request struct {
 	// MaxFailures stops the run early. After this many nodes have failed, no other node is powered
 	// on.
 	MaxFailures lifecycle.Share
+	// Bootstrap asks for the bootstrap steps of a running cluster, and goes without Selected. Steps names them. Empty means
+	// those that are not done.
+	Bootstrap bool
+	Steps     []string
 	// Looking gets the progress of the plan. It may be nil.
 	Looking *Looking
 }
@@ -71,6 +76,7 @@ type run struct {
 	trial         trial
 	away          away
 	hooks         runHooks
+	steps         runSteps
 	outsideWindow bool // as in the request
 	drainTimeout  time.Duration
 	reinstalls    bool         // whether it wipes any node
@@ -97,6 +103,9 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if c.opts.Store == nil {
 		return Summary{}, errors.New("run without a state store: after a crash, nothing would show what was done")
 	}
+	if plan.request.Bootstrap && plan.steps.problem != nil {
+		return Summary{}, plan.steps.problem
+	}
 	if err := c.countEarlier(); err != nil {
 		return Summary{}, err
 	}
@@ -118,11 +127,14 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if err := c.approve(r, plan, nodes); err != nil {
 		return Summary{}, err
 	}
+	if err := c.closeSteps(r); err != nil {
+		return Summary{}, err
+	}
 	summary, err := c.carryOut(ctx, r, plan, nodes)
 	if err == nil {
 		err = c.endCordons(ctx, r, plan)
 	}
-	if failed := c.endHooks(ctx, r, ""); failed != nil {
+	if failed := errors.Join(r.steps.failure(), c.endHooks(ctx, r, "")); failed != nil {
 		err = errors.Join(err, failed)
 	}
 	return summary, err
@@ -146,10 +158,15 @@ func (c *Controller) claim(ctx context.Context, plan Plan) (working context.Cont
 			ids = append(ids, "(bmc)/"+strings.TrimSpace(key))
 		}
 	}
-	claim, err := c.opts.Store.Claim(ctx, ids, "run "+plan.id)
+	return c.claimKeys(ctx, plan.Cluster, plan.id, ids)
+}
+
+// claimKeys takes the exclusive right to some keys for a run.
+func (c *Controller) claimKeys(ctx context.Context, cluster, run string, keys []string) (working context.Context, release func(), err error) {
+	claim, err := c.opts.Store.Claim(ctx, keys, "run "+run)
 	switch {
 	case errors.Is(err, store.ErrClaimed):
-		return nil, nil, fmt.Errorf("run %s: %w: %w", plan.Cluster, ErrBusy, err)
+		return nil, nil, fmt.Errorf("run %s: %w: %w", cluster, ErrBusy, err)
 	case err != nil:
 		return nil, nil, err
 	}
@@ -166,7 +183,7 @@ func (c *Controller) claim(ctx context.Context, plan Plan) (working context.Cont
 		bounded, stop := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
 		defer stop()
 		if err := claim.Release(bounded); err != nil {
-			c.opts.Log.Warn("the claim on the nodes of a run could not be released; it ends by itself", "run", plan.id, "error", err)
+			c.opts.Log.Warn("the claim on the nodes of a run could not be released; it ends by itself", "run", run, "error", err)
 		}
 	}, nil
 }
@@ -174,9 +191,18 @@ func (c *Controller) claim(ctx context.Context, plan Plan) (working context.Cont
 // carryOut takes every node to its end. An error of the state store ends the work on all nodes.
 func (c *Controller) carryOut(ctx context.Context, r *run, plan Plan, nodes []*node) (Summary, error) {
 	work, working := errgroup.WithContext(ctx)
+	var living sync.WaitGroup
+	living.Add(len(nodes))
 	for _, n := range nodes {
-		work.Go(func() error { return n.live(working) })
+		work.Go(func() error {
+			defer living.Done()
+			return n.live(working)
+		})
 	}
+	nodesEnded := make(chan struct{})
+	work.Go(func() error { return c.carryOutSteps(working, r, nodesEnded) })
+	living.Wait()
+	close(nodesEnded)
 	if err := work.Wait(); err != nil {
 		return Summary{}, err
 	}
@@ -234,6 +260,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	c.mu.Lock()
 	other := c.running[plan.Cluster]
 	r := &run{maxFailures: plan.request.MaxFailures, outsideWindow: plan.request.OutsideWindow, drainTimeout: plan.request.DrainTimeout, away: away{door: make(chan struct{}, 1)}}
+	r.steps.plannedSteps, r.steps.etcd = plan.steps, make(chan struct{})
 	if other == nil {
 		c.running[plan.Cluster] = r
 	}

@@ -2,12 +2,14 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
@@ -34,7 +36,7 @@ Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.
 		Example: `  provision inventory validate
   provision inventory validate --strict -o github`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return a.inventoryValidate(f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.inventoryValidate(cmd.Context(), f) },
 	}
 	c.Flags().StringVar(&f.format, "format", "", "the same as -o")
 	c.Flags().Lookup("format").Hidden = true
@@ -71,7 +73,7 @@ func printValidation(a *app, tree *inventory.Tree, findings inventory.Findings, 
 	}{len(tree.Nodes), append(inventory.Findings{}, findings...)})
 }
 
-func (a *app) inventoryValidate(f validateFlags) error {
+func (a *app) inventoryValidate(ctx context.Context, f validateFlags) error {
 	a.flags.output = cmp.Or(f.format, a.flags.output)
 	if err := a.checkOutput(); err != nil {
 		return err
@@ -91,7 +93,13 @@ func (a *app) inventoryValidate(f validateFlags) error {
 		return err
 	}
 	findings = findings.With(configFindings).With(custom.CheckJobs(c.Inventory, tree.Nodes)).With(a.checkRanges(c, tree.Nodes))
-	if f.strict {
+	stepFindings, err := heard(a, func() inventory.Findings {
+		return provisioner.CheckBootstrap(ctx, c.Inventory, tree.Nodes, a.flags.noExec)
+	})
+	if err != nil {
+		return err
+	}
+	if findings = findings.With(stepFindings); f.strict {
 		findings = findings.Strict()
 	}
 	if err := write(a, tree, findings, inventory.Report{Tool: "provision", Version: buildVersion(), Root: rootForReports(c.Inventory)}); err != nil {

@@ -140,7 +140,7 @@ func why(n provisioner.PlanNode) string {
 // everything that the plan allows.
 func planStatus(p provisioner.Plan) error {
 	switch {
-	case p.Count(provisioner.ActionFail) > 0:
+	case p.Count(provisioner.ActionFail) > 0, len(stepLines(p, provisioner.StepFail)) > 0:
 		return &statusError{status: exitFailed}
 	case p.Count(provisioner.ActionHold) > 0:
 		return &statusError{status: exitRefused}

@@ -10,11 +10,15 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 )
 
-// confirm asks the person whether the machines of the plan may be power cycled and written to.
+// confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap steps may run.
 func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	cycled, installed := s.affected(plan)
-	if len(cycled)+len(installed)+len(byHand(plan)) == 0 || s.flags.yes {
+	machines := len(cycled) + len(installed) + len(byHand(plan))
+	if machines+len(stepLines(plan, provisioner.StepRun)) == 0 || s.flags.yes {
 		return nil
+	}
+	if !s.terminal && machines == 0 {
+		return &statusError{exitRefused, "bootstrap steps would run, and nobody is here to ask: give --yes"}
 	}
 	if !s.terminal && len(cycled)+len(installed) == 0 {
 		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and nobody is here to ask: give --yes"}

@@ -14,7 +14,7 @@ type risk struct {
 	lines   []string
 }
 
-// risksOf returns the machines that may be in use, what is destroyed, and the warnings.
+// risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap steps.
 func risksOf(p provisioner.Plan) []risk {
 	all := []risk{
 		{"These machines are switched on, no Talos answers, and they MAY BE IN USE", maybeInUse(p)},
@@ -22,7 +22,7 @@ func risksOf(p provisioner.Plan) []risk {
 		{"This is LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
 	}
-	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
+	return slices.DeleteFunc(append(all, stepRisks(p)...), func(r risk) bool { return len(r.lines) == 0 })
 }
 
 func maybeInUse(p provisioner.Plan) []string {

@@ -151,9 +151,14 @@ func (s *session) conclude(ended web.RunInfo) error {
 		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
 	}
 	if !s.asJSON {
-		outcome{summary, s.flags, ended.Finished.Sub(ended.Started)}.print(s.out)
+		outcome{summary, s.flags, ended.Finished.Sub(ended.Started), ended.Error != ""}.print(s.out)
 	}
-	switch {
+	return runStatus(ended)
+}
+
+// runStatus returns an error with the exit status of a run.
+func runStatus(ended web.RunInfo) error {
+	switch summary := cmp.Or(ended.Summary, &web.RunSummary{}); {
 	case ended.Stopped:
 		return &statusError{exitInterrupted, "interrupted: run the same command again to go on where it stopped"}
 	case ended.Error != "":

@@ -44,7 +44,9 @@ func (s *screen) shows(e store.Event) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.board != nil {
-		s.board.Send(e)
+		if s.board.Send(e); e.Node == "" && e.Run != "" { // such as a bootstrap step, which has no row
+			s.board.Log(e.Message)
+		}
 		return true
 	}
 	if s.heartbeat != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -43,7 +44,7 @@ func inventoryCheck(c settings.Serve, g *settings.Git, log *slog.Logger) func(st
 		if refused := checkReach(*g, folder, nodes); len(refused) > 0 {
 			return refused // the other checks would read the files
 		}
-		return append(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes)...)
+		return slices.Concat(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes), checkStepFiles(folder, nodes))
 	}
 }
 

@@ -17,6 +17,8 @@ type outcome struct {
 	provisioner.Summary
 	flags flags // of the run
 	took  time.Duration
+	// failed means that something else than a node has failed.
+	failed bool
 }
 
 // ending says how a node ended. Nodes with the same ending are printed together.
@@ -44,7 +46,7 @@ func (o outcome) next() string {
 	switch ready := string(provisioner.Ready); {
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
-	case len(o.Failed) > 0:
+	case len(o.Failed) > 0, o.failed:
 		return "When that is fixed, try again: " + o.flags.propose("install")
 	case len(o.Held) > 0:
 		return "What would be done now: " + o.flags.propose("plan")

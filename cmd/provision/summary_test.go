@@ -33,7 +33,7 @@ func TestTheSummaryTellsEachThingOnce(t *testing.T) {
 	}
 	s.Skipped = append(s.Skipped, provisioner.PlanNode{Node: "spare", Reason: "configured since its run"})
 	var out bytes.Buffer
-	outcome{s, flags{cluster: "demo"}, 81 * time.Second}.print(&out)
+	outcome{s, flags{cluster: "demo"}, 81 * time.Second, false}.print(&out)
 	want := `
 188 skipped: install is not true in the inventory: node-[001-188]
 1 skipped: configured since its run: spare
@@ -70,7 +70,7 @@ func TestTheSummaryEndsWithTheNextCommand(t *testing.T) {
 		"To resume: provision install --cluster demo":                     {Failed: in("Failed"), Unfinished: in("Armed")},
 	} {
 		var out bytes.Buffer
-		outcome{s, flags{cluster: "demo"}, 3 * time.Minute}.print(&out)
+		outcome{s, flags{cluster: "demo"}, 3 * time.Minute, false}.print(&out)
 		if want = "It took 3m00s. " + want + "\n"; !strings.HasSuffix(out.String(), want) {
 			t.Errorf("the summary ends with %q, want %q", out.String(), want)
 		}
@@ -90,7 +90,7 @@ func TestNodesThatFailedAlikeAreOneLineWhateverTheirAddresses(t *testing.T) {
 		failed("n-3", "connect to https://10.0.0.3: dial tcp 10.0.0.3:443: connection refused", "look at n-3"),
 	}}
 	var out bytes.Buffer
-	outcome{s, flags{cluster: "demo"}, 0}.print(&out)
+	outcome{s, flags{cluster: "demo"}, 0, false}.print(&out)
 	want := `
 n-[1-2] (2 nodes) failed, BMC unreachable: connect to …: dial tcp …: i/o timeout after …
   -> look at NODE

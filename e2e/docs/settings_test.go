@@ -22,18 +22,17 @@ var (
 
 // settings are for pages that do not begin with machines that are off.
 var settings = map[string]setting{
-	"docs/clusters.md":                       {fleet: withFiles},
-	"docs/upgrades.md":                       {fleet: outdated},
-	"docs/install.md":                        {fleet: fresh, before: install},
-	"docs/operations.md":                     {fleet: fresh, before: install},
-	"docs/troubleshooting.md":                {fleet: fresh, before: install},
-	"docs/howto/install-a-network-plugin.md": {fleet: withFiles},
-	"docs/howto/move-to-another-subnet.md":   {fleet: running},
-	"docs/howto/reinstall-a-node.md":         {fleet: withAPI(running)},
-	"docs/howto/restore-the-controller.md":   {fleet: fresh, before: install},
-	"docs/howto/two-controllers.md":          {fleet: fresh, before: backup},
-	"docs/howto/upgrade-talos.md":            {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
-	"docs/howto/air-gapped.md":               {fleet: fresh, before: "provision assets list --cluster k8s-prod --urls >urls.txt && mkdir carry && cd carry && wget -q -x -nH --cut-dirs=1 -i ../urls.txt"},
+	"docs/clusters.md":                     {fleet: withFiles},
+	"docs/upgrades.md":                     {fleet: outdated},
+	"docs/install.md":                      {fleet: fresh, before: install},
+	"docs/operations.md":                   {fleet: fresh, before: install},
+	"docs/troubleshooting.md":              {fleet: fresh, before: install},
+	"docs/howto/move-to-another-subnet.md": {fleet: running},
+	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},
+	"docs/howto/restore-the-controller.md": {fleet: fresh, before: install},
+	"docs/howto/two-controllers.md":        {fleet: fresh, before: backup},
+	"docs/howto/upgrade-talos.md":          {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
+	"docs/howto/air-gapped.md":             {fleet: fresh, before: "provision assets list --cluster k8s-prod --urls >urls.txt && mkdir carry && cd carry && wget -q -x -nH --cut-dirs=1 -i ../urls.txt"},
 }
 
 // settingOf returns the setting of a page.

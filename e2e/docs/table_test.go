@@ -107,6 +107,8 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},
 	{match: re(`provision cluster health k8s-prod`), way: executed, says: `is healthy`},
 
+	{match: re(`provision cluster bootstrap k8s-prod( --dry-run| --step cni)?`), way: elsewhere, by: "TestBootstrapStepsTakeAClusterWithoutACNIToReady"},
+
 	// Boot files.
 	{match: re(`provision assets (list|pull|verify|prune)( --cluster k8s-prod| --dry-run| --unused-for \w+| --all)*( --urls > urls\.txt)?`), way: executed},
 	{match: re(`mkdir carry && cd carry && wget .*`), way: executed},

@@ -3,8 +3,10 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -52,6 +54,9 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 
 // newRequest checks what a person typed, and finds the nodes.
 func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (provisioner.Request, error) {
+	if r.Bootstrap || r.Steps != "" {
+		return stepsRequest(tree, r)
+	}
 	until, err := provisioner.ParseGoal(r.Until)
 	if err != nil {
 		return provisioner.Request{}, web.Invalid(fmt.Errorf("until: %w", err), "")
@@ -86,6 +91,31 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
 		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain,
 	}, nil
+}
+
+// stepsRequest checks a request for bootstrap steps.
+func stepsRequest(tree *inventory.Tree, r web.RunRequest) (provisioner.Request, error) {
+	request := provisioner.Request{Cluster: r.Cluster, Bootstrap: true, Steps: strings.FieldsFunc(r.Steps, func(c rune) bool { return c == ',' })}
+	if r != (web.RunRequest{Cluster: r.Cluster, Bootstrap: true, Steps: r.Steps, Digest: r.Digest}) {
+		return request, web.Invalid(errors.New("a request for bootstrap steps needs cluster and bootstrap, and may only have steps besides"), "")
+	}
+	nodes, err := selectNodes(tree, r, "")
+	if err != nil {
+		return request, err
+	}
+	if len(nodes) == 0 || len(nodes[0].Bootstrap) == 0 {
+		return request, web.Invalid(fmt.Errorf("%s has no bootstrap steps: list them below `bootstrap` in its _defaults.yaml", r.Cluster), "")
+	}
+	names := make([]string, 0, len(nodes[0].Bootstrap))
+	for _, s := range nodes[0].Bootstrap {
+		names = append(names, s.Name)
+	}
+	for _, name := range request.Steps {
+		if !slices.Contains(names, name) {
+			return request, web.Invalid(fmt.Errorf("%s has no bootstrap step %q: its steps are %s", r.Cluster, name, strings.Join(names, ", ")), "")
+		}
+	}
+	return request, nil
 }
 
 func selectNodes(tree *inventory.Tree, r web.RunRequest, hostlist string) ([]inventory.Node, error) {

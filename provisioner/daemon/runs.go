@@ -55,6 +55,9 @@ func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, automatic 
 		lane: installs, past: store.Past{ID: plan.RunID(), Cluster: plan.Cluster, By: by}, cancel: cancel, automatic: automatic,
 		installation: installation{plan: plan, marks: marks, enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{}},
 	}
+	if len(plan.Bootstrap) > 0 {
+		d.pinned(ctx) // a step's program runs in the checkout
+	}
 	for _, n := range plan.Nodes {
 		j.goals[n.Node] = n.Until
 		if n.Action != provisioner.ActionSkip {

@@ -91,7 +91,7 @@ func New(o Options) *Host { return &Host{opts: o} }
 // Inventory describes a generation to the controller.
 func (h *Host) Inventory(g source.Generation) provisioner.Inventory {
 	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
-	return provisioner.Inventory{Nodes: g.Tree.Nodes, Configs: configs, Access: NewAccesses(configs).admin, Guards: h.guards(g)}
+	return provisioner.Inventory{Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: configs, Access: NewAccesses(configs).admin, Guards: h.guards(g)}
 }
 
 // Controller makes the controller of the site.

@@ -82,13 +82,17 @@ func (c *Cluster) SyncManifests(ctx context.Context, objects []map[string]any, o
 // kinds follow.
 var stages = []string{"Namespace", "CustomResourceDefinition", "ConfigMap", "Secret", "ServiceAccount"}
 
+func stageOf(kind string) int {
+	if at := slices.Index(stages, kind); at >= 0 {
+		return at
+	}
+	return len(stages)
+}
+
 func sortByStage(objects []map[string]any) []map[string]any {
 	stage := func(object map[string]any) int {
 		kind, _ := object["kind"].(string)
-		if at := slices.Index(stages, kind); at >= 0 {
-			return at
-		}
-		return len(stages)
+		return stageOf(kind)
 	}
 	return slices.SortedStableFunc(slices.Values(objects), func(a, b map[string]any) int { return cmp.Compare(stage(a), stage(b)) })
 }
@@ -97,15 +101,9 @@ func sortByStage(objects []map[string]any) []map[string]any {
 // also marks the object as a part of the inventory.
 func (c *Cluster) applyManifest(ctx context.Context, known resources, object *unstructured.Unstructured, hasInventory bool, o SyncOptions, tell func(string)) (string, error) {
 	name := object.GetKind() + " " + object.GetName()
-	resource, namespaced, err := known.of(ctx, object.GroupVersionKind())
+	resource, err := known.place(ctx, object, "")
 	if err != nil {
 		return "", fmt.Errorf("apply the bootstrap manifest %s: %w", name, err)
-	}
-	switch {
-	case !namespaced:
-		object.SetNamespace("")
-	case object.GetNamespace() == "":
-		object.SetNamespace(metav1.NamespaceDefault)
 	}
 	key := inventoryKey(object)
 	client := c.objects.Resource(resource).Namespace(object.GetNamespace())

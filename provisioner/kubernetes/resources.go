@@ -9,6 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
@@ -50,6 +51,16 @@ func (r resources) of(ctx context.Context, kind schema.GroupVersionKind) (resour
 		}
 	}
 	return resource, false, apierrors.NewNotFound(schema.GroupResource{Group: kind.Group, Resource: kind.Kind}, "")
+}
+
+// place returns the resource of an object, and makes its namespace fit its kind. Without one, it gets the given or the default namespace.
+func (r resources) place(ctx context.Context, object *unstructured.Unstructured, namespace string) (schema.GroupVersionResource, error) {
+	resource, namespaced, err := r.of(ctx, object.GroupVersionKind())
+	if namespace = cmp.Or(object.GetNamespace(), namespace, metav1.NamespaceDefault); !namespaced {
+		namespace = ""
+	}
+	object.SetNamespace(namespace)
+	return resource, err
 }
 
 func (r resources) read(ctx context.Context, path string, into any) error {

@@ -36,6 +36,10 @@ type RunRequest struct {
 	Until string `json:"until,omitempty"`
 	// MaxFailures is a number of nodes or a share, such as 3 or 10%. Empty means no limit.
 	MaxFailures string `json:"maxFailures,omitempty"`
+	// Bootstrap asks for the bootstrap steps of a running cluster, and for no node. Steps lists them, with commas between
+	// their names. Empty means those that are not done.
+	Bootstrap bool   `json:"bootstrap,omitempty"`
+	Steps     string `json:"steps,omitempty"`
 	// Digest names the confirmed plan. It is required to start a run, and a plan ignores it.
 	Digest string `json:"digest,omitempty"`
 }

@@ -13,6 +13,16 @@ type Plan struct {
 	Accepted []Risk `json:"accepted,omitempty"`
 	// Granted are the risks that the inventory allowed. A commit can revoke them.
 	Granted []Risk `json:"granted,omitempty"`
+	// Bootstrap are the bootstrap steps that a run may carry out.
+	Bootstrap []BootstrapStep `json:"bootstrap,omitempty"`
+}
+
+// BootstrapStep is a step as it was when it was approved.
+type BootstrapStep struct {
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
+	// Requested means that a person has asked for the step itself, and not for an installation.
+	Requested bool `json:"requested,omitempty"`
 }
 
 // Machine is what a job may do to one machine.

@@ -30,6 +30,9 @@ var fields = []field{
 	{"bmc.passwordCommand", program, func(n node) []value { return command(n.BMC.PasswordCommand) }},
 	{"bmc.passwordEnv", variable, func(n node) []value { return plain(n.BMC.PasswordEnv) }},
 	{passwordField, file, node.hostPassword},
+	{"bootstrap.manifests", file, located(false, manifests)},
+	{"bootstrap.manifests.exec", program, located(true, manifests)},
+	{"bootstrap.program", program, bootstrapPrograms},
 	{"configPatches", file, located(false, inventory.Node.Patches)},
 	{"configPatches.exec", program, located(true, inventory.Node.Patches)},
 	{"machineConfig", file, located(false, machineConfig)},
@@ -149,7 +152,7 @@ func (n node) encryptedFiles() (values []value) {
 		values = append(values, value{written: n.BMC.PasswordFile, words: []string{anything}, origin: n.Origin(passwordField)})
 	}
 	source := machineconfig.Source{Inventory: n.folder}
-	for _, r := range slices.Concat(n.Patches(), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
+	for _, r := range slices.Concat(n.Patches(), manifests(*n.Node), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
 		if l, err := source.Locate(*n.Node, r); err != nil || l.Command != nil || !within(n.repository, l.Path) {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 
 var (
 	// interpreter matches programs that run a script, which they may also find in their working directory.
-	interpreter = regexp.MustCompile(`^((ba|da|a|z|k|c|tc|fi)?sh|pwsh|python|pypy|perl|ruby|php|lua|tclsh|node|nodejs|deno|bun|npm|npx|yarn|uv|uvx|[gmn]?awk|sed|g?make|just|task|mise|go|java|ansible-playbook)[\d.]*$`)
+	interpreter = regexp.MustCompile(`^((ba|da|a|z|k|c|tc|fi)?sh|pwsh|python|pypy|perl|ruby|php|lua|tclsh|node|nodejs|deno|bun|npm|npx|yarn|uv|uvx|[gmn]?awk|sed|g?make|just|task|mise|go|java|ansible-playbook|helmfile)[\d.]*$`)
 	// wrapper matches programs whose arguments are another command.
 	wrapper = regexp.MustCompile(`^(env|sudo|doas|runuser|timeout|nice|ionice|nohup|setsid|stdbuf|flock|xargs|busybox)$`)
 	script  = regexp.MustCompile(`\.(sh|bash|py|pl|rb|php|lua|tcl|[cm]?js|ts|ps1|awk)$`)
@@ -71,7 +71,7 @@ func isRunnable(path string) bool {
 // Programs returns an error for each program that a plan of the nodes may run, which includes sops.
 func Programs(folder string, nodes []inventory.Node) inventory.Findings {
 	running := slices.DeleteFunc(slices.Clone(fields), func(f field) bool {
-		return f.kind != program && f.kind != key || strings.HasPrefix(f.path, "upgrade.hooks.")
+		return f.kind != program && f.kind != key || strings.HasPrefix(f.path, "upgrade.hooks.") || f.path == "bootstrap.program"
 	})
 	running = append(running, field{"bmc.passwordFile", key, func(n node) []value {
 		if !isEncrypted(n.BMC.PasswordFile) {

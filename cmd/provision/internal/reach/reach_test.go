@@ -30,6 +30,7 @@ var harmless = strings.Fields(`
 	schematic.customization.meta.key schematic.customization.meta.value
 	schematic.customization.secureboot.enrollKeys schematic.customization.secureboot.includeWellKnownCertificates
 	schematic.customization.systemExtensions.officialExtensions
+	bootstrap.name bootstrap.namespace bootstrap.timeout
 	upgrade.windows.cron upgrade.windows.duration upgrade.windows.timeZone
 	upgrade.bmcRescue upgrade.canary upgrade.evictBarePods upgrade.exclude upgrade.manifests upgrade.maxUnavailable
 	upgrade.powercycle upgrade.singleNode
@@ -94,6 +95,8 @@ func defaults(field, value string) string {
 	switch parts := strings.Split(field, "."); {
 	case len(parts) == 1:
 		return entry
+	case parts[0] == "bootstrap":
+		return "bootstrap: [{name: a, " + entry + "}]"
 	case parts[0] == "bmc":
 		return "bmc: {" + entry + "}"
 	case parts[1] == "hooks":
@@ -174,6 +177,14 @@ func TestAValueIsJudgedByWhatItLeadsTo(t *testing.T) {
 		{"talosconfig", "../../configs/talosconfig", "", false},
 		{"secretsBundle.exec", `op read "op://a b/{{ .cluster }}"`, "op read", true},
 		{"secretsBundle.exec", "op read op://a/{{ .cluster }}", "op read op://a/prod", false},
+		{"bootstrap.manifests", "../../manifests/", "", false},
+		{"bootstrap.manifests", "../../../manifests/", "", true},
+		{"bootstrap.manifests.exec", "helm template cni ../../charts/cni --namespace kube-system", "", true},
+		{"bootstrap.manifests.exec", "helm template cni ../../charts/cni --namespace kube-system", "helm template cni ../../charts/cni --namespace kube-system", false},
+		{"bootstrap.program", "flux,install", "flux install", false},
+		{"bootstrap.program", "./bootstrap.sh", "./bootstrap.sh", true},
+		{"bootstrap.program", "helmfile,apply", "helmfile apply", true}, // the commit's helmfile.yaml can have hooks
+		{"bootstrap.program", "helmfile,-f,/host/helmfile.yaml,apply", "helmfile -f /host/helmfile.yaml apply", false},
 		{token, "../../token", "", false},
 		{token, "../../../token", "", true},
 		{token, "/host/tokens/link/../a", "/host/tokens", true},

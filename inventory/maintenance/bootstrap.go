@@ -1,0 +1,50 @@
+package maintenance
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+)
+
+// BootstrapSteps are the section `bootstrap` in a cluster's _defaults.yaml. They run in order once the Kubernetes API of a
+// new cluster answers.
+type BootstrapSteps []BootstrapStep
+
+// Consistent says which name is taken twice.
+func (all BootstrapSteps) Consistent() error {
+	return unique(all, func(s BootstrapStep) string { return s.Name })
+}
+
+// BootstrapStep applies manifests or runs a program. It runs again if it fails or is interrupted.
+type BootstrapStep struct {
+	// Name identifies the step in plans, events and the state.
+	Name string `yaml:"name" json:"name"`
+	// Manifests is a file, a folder, or `exec:` and a command that prints them.
+	Manifests string `yaml:"manifests" json:"manifests,omitempty"`
+	// Namespace is for manifests without one. It is created if it is missing.
+	Namespace string `yaml:"namespace" json:"namespace,omitempty"`
+	// Program is a list of a program on this host and its arguments, instead of `manifests`.
+	Program Program `yaml:"program" json:"program,omitempty"`
+	// Timeout is how long the step may take. Without it, the limit is 10 minutes.
+	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
+}
+
+var dnsLabel = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+
+// Consistent says what is wrong with the values of a step together.
+func (s BootstrapStep) Consistent() error {
+	const label = "write at most 63 lower-case letters, digits and hyphens"
+	switch {
+	case s.Name == "":
+		return errors.New("has no name: write one, which events and plans show")
+	case !dnsLabel.MatchString(s.Name):
+		return fmt.Errorf("has the invalid name %q: %s", Shortened(s.Name), label)
+	case (s.Manifests == "") == (len(s.Program) == 0):
+		return errors.New("needs either manifests or program: write one of them")
+	case s.Namespace != "" && s.Manifests == "":
+		return errors.New("has a namespace, which is only for manifests: write it into the arguments of the program")
+	case s.Namespace != "" && !dnsLabel.MatchString(s.Namespace):
+		return fmt.Errorf("has the invalid namespace %q: %s", Shortened(s.Namespace), label)
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+)
+
+// Manifest is an object to install.
+type Manifest struct {
+	Object *unstructured.Unstructured
+	// Confidential means that errors must not quote the API, whose answers can repeat values (I9). A Secret always is.
+	Confidential bool
+}
+
+// InstallOptions are the settings of Install.
+type InstallOptions struct {
+	// Manager is the field manager.
+	Manager string
+	// Namespace is for objects that need one and have none. It is created if it is missing.
+	Namespace string
+	// Retry is the pause between two attempts.
+	Retry time.Duration
+}
+
+// Ready returns an error unless the API server has finished starting.
+func (c *Cluster) Ready(ctx context.Context) error {
+	err := c.requests.Get().AbsPath("/readyz").Do(ctx).Error()
+	if _, answers := errors.AsType[*apierrors.StatusError](err); answers && !apierrors.IsUnauthorized(err) {
+		return fmt.Errorf("the API server at %s is not ready", c.endpoint) // its answer lists dozens of checks
+	} else if err != nil {
+		return c.failure(ctx, "ask "+c.endpoint, err)
+	}
+	return nil
+}
+
+// Install applies objects with server-side apply, and deletes none. Namespaces and CRDs come first, and the CRDs must be
+// established. It retries what may succeed later, such as an object whose CRD or webhook an operator has yet to start, until
+// ctx ends. tell gets each new reason to wait.
+func (c *Cluster) Install(ctx context.Context, manifests []Manifest, o InstallOptions, tell func(string)) error {
+	left := slices.SortedStableFunc(slices.Values(manifests), func(a, b Manifest) int {
+		return cmp.Compare(stageOf(a.Object.GetKind()), stageOf(b.Object.GetKind()))
+	})
+	var reason error
+	for {
+		next, obstacle := c.installOnce(ctx, left, o)
+		switch _, final := errors.AsType[rejection](obstacle); {
+		case obstacle == nil, final:
+			return obstacle
+		case ctx.Err() != nil: // the obstacle is only the end of the time
+			return cmp.Or(reason, obstacle)
+		case reason == nil || reason.Error() != obstacle.Error():
+			tell(fmt.Sprintf("%d of %d objects are applied; %v", len(manifests)-len(next), len(manifests), obstacle))
+		}
+		if left, reason = next, obstacle; clock.Sleep(ctx, o.Retry) != nil {
+			return reason
+		}
+	}
+}
+
+// rejection is an error that another attempt would not change.
+type rejection struct{ error }
+
+// installOnce returns what is left to apply, and the first reason. It goes on after an object that has to wait, because
+// a later one may be what it waits for.
+func (c *Cluster) installOnce(ctx context.Context, manifests []Manifest, o InstallOptions) (left []Manifest, first error) {
+	if err := c.createNamespace(ctx, o); err != nil {
+		return manifests, err
+	}
+	known := newResources(c)
+	for i, m := range manifests {
+		if len(left) > 0 && isDefinition(left[0]) && !isDefinition(m) {
+			return append(left, manifests[i:]...), first
+		}
+		err := c.installOne(ctx, known, m, o)
+		if _, final := errors.AsType[rejection](err); final || errors.Is(err, ErrUnreachable) || err != nil && ctx.Err() != nil {
+			return append(left, manifests[i:]...), err
+		}
+		if err != nil {
+			left, first = append(left, m), cmp.Or(first, err)
+		}
+	}
+	return left, first
+}
+
+const kindCRD = "CustomResourceDefinition"
+
+func isDefinition(m Manifest) bool { return stageOf(m.Object.GetKind()) <= stageOf(kindCRD) }
+
+// createNamespace does not apply it, which would remove the labels that the same manager has set.
+func (c *Cluster) createNamespace(ctx context.Context, o InstallOptions) error {
+	if o.Namespace == "" {
+		return nil
+	}
+	var namespace unstructured.Unstructured
+	namespace.SetGroupVersionKind(schema.GroupVersionKind{Version: "v1", Kind: "Namespace"})
+	namespace.SetName(o.Namespace)
+	_, err := c.objects.Resource(schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}).Create(ctx, &namespace, metav1.CreateOptions{FieldManager: o.Manager})
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		return c.failure(ctx, "create the namespace "+o.Namespace, err)
+	}
+	return nil
+}
+
+func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o InstallOptions) error {
+	object := m.Object.DeepCopy()
+	name := object.GetKind() + " " + object.GetName()
+	resource, err := known.place(ctx, object, o.Namespace)
+	if apierrors.IsNotFound(err) {
+		return fmt.Errorf("%s needs a CRD for %s that the cluster does not have", name, object.GetAPIVersion())
+	} else if err != nil {
+		return fmt.Errorf("apply %s: %w", name, err)
+	}
+	applied, err := c.objects.Resource(resource).Namespace(object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: o.Manager, Force: true})
+	answer, answered := errors.AsType[*apierrors.StatusError](err)
+	switch {
+	case err == nil && object.GetKind() == kindCRD && !established(applied):
+		return errors.New(name + " is not established")
+	case err == nil:
+		return nil
+	case !answered || apierrors.IsUnauthorized(err):
+		return c.failure(ctx, "apply "+name, err)
+	}
+	text := answer.ErrStatus.Message
+	if m.Confidential || object.GetKind() == "Secret" {
+		text = withoutValues(answer.ErrStatus)
+	}
+	err = fmt.Errorf("apply %s: the Kubernetes API answers: %s", name, text)
+	if apierrors.IsInvalid(answer) || apierrors.IsBadRequest(answer) || apierrors.IsRequestEntityTooLargeError(answer) || misfit.MatchString(answer.ErrStatus.Message) {
+		return rejection{err}
+	}
+	return err
+}
+
+func established(crd *unstructured.Unstructured) bool {
+	conditions, _, _ := unstructured.NestedSlice(crd.Object, "status", "conditions")
+	return slices.ContainsFunc(conditions, func(c any) bool {
+		condition, _ := c.(map[string]any)
+		return condition["type"] == "Established" && condition["status"] == "True"
+	})
+}
+
+var (
+	// misfit is the answer to an object that does not fit its schema, perhaps with the field. It has status 500 and no
+	// reason (k8s.io/apimachinery, pkg/util/managedfields/internal/structuredmerge.go).
+	misfit      = regexp.MustCompile(`^failed to (?:convert new|create typed patch object(?: \([^)]*\): (?:errors:\s+)?(\.[\w.]+))?)`)
+	webhookName = regexp.MustCompile(`^(?:Internal error occurred: failed calling|admission) webhook "([\w.-]+)"`)
+)
+
+// withoutValues returns the parts of an answer that name fields and objects.
+func withoutValues(s metav1.Status) string {
+	parts := []string{cmp.Or(string(s.Reason), fmt.Sprint("status ", s.Code))}
+	if field := misfit.FindStringSubmatch(s.Message); field != nil {
+		parts = []string{cmp.Or(field[1], "a value") + " does not fit the schema"}
+	}
+	if webhook := webhookName.FindStringSubmatch(s.Message); webhook != nil {
+		parts = append(parts, "webhook "+webhook[1])
+	}
+	if d := s.Details; d != nil {
+		if s.Reason == metav1.StatusReasonNotFound {
+			return strings.Join(strings.Fields(d.Kind+" "+d.Name+" not found"), " ")
+		}
+		for _, cause := range d.Causes {
+			if cause.Field != "" && !slices.Contains(parts, cause.Field) {
+				parts = append(parts, cause.Field)
+			}
+		}
+	}
+	return strings.Join(parts, ", ") + " (`kubectl apply --server-side --dry-run=server` shows the whole answer, which may contain secrets)"
+}

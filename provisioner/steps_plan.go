@@ -1,0 +1,224 @@
+package provisioner
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/machines"
+)
+
+// StepAction is what a run would do with a bootstrap step.
+type StepAction string
+
+// The actions for a step.
+const (
+	StepRun  StepAction = "run"  // the run carries it out
+	StepDone StepAction = "done" // it has run
+	StepSkip StepAction = "skip" // it is not done, and not part of the run
+	StepFail StepAction = "fail" // it is part of the run, and a person must correct something first
+)
+
+// PlanStep is what a run would do with one bootstrap step, and why.
+type PlanStep struct {
+	Name   string     `json:"name"`
+	Action StepAction `json:"action"`
+	Does   string     `json:"does"`
+	Reason string     `json:"reason"`
+}
+
+// CheckBootstrap returns what is wrong with the bootstrap steps of an inventory in a folder, as far as that needs no cluster.
+// With noExec, it runs no program, and warns of what it leaves out.
+func CheckBootstrap(ctx context.Context, folder string, nodes []inventory.Node, noExec bool) inventory.Findings {
+	return bootstrap.Check(ctx, folder, nodes, noExec)
+}
+
+// plannedSteps are the bootstrap steps of a plan.
+type plannedSteps struct {
+	// all are those of the inventory, and due those of the run.
+	all, due []*bootstrap.Step
+	// id is that of the cluster's record.
+	id string
+	// requested means that a person has asked for the due steps, so they run whatever the record says.
+	requested bool
+	// afterEtcd means that the cluster was not found, so the run may bootstrap it.
+	afterEtcd bool
+	// closes means that the record is open, and no step of the inventory is left.
+	closes bool
+	// mayBringCNI is false if it is known that no step has run or will run.
+	mayBringCNI bool
+	// problem keeps the due steps from running.
+	problem error
+}
+
+// approved returns what confirming the plan allows.
+func (p plannedSteps) approved() []approval.BootstrapStep {
+	var steps []approval.BootstrapStep
+	for _, s := range p.due {
+		steps = append(steps, approval.BootstrapStep{Name: s.Name, Digest: s.Digest, Requested: p.requested})
+	}
+	return steps
+}
+
+// judgeSteps adds the bootstrap steps to a plan whose nodes are judged.
+func (c *Controller) judgeSteps(ctx context.Context, plan *Plan, known *machines.Known) error {
+	current := c.current()
+	nodes := current.of(plan.Cluster)
+	if len(nodes) == 0 || c.opts.Store == nil {
+		return nil
+	}
+	p := &plan.steps
+	p.all = bootstrap.Of(current.Folder, nodes[0])
+	record, err := c.stepsRecord(plan, nodes)
+	if err != nil {
+		return err
+	}
+	p.afterEtcd = len(p.all) > 0 && c.mayBootstrap(ctx, c.observer(known), *plan)
+	isDue, err := c.dueSteps(plan, record)
+	if err != nil {
+		return err
+	}
+	p.closes = record.Open && record.Finished(p.all)
+	listed := make([]PlanStep, 0, len(p.all))
+	for _, s := range p.all {
+		entry := PlanStep{Name: s.Name, Action: StepSkip, Does: s.String(), Reason: record.Status(s.Name)}
+		switch {
+		case isDue(s.Name):
+			entry = p.add(ctx, s, entry)
+		case record.Steps[s.Name].Done:
+			entry.Action = StepDone
+		}
+		p.mayBringCNI = p.mayBringCNI || entry.Action != StepSkip || !record.Known()
+		listed = append(listed, entry)
+	}
+	if len(listed) > 0 && (len(p.due) > 0 || record.Known() || p.requested) {
+		plan.Bootstrap = listed
+	}
+	plan.refuseForSteps()
+	return ctx.Err()
+}
+
+// stepsRecord reads the record of the plan's cluster. Without steps and an open record, it makes no machine config.
+func (c *Controller) stepsRecord(plan *Plan, nodes []inventory.Node) (bootstrap.Record, error) {
+	if len(plan.steps.all) == 0 {
+		return bootstrap.Read(c.opts.Store, plan.Cluster, "")
+	}
+	for _, n := range nodes {
+		if config, has, err := c.configOf(n); err == nil && has {
+			plan.steps.id = clusterID(config.Authority())
+			break
+		}
+	}
+	return bootstrap.Read(c.opts.Store, plan.Cluster, plan.steps.id)
+}
+
+// clusterID identifies a cluster by the certificate of its CA.
+func clusterID(authority string) string {
+	sum := sha256.Sum256([]byte(authority))
+	return hex.EncodeToString(sum[:8])
+}
+
+// add makes a step a part of the run.
+func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry PlanStep) PlanStep {
+	p.due = append(p.due, s)
+	if err := s.Load(ctx); err != nil {
+		entry.Action, entry.Reason = StepFail, fmt.Sprintf("%s: %v", s.Origin, err)
+		if p.problem == nil {
+			p.problem = fmt.Errorf("the bootstrap step %s cannot run: %s", s.Name, entry.Reason)
+		}
+		return entry
+	}
+	if entry.Action, entry.Does = StepRun, s.String(); p.afterEtcd {
+		entry.Reason = "follows the bootstrap of etcd"
+	}
+	return entry
+}
+
+// dueSteps returns the rule for which steps are part of the run.
+func (c *Controller) dueSteps(plan *Plan, record bootstrap.Record) (func(name string) bool, error) {
+	request, p := plan.request, &plan.steps
+	unfinished, found, err := c.opts.Store.UnfinishedRun(plan.Cluster, c.opts.Site)
+	if err != nil {
+		return nil, err
+	}
+	var approved []approval.BootstrapStep
+	if found && unfinished.Approved != nil {
+		approved = unfinished.Approved.Bootstrap
+	}
+	pending := func(name string) bool { return !record.Steps[name].Done }
+	switch {
+	case request.Bootstrap:
+		if p.requested = true; found && len(unfinished.Nodes) > 0 { // this run would take its place
+			p.problem = fmt.Errorf("run %s of %s has not ended: wait for it, or continue it with `provision install --cluster %[2]s`", unfinished.ID, plan.Cluster)
+		}
+		if len(request.Steps) == 0 {
+			return pending, nil
+		}
+		return func(name string) bool { return slices.Contains(request.Steps, name) }, nil
+	case request.Continued && len(approved) > 0 && approved[0].Requested:
+		p.requested = true
+		return func(name string) bool {
+			named := slices.ContainsFunc(approved, func(s approval.BootstrapStep) bool { return s.Name == name })
+			return named && (pending(name) || record.Steps[name].Run != plan.id)
+		}, nil
+	case p.afterEtcd:
+		return func(string) bool { return true }, nil
+	}
+	resumes := record.OpenFor(plan.id, request.Automatic) && slices.ContainsFunc(plan.Nodes, PlanNode.seeksReady)
+	return func(name string) bool { return resumes && pending(name) }, nil
+}
+
+// seeksReady reports whether the run takes the node to Ready, or finds it there.
+func (p PlanNode) seeksReady() bool {
+	return p.Until == UntilReady && p.Action != ActionSkip && p.failure == nil
+}
+
+// startsEmpty reports whether the node gets a new installation before it joins its cluster.
+func (p PlanNode) startsEmpty() bool {
+	return p.Action == ActionInstall || p.Action == ActionConfigure || p.Action == ActionResume && State(p.record.State).Rank() < Installed.Rank()
+}
+
+// mayBootstrap reports whether the run brings up a control plane, and none that stays is a member of etcd. Only the census
+// of the run proves that there is none.
+func (c *Controller) mayBootstrap(ctx context.Context, observer *observation.Observer, plan Plan) bool {
+	begins := func(p PlanNode) bool { return p.seeksReady() && p.Action != ActionDone && p.config.ControlPlane() }
+	if !slices.ContainsFunc(plan.Nodes, begins) {
+		return false
+	}
+	empty := map[string]bool{}
+	for _, p := range plan.Nodes {
+		empty[p.Node] = p.startsEmpty()
+	}
+	return !slices.ContainsFunc(c.current().of(plan.Cluster), func(n inventory.Node) bool {
+		if config, has, err := c.configOf(n); empty[n.Name] || err != nil || !has || !config.ControlPlane() {
+			return false
+		}
+		member, _ := c.askEtcd(ctx, observer, n)
+		return member
+	})
+}
+
+// refuseForSteps keeps the run from touching any machine while one of its steps cannot run (I12).
+func (p *Plan) refuseForSteps() {
+	problem := p.steps.problem
+	if problem == nil {
+		return
+	}
+	for i, s := range p.Bootstrap {
+		if p.steps.requested && s.Action == StepRun {
+			p.Bootstrap[i].Action, p.Bootstrap[i].Reason = StepFail, problem.Error()
+		}
+	}
+	for i, n := range p.Nodes {
+		if n.Action == ActionInstall || n.Action == ActionConfigure {
+			n.Destroys, n.Warnings, n.MayBeInUse = nil, nil, false
+			p.Nodes[i] = n.refuse(&Failure{Cause: CauseBootstrap, Err: problem, Hint: "correct the step, and run again; the machine was not touched"})
+		}
+	}
+}
