@@ -78,6 +78,7 @@ nav:
 - Run:
   - Clusters: clusters.md
   - Machine configs: configs.md
+  - Bootstrap steps: bootstrap.md
   - Upgrades: upgrades.md
   - As a service: operations.md
   - The dashboard: dashboard.md

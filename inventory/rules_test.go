@@ -104,6 +104,10 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleNoPassword:     {broken: one("bmc: {address: b}\n"), sound: one("bmc: {address: b, passwordCommand: pass b}\n")},
 	inventory.RuleNoBMCAddress:   {broken: one(installable + "install: true\nbmc: {username: u}\n"), sound: one(installable + "install: true\nbmc: null\n")},
 	inventory.RuleTwoSchematics:  {broken: one("schematicID: " + strings.Repeat("0", 64) + "\nschematic: {}\n"), sound: one("schematicID: " + schematic + "\nschematic: {}\n")},
+	inventory.RuleBootstrapStep: {
+		broken: map[string]string{"c/n1.yaml": "bootstrap: [{name: a, manifests: a}]\n", "c/n2.yaml": ""},
+		sound:  map[string]string{"c/_defaults.yaml": "bootstrap: [{name: a, manifests: a}]\n", "c/n1.yaml": "", "c/n2.yaml": ""},
+	},
 	inventory.RulePolicyDiffers: {
 		broken: map[string]string{"c/n1.yaml": "upgrade: {windows: [{cron: 0 3 * * *, duration: 1h}]}\n", "c/n2.yaml": ""},
 		sound:  map[string]string{"c/n1.yaml": "upgrade: {}\n", "c/n2.yaml": "upgrade: {}\n"},
@@ -136,7 +140,7 @@ var ruleCases = map[inventory.Rule]ruleCase{
 // and tested where these are read.
 func ownRules() []inventory.RuleInfo {
 	return slices.DeleteFunc(inventory.Rules(), func(r inventory.RuleInfo) bool {
-		return strings.HasPrefix(string(r.Rule), "config-") || r.Rule == inventory.RuleJobFile || r.Rule == inventory.RuleNotAllowed
+		return strings.HasPrefix(string(r.Rule), "config-") || r.Rule == inventory.RuleJobFile || r.Rule == inventory.RuleBootstrapUnread || r.Rule == inventory.RuleNotAllowed
 	})
 }
 

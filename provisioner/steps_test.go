@@ -87,6 +87,8 @@ func (s *stepsSim) EtcdMembers(context.Context, string) ([]talos.Member, error) 
 	return []talos.Member{{ID: 1}}, nil // it is only asked if etcd does not wait
 }
 
+func (s *stepsSim) EtcdEmpty(context.Context, string) (bool, error) { return true, nil }
+
 func (s *stepsSim) Kubeconfig(context.Context, string) ([]byte, error) { return []byte("admin"), nil }
 
 func (s *stepsSim) Ready(context.Context) error {

@@ -185,7 +185,9 @@ func validate(t *testing.T, configuration, node string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	run := exec.CommandContext(ctx, program, "inventory", "validate", "--inventory", "nodes")
-	run.Dir = dir
+	if run.Dir = dir; strings.Contains(node, "bootstrap:") { // neither the programs of its steps nor their charts are here
+		run.Args = append(run.Args, "--no-exec")
+	}
 	out, err := run.CombinedOutput()
 	var exit *exec.ExitError
 	if err == nil || !errors.As(err, &exit) {
