@@ -124,7 +124,7 @@ var setupAnswers = strings.Fields("init --no-doctor --interface lo --other-dhcp 
 func TestI9InitEncryptsThePasswordWithANewKey(t *testing.T) {
 	key := newcomer(t)
 	const password = "0x10 #s3cret"
-	var keys []string
+	keys := make([]string, 0, 3)
 	for name, answer := range map[string]func() result{
 		"typed": func() result { return provisionAt(t, strings.NewReader(password+"\n\n"), true, setupAnswers...) },
 		"a pipe": func() result {
@@ -143,7 +143,7 @@ func TestI9InitEncryptsThePasswordWithANewKey(t *testing.T) {
 		if got := passwordOf(t, s.node(0).BMC); got != password || s.filesWith("s3cret") != nil || s.filesWith("AGE-SECRET") != nil {
 			t.Errorf("%s: the password is %q, and in plain text in %v", name, got, s.filesWith("s3cret"))
 		}
-		if told := r.out + r.err; strings.Contains(told, "s3cret") || strings.Contains(told, "AGE-SECRET") || strings.Contains(told, key) != (keys == nil) {
+		if told := r.out + r.err; strings.Contains(told, "s3cret") || strings.Contains(told, "AGE-SECRET") || strings.Contains(told, key) != (len(keys) == 0) {
 			t.Errorf("%s: the output is\n%s", name, told)
 		}
 		if clone := s.clone(); !exists(clone.path(s.node(0).BMC.PasswordFile)) {
