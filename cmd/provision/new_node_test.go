@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -138,5 +139,25 @@ func TestAReplacedDiskIsNoticedAndTheNewOneProposed(t *testing.T) {
 	g.do("install --yes --node node-02").says(t, exitDone)
 	if state := m.Disk.State(); state.Device != "/dev/nvme0n1" || !state.Configured() {
 		t.Errorf("Talos is on %q, with a config: %t", state.Device, state.Configured())
+	}
+}
+
+func TestCompleteGuessesNoneOfTheDisksThatABMCLists(t *testing.T) {
+	t.Parallel()
+	profile, links := redfishtest.Supermicro(), make([]redfishtest.Document, 0, 2)
+	for _, path := range []string{"/redfish/v1/Drives/1", "/redfish/v1/Drives/2"} {
+		links = append(links, redfishtest.Document{"@odata.id": path})
+		profile.Extra = append(profile.Extra, redfishtest.Extra{Path: path, Document: redfishtest.Document{"CapacityBytes": 480_000_000_000}})
+	}
+	g := growingCluster{t: t, Fleet: startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1, Profile: profile.Listing("Storage", redfishtest.Document{"Drives": links})})}
+	file := filepath.Join(folderOf(g.Fleet), "nodes/demo/node-02.yaml")
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	edit(t, g.Fleet, "nodes/demo/node-01.yaml", "install: true", "install: true\ninstallDisk: /dev/sda")
+	ip := g.Machines()[1].IP.String()
+	g.discover(1, "--complete --addresses", g.Machines()[0].IP.String()+"-"+ip).says(t, exitDone, "lists 2 disks")
+	if text := textOf(t, file); !strings.Contains(text, "ip: "+ip) || strings.Contains(text, "installDisk") {
+		t.Errorf("the new node's file is\n%s", text)
 	}
 }

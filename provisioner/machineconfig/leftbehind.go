@@ -12,6 +12,9 @@ import (
 // not exist, so only the past shows that it was left behind by a rename, or deleted. running is the config that the node
 // runs, and was its former name; both may be empty.
 func (c Config) Lacks(n inventory.Node, running Config, was string) error {
+	if err := c.lostValues(n, running); err != nil {
+		return err
+	}
 	host, _, _ := strings.Cut(running.Hostname(), ".")
 	former := slices.DeleteFunc([]string{was, host}, func(name string) bool { return name == n.Name || !filepath.IsLocal(name) })
 	losesNetwork := n.NetworkFrom == inventory.NetworkFromPatches &&

@@ -31,7 +31,8 @@ func configByRole(n inventory.Node) bool {
 // install disk. c is its config, or zero if that cannot be made. Only the machine and the state can tell
 // a new node from an installed one that has lost a value.
 func Lacking(n inventory.Node, c Config) (values []string) {
-	if !configByRole(n) {
+	misspelt := n.Labels["role"] != "" && n.MachineType() == "" && c.Data() == nil // that stays an error
+	if !configByRole(n) || misspelt {
 		return nil
 	}
 	if n.Labels["role"] == "" {
@@ -40,10 +41,27 @@ func Lacking(n inventory.Node, c Config) (values []string) {
 	if n.IP == "" && n.Addresses != "" { // without a range, it may be meant to use DHCP
 		values = append(values, "address")
 	}
-	if i := c.Install(); c.Data() != nil && installable(n) && n.InstallDisk+n.InstallDiskModel+i.Disk+i.Match == "" && i.selectorNode == nil {
+	if c.Data() != nil && installable(n) && n.InstallDisk+n.InstallDiskModel == "" && !c.namesDisk() {
 		values = append(values, "install disk")
 	}
 	return values
+}
+
+func (c Config) namesDisk() bool {
+	i := c.Install()
+	return i.Disk+i.Match != "" || i.selectorNode != nil
+}
+
+// lostValues returns an error if a node runs with an address or an install disk that it now lacks. Validation
+// only warns of that, because it cannot tell the node from a new one (I20).
+func (c Config) lostValues(n inventory.Node, running Config) error {
+	had := map[string]bool{"address": len(running.Addresses()) > 0 && len(c.Addresses()) == 0, "install disk": running.namesDisk()}
+	for _, value := range Lacking(n, c) {
+		if had[value] {
+			return problem(n, "install", inventory.RuleConfigMissing, "restore it", "the inventory no longer has the %s that %s runs with", value, n.ID())
+		}
+	}
+	return nil
 }
 
 // Completion says how a node gets the values that it lacks.

@@ -29,7 +29,7 @@ func TestANodeThatLacksAValueIsAWarningAndAWrongValueAnError(t *testing.T) {
 		"no disk":            {file: worker + addressed + "installDisk: null\n", want: unfinished},
 		"DHCP":               {file: worker},
 		"a spare":            {file: "serial: S1001\n"},
-		"a misspelt role":    {file: node + "labels: {role: Worker}\n", want: []inventory.Rule{inventory.RuleConfigType}, errors: true},
+		"a misspelt role":    {file: node + "labels: {role: Worker}\naddresses: 10.20.0.11-10.20.0.20/24\n", want: []inventory.Rule{inventory.RuleConfigType}, errors: true},
 		"a missing file":     {file: node + "machineConfig: '{{ .name }}.config'\n", want: []inventory.Rule{inventory.RuleConfigFile}, errors: true},
 	} {
 		for _, version := range []string{"v1.13.9", "v1.14.1"} {
@@ -82,6 +82,22 @@ func TestTheModelOfTheInstallDiskMustMatchExactlyOne(t *testing.T) {
 		s = generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": node + "configPatches: [../../p.yaml]\n", "p.yaml": patch})
 		if !slices.ContainsFunc(s.check(t), func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }) {
 			t.Errorf("%s takes a patch with another disk", version)
+		}
+	}
+}
+
+func TestI20ARunningNodeKeepsTheAddressAndDiskThatAnEditHasTaken(t *testing.T) {
+	t.Parallel()
+	const node, ip = "labels: {role: worker}\nnetmask: 24\ninterface: eno1\naddresses: 10.20.0.11-10.20.0.20/24\n", "ip: 10.20.0.11\n"
+	running := generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": node + ip}).render(t)
+	for file, refused := range map[string]bool{node: true, node + ip + "installDisk: null\n": true, node + ip + "installDisk: /dev/sdb\n": false} {
+		s := generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": file})
+		c, _, err := s.source.Read(s.one(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Lacks(s.one(t), running, ""); (err != nil) != refused {
+			t.Errorf("%q: %v", file, err)
 		}
 	}
 }

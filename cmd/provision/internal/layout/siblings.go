@@ -116,7 +116,7 @@ var inherited = []struct {
 // has these too.
 func (n *Node) takeNetwork(siblings []*Node, told *Newcomer) error {
 	if n.NetworkFrom == inventory.NetworkFromPatches {
-		told.Notes = append(told.Notes, "it has networkFrom: patches, so a patch must give it its hostname and address")
+		told.Notes = append(told.Notes, "with networkFrom: patches, its hostname and links come from the patches alone")
 	}
 	if len(siblings) == 0 {
 		return nil
