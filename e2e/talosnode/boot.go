@@ -33,6 +33,7 @@ func (n *Node) boot() (*system, error) {
 	if len(s.devices) == 0 && n.cfg.Disk != nil && n.cfg.Container == nil {
 		s.devices = DefaultDevices()
 	}
+	s.devices = disk.withArrays(s.devices)
 	if n.bare != nil {
 		s.mode = configured
 	} else if disk.Configured() {

@@ -24,6 +24,8 @@ type Device struct {
 	// Symlinks are other names, such as "/dev/disk/by-id/…".
 	Symlinks                    []string
 	Rotational, ReadOnly, CDROM bool
+
+	members []string // the names of the disks of an array
 }
 
 // DefaultDevices returns the devices of a node that has a Disk but no Devices.
@@ -49,6 +51,7 @@ func (d Device) resource() resource.Resource {
 		DevPath: d.Path, IOSize: 512, SectorSize: 512, Readonly: d.ReadOnly, CDROM: d.CDROM,
 		Model: d.Model, Serial: d.Serial, WWID: d.WWID, UUID: d.UUID, Modalias: d.Modalias, BusPath: d.BusPath,
 		SubSystem: "/sys/class/block", Transport: d.Transport, Rotational: d.Rotational, Symlinks: d.Symlinks,
+		SecondaryDisks: d.members,
 	}
 	r.TypedSpec().SetSize(d.Size)
 	return r

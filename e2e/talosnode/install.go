@@ -74,7 +74,11 @@ func (n *Node) installOnce(how ending) error {
 	if err := how.system.registryHas(install.image); err != nil && len(n.cfg.Releases) > 0 {
 		return err
 	}
-	device, err := how.system.installDevice(install)
+	devices, err := n.assemble(how.system.devices, how.config)
+	if err != nil {
+		return err
+	}
+	device, err := how.system.installDevice(install, devices)
 	if err != nil {
 		return err
 	}
@@ -95,18 +99,23 @@ func (n *Node) installOnce(how ending) error {
 			Device: device, Version: version, Schematic: schematic, MachineConfig: how.data, Meta: s.Meta, Volume: newUUID(),
 			Cmdline: installedCmdline(version, install.extraArgs), Others: s.Others, EtcdMember: s.EtcdMember,
 		}
-		s.Provision(how.system.devices, how.config)
+		s.Provision(devices, how.config)
 		return lost
 	})
 }
 
 // installDevice returns the disk to install to: the first that the selector matches, or the named
 // one.
-func (s *system) installDevice(install instructions) (string, error) {
+func (s *system) installDevice(install instructions, devices []Device) (string, error) {
 	if install.match != nil {
 		matched, err := s.matchDisks(install.match)
 		if err != nil {
 			return "", err
+		}
+		for _, d := range devices[len(s.devices):] { // arrays that were created just now
+			if d.matches(*install.match) {
+				matched = append(matched, d.Path)
+			}
 		}
 		if len(matched) == 0 {
 			return "", fmt.Errorf("no disks matched the expression: %s", install.match)
