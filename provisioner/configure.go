@@ -1,9 +1,11 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,8 +53,12 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	if err != nil {
 		return transition{}, err
 	}
-	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, disk.ID() })
-	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model) + replaces
+	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, diskID(disk, disks) })
+	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
+	if disk.Members != nil {
+		message += ", a mirror of " + strings.Join(disk.Members, " and ")
+	}
+	message += replaces
 	if len(warnings) > 0 {
 		message += "; warning: of the cards in its config, " + strings.Join(warnings, " and ")
 	}
@@ -60,6 +66,21 @@ func configure(ctx context.Context, n *node) (transition, error) {
 		message += "; Talos warns: " + strings.Join(answer.Warnings, "; ")
 	}
 	return transition{State: Maintenance, Step: stepApplying, Message: message}, nil
+}
+
+// diskID identifies the install disk across boots. An array is identified by its members, because Linux names it anew.
+func diskID(disk talos.Disk, all []talos.Disk) string {
+	if disk.Members == nil {
+		return disk.ID()
+	}
+	ids := make([]string, 0, len(disk.Members))
+	for _, d := range all {
+		if slices.Contains(disk.Members, d.DevPath) {
+			ids = append(ids, cmp.Or(d.ID(), "a disk"))
+		}
+	}
+	slices.Sort(ids)
+	return "a mirror of " + strings.Join(ids, " and ")
 }
 
 // apply sends the config. The step was stored before, so every later process knows that the node

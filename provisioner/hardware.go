@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -28,7 +29,7 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 		f.Hint = fmt.Sprintf("correct %s, and run again; `provision describe %s` shows the disks", origin, n.ID())
 	}
 	h := hardwareOf(talos.Observation{Disks: disks}, nil)
-	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" {
+	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" && !machineconfig.IsMirror(n.InstallDisk) {
 		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, `provision cluster init %s --install-disk auto` writes installDisk: %s", f.Advice(), disk.Summary(), n.Cluster, h.PathOf(disk))
 	}
 	return f

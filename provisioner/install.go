@@ -206,8 +206,8 @@ func (n *node) otherDisk(ctx context.Context, host string, running talos.Running
 	}
 	system := slices.IndexFunc(disks, func(d talos.Disk) bool { return d.DevPath == running.SystemDisk })
 	switch {
-	case system >= 0 && record.InstallDiskID != "" && disks[system].ID() != "":
-		if id := disks[system].ID(); id != record.InstallDiskID {
+	case system >= 0 && record.InstallDiskID != "" && diskID(disks[system], disks) != "":
+		if id := diskID(disks[system], disks); id != record.InstallDiskID {
 			return fmt.Sprintf("system disk is %s (%s), not %s (%s)", running.SystemDisk, id, record.InstallDisk, record.InstallDiskID), nil
 		}
 	case running.SystemDisk != record.InstallDisk:

@@ -184,7 +184,7 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	if _, err := p.config.SelectDisk(m.Probe.Disks); err != nil && len(m.Probe.Disks) > 0 {
 		p.Warnings = append(p.Warnings, "its install disk is not certain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
 	}
-	if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
+	if len(replaced(m)) > 0 {
 		reason += "; its install disk holds another system"
 	}
 	return p.decide(ActionConfigure, reason+"; gets its machine config")

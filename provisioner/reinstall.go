@@ -47,7 +47,9 @@ func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.C
 	if err != nil {
 		return c.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
-	m.Disks, m.InstallDisk = disks, target.DevPath
+	if m.Disks, m.InstallDisk = disks, target.DevPath; target.Members != nil {
+		m.Mirror = target
+	}
 	return nil, ""
 }
 

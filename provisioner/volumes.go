@@ -48,13 +48,18 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		if _, err := n.decide(ctx, m, preflight.Configure); err != nil {
 			return "", err
 		}
-		if losses := preflight.Losses(m, preflight.Configure); len(losses) > 0 && losses[0].Whole {
-			replaces = ", and replaces " + losses[0].String()
+		if losses := replaced(m); len(losses) > 0 {
+			replaces = ", and replaces " + strings.Join(describeLosses(losses), "; ")
 		}
 	} else {
 		m.SystemDisk = "" // no installer overwrites the install disk, so its old system volumes are swept too
 	}
 	return replaces, n.sweep(ctx, m)
+}
+
+// replaced returns the disks with content that the installation of a machine in maintenance overwrites.
+func replaced(m *observation.Machine) []preflight.Loss {
+	return slices.DeleteFunc(preflight.Losses(m, preflight.Configure), func(l preflight.Loss) bool { return !l.Whole || len(l.Volumes) == 0 })
 }
 
 // checkVolumes observes a machine in maintenance until it has listed its volumes. A probe that runs out of time

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
@@ -33,4 +34,17 @@ func TestTheCNICanBeChosenUntilTheClusterRuns(t *testing.T) {
 	s.record(2, "run-1")
 	s.changesNothing("--cni none", exitDone, "up to date")
 	s.changesNothing("--kube-proxy=false", exitRefused, "installed")
+}
+
+func TestAPatchInTheOldFormIsReportedOnceAtItsLineInEveryFormat(t *testing.T) {
+	t.Parallel()
+	s := newBootedSite(t)
+	s.init(plainAnswers).says(t, exitDone)
+	s.put("configs/prod/all/cni.yaml", "cluster:\n  network: {cni: {name: none}}\n  proxy: {disabled: true}\n")
+	for format, place := range map[string]string{"table": "cni.yaml:2:3: error", "github": "cni.yaml,line=2", "gitlab": `"begin": 2`, "sarif": `"startLine": 2`} {
+		r := provision(t, "inventory", "validate", "--config", s.path("provision.yaml"), "-o", format)
+		if r.says(t, exitUsage, place, s.path("configs/prod/all/cni.yaml")); strings.Count(r.out, "KubeFlannelCNIConfig") != 1 {
+			t.Errorf("%s does not have the replacement once:\n%s", format, r.out)
+		}
+	}
 }

@@ -50,8 +50,13 @@ func (a *app) configDiff(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.readNodes(a.flags.nodes); err != nil {
+		return err
+	}
 	var r *health.Cluster
-	a.meanwhile(func() string { return "making the machine configs" }, func() { r, err = a.openCluster(ctx) })
+	a.meanwhile(func() string { return "making the machine configs" }, func() {
+		r, err = configured(health.Open(a.flags.cluster, s.selected, machineconfig.Source{Inventory: s.config.Inventory}))
+	})
 	if err != nil {
 		return err
 	}
@@ -60,6 +65,9 @@ func (a *app) configDiff(ctx context.Context) error {
 	var done atomic.Int64
 	var diffs []health.ConfigDiff
 	a.meanwhile(func() string { return fmt.Sprintf("%d nodes compared", done.Load()) }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })
+	if err == nil {
+		err = s.refuseInvalid(diffs)
+	}
 	switch {
 	case err != nil:
 		return err

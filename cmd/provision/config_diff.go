@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -142,6 +143,24 @@ func printDiffs(w io.Writer, diffs []health.ConfigDiff, p palette) {
 		}
 	}
 	say(w, "%d as the inventory says, %d to change, %d of them with a reboot, %d not compared\n", len(diffs)-differ-unknown, differ, reboots, unknown)
+}
+
+// refuseInvalid validates the configs that would change, because a diff of one that cannot be applied misleads.
+func (s *session) refuseInvalid(diffs []health.ConfigDiff) error {
+	changing := map[string]bool{}
+	for _, d := range diffs {
+		changing[d.Node] = len(d.Keys) > 0
+	}
+	nodes := slices.DeleteFunc(slices.Clone(s.selected), func(n inventory.Node) bool { return !changing[n.Name] })
+	if len(nodes) == 0 {
+		return nil
+	}
+	findings, err := s.checkMachineConfigs(s.config, nodes)
+	if findings = machineconfig.OfRunningNodes(findings); err != nil || len(findings) == 0 {
+		return err
+	}
+	s.printFindings(findings)
+	return usageError("the machine configs have errors, so no node can get them")
 }
 
 // diffsForComment compares the machine configs of a plan in Markdown once more, for their values. The daemon's API has

@@ -25,7 +25,7 @@ func TestI12NoReadyNodeIsWipedForAConfigThatTalosWouldNotTake(t *testing.T) {
 	powerOns, boots := worker.BMC().PowerOns(), len(worker.Boots())
 
 	for name, tc := range map[string]struct{ config, patch, want string }{
-		"the host is named twice": {sound, "machine:\n  network:\n    hostname: {{ .name }}\n", "name.yaml.tmpl:3: static hostname is already set"}, // siderolabs/talos#12891
+		"the host is named twice": {sound, "machine:\n  network:\n    hostname: {{ .name }}\n", "name.yaml.tmpl:3: machine.network.hostname"}, // siderolabs/talos#12891
 		"keys are encrypted":      {strings.Replace(sound, "    token: ", "    token: ENC[AES256_GCM,data:c3RvcmU=,iv:aXY=,tag:dGFn,type:str] #", 1), "", "machine.token is encrypted with sops"},
 		"a patch is encrypted":    {sound, "\x00GITCRYPT\x00\x01\x02", "name.yaml.tmpl is encrypted with git-crypt"},
 		"all of it is encrypted":  {"-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n", "", "node-02.yaml is encrypted with age"},
@@ -76,5 +76,15 @@ func TestConfigApplyRefusesWhatValidationRefuses(t *testing.T) {
 	s.apply("--dry-run").says(t, exitDone, "config-warning")
 	if got := s.sentTo(""); len(got) > 0 {
 		t.Errorf("%q were sent a config", got)
+	}
+}
+
+func TestTheDiffRefusesAPatchThatValidationRefuses(t *testing.T) {
+	t.Parallel()
+	s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne, TalosVersion: "v1.13.4"})
+	put(t, s.Fleet, "p.yaml", "apiVersion: v1alpha1\nkind: KubeNodeConfig\nlabels: {rack: a}\n")
+	r := s.provision("config", "diff")
+	if r.says(t, exitUsage, "p.yaml:2:1: error", "nodeLabels"); r.out != "" {
+		t.Errorf("it shows a diff:\n%s", r.out)
 	}
 }

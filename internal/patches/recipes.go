@@ -16,7 +16,7 @@ var recipes embed.FS
 // Form is how the configs of a version contract state the settings of Kubernetes.
 type Form string
 
-// The forms are also the folders of the recipes.
+// The forms are also the folders of the recipes, beside "any".
 const (
 	Documents Form = "v1.14"
 	Legacy    Form = "v1alpha1"
@@ -34,13 +34,15 @@ func FormOf(versionContract string) Form {
 type File struct{ Path, Text string }
 
 // Recipe returns the files of a recipe, which all have its name.
-func Recipe(name string, form Form) []File {
-	folder := "recipes/" + string(form) + "/"
-	paths, _ := fs.Glob(recipes, folder+"*/"+name+".yaml") // it fails only for a malformed name, which has no files
-	files := make([]File, 0, len(paths))
-	for _, path := range paths {
-		text, _ := recipes.ReadFile(path) // it was just listed
-		files = append(files, File{strings.TrimPrefix(path, folder), string(text)})
+func Recipe(name string, form Form) (files []File) {
+	for _, folder := range []string{"recipes/any", "recipes/" + string(form)} {
+		_ = fs.WalkDir(recipes, folder, func(path string, d fs.DirEntry, _ error) error { // embedded files can be read
+			if d.Name() == name+".yaml" {
+				text, _ := recipes.ReadFile(path)
+				files = append(files, File{strings.TrimPrefix(path, folder+"/"), string(text)})
+			}
+			return nil
+		})
 	}
 	return files
 }

@@ -30,7 +30,7 @@ var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
-	(*checker).nodeRestriction,
+	(*checker).nodeRestriction, (*checker).mirrorDisks,
 }
 
 type checker struct {
@@ -97,6 +97,9 @@ func (k *checker) installDisk() {
 	i := k.Install()
 	if !i.Given {
 		k.fail(inventory.RuleConfigDisk, "set machine.install, or with Talos 1.14 an UnattendedInstallConfig", "installs nothing: the node would run from memory")
+		return
+	}
+	if r := k.of().recipe; i.bothForms && r != nil && len(r.parts) > 1 { // Talos' verdict names the patch
 		return
 	}
 	if i.Match != "" && k.versionKnown && !k.atLeast(14) {

@@ -35,4 +35,9 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 	return findings, nil
 }
 
+// OfRunningNodes returns the errors for which a running node must not get its config.
+func OfRunningNodes(findings inventory.Findings) inventory.Findings {
+	return slices.DeleteFunc(findings, func(f inventory.Finding) bool { return isWarning(f) || slices.Contains(ofInstallations, f.Rule) })
+}
+
 func isWarning(f inventory.Finding) bool { return f.Severity != inventory.Error }

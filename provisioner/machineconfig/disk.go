@@ -30,9 +30,31 @@ var ErrInstallDisk = errors.New("the install disk is not certain")
 //
 // If Talos is installed on a disk already, it stays there, whatever the config says
 // (siderolabs/talos#14228). Then another disk is refused.
+//
+// For the array of a RAIDArrayConfig, the result has the Members that the array will have. Until the array exists,
+// its DevPath is its link.
 func (c Config) SelectDisk(disks []talos.Disk) (talos.Disk, error) {
-	install := c.Install()
-	matches, err := install.matcher()
+	a, mirrored := c.mirror()
+	if mirrored {
+		disks = a.withArray(disks)
+	}
+	disk, err := c.Install().selectDisk(disks)
+	switch other, held := arrayOf(disk, disks); {
+	case err != nil:
+		return disk, err
+	case held && slices.ContainsFunc(other.Symlinks, IsMirror): // a wipe of the system disk leaves the array
+		err = fmt.Errorf("%s means %s, which is a part of the array %s: correct it, or %s", c.Install().says(), disk.DevPath, other.DevPath, wipeArray(other))
+	case mirrored:
+		disk.Members, err = a.members(disk, disks)
+	}
+	if err != nil {
+		return talos.Disk{}, fmt.Errorf("%w: %w", ErrInstallDisk, err)
+	}
+	return disk, nil
+}
+
+func (i Install) selectDisk(disks []talos.Disk) (talos.Disk, error) {
+	matches, err := i.matcher()
 	if err != nil {
 		return talos.Disk{}, fmt.Errorf("%w: %w", ErrInstallDisk, err)
 	}
@@ -40,7 +62,7 @@ func (c Config) SelectDisk(disks []talos.Disk) (talos.Disk, error) {
 	for _, d := range disks {
 		match, err := matches(d)
 		if err != nil {
-			return talos.Disk{}, fmt.Errorf("%w: %s cannot be evaluated for %s: %w", ErrInstallDisk, install.says(), d.DevPath, err)
+			return talos.Disk{}, fmt.Errorf("%w: %s cannot be evaluated for %s: %w", ErrInstallDisk, i.says(), d.DevPath, err)
 		}
 		if match {
 			found = append(found, d)
@@ -53,17 +75,17 @@ func (c Config) SelectDisk(disks []talos.Disk) (talos.Disk, error) {
 	case len(disks) == 0:
 		return talos.Disk{}, fmt.Errorf("%w: the node reports no disk at all: look at its disk controller and the drivers in its image", ErrInstallDisk)
 	case len(found) == 0:
-		return talos.Disk{}, fmt.Errorf("%w: %s matches none of the node's disks: correct it; they are\n%s", ErrInstallDisk, install.says(), list(disks, nil))
+		return talos.Disk{}, fmt.Errorf("%w: %s matches none of the node's disks: correct it; they are\n%s", ErrInstallDisk, i.says(), list(disks, nil))
 	case len(found) > 1:
 		return talos.Disk{}, fmt.Errorf("%w: %s means %d of the node's disks, and Talos would take any of them: %s; they are (* means that it matches)\n%s",
-			ErrInstallDisk, install.says(), len(found), install.apart(found), list(disks, found))
+			ErrInstallDisk, i.says(), len(found), i.apart(found), list(disks, found))
 	case found[0].ReadOnly || found[0].CDROM:
-		return talos.Disk{}, fmt.Errorf("%w: %s means %s, which cannot be written: correct it; the disks are\n%s", ErrInstallDisk, install.says(), found[0].DevPath, list(disks, found))
+		return talos.Disk{}, fmt.Errorf("%w: %s means %s, which cannot be written: correct it; the disks are\n%s", ErrInstallDisk, i.says(), found[0].DevPath, list(disks, found))
 	}
 	for _, d := range disks {
 		if d.System && d.DevPath != found[0].DevPath {
 			return talos.Disk{}, fmt.Errorf("%w: %s means %s, but Talos was installed on %s before and would stay there: wipe that disk, or name it in the config; the disks are\n%s",
-				ErrInstallDisk, install.says(), found[0].DevPath, d.DevPath, list(disks, found))
+				ErrInstallDisk, i.says(), found[0].DevPath, d.DevPath, list(disks, found))
 		}
 	}
 	return found[0], nil

@@ -14,7 +14,7 @@ import (
 // DiskOrigin returns the key that chooses the install disk of a node, with its file and line, such as
 // "installDisk in nodes/prod/node-01.yaml:4". It reads the files again, and returns "" if it finds none.
 func (s Source) DiskOrigin(n inventory.Node) string {
-	if n.InstallDisk+n.InstallDiskModel != "" { // Check refuses a config that names another disk
+	if n.InstallDisk+n.InstallDiskModel != "" && !IsMirror(n.InstallDisk) { // Check refuses a config that names another disk
 		field := "installDisk"
 		if n.InstallDisk == "" {
 			field = "installDiskModel"
@@ -29,6 +29,8 @@ func (s Source) DiskOrigin(n inventory.Node) string {
 	}
 	kind, key, merged := mainKind, "machine.install.disk", false
 	switch install := c.Install(); {
+	case c.Mirrored():
+		kind, key = "RAIDArrayConfig", "provisioning.volumeSelector.match"
 	case install.Match != "":
 		kind, key = "UnattendedInstallConfig", "provisioning.diskSelector.match"
 	case install.selectorNode != nil:

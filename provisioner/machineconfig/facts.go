@@ -16,6 +16,7 @@ type facts struct {
 	kubernetes  string
 	machineCA   string // certificate as PEM in base64
 	install     Install
+	arrays      []array
 	subnets     subnets
 	links       links
 	plugin      plugin
@@ -49,6 +50,7 @@ var readers = map[string]func(*facts, *yaml.Node){
 	"KubeletConfig":     func(f *facts, d *yaml.Node) { setText(&f.kubernetes, versionOfImage(scalar(d, "image"))) },
 	"KubeClusterConfig": (*facts).readKubeCluster,
 	"KubeNetworkConfig": func(f *facts, d *yaml.Node) { f.subnets.read(d) },
+	"RAIDArrayConfig":   (*facts).readArray,
 	unattendedKind:      (*facts).readUnattended,
 }
 

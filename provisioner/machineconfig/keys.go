@@ -87,10 +87,13 @@ func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
 		if !known || !runs.less(key.since) || runs.less(version{1, kindSince[key.kind], 0}) { // knownTo reports a new kind
 			continue
 		}
-		field, where := whereIs(parts, key.isKeyOf)
-		message := fmt.Sprintf("the machine config of %s is refused by Talos: %sit has the key %s, which Talos %s does not know", n.ID(), where, key.place, n.TalosVersion)
+		o, found := originOf(parts, key.isKeyOf)
+		if !found {
+			o.part = parts[0]
+		}
+		message := fmt.Sprintf("the machine config of %s is refused by Talos: %sit has the key %s, which Talos %s does not know", n.ID(), o.where(), key.place, n.TalosVersion)
 		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", key.since[0], key.since[1], key.since[2])
-		findings = append(findings, findingAt(n, field, inventory.Error, inventory.RuleConfigTalos, message, hint))
+		findings = append(findings, o.locate(findingAt(n, o.field, inventory.Error, inventory.RuleConfigTalos, message, hint)))
 	}
 	return findings
 }

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -22,7 +23,8 @@ import (
 type patch struct {
 	part
 	steps    []configpatcher.Patch
-	measured bool // the config is checked against the limits after each step
+	measured bool   // the config is checked against the limits after each step
+	base     Config // the config before any patch
 }
 
 // patches reads the patches of a node in their order.
@@ -34,7 +36,7 @@ func (s Source) patches(n inventory.Node) ([]patch, error) {
 			continue
 		}
 		more, err := s.patchesOf(n, r, onHost, used)
-		if p, isProblem := errors.AsType[*Problem](err); isProblem && r.Origin.File != "" { // several files may add to the list
+		if p, isProblem := errors.AsType[*Problem](err); isProblem && !p.located && r.Origin.File != "" { // several files may add to the list
 			p.Finding.File, p.Finding.Line, p.Finding.Column = r.Origin.File, r.Origin.Line, r.Origin.Column
 		}
 		if err != nil {
@@ -62,15 +64,18 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		if err := used.take(n, p); err != nil {
 			return nil, err
 		}
+		p.relative = s.fromInventory(r, l)
 		loaded, err := configpatcher.LoadPatch(p.data)
 		if err != nil {
-			return nil, refuseUnfilled(n, p, problem(n, r.Field, inventory.RuleConfigPatch, patchHint(err), "%s is no patch of a machine config: %w", p.file, redacted(err)))
+			o, hint := p.unreadable(err)
+			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is no patch of a machine config: %w", p.name(), redacted(err)))
 		}
 		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
 		next, err := used.steps(n, p, loaded)
 		if err != nil {
 			return nil, err
 		}
+		next.base = s.base
 		patches = append(patches, next)
 	}
 	return patches, nil
@@ -86,9 +91,9 @@ func isEmpty(data []byte) bool {
 
 // patch applies patches to the known kinds of documents. Documents of a newer Talos do not change.
 func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
-	inputs := append(make([][]byte, 0, 2+len(patches)), []byte(n.ID()), []byte(c.Digest())) // an error is about one node
+	inputs := append(make([][]byte, 0, 2+2*len(patches)), []byte(n.ID()), []byte(c.Digest())) // an error is about one node
 	for _, p := range patches {
-		inputs = append(inputs, p.data)
+		inputs = append(inputs, []byte(p.relative), p.data)
 	}
 	return made.Get(memo.KeyOf(inputs...), func() (Config, error) { return c.applyPatches(n, patches) })
 }
@@ -128,10 +133,14 @@ var failedDelete = regexp.MustCompile(`failed to delete path '(.*)': lookup fail
 // refuse explains an error of the library about the patch.
 func (p patch) refuse(n inventory.Node, err error) error {
 	if m := failedDelete.FindStringSubmatch(err.Error()); m != nil {
-		return problem(n, p.field, inventory.RuleConfigPatch, "move the deletion into a patch that only nodes with this key read",
-			"%s deletes %s, which the machine config of %s does not have", p.file, m[1], n.ID())
+		o, found := p.first(func(e entry) bool { return e.isKey && strings.Join(e.path, ".") == m[1] })
+		if !found { // it is an item of a list
+			o = p.subjectOf(m[1])
+			o.place = place{}
+		}
+		return o.problem(n, p.deletionHint(o), "%s deletes %s, which the machine config of %s does not have", p.name(), m[1], n.ID())
 	}
-	return refuseUnfilled(n, p.part, problem(n, p.field, inventory.RuleConfigPatch, patchHint(err), "%s cannot be applied to the machine config: %w", p.file, redacted(err)))
+	return refuseUnfilled(n, p.part, p.subjectOf(err.Error()).problem(n, patchHint(err), "%s cannot be applied to the machine config: %w", p.name(), redacted(err)))
 }
 
 func join(documents []document) []byte {
@@ -146,7 +155,7 @@ func isUnknownKind(err error) bool { return strings.Contains(err.Error(), "not r
 
 func patchHint(err error) string {
 	if isUnknownKind(err) {
-		return "this program knows the kinds up to Talos 1." + strconv.Itoa(newestKnown) + ": put the document into the file of machineConfig, where it is passed on unchanged"
+		return "correct the kind, or if it is a new one: this program knows the kinds up to Talos 1." + strconv.Itoa(newestKnown) + ": put the document into the file of machineConfig, where it is passed on unchanged"
 	}
 	return "try it with talosctl machineconfig patch"
 }
@@ -155,7 +164,7 @@ func patchHint(err error) string {
 // everything below it.
 func redacted(err error) error {
 	message := err.Error()
-	if _, listing, unknownKeys := strings.Cut(message, "unknown keys found during decoding:\n"); unknownKeys {
+	if _, listing, unknown := strings.Cut(message, unknownKeys); unknown {
 		return fmt.Errorf("unknown keys: %s", strings.Join(keyPaths(listing), ", "))
 	}
 	if m := wrongType.FindStringSubmatch(message); m != nil {
@@ -163,6 +172,8 @@ func redacted(err error) error {
 	}
 	return errors.New(withoutValues(message))
 }
+
+const unknownKeys = "unknown keys found during decoding:\n"
 
 var wrongType = regexp.MustCompile(`line (\d+): cannot (?:unmarshal|construct)`)
 

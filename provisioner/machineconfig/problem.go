@@ -13,6 +13,7 @@ type Problem struct {
 	Node    string // "cluster/name"
 	Finding inventory.Finding
 	cause   error
+	located bool // the finding is at the line of a patch
 }
 
 // Error returns "CLUSTER/NAME: machineConfig (FILE:LINE): message; hint".

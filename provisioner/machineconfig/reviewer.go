@@ -89,15 +89,16 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	workers.Wait()
 
 	r.known = make(map[string]reviewed, len(all))
-	var findings inventory.Findings
+	ofNodes := once{same: map[inventory.Finding]*repeated{}}
 	clusters := map[string][]member{}
 	members := make([]member, 0, len(all))
 	for _, one := range all {
 		members = append(members, one.member)
 		r.known[one.member.node.ID()] = one
-		findings = append(findings, one.findings...)
+		ofNodes.add(one.member.node, one.findings)
 		clusters[one.member.node.Cluster] = append(clusters[one.member.node.Cluster], one.member)
 	}
+	findings := ofNodes.merged()
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/talos-provision/provision/inventory"
@@ -31,6 +32,7 @@ func (metal) InContainer() bool { return false }
 // part is one of the files of a config, after its template was filled in.
 type part struct {
 	field, file string
+	relative    string // the path of a patch from the inventory, if it is a file of the repository
 	data        []byte
 	protected   bool // it was decrypted, a command has printed it, or git ignores it
 }
@@ -42,45 +44,63 @@ func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings)
 	if unfilled.HasErrors() {
 		return unfilled
 	}
-	return slices.Concat(unfilled, c.tooNew(n, parts), c.byTalos(n, parts, told))
+	found, rewritten := c.byTalos(n, parts, told)
+	if len(rewritten) > 0 { // the other findings about such a patch end with its replacement
+		return slices.Concat(unfilled, found)
+	}
+	return slices.Concat(unfilled, c.tooNew(n, parts), found, c.ignoredDeletions(n, parts))
 }
 
 // byTalos reports what the node's version of Talos would refuse or warn of. Without this check, the
 // node would only report it after its disk was wiped. The library validates like its own version.
 // knownTo and remarks describe where the node's version differs. Errors that our own rules have
 // reported are not repeated.
-func (c Config) byTalos(n inventory.Node, parts []part, told inventory.Findings) inventory.Findings {
-	data, errs := c.knownTo(n)
-	var warnings []string
-	if len(errs) == 0 && len(data) > 0 {
-		provider, err := configloader.NewFromBytes(data)
-		if err == nil {
-			warnings, err = provider.ValidateAsClient(metal{installs: installable(n)})
-			errs = eachOf(err)
-		} else {
-			errs = []error{redacted(err)}
-		}
-	}
+func (c Config) byTalos(n inventory.Node, parts []part, told inventory.Findings) (_ inventory.Findings, rewritten []string) {
+	provider, errs, warnings := c.askTalos(n)
 	if len(errs)+len(warnings) == 0 {
-		return nil
+		return nil, nil
 	}
-	j := judge{checker{Config: c, node: n}, parts, told, valuesIn(c.Data())}
+	j := judge{checker: checker{Config: c, node: n}, provider: provider, parts: parts, told: told, secret: valuesIn(c.Data())}
 	j.version, j.versionKnown = parseVersion(n.TalosVersion)
+	var explained []string
+	if len(errs) > 0 {
+		explained = j.tellConflicts()
+	}
 	for _, err := range errs {
-		j.tell(inventory.Error, err.Error())
+		if !slices.Contains(explained, err.Error()) {
+			j.tell(inventory.Error, err.Error())
+		}
 	}
 	for _, warning := range warnings {
 		j.tell(inventory.Warning, warning)
 	}
-	return j.findings
+	return j.findings, j.rewritten
+}
+
+// askTalos validates a config with the library. The provider is nil if the config cannot be loaded.
+func (c Config) askTalos(n inventory.Node) (provider config.Provider, errs []error, warnings []string) {
+	data, errs := c.knownTo(n)
+	if len(errs) > 0 || len(data) == 0 {
+		return nil, errs, nil
+	}
+	provider, err := configloader.NewFromBytes(data)
+	if err != nil {
+		return nil, []error{redacted(err)}, nil
+	}
+	warnings, err = provider.ValidateAsClient(metal{installs: installable(n)})
+	return provider, eachOf(err), warnings
 }
 
 // judge converts the errors of Talos into findings.
 type judge struct {
 	checker
-	parts  []part
-	told   inventory.Findings
-	secret values
+	provider config.Provider // nil if the config cannot be loaded
+	parts    []part
+	told     inventory.Findings
+	secret   values
+	// rewritten are the patches whose replacement was shown. Their other errors follow from the conflict.
+	rewritten []string
+	stages    [][]string // of replay
 }
 
 var (
@@ -94,7 +114,10 @@ func (j *judge) tell(severity inventory.Severity, message string) {
 	if !j.says(r) || slices.ContainsFunc(j.told, isTold) {
 		return
 	}
-	field, place := j.place(cmp.Or(r.path, pathInMessage.FindString(message)), message)
+	o, place := j.place(cmp.Or(r.path, pathInMessage.FindString(message)), message, severity)
+	if severity == inventory.Error && slices.Contains(j.rewritten, o.file) {
+		return
+	}
 	if line := lineInMessage.FindStringSubmatch(message); line != nil {
 		message = lineInMessage.ReplaceAllString(message, "")
 		if len(j.parts) == 1 { // otherwise the line belongs to the patched config
@@ -105,9 +128,17 @@ func (j *judge) tell(severity inventory.Severity, message string) {
 	if severity == inventory.Warning {
 		verb = "is taken by Talos with a warning"
 	}
-	text := fmt.Sprintf("the machine config of %s %s: %s%s", j.node.ID(), verb, place, j.secret.hiddenIn(message))
-	f := findingAt(j.node, field, severity, inventory.RuleConfigTalos, text, r.hint)
-	j.findings = append(j.findings, f)
+	text := fmt.Sprintf("the machine config of %s %s: %s%s", j.node.ID(), verb, place, j.hidden(message))
+	j.findings = append(j.findings, o.locate(findingAt(j.node, o.field, severity, inventory.RuleConfigTalos, text, r.hint)))
+}
+
+// hidden removes the config's values from a message, except for the node's version of Talos.
+func (j *judge) hidden(message string) string {
+	version := " Talos " + j.node.TalosVersion + " "
+	if before, after, found := strings.Cut(message, version); found && !strings.Contains(before, `"`) {
+		return j.secret.hiddenIn(before) + version + j.secret.hiddenIn(after)
+	}
+	return j.secret.hiddenIn(message)
 }
 
 // says reports whether the node's version of Talos has this error too. If the version is not known,
@@ -116,29 +147,28 @@ func (j *judge) says(r remark) bool {
 	return !j.versionKnown || j.atLeast(r.since)
 }
 
-// place returns where the subject of a message was written. Without a path, the message may quote a
-// key or a value. That is hidden later, so the place names its key.
-func (j *judge) place(path, message string) (field, where string) {
-	if path != "" {
-		return whereIs(j.parts, at(mainKind, path).isKeyOf)
-	}
-	if text, err := strconv.Unquote(inQuotes.FindString(message)); err == nil && text != "" {
-		if o, found := originOf(j.parts, func(e entry) bool { return e.node.Value == text }); found {
-			return o.field, fmt.Sprintf("%s%s: ", o.prefix(), o.place)
+// place returns where the subject of a message was written, and the words for that. Without a path, the message may
+// quote a key or a value. That is hidden later, so the words name its key. A valid config is not replayed for a warning.
+func (j *judge) place(path, message string, severity inventory.Severity) (o origin, where string) {
+	parts := j.parts
+	if severity == inventory.Error {
+		if p, found := j.culprit(message); found {
+			parts, o = []part{p}, p.subjectOf(j.documentOf(message)+message)
 		}
 	}
-	return whereIs(j.parts, func(entry) bool { return false })
-}
-
-// whereIs returns the inventory's field and "FILE:LINE: " for an entry, or else the first file.
-func whereIs(parts []part, matches func(entry) bool) (field, where string) {
-	if o, found := originOf(parts, matches); found {
-		return o.field, o.prefix()
+	text, _ := strconv.Unquote(inQuotes.FindString(message))
+	if named, found := originOf(parts, at(mainKind, path).isKeyOf); found {
+		return named, named.where()
+	} else if quoted, found := originOf(parts, func(e entry) bool { return e.node.Value == text }); found && text != "" && o.file == "" {
+		o = quoted
 	}
-	if len(parts) == 0 {
-		return "machineConfig", ""
+	switch {
+	case o.file == "":
+		return origin{part: parts[0]}, parts[0].file + ": "
+	case len(o.path) == 0 || slices.Contains(header, o.path[0]) || o.protected && !isField(o.place):
+		return o, o.where()
 	}
-	return parts[0].field, parts[0].file + ": "
+	return o, fmt.Sprintf("%s%s: ", o.where(), o.place)
 }
 
 // eachOf splits a combined error. Documents and whole configs combine their errors differently.

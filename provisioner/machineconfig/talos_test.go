@@ -53,7 +53,7 @@ func TestARefusalNamesThePatchThatItComesFrom(t *testing.T) {
 		"nodes/k8s/n1.yaml": "talosVersion: v1.13.9\nmachineConfig: ../../c.yaml\nconfigPatches:\n- ../../name.yaml.tmpl\n", "c.yaml": small + named,
 		"name.yaml.tmpl": "machine:\n  network:\n    hostname: {{ .name }}\n",
 	})
-	contains(t, s.refused(t), "k8s/n1: configPatches (k8s/n1.yaml:4)", "/name.yaml.tmpl:3: static hostname is already set in v1alpha1 config", "name the host once")
+	contains(t, s.refused(t), "k8s/n1: configPatches (../name.yaml.tmpl:3)", "machine.network.hostname", "name the host once")
 }
 
 // I9: Talos' own errors quote the wrong value.

@@ -35,6 +35,8 @@ type Disk struct {
 	System bool
 	// Symlinks are the names below /dev/disk. They are known since Talos 1.10.
 	Symlinks []string
+	// Members are the device paths of the disks of a software RAID.
+	Members []string
 }
 
 // ID identifies a disk, because Linux may give it another name at each boot. It consists of model,
@@ -115,11 +117,24 @@ func diskResources(ctx context.Context, c *session, disks map[string]Disk) error
 			DevPath: path, Virtual: isVirtual(path), Model: spec.Model, Serial: spec.Serial, WWID: spec.WWID, UUID: spec.UUID,
 			BusPath: spec.BusPath, Modalias: spec.Modalias, SubSystem: spec.SubSystem,
 			Transport: spec.Transport, Size: spec.Size, Rotational: spec.Rotational,
-			ReadOnly: spec.Readonly, CDROM: spec.CDROM, Symlinks: spec.Symlinks,
+			ReadOnly: spec.Readonly, CDROM: spec.CDROM, Symlinks: spec.Symlinks, Members: membersOf(path, spec.SecondaryDisks),
 		}
 	}
 	return nil
 }
+
+// membersOf leaves out the disks below a mapped device, such as an encrypted partition.
+func membersOf(path string, secondaries []string) (members []string) {
+	for _, name := range secondaries {
+		if IsArray(path) {
+			members = append(members, "/dev/"+name)
+		}
+	}
+	return members
+}
+
+// IsArray reports whether a device path is that of a software RAID.
+func IsArray(path string) bool { return strings.HasPrefix(path, "/dev/md") }
 
 // isVirtual recognises block devices that are not physical disks.
 func isVirtual(path string) bool {

@@ -22,6 +22,7 @@ func TestTheReferenceIsWhatTheCodeSays(t *testing.T) {
 		"rollouts.md": rollouts,
 		"doctor.md":   doctorChecks,
 		"effects.md":  effects,
+		"patches.md":  patchRecipes,
 		"alerts.md":   alerts,
 	} {
 		t.Run(page, func(t *testing.T) {

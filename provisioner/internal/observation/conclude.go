@@ -48,11 +48,7 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 		m.SystemDisk = m.Running.SystemDisk
 	case Maintenance:
 		m.Volumes = m.Probe.Volumes
-		if len(m.Volumes) > 0 {
-			config, _ := o.Config(n)
-			disk, _ := config.SelectDisk(m.Probe.Disks) // whoever sends the config reports the error
-			m.SystemDisk = disk.DevPath
-		}
+		o.selectDisk(m)
 	case Silent, Unproven:
 	}
 }
@@ -60,6 +56,19 @@ func (o *Observer) conclude(m *Machine, seen []sighting) {
 func (o *Observer) unfinished(n inventory.Node) bool {
 	config, _ := o.Config(n)
 	return len(machineconfig.Lacking(n, config)) > 0
+}
+
+// selectDisk notes where a machine in maintenance would be installed, if that destroys a volume or takes several disks.
+func (o *Observer) selectDisk(m *Machine) {
+	if len(m.Volumes) == 0 && len(m.Probe.Disks) < 2 {
+		return
+	}
+	if config, _ := o.Config(m.Node); len(m.Volumes) > 0 || config.Mirrored() {
+		disk, _ := config.SelectDisk(m.Probe.Disks) // whoever sends the config reports the error
+		if m.SystemDisk = disk.DevPath; disk.Members != nil {
+			m.Mirror = disk
+		}
+	}
 }
 
 // hasUUID reports whether a Talos runs on the machine that a BMC has reported, whatever the files say.

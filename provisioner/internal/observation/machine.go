@@ -106,6 +106,9 @@ type Machine struct {
 	Disks       []talos.Disk
 	InstallDisk string
 	Declared    []string
+	// Mirror is the array that the machine config selects, with the members that it will have. It is known like
+	// InstallDisk, and in maintenance.
+	Mirror talos.Disk
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
 	// Refusing are the other control planes that refuse the cluster's talosconfig, if none accepts it and neither does

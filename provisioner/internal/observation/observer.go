@@ -29,6 +29,11 @@ type VolumeLister interface {
 	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
 }
 
+// diskLister is an Admin that can read the disks of a node.
+type diskLister interface {
+	Disks(ctx context.Context, host string) ([]talos.Disk, error)
+}
+
 // memberLister is an Admin that can ask a cluster for its members.
 type memberLister interface {
 	Endpoints() []string
@@ -230,5 +235,8 @@ func (o *Observer) identifiedWithoutBMC(n inventory.Node, seen []sighting) bool 
 func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
 	if lister, lists := o.Admin(m.Node).(VolumeLister); lists && m.System == Configured {
 		m.Volumes, m.VolumesErr = lister.Volumes(ctx, m.Host)
+	}
+	if lister, lists := o.Admin(m.Node).(diskLister); lists && m.System == Configured && m.VolumesErr == nil && talos.IsArray(m.SystemDisk) {
+		m.Disks, m.VolumesErr = lister.Disks(ctx, m.Host) // a wipe of the array names its members
 	}
 }

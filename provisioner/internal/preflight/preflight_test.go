@@ -27,12 +27,13 @@ type (
 func unchanged(*machine, *Consent) {}
 
 var (
-	errSilent = errors.New("no answer")
-	state     = talos.Volume{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda"}
-	varOnB    = talos.Volume{Name: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sdb"}
-	dataOnA   = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda"}
-	dataOnB   = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdb"}
-	sick      = []upgrade.Finding{{Text: "is behind"}}
+	errSilent    = errors.New("no answer")
+	state        = talos.Volume{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda"}
+	varOnB       = talos.Volume{Name: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sdb"}
+	dataOnA      = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda"}
+	dataOnB      = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdb"}
+	partitionOnC = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdc", Device: "/dev/sdc1"}
+	sick         = []upgrade.Finding{{Text: "is behind"}}
 )
 
 var (
@@ -85,6 +86,10 @@ var (
 	disks = dimension{
 		unchanged, func(m *machine, _ *Consent) { m.VolumesErr = errSilent },
 		with(state), with(state, dataOnA), with(state, dataOnB), with(state, varOnB, dataOnB),
+		func(m *machine, c *Consent) {
+			with(state, partitionOnC)(m, c)
+			m.Mirror = talos.Disk{DevPath: "/dev/md127", Members: []string{"/dev/sda", "/dev/sdc"}}
+		},
 	}
 	consents = []dimension{
 		{unchanged, func(_ *machine, c *Consent) { c.DataLoss = true }},
@@ -154,6 +159,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I13: one copy is left", a == Remove && m.Etcd.Left == 1 && !c.DataLoss},
 		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
 		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove)},
+		{"I12: the mirror would wait for a disk forever", has(partitionOnC) && is(Reinstall|Configure)},
 		{"I16: an old system volume stays", has(varOnB) && is(Reinstall|Sweep|Configure) && !c.OtherDisks},
 	} {
 		if invariant.broken {

@@ -50,6 +50,7 @@ var rules = []struct {
 	{Bootstrap, CodeEtcd, etcdMayExist},
 
 	{Reinstall | Remove, CodeVolumes, volumesUnread},
+	{Reinstall | Configure, CodeVolumes, unusableMembers},
 	{Reinstall | Remove | Configure, CodeVolumes, userVolumes},
 	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
 }

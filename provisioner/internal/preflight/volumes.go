@@ -19,11 +19,13 @@ type Loss struct {
 	// Whole means that all of the disk is wiped, and not only Volumes.
 	Whole   bool
 	Volumes []talos.Volume
+	// Mirror means that the disk is, or becomes, a part of the mirrored system disk.
+	Mirror bool
 }
 
 // String names the disk and its volumes.
 func (l Loss) String() string {
-	return l.content() + cmp.Or(when(l.Serial != "", " (disk serial %s)", l.Serial), when(l.WWID != "", " (disk WWID %s)", l.WWID))
+	return l.content() + when(l.Mirror, ", as a part of the mirror") + cmp.Or(when(l.Serial != "", " (disk serial %s)", l.Serial), when(l.WWID != "", " (disk WWID %s)", l.WWID))
 }
 
 func (l Loss) content() string {
@@ -50,6 +52,7 @@ func Losses(m *observation.Machine, action Action) (losses []Loss) {
 	for _, disk := range wholeDisks(m, action) {
 		losses = append(losses, Loss{Disk: disk, Whole: true, Volumes: on(m.Volumes, disk)})
 	}
+	losses = withMembers(m, action, losses)
 	var swept []talos.Volume
 	if action&(Reinstall|Sweep|Configure) != 0 {
 		swept = Leftovers(m)

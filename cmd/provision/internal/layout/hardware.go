@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -21,7 +22,7 @@ func (n *Node) NamesDisk() bool { return n.InstallDisk+n.InstallDiskModel != "" 
 // inventory names. The state has one stable name of each disk, so another name is recognised by the serial
 // in it, or gets the benefit of the doubt until a run has refused it.
 func (n *Node) LostDisk() bool {
-	if _, found := n.ChosenDisk(); found || !n.IsPending() || !n.NamesDisk() || n.Hardware == nil || len(n.Hardware.Disks) == 0 {
+	if _, found := n.ChosenDisk(); found || !n.IsPending() || !n.NamesDisk() || machineconfig.IsMirror(n.InstallDisk) || n.Hardware == nil || len(n.Hardware.Disks) == 0 {
 		return false
 	}
 	if n.diskRefused || !strings.HasPrefix(n.InstallDisk, "/dev/disk/") {

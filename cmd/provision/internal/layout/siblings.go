@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // Newcomer is a node that is completed although its machine has never booted.
@@ -191,6 +192,8 @@ func (c Completion) takeDisk(n *Node, siblings []*Node, drives int) error {
 	path, samePath := shared(siblings, func(o *Node) string { return o.InstallDisk })
 	bySlot := strings.HasPrefix(path, "/dev/disk/by-path/")
 	switch {
+	case samePath && machineconfig.IsMirror(path) && !c.Unchecked: // a patch selects its disks
+		n.InstallDisk = path
 	case sameModel && !c.Unchecked:
 		n.InstallDiskModel = model
 	case sameModel:

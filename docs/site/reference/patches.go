@@ -1,0 +1,118 @@
+package reference
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/patches"
+)
+
+// In the texts of this page, ´ stands for a backtick.
+const patchesPage = `# Patches
+
+<!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
+
+Talos 1.14 moved most settings from the ´v1alpha1´ document into documents of their own, and refuses a config that has
+one in both forms. The cluster's ´versionContract´ decides which form its patches need, and an upgrade does not change it.
+´provision inventory validate´ reports a patch in the wrong form at its line, and prints the replacement.
+
+Paths begin in ´configs/CLUSTER/´. A patch in ´all/´ is for [every node](../configs.md), one in ´controlplane/´ or ´worker/´
+for a role, and one in ´node/NAME/´ for a single node.
+`
+
+const conflictsSection = `
+## Keys and their documents
+
+Talos refuses each key beside its document. A document marked CP belongs into ´controlplane/´.
+
+| v1alpha1 key | document | where the values go |
+| --- | --- | --- |
+`
+
+// recipeSections has the name of the files of each recipe, its heading, and what to know.
+var recipeSections = [][3]string{
+	{"cni", "Your own CNI", "´cluster init --cni none´ writes this patch. [Install the CNI](../howto/install-a-network-plugin.md) afterwards."},
+	{"kube-proxy", "No kube-proxy", "´cluster init --kube-proxy=false´ writes this patch. Deleting the document would leave kube-proxy on."},
+	{"labels", "Node labels", "A worker may not set most labels below ´kubernetes.io´ or ´k8s.io´, such as ´node-role.kubernetes.io/worker´. Validation warns of those; set them with ´kubectl label node´."},
+	{"taints", "Node taints", "A worker can only set taints when it joins. Afterwards, change them with ´kubectl taint node´."},
+	{"kubelet", "Kubelet arguments", "Most flags of the kubelet are deprecated, so prefer the fields of its configuration."},
+	{"mounts", "Kubelet mounts", "´KubeletConfig´ has no ´extraMounts´. The kubelet sees every user volume in ´/var/mnt/NAME´, so point the workload there."},
+	{"sans", "Certificate SANs", "The Talos API and the Kubernetes API have separate certificates."},
+	{"scheduling", "Pods on control planes", "This removes the taint ´node-role.kubernetes.io/control-plane´."},
+	{"registry", "Registry mirrors", "The upstream registry remains the fallback, unless you add ´skipFallback: true´."},
+	{"schematic", "System extensions", "Extensions are part of the image, and no patch. Name this file in the cluster's ´_defaults.yaml´, in place of ´schematicID´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},
+	{"volume", "A user volume", "It needs Talos 1.10, and is mounted at ´/var/mnt/data´."},
+	{"encryption", "Disk encryption", "It takes effect at the installation. A ´nodeID´ key protects a disk that leaves its machine; ´tpm´ and ´kms´ keys protect more."},
+	{"mirror", "A mirrored system disk", `It needs the contract v1.14. Replace the ´installDisk´ of each node that reads the patch with the array's link,
+´/dev/disk/by-id/md-name-talos:boot´. ´cluster init --install-disk´ with that link does so for all nodes that are not installed.
+Before a node gets its config, the selector is checked against its disks:
+
+- It must match exactly two disks, or name each of more by its serial or WWID.
+- It may only use ´disk´, and must not match partitions, which have an empty ´disk´.
+- Talos takes no disk with partitions into an array. Empty it with ´talosctl wipe disk´.
+
+A reinstallation wipes the array, keeps it, and names its disks. ´talosctl wipe md´ removes an array in maintenance mode.`},
+}
+
+// patchRecipes returns the page with everyday patches in both forms.
+func patchRecipes(string) ([]byte, error) {
+	var page strings.Builder
+	page.WriteString(patchesPage)
+	for _, section := range recipeSections {
+		fmt.Fprintf(&page, "\n## %s\n\n%s\n", section[1], section[2])
+		documents, legacy := patches.Recipe(section[0], patches.Documents), patches.Recipe(section[0], patches.Legacy)
+		for _, f := range documents {
+			if slices.Contains(legacy, f) {
+				writeRecipe(&page, f, "any contract")
+			} else {
+				writeRecipe(&page, f, "contract v1.14")
+			}
+		}
+		for _, f := range legacy {
+			if !slices.Contains(documents, f) {
+				writeRecipe(&page, f, "older contracts")
+			}
+		}
+	}
+	page.WriteString(conflictsSection)
+	conflicts := patches.Conflicts()
+	slices.SortStableFunc(conflicts, func(a, b patches.Conflict) int { return cmp.Compare(a.Key, b.Key) })
+	for _, c := range conflicts {
+		mark := ""
+		if c.ControlPlane {
+			mark = " (CP)"
+		}
+		fmt.Fprintf(&page, "| ´%s´ | ´%s´%s | %s |\n", c.Key, c.Kind, mark, movesOf(c))
+	}
+	return []byte(strings.ReplaceAll(page.String(), "´", "`")), nil
+}
+
+func writeRecipe(page *strings.Builder, f patches.File, contracts string) {
+	fmt.Fprintf(page, "\n´%s´, %s:\n\n´´´yaml\n%s´´´\n", f.Path, contracts, f.Text)
+}
+
+func movesOf(c patches.Conflict) string {
+	texts := make([]string, 0, 1+len(c.Moves))
+	for _, m := range c.Moves {
+		from, to := m.From, strings.Join(m.To, ".")
+		if m.Old != "" {
+			from, to = strings.TrimPrefix(from+": "+m.Old, ": "), to+": "+m.New
+		}
+		var sides []string
+		for _, side := range slices.Compact([]string{from, to}) {
+			if side != "" {
+				sides = append(sides, "´"+side+"´")
+			}
+		}
+		text := strings.Join(sides, " → ")
+		if m.How != "" {
+			text = strings.TrimSpace(text + " (" + m.How + ")")
+		}
+		if len(m.To) > 0 || m.Old == "" { // otherwise it is the default
+			texts = append(texts, text)
+		}
+	}
+	return strings.Trim(strings.Join(texts, ", ")+"; "+c.Note, "; ")
+}

@@ -1,0 +1,2 @@
+machine:
+  certSANs: [talos.example.com]

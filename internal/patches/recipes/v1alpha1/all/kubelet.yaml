@@ -1,0 +1,6 @@
+machine:
+  kubelet:
+    extraArgs:
+      v: "2"
+    extraConfig:
+      maxPods: 200

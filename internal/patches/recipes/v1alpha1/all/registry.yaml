@@ -1,0 +1,5 @@
+machine:
+  registries:
+    mirrors:
+      docker.io:
+        endpoints: [https://mirror.example.com]

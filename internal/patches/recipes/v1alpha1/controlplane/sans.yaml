@@ -1,0 +1,3 @@
+cluster:
+  apiServer:
+    certSANs: [k8s.example.com]

@@ -1,0 +1,5 @@
+machine:
+  kubelet:
+    extraConfig:
+      registerWithTaints:
+        - {key: example.com/dedicated, value: storage, effect: NoSchedule}

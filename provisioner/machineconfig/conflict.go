@@ -1,0 +1,193 @@
+package machineconfig
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/container"
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// documentsMark is a kind that every config has which was generated with the documents of Talos 1.14.
+const documentsMark = "KubeClusterConfig"
+
+// clashes returns Talos' error for each kind of document that conflicts with the v1alpha1 document.
+func clashes(provider config.Provider) map[string][]string {
+	found := map[string][]string{}
+	if provider == nil || provider.RawV1Alpha1() == nil {
+		return found
+	}
+	for _, d := range provider.Documents() {
+		if v, can := d.(container.V1Alpha1ConflictValidator); can {
+			if err := v.V1Alpha1ConflictValidate(provider.RawV1Alpha1()); err != nil {
+				found[d.Kind()] = append(found[d.Kind()], err.Error())
+			}
+		}
+	}
+	return found
+}
+
+// tellConflicts reports each patch that is written in the other form than the config, with its replacement. The finding
+// is the same for both roles. It returns the errors of Talos that it has explained.
+func (j *judge) tellConflicts() (explained []string) {
+	clash, told := clashes(j.provider), map[string]bool{}
+	for _, tell := range []func(part, []document, map[string][]string, map[string]bool) bool{j.tellKeys, j.tellDocuments} {
+		before := len(j.findings)
+		for _, p := range j.parts[1:] {
+			if documents, err := documentsOf(p.data); err == nil && p.file != inventoryPart && tell(p, documents, clash, told) {
+				j.rewritten = append(j.rewritten, p.file)
+			}
+		}
+		for kind := range told { // one side of a conflict is enough
+			if len(j.findings) > before {
+				explained = append(explained, clash[kind]...)
+				delete(clash, kind)
+			}
+		}
+	}
+	return explained
+}
+
+// tellKeys reports the keys of a patch that conflict with documents.
+func (j *judge) tellKeys(p part, documents []document, clash map[string][]string, told map[string]bool) bool {
+	root := tree(documents).root(documentID{kind: mainKind})
+	if root == nil {
+		return false
+	}
+	var kinds []string
+	keys := patches.Keys(root, func(c patches.Conflict) bool {
+		// A worker has no such document, but the control planes that read the same patch have.
+		foreseen := c.ControlPlane && !j.ControlPlane() && j.hasKind(documentsMark) && c.Kind != "KubeTalosAPIAccessConfig"
+		applies := clash[c.Kind] != nil && !j.baseHas(c) || foreseen
+		if applies && clash[c.Kind] != nil {
+			kinds = append(kinds, c.Kind)
+		}
+		return applies
+	})
+	if len(kinds) == 0 {
+		return false
+	}
+	for _, kind := range kinds {
+		told[kind] = true
+	}
+	o, _ := p.first(func(e entry) bool { return e.isKey && e.kind == mainKind && slices.Contains(keys, e.String()) })
+	o.part = p
+	j.refuse(o, fmt.Sprintf("%s cannot be set beside the documents that replace %s", strings.Join(keys, " and "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
+	return true
+}
+
+// baseHas reports whether the config has the key of a conflict before any patch. Then the document is at fault.
+func (j *judge) baseHas(c patches.Conflict) bool {
+	r := j.of().recipe
+	if r == nil {
+		return false
+	}
+	_, found := r.parts[0].first(func(e entry) bool {
+		return e.kind == mainKind && !e.isKey && e.node.Kind == yaml.ScalarNode && c.Covers(e.String())
+	})
+	return found
+}
+
+// tellDocuments reports the documents of a patch that conflict with keys, or that the node's Talos does not know yet.
+func (j *judge) tellDocuments(p part, documents []document, clash map[string][]string, told map[string]bool) bool {
+	var roots []*yaml.Node
+	var kinds []string
+	refused := false
+	for _, d := range documents {
+		tooNew := j.versionKnown && !j.atLeast(kindSince[d.kind])
+		isRefused := clash[d.kind] != nil || tooNew && j.hasKind(d.kind)
+		if (isRefused || j.isIgnored(d)) && slices.ContainsFunc(patches.Conflicts(), func(c patches.Conflict) bool { return c.Kind == d.kind }) {
+			roots, kinds, refused, told[d.kind] = append(roots, d.root), append(kinds, d.kind), refused || isRefused, true
+		}
+	}
+	if !refused {
+		return false
+	}
+	o, _ := p.first(at(kinds[0], "kind").isKeyOf)
+	why := "this config has " + itOrThem(kinds) + " as keys of v1alpha1"
+	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
+		why = "Talos " + j.node.TalosVersion + " does not know " + itOrThem(kinds)
+	}
+	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), " and "), why), patches.ToLegacy(roots, j.shows(p)))
+	return true
+}
+
+func itOrThem(names []string) string {
+	if len(names) > 1 {
+		return "them"
+	}
+	return "it"
+}
+
+func (j *judge) refuse(o origin, what string, r patches.Replacement) {
+	text := fmt.Sprintf("the machine config of %s is refused by Talos: %s%s", j.node.ID(), o.where(), what)
+	j.findings = append(j.findings, o.locate(findingAt(j.node, o.field, inventory.Error, inventory.RuleConfigTalos, text, r.Hint())))
+}
+
+// shows tells which values of a patch a hint may repeat: those that `config diff` shows (I9). The values of a template
+// differ between nodes, and are not what its file has.
+func (c Config) shows(p part) patches.Shows {
+	if p.protected || p.isTemplate() {
+		return func(string, []string, *yaml.Node) bool { return false }
+	}
+	documents, _ := documentsOf(c.Data()) // it was parsed
+	s := newScreen(c, documents)
+	return func(kind string, path []string, value *yaml.Node) bool {
+		return walkEntries(place{kind, path}, value, 0, func(e entry) bool {
+			switch {
+			case e.isKey:
+				return e.last() == "$patch" || s.showsKey(e.place)
+			case e.node.Kind == yaml.ScalarNode:
+				return e.last() == "$patch" || s.showsValue(e.place, e.node)
+			}
+			return true
+		})
+	}
+}
+
+const flannelKind = "KubeFlannelCNIConfig"
+
+// isIgnored reports whether a document deletes Flannel from a config that has it as a key. Talos ignores the deletion of
+// a document that is not there.
+func (c Config) isIgnored(d document) bool {
+	p := c.of().facts.plugin
+	return d.kind == flannelKind && scalar(d.root, "$patch") == "delete" && !p.subnets && p.ofTalos()
+}
+
+// ignoredDeletions warns of a patch that is valid, and leaves Flannel in the cluster against its intent.
+func (c Config) ignoredDeletions(n inventory.Node, parts []part) (findings inventory.Findings) {
+	for _, p := range parts[1:] {
+		if c.of().facts.plugin.subnets || !bytes.Contains(p.data, []byte(flannelKind)) {
+			continue
+		}
+		documents, _ := documentsOf(p.data) // a JSON patch has none
+		if i := slices.IndexFunc(documents, c.isIgnored); i >= 0 {
+			o, _ := p.first(at(flannelKind, "kind").isKeyOf)
+			text := fmt.Sprintf("the machine config of %s still installs Flannel: %sit has no %s to delete", n.ID(), o.where(), flannelKind)
+			hint := patches.ToLegacy([]*yaml.Node{documents[i].root}, c.shows(p)).Hint()
+			findings = append(findings, o.locate(findingAt(n, p.field, inventory.Warning, inventory.RuleConfigPatch, text, hint)))
+		}
+	}
+	return findings
+}
+
+// deletionHint says what to do about the deletion of a key that a config lacks. A document may have the value.
+func (p patch) deletionHint(o origin) string {
+	const elsewhere = "move the deletion into a patch that only nodes with this key read"
+	if o.kind != mainKind || p.protected {
+		return elsewhere
+	}
+	root := &yaml.Node{Kind: yaml.MappingNode}
+	setValue(root, append(slices.Clone(o.path), "$patch"), textNode("delete"))
+	keys := patches.Keys(root, func(c patches.Conflict) bool { return p.base.hasKind(c.Kind) })
+	if r := patches.ToDocuments(root, keys, func(string, []string, *yaml.Node) bool { return true }); r.Text != "" {
+		return "a document has this setting, and a patch can only delete what its nodes have; " + r.Hint()
+	}
+	return elsewhere
+}
