@@ -97,6 +97,7 @@ var (
 	rangeFormat    = formatOf(regexp.MustCompile(`^[0-9A-Fa-f.:]+-[0-9A-Fa-f.:]+/\d{1,3}$`), "write it like 10.20.0.11-10.20.0.60/24", "a range of addresses")
 	// A selector of Talos would take * for any text.
 	modelFormat       = formatOf(regexp.MustCompile(`^[!-)+-~]([ -)+-~]*[!-)+-~])?$`), "write it as `provision describe` shows it, without *", "the model of a disk")
+	registryFormat    = formatOf(regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9.-]*|\[[0-9A-Fa-f:]+\])(:\d{1,5})?(/[a-z0-9][a-z0-9._-]*)*$`), "write it without a scheme, like factory.example.com or 10.0.0.5:5000/talos", "a registry")
 	networkFromFormat = formatOf(regexp.MustCompile(`^(inventory|patches)$`), "write inventory or patches", "a source of the network")
 )
 

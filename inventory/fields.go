@@ -176,6 +176,10 @@ var fields = []field{
 		doc: "Model of the install disk, as Talos reports it. Without installDisk it selects the disk, and must match exactly one.",
 	},
 	{
+		path: "installerRegistry", format: registryFormat, example: "factory.example.com", set: func(n *Node, v value) { n.InstallerRegistry = v.text },
+		doc: "Image Factory or mirror from which the node pulls its installer, for generated machine configs and upgrades. It replaces upgrade.registry of provision.yaml.",
+	},
+	{
 		path: "interface", format: cardFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },
 		doc: "Network card that gets ip, by its name in Linux or its MAC. The default is the card that booted.",
 	},

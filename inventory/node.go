@@ -24,6 +24,8 @@ type Node struct {
 	// SchematicID identifies the Talos image. It is computed if Schematic is given.
 	SchematicID  string `json:"schematicID,omitempty"`
 	TalosVersion string `json:"talosVersion,omitempty"`
+	// InstallerRegistry is the Image Factory from which the node pulls installers. "" means that of the controller's settings.
+	InstallerRegistry string `json:"installerRegistry,omitempty"`
 	// KubernetesVersion is the version that nodes are installed with and upgraded to.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	KernelArgs        string `json:"kernelArgs,omitempty"`

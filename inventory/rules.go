@@ -108,6 +108,7 @@ const (
 	RuleConfigExempt    Rule = "config-pod-security"
 
 	RuleConfigRestricted Rule = "config-node-restriction"
+	RuleConfigLacks      Rule = "config-unlike-role"
 )
 
 // The rules about what an inventory names on the controller's host.
@@ -227,6 +228,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigCreate, Error, "A machine config creates a file outside of /var, or has a file without a valid op, so the installed node never finishes its boot."},
 	{RuleConfigFirewall, Error, "The firewall of a machine config admits nobody to the Talos API, or keeps other nodes from etcd, the kubelet, trustd or the APIs."},
 	{RuleConfigTPM, Warning, "A TPM key demands Secure Boot on a node without secureBoot, so its volume gets no key."},
+	{RuleConfigLacks, Warning, "A node with install: true lacks links, documents or keys that most nodes of its role have."},
 	{RuleConfigRestricted, Warning, "A worker has labels or taints that NodeRestriction does not let it set."},
 	{RuleConfigExempt, Error, "A name is twice among the exemptions of PodSecurity, so the API server does not start."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster are not of one cluster, or have a CA that is no certificate."},

@@ -27,6 +27,11 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 	if !p.Until.Installs() {
 		return nil, ""
 	}
+	if remedy, err := p.config.CheckBoot(p.node); err != nil {
+		refusal = held(CauseMachineConfig, "it was not wiped, because it would not come back: %w", err)
+		refusal.Hint = remedy
+		return refusal, ""
+	}
 	if m.System != observation.Configured {
 		return nil, "its disks and its installer cannot be checked before, because there is no access to its Talos API"
 	}

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ import (
 type adoptFlags struct {
 	talosconfig, out string
 	members, skip    []string
+	given            adopt.Options
 	dryRun           bool
 	bmc              discoverFlags
 }
@@ -37,8 +39,9 @@ defaults as patches. First it checks that these files give each node the config 
 it runs. CLUSTER is by default the name in the machine configs.
 
 Files with secrets are encrypted where a .sops.yaml has a rule for them. Otherwise git
-ignores them. The nodes get install: false. With --bmc, each node also gets the BMC
-that has its machine. See docs/migration.md.
+ignores them. With --secrets and --patches, your own files stay in use, and only what is
+left over is written. The nodes get install: false. With --bmc, each node also gets the
+BMC that has its machine. See docs/migration.md.
 
 Exit status: 0 done; 1 no control plane can be read, or a file cannot be written;
 2 usage, configuration or inventory error; 3 a member cannot be read or described, or
@@ -60,6 +63,11 @@ files are in the way. It writes all files or none.`,
 	p.StringVar(&f.out, "out", "", "folder for the secrets and patches (default: configs/CLUSTER beside the inventory)")
 	p.StringSliceVar(&f.members, "members", nil, "IP addresses of members that neither the talosconfig nor the cluster lists")
 	p.StringSliceVar(&f.skip, "skip", nil, "names of members to leave out, such as one that is dead")
+	p.StringVar(&f.given.Secrets, "secrets", "", "the cluster's secrets bundle, which stays where it is; sops may have encrypted it")
+	p.StringVar(&f.given.VersionContract, "version-contract", "", "version of Talos whose defaults the configs have, like v1.13 (default: the one that leaves the fewest differences)")
+	p.StringSliceVar(&f.given.Patches, "patches", nil, "your patches, which stay where they are: files, folders, or a folder with all/, controlplane/, worker/ and node/")
+	p.StringSliceVar(&f.given.Secret, "secret-key", nil, "keys of the machine config to treat as secret, as config diff names them")
+	p.StringSliceVar(&f.given.Plain, "plain-key", nil, "keys of the machine config to write in plain text")
 	p.BoolVar(&f.dryRun, "dry-run", false, "show what would be written, and write nothing")
 	f.bmc.addBMCFlags(p)
 	_ = c.MarkFlagDirname("out") // it fails only for an unknown flag
@@ -145,11 +153,15 @@ func (s *session) recordAdoption(ctx context.Context, plan *adopt.Plan) {
 
 // adoptOptions says where the files go, and asks the BMCs.
 func (s *session) adoptOptions(ctx context.Context, name string, f adoptFlags) (o adopt.Options, err error) {
-	o = adopt.Options{Name: name, Inventory: s.config.Inventory, Registry: s.config.Upgrade.Registry}
+	o = f.given
+	o.Name, o.Inventory, o.Registry = name, s.config.Inventory, s.config.Upgrade.Registry
+	if err := o.Check(); err != nil {
+		return o, usageError("%v", err)
+	}
 	if !clusterName.MatchString(name) {
 		return o, usageError("%q cannot be a folder of the inventory: give a name without spaces and slashes", name)
 	}
-	o.Configs = cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(o.Inventory)), "configs", name))
+	o.Configs = o.FolderIn(cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(o.Inventory)), "configs", name)))
 	if err := checkOutside(o.Inventory, o.Configs); err != nil || f.bmc.bmcs == "" {
 		return o, err
 	}
@@ -172,6 +184,14 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 	say(w, "\n")
 	for _, f := range p.Files {
 		say(w, "%s %s%s\n", verb, f.Path, map[string]string{adopt.Encrypted: " (encrypted with sops)", adopt.Ignored: " (secret, ignored by git)"}[f.Protection])
+	}
+	if slices.ContainsFunc(p.Files, func(f adopt.File) bool { return len(f.Review) > 0 }) {
+		say(w, "\nThese URLs, domains and texts are in plain text. Read them before you commit; --secret-key KEY protects one.\n")
+	}
+	for _, f := range p.Files {
+		for _, key := range f.Review {
+			say(w, "  %s: %s\n", f.Path, key)
+		}
 	}
 	say(w, "\nThe files give each node the machine config that it runs, with the version contract %s.\n", p.VersionContract)
 	for _, note := range p.Notes {

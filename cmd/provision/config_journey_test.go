@@ -138,7 +138,7 @@ func newOperator(t *testing.T) *operator {
 		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 3}}, TalosVersion: before, Installed: true, Kubernetes: true, Supply: o.supply,
 		Adjust: func(m *fleet.Machine) {
 			m.Spare = m.Name == "node-04"
-			m.SetCards(fleet.Card{Name: "eno1", LACP: !m.Spare, Tagged: []uint16{100}}, fleet.Card{Name: "eno2", LACP: !m.Spare, Tagged: []uint16{100}})
+			m.SetCards(fleet.Card{Name: "eno1", LACP: true, Fallback: m.Spare, Tagged: []uint16{100}}, fleet.Card{Name: "eno2", LACP: true, Fallback: m.Spare, Tagged: []uint16{100}})
 		},
 	})
 	if err := o.AwaitReady(t.Context()); err != nil {

@@ -1,9 +1,11 @@
 package machineconfig
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -31,6 +33,8 @@ type DerivedFile struct {
 	Path   string
 	Secret bool
 	Data   []byte `json:"-"`
+	// Review are the keys of a plain patch that have URLs, domains or free text. No rule can tell that these are public.
+	Review []string
 }
 
 // Derivation has the inputs from which the configs of a running cluster are generated again.
@@ -40,6 +44,28 @@ type Derivation struct {
 	Nodes []RunningNode
 	// Files begin with the bundle. The patches are in the folders of PatchFolders.
 	Files []DerivedFile
+	// SharesNetwork means that the patches give a new worker its links, so that it needs networkFrom: patches.
+	SharesNetwork bool
+}
+
+// Given is what the operator of a cluster has or has decided. Each field is optional.
+type Given struct {
+	// Inventory is the folder of the nodes' files.
+	Inventory string
+	// Secrets must have the cluster's CAs.
+	Secrets         *Secrets
+	VersionContract string
+	// Patches are absolute entries of configPatches. The derived patches follow them, and have only what is left over.
+	Patches []string
+	// Secret and Plain name keys as `config diff` prints them, with all that is below them.
+	Secret, Plain []string
+}
+
+// deriver makes a Derivation.
+type deriver struct {
+	Derivation
+	given  Given
+	sorter *sorter
 }
 
 // oldestContract is the first version of Talos whose defaults are tried.
@@ -47,7 +73,10 @@ const oldestContract = 2
 
 // Derive finds the secrets, the version contract and the patches that generate the configs of running
 // nodes. Each node needs its name, cluster, ip and versions. The result was tried on each node.
-func Derive(running []RunningNode) (Derivation, error) {
+func Derive(running []RunningNode) (Derivation, error) { return Given{}.Derive(running) }
+
+// Derive is the function Derive with what is given. Shared links take the netmask, gateway and macs from a node that has them.
+func (g Given) Derive(running []RunningNode) (Derivation, error) {
 	nodes := slices.Clone(running)
 	i := slices.IndexFunc(nodes, func(r RunningNode) bool { return r.Config.ControlPlane() })
 	if i < 0 {
@@ -59,32 +88,42 @@ func Derive(running []RunningNode) (Derivation, error) {
 		}
 	}
 	bundle, endpoint, err := nodes[i].clusterInputs()
+	if err == nil && g.Secrets != nil {
+		bundle, err = g.Secrets.inPlaceOf(bundle)
+	}
 	if err != nil {
 		return Derivation{}, fmt.Errorf("take the cluster's secrets from %s: %w", nodes[i].Node.Name, err)
 	}
 	for i := range nodes {
 		nodes[i].Node.ClusterEndpoint = endpoint
 	}
-	d := Derivation{Nodes: nodes, Files: []DerivedFile{{SecretsFile, true, bundle}}}
+	d := &deriver{Derivation{Nodes: nodes, Files: []DerivedFile{{Path: SecretsFile, Secret: true, Data: bundle}}}, g, newSorter(g)}
 	if err := d.chooseContract(); err != nil {
 		return Derivation{}, err
 	}
-	edits := make([][]edit, len(nodes))
-	for i, r := range nodes {
-		if edits[i], err = d.editsOf(r); err != nil {
-			return Derivation{}, err
-		}
+	if err := d.findPatches(); err != nil {
+		return Derivation{}, fmt.Errorf("%w; keep whole configs with machineConfig instead", err)
 	}
-	// Talos merges some values in ways that depend on what an earlier patch has set. Patches that
-	// no two nodes share avoid that.
-	for _, share := range []bool{true, false} {
-		patches, errPatches := patchFiles(nodes, edits, share)
-		d.Files = append(d.Files[:1], patches...)
-		if err = cmp.Or(errPatches, d.check()); err == nil {
-			return d, nil
-		}
+	return d.Derivation, d.sorter.checkNames()
+}
+
+// inPlaceOf returns the text of a bundle that has the same CAs and service account key as the derived one. Tokens may
+// have been rotated since it was made, and a patch then has the running ones.
+func (s *Secrets) inPlaceOf(derived []byte) ([]byte, error) {
+	own, err := parseBundle("what its config has", derived)
+	if err != nil {
+		return nil, err
 	}
-	return Derivation{}, err
+	theirs, errTheirs := yaml.Marshal(own.Certs)
+	ours, errOurs := yaml.Marshal(s.bundle.Certs)
+	data, err := yaml.Marshal(s.bundle)
+	if err := cmp.Or(errTheirs, errOurs, err); err != nil {
+		return nil, redacted(err)
+	}
+	if !bytes.Equal(theirs, ours) {
+		return nil, errors.New("the given bundle has other CAs or keys than the cluster: give the one that the cluster was made with, or none")
+	}
+	return data, nil
 }
 
 var matchedPath = regexp.MustCompile(`^(?:disk\.dev_path == "(/dev/[^"]+)"|"(/dev/disk/[^"]+)" in disk\.symlinks)$`)
@@ -107,7 +146,8 @@ func (r *RunningNode) prepare() error {
 		role = "controlplane" // a node of the type init would bootstrap a new cluster at its next installation
 	}
 	t.set(documentID{kind: mainKind}, []string{"machine", "type"}, textNode(role))
-	r.Node.Labels, r.Node.NetworkFrom = map[string]string{"role": role}, inventory.NetworkFromPatches
+	r.Node = withRole(r.Node, role)
+	r.Node.NetworkFrom, r.Node.InstallDisk, r.Node.InstallDiskModel, r.Node.MachineConfig = inventory.NetworkFromPatches, "", "", ""
 	install := r.Config.Install()
 	if m := matchedPath.FindStringSubmatch(install.Match); m != nil && matchOfPath(m[1]+m[2]) == install.Match {
 		r.Node.InstallDisk = m[1] + m[2]
@@ -116,6 +156,12 @@ func (r *RunningNode) prepare() error {
 	}
 	r.Config, err = t.config()
 	return err
+}
+
+func withRole(n inventory.Node, role string) inventory.Node {
+	n.Labels = maps.Clone(labels(n))
+	n.Labels["role"] = role
+	return n
 }
 
 // clusterInputs returns the secrets bundle and the endpoint in the config of a control plane.
@@ -155,28 +201,25 @@ func (r RunningNode) clusterInputs() (data []byte, endpoint string, err error) {
 	return data, endpoint, err
 }
 
-// chooseContract takes the contract that leaves the fewest differences on one node of each role. Among
-// equals it takes the newest.
-func (d *Derivation) chooseContract() error {
+// chooseContract takes the given contract, or else the one that leaves the fewest differences on one node of each role.
+// Among equals it takes the newest. Given patches may not apply to some.
+func (d *deriver) chooseContract() error {
 	newest, samples := newestKnown, map[string]RunningNode{}
 	for _, r := range slices.Backward(d.Nodes) {
 		runs, _ := parseVersion(r.Node.TalosVersion)
 		newest, samples[r.Node.MachineType()] = min(newest, runs[1]), r
 	}
-	best, fewest := "", 0
-	for minor := max(newest, oldestContract); minor >= oldestContract; minor-- {
-		contract, count := fmt.Sprintf("v1.%d", minor), 0
-		for _, r := range samples {
-			r.Node.VersionContract = contract
-			edits, err := d.editsOf(r)
-			if err != nil {
-				return err
-			}
-			count += len(edits)
-		}
-		if best == "" || count < fewest {
+	best, fewest := d.given.VersionContract, 0
+	var first error
+	for minor := max(newest, oldestContract); minor >= oldestContract && d.given.VersionContract == ""; minor-- {
+		contract := fmt.Sprintf("v1.%d", minor)
+		count, err := d.countEdits(samples, contract)
+		if first = cmp.Or(first, err); err == nil && (best == "" || count < fewest) {
 			best, fewest = contract, count
 		}
+	}
+	if best == "" {
+		return first
 	}
 	for i := range d.Nodes {
 		d.Nodes[i].Node.VersionContract = best
@@ -184,11 +227,24 @@ func (d *Derivation) chooseContract() error {
 	return nil
 }
 
+func (d *deriver) countEdits(samples map[string]RunningNode, contract string) (count int, err error) {
+	for _, role := range slices.Sorted(maps.Keys(samples)) {
+		r := samples[role]
+		r.Node.VersionContract = contract
+		generated, running, err := d.treesOf(r)
+		if err != nil {
+			return 0, err
+		}
+		count += len(editsBetween(generated, running, r.Node))
+	}
+	return count, nil
+}
+
 // generate returns the config that files give to a node. Their folder cannot exist, so that nothing else
-// is read.
-func (d *Derivation) generate(n inventory.Node, files []DerivedFile) (Config, error) {
+// than the given patches is read.
+func (d *deriver) generate(n inventory.Node, files []DerivedFile) (Config, error) {
 	folder := filepath.Join(os.DevNull, "configs")
-	n.SecretsBundle, n.ConfigPatches = filepath.Join(folder, SecretsFile), nil
+	n.SecretsBundle, n.ConfigPatches = filepath.Join(folder, SecretsFile), d.given.patchesFor(n)
 	byPath := make(map[string][]byte, len(files))
 	for _, f := range files {
 		byPath[filepath.Join(folder, f.Path)] = f.Data
@@ -198,27 +254,36 @@ func (d *Derivation) generate(n inventory.Node, files []DerivedFile) (Config, er
 			n.ConfigPatches = append(n.ConfigPatches, filepath.Join(folder, layer))
 		}
 	}
-	c, _, err := Source{}.readFrom(n, byPath)
+	c, _, err := Source{Inventory: d.given.Inventory}.readFrom(n, byPath)
 	if p, isProblem := errors.AsType[*Problem](err); isProblem { // no file of the inventory is at fault
 		err = fmt.Errorf("generate the machine config of %s: %s", n.Name, strings.ReplaceAll(p.Finding.Message, folder+"/", ""))
 	}
 	return c, err
 }
 
-func (d *Derivation) editsOf(r RunningNode) ([]edit, error) {
-	base, err := d.generate(r.Node, d.Files[:1])
-	if err != nil {
-		return nil, err
+// patchesFor returns the given patches as the inventory is going to name them. An absolute path would count as secret.
+func (g Given) patchesFor(n inventory.Node) []string {
+	patches := slices.Clone(g.Patches)
+	for i, path := range patches {
+		if relative, err := filepath.Rel(filepath.Join(g.Inventory, filepath.Dir(n.Origin("configPatches").File)), path); err == nil {
+			patches[i] = relative + path[len(strings.TrimRight(path, "/")):]
+		}
 	}
-	from, errFrom := documentsOf(base.Data())
-	to, errTo := documentsOf(r.Config.Data())
-	if err := errors.Join(errFrom, errTo); err != nil {
-		return nil, err
-	}
-	return editsBetween(from, to, r.Node), nil
+	return patches
 }
 
-func (d *Derivation) check() error {
+// treesOf returns the config that the files give to a node so far, and the one that it runs.
+func (d *deriver) treesOf(r RunningNode) (generated, running tree, err error) {
+	base, err := d.generate(r.Node, d.Files)
+	if err != nil {
+		return nil, nil, err
+	}
+	generated, errGenerated := documentsOf(base.Data())
+	running, errRunning := documentsOf(r.Config.Data())
+	return generated, running, errors.Join(errGenerated, errRunning)
+}
+
+func (d *deriver) check() error {
 	for _, r := range d.Nodes {
 		generated, err := d.generate(r.Node, d.Files)
 		if err != nil {

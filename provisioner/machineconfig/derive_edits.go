@@ -15,7 +15,7 @@ import (
 const versionInTemplate = "{{ .kubernetesVersion }}"
 
 // edit is what patches must do at one place. No edit of a node lies below another one, so each can be
-// in any layer.
+// in any layer. A list may have only the entries that Talos is to add.
 type edit struct {
 	place
 	document *yaml.Node // for its apiVersion, kind and name
@@ -35,7 +35,8 @@ func (e edit) signature() string {
 func editsBetween(generated, running tree, n inventory.Node) []edit {
 	installer, where := running.image(installerImages)
 	running.withoutVersions(generated, n.KubernetesVersion)
-	if installer = ownInstaller(installer, n); installer != "" {
+	installer = ownInstaller(installer, n)
+	if has, _ := generated.image(installerImages); installer != "" && has != strings.ReplaceAll(installer, talosInTemplate, n.TalosVersion) {
 		running.set(documentID{kind: where.kind}, where.path, textNode(installer))
 	}
 	var edits []edit
@@ -48,9 +49,11 @@ func editsBetween(generated, running tree, n inventory.Node) []edit {
 		e, before := edit{place: place{kind: d.kind}, document: d.root, value: d.root}, generated.root(d.id())
 		hasImage := slices.ContainsFunc(componentImages, func(places []place) bool { return places[1].kind == d.kind && scalar(d.root, places[1].path...) != "" })
 		switch {
-		case before != nil && (!running.keepsOrder(generated, d.kind) || slices.Contains(expressionKinds, d.kind) && canonical(before) != canonical(d.root)):
+		case before != nil && (!running.keepsOrder(generated, d.kind) || canonical(before) != canonical(d.root) && hasExpression(d.kind, before)):
 			if e.remove = true; d.kind == unattendedKind && installer == "" {
 				setValue(d.root, []string{"installer", "image"}, nil) // the inventory adds it again
+			} else if d.kind == unattendedKind {
+				setValue(d.root, where.path, textNode(installer))
 			}
 			edits = append(edits, e)
 		case before == nil && !hasImage: // an image goes into a template of its own
@@ -62,9 +65,11 @@ func editsBetween(generated, running tree, n inventory.Node) []edit {
 	return edits
 }
 
-// expressionKinds are generated documents that are replaced as a whole, because each patch of one
+// hasExpression reports whether a document is replaced as a whole, because each patch of one
 // replaces its expression, even with none (cel.Expression.Merge).
-var expressionKinds = []string{unattendedKind, "VolumeConfig"}
+func hasExpression(kind string, root *yaml.Node) bool {
+	return slices.Contains([]string{unattendedKind, "VolumeConfig", "OOMConfig"}, kind) || kind != mainKind && strings.Contains(canonical(root), `{"match""`)
+}
 
 // keepsOrder reports whether documents are in their order when the new ones follow the generated ones.
 func (t tree) keepsOrder(generated tree, kind string) bool {
@@ -80,12 +85,11 @@ func appendEdits(edits []edit, e edit, before *yaml.Node) []edit {
 	switch was, is := canonical(before), canonical(e.value); {
 	case was == is:
 		return edits
-	case is == "" && (len(e.path) > 1 || e.kind != mainKind):
+	case is == "" && (len(e.path) > 1 || e.kind != mainKind || !isMapping(before)): // debug and persist go, and machine stays
 		e.remove, e.value = true, nil
 		return append(edits, e)
 	case is != "" && (!isMapping(e.value) || was != "" && !isMapping(before) || within(replacedWhole, e.place)):
-		e.remove = was != "" && !replaces(e.value, before)
-		return append(edits, e)
+		return append(edits, e.over(before))
 	}
 	count := len(edits)
 	for _, key := range keysOf(before, e.value) {
@@ -98,6 +102,21 @@ func appendEdits(edits []edit, e edit, before *yaml.Node) []edit {
 		edits = append(edits, e)
 	}
 	return edits
+}
+
+// over returns the edit that sets a whole value in the place of another one.
+func (e edit) over(before *yaml.Node) edit {
+	if canonical(before) == "" || replaces(e.value, before) {
+		return e
+	}
+	if before.Kind == yaml.SequenceNode {
+		if more := addition(before, e.value); more != nil && e.mergesFrom(before, more) {
+			e.value = more
+			return e
+		}
+	}
+	e.remove = true
+	return e
 }
 
 // replaces reports whether a value in a patch takes the place of another one. Talos takes an empty value

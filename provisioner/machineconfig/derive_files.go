@@ -2,9 +2,9 @@ package machineconfig
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,21 +21,37 @@ func layersOf(n inventory.Node) []string { return []string{"all", n.MachineType(
 
 // The files of a layer, in the order in which they are applied.
 const (
-	removedFile  = "10-removed.yaml"
-	settingsFile = "20-settings.yaml"
-	imagesFile   = "30-images.yaml.tmpl"
-	secretFile   = "40-secrets.yaml"
+	removedFile        = "10-removed.yaml"
+	networkRemovedFile = "15-network-removed.yaml.tmpl"
+	settingsFile       = "20-settings.yaml"
+	networkFile        = "25-network.yaml.tmpl"
+	imagesFile         = "30-images.yaml.tmpl"
+	secretFile         = "40-secrets.yaml"
 )
 
-var patchComments = map[string]string{
-	removedFile:  "# These defaults of Talos are removed. A later patch may set them anew.\n",
-	settingsFile: "# These settings differ from the defaults of Talos.\n",
-	imagesFile:   "# These images have their version from the inventory.\n",
+// onlyFromPatches lets a node have its network from the inventory instead, and keeps a node valid until it has an address.
+const onlyFromPatches = `{{ if and (has "ip") (has "networkFrom") (eq .networkFrom "patches") }}` + "\n"
+
+// patchFrames have the text before and after the documents of a file.
+var patchFrames = map[string][2]string{
+	removedFile:        {"# These defaults of Talos, or settings of an earlier folder, are removed. A later patch may set them anew.\n"},
+	networkRemovedFile: {"# These defaults of Talos are in the way of " + networkFile + ".\n" + onlyFromPatches, "{{ end }}\n"},
+	settingsFile:       {"# These settings differ from the defaults of Talos.\n"},
+	networkFile:        {"# The nodes share these links. Their other addresses are in node/.\n" + onlyFromPatches, "{{ end }}\n"},
+	imagesFile:         {"# These images have their version from the inventory.\n"},
 }
 
-// ownNetwork stays in a node's own patches, so that a new node can have its network from the inventory.
-var ownNetwork = slices.Concat(mainKeys("machine.network.hostname", "machine.network.interfaces"), wholeKinds(linkKinds...),
-	wholeKinds("HostnameConfig", "LinkAliasConfig", "DHCPv4Config", "DHCPv6Config", "Layer2VIPConfig", "HCloudVIPConfig", "EthernetConfig"))
+// fileOfPiece returns the file for one of sorter.pieces. A list keeps its order through further files.
+func fileOfPiece(i int) string {
+	const beforeSecrets = 39
+	switch {
+	case i == 0:
+		return settingsFile
+	case i%2 == 0:
+		return fmt.Sprintf("%d-settings.yaml", beforeSecrets+i)
+	}
+	return fmt.Sprintf("%d-secrets.yaml", beforeSecrets+i)
+}
 
 func wholeKinds(kinds ...string) (all []place) {
 	for _, kind := range kinds {
@@ -44,71 +60,56 @@ func wholeKinds(kinds ...string) (all []place) {
 	return all
 }
 
-// harmless are the places that are not meant for secrets. Everything else counts as secret.
-var harmless = slices.Concat(ownNetwork, mainKeys("debug", "persist", "machine.certSANs", "machine.network", "machine.time", "machine.sysctls", "machine.sysfs",
-	"machine.install.image", "machine.install.disk", "machine.install.diskSelector", "machine.install.wipe", "machine.install.grubUseUKICmdline", "machine.install.legacyBIOSSupport",
-	"machine.features", "machine.kernel", "machine.udev", "machine.disks", "machine.nodeLabels", "machine.nodeTaints", "machine.nodeAnnotations", "machine.controlPlane",
-	"machine.kubelet", "machine.registries.mirrors", "machine.seccompProfiles", "cluster.clusterName", "cluster.controlPlane", "cluster.network", "cluster.discovery",
-	"cluster.coreDNS", "cluster.proxy", "cluster.allowSchedulingOnControlPlanes", "cluster.allowSchedulingOnMasters", "cluster.externalCloudProvider.enabled",
-	"cluster.etcd.image", "cluster.etcd.extraArgs", "cluster.etcd.advertisedSubnets", "cluster.etcd.listenSubnets", "cluster.apiServer", "cluster.controllerManager", "cluster.scheduler"),
-	wholeKinds("ResolverConfig", "TimeSyncConfig", "StaticHostConfig", "NetworkRuleConfig", "NetworkDefaultActionConfig", "KubeSpanConfig", "SysctlConfig", "SysfsConfig",
-		"KernelModuleConfig", "UdevRulesConfig", "WatchdogTimerConfig", "OOMConfig", "ZswapConfig", "VolumeConfig", "UserVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig",
-		"ExistingVolumeConfig", "FilesystemTrimConfig", "SecurityProfileConfig", "RegistryMirrorConfig", "DiscoveryServiceConfig", unattendedKind, "KubeletConfig", "KubeNodeConfig",
-		"KubeClusterConfig", "KubeNetworkConfig", "KubePrismConfig", "KubeProxyConfig", "KubeCoreDNSConfig", "KubeFlannelCNIConfig", "KubeAPIServerConfig", "KubeSchedulerConfig",
-		"KubeControllerManagerConfig", "KubeAdmissionControlConfig", "KubeAuditPolicyConfig", "KubeAuthorizerConfig", "KubeTalosAPIAccessConfig"))
-
-// suspect finds a secret in a harmless place: by the name of its key, by a word in an argument, or as
-// the login or query of a URL.
-var suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
-
-func (e edit) file() string {
+// hasImage reports whether an edit has an image whose version is a template.
+func (e edit) hasImage() bool {
 	text := canonical(e.value)
-	switch {
-	case strings.Contains(text, versionInTemplate) && slices.ContainsFunc(componentImages, func(images []place) bool { return within(images, e.place) }):
-		return imagesFile
-	case strings.Contains(text, talosInTemplate) && slices.ContainsFunc(installerImages, e.contains):
-		return imagesFile
-	case !within(harmless, e.place), suspect.MatchString(`"` + strings.Join(e.path, `""`) + `"` + text):
-		return secretFile
-	}
-	return settingsFile
+	return strings.Contains(text, versionInTemplate) && slices.ContainsFunc(componentImages, func(images []place) bool { return within(images, e.place) }) ||
+		strings.Contains(text, talosInTemplate) && slices.ContainsFunc(installerImages, e.contains)
 }
 
-// patchFiles puts each edit into the first layer whose nodes all have it.
-func patchFiles(nodes []RunningNode, edits [][]edit, share bool) ([]DerivedFile, error) {
-	type inLayer struct{ layer, signature string }
-	size, having := map[string]int{}, map[inLayer]int{}
-	for i, r := range nodes {
-		for _, layer := range layersOf(r.Node) {
-			size[layer]++
-			for _, e := range edits[i] {
-				having[inLayer{layer, e.signature()}]++
-			}
+// patchSet has patches by their paths.
+type patchSet map[string]tree
+
+// add puts a unit into the files of a layer.
+func (s patchSet) add(layer string, u unit) {
+	put := func(name string, e edit, value *yaml.Node) {
+		if file := path.Join(layer, name); value != nil {
+			s[file] = s[file].with(e, value)
 		}
 	}
-	patches := map[string]tree{path.Join("all", settingsFile): nil} // git keeps no empty folder, and this one must exist
-	for i, r := range nodes {
-		layers := layersOf(r.Node)
-		for _, e := range edits[i] {
-			layer := layers[len(layers)-1]
-			if share && !within(ownNetwork, e.place) {
-				layer = layers[slices.IndexFunc(layers, func(l string) bool { return having[inLayer{l, e.signature()}] == size[l] })]
-			}
-			if file := path.Join(layer, removedFile); e.remove {
-				patches[file] = patches[file].with(e, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode("$patch"), textNode("delete")}})
-			}
-			if file := path.Join(layer, e.file()); e.value != nil {
-				patches[file] = patches[file].with(e, e.value)
-			}
+	for _, e := range u.edits {
+		var removal *yaml.Node
+		if e.remove {
+			removal = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode("$patch"), textNode("delete")}}
+		}
+		if u.network {
+			put(networkRemovedFile, e, removal)
+			put(networkFile, e, e.value)
+			continue
+		}
+		if put(removedFile, e, removal); e.hasImage() {
+			put(imagesFile, e, e.value)
+			continue
+		}
+		for i, piece := range u.judge.pieces(e) {
+			put(fileOfPiece(i), e, piece)
 		}
 	}
-	files := make([]DerivedFile, 0, len(patches))
-	for _, file := range slices.Sorted(maps.Keys(patches)) {
-		data, err := patches[file].encode(patchComments[path.Base(file)])
+}
+
+func (s patchSet) files() ([]DerivedFile, error) {
+	files := make([]DerivedFile, 0, len(s))
+	for _, file := range slices.Sorted(maps.Keys(s)) {
+		frame := patchFrames[path.Base(file)]
+		data, err := s[file].encode(frame[0])
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, DerivedFile{file, path.Base(file) == secretFile, data})
+		f := DerivedFile{Path: file, Secret: strings.HasSuffix(file, "-secrets.yaml"), Data: append(data, frame[1]...)}
+		if !f.Secret {
+			f.Review = s[file].toReview()
+		}
+		files = append(files, f)
 	}
 	return files, nil
 }

@@ -3,6 +3,7 @@ package machineconfig_test
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,11 +25,14 @@ import (
 type madeByOthers struct {
 	contract           string
 	all, controlPlanes []string
+	// roles has a c or a w for each node, by default ccww. own are the patches of single nodes, by their numbers.
+	roles string
+	own   map[int]string
 	// where has the file in which each text must stand, and in no other.
 	where map[string]string
 }
 
-// running returns two control planes and two workers. Their Talos is newer than their configs.
+// running returns the nodes. Their Talos is newer than their configs.
 func (c madeByOthers) running(t *testing.T) []machineconfig.RunningNode {
 	t.Helper()
 	must := func(err error) {
@@ -44,14 +48,20 @@ func (c madeByOthers) running(t *testing.T) []machineconfig.RunningNode {
 	input, err := generate.NewInput("prod", "https://10.0.0.10:6443", "1.35.2", generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
 		generate.WithInstallDisk("/dev/sda"), generate.WithInstallImage("ghcr.io/siderolabs/installer:"+c.contract+".77"))
 	must(err)
-	kinds := []machine.Type{machine.TypeControlPlane, machine.TypeControlPlane, machine.TypeWorker, machine.TypeWorker}
-	nodes := make([]machineconfig.RunningNode, 0, len(kinds))
-	for i, kind := range kinds {
+	if c.roles == "" {
+		c.roles = "ccww"
+	}
+	nodes := make([]machineconfig.RunningNode, 0, len(c.roles))
+	for i, letter := range c.roles {
+		kind := map[rune]machine.Type{'c': machine.TypeControlPlane, 'w': machine.TypeWorker}[letter]
 		provider, err := input.Config(kind)
 		must(err)
 		patched, texts := configpatcher.WithConfig(provider), c.all
 		if kind == machine.TypeControlPlane {
 			texts = append(texts[:len(texts):len(texts)], c.controlPlanes...)
+		}
+		if own := c.own[i+1]; own != "" {
+			texts = append(texts[:len(texts):len(texts)], own)
 		}
 		for _, text := range texts {
 			patch, err := configpatcher.LoadPatch([]byte(strings.ReplaceAll(text, "NUMBER", fmt.Sprint(i+1))))
@@ -65,6 +75,7 @@ func (c madeByOthers) running(t *testing.T) []machineconfig.RunningNode {
 		must(err)
 		nodes = append(nodes, machineconfig.RunningNode{Config: parsed, Node: inventory.Node{
 			Cluster: "prod", Name: fmt.Sprint("n", i+1), IP: fmt.Sprint("10.0.0.", i+1), TalosVersion: "v1.14.1", KubernetesVersion: "v1.35.2",
+			Netmask: "24", Gateway: "10.0.0.254", MACs: []string{fmt.Sprint("0c:c4:7a:00:01:0", i+1), fmt.Sprint("0c:c4:7a:00:02:0", i+1)},
 		}})
 	}
 	return nodes
@@ -109,7 +120,7 @@ cluster:
 		where: map[string]string{
 			"vm.nr_hugepages": "all/20-settings.yaml", "name: none": "all/20-settings.yaml", "kubelet:{{ .kubernetesVersion }}-fat": "all/30-images.yaml.tmpl",
 			"hunter6": "all/40-secrets.yaml", "hunter8": "controlplane/40-secrets.yaml", "admissionControl": "controlplane/10-removed.yaml",
-			"k8s.example.net": "controlplane/20-settings.yaml", "n3.example.net": "node/n3/20-settings.yaml", "10.0.0.2/24": "node/n2/20-settings.yaml", "DISK-4": "node/n4/20-settings.yaml",
+			"k8s.example.net": "controlplane/20-settings.yaml", "}}.example.net": "all/25-network.yaml.tmpl", "10.0.0.10": "controlplane/25-network.yaml.tmpl", "DISK-4": "node/n4/20-settings.yaml",
 		},
 	},
 	"documents for the network": {
@@ -126,7 +137,7 @@ cluster:
 			inKind("Layer2VIPConfig", "name: 10.0.0.10\nlink: bond0.40"), `machine: {nodeLabels: {$patch: delete}}
 cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {exemptions: {namespaces: [storage]}}}]}}`,
 		},
-		where: map[string]string{"UserVolumeConfig": "all/20-settings.yaml", "hunter3": "node/n3/40-secrets.yaml", "hostname: n2": "node/n2/20-settings.yaml", "storage": "controlplane/20-settings.yaml"},
+		where: map[string]string{"UserVolumeConfig": "all/20-settings.yaml", "hunter3": "node/n3/40-secrets.yaml", "hostname:": "all/25-network.yaml.tmpl", "storage": "controlplane/20-settings.yaml"},
 	},
 	"defaults with expressions": {contract: "v1.14", all: []string{
 		inKind("UnattendedInstallConfig", `provisioning: {wipe: true, diskSelector: {match: disk.dev_path == "/dev/sdb"}}`),
@@ -147,14 +158,21 @@ cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {exe
 	},
 }
 
-// regenerated writes the files, and returns the config of a node as any command would read it.
-func regenerated(t *testing.T, d machineconfig.Derivation, n inventory.Node) machineconfig.Config {
+// withFiles writes the files, and returns a node that names them.
+func withFiles(t *testing.T, d machineconfig.Derivation, n inventory.Node) (_ inventory.Node, dir string) {
 	t.Helper()
-	dir := t.TempDir()
+	dir = t.TempDir()
 	for _, f := range d.Files {
 		write(t, filepath.Join(dir, f.Path), string(f.Data))
 	}
 	n.SecretsBundle, n.ConfigPatches = d.Files[0].Path, machineconfig.PatchFolders()
+	return n, dir
+}
+
+// regenerated returns the config of a node as any command would read it.
+func regenerated(t *testing.T, d machineconfig.Derivation, n inventory.Node) machineconfig.Config {
+	t.Helper()
+	n, dir := withFiles(t, d, n)
 	c, _, err := machineconfig.Source{Inventory: dir}.Read(n)
 	if err != nil {
 		t.Fatal(err)
@@ -191,6 +209,8 @@ func TestDerivedFilesGenerateTheRunningConfigs(t *testing.T) {
 	}
 }
 
+var ofOneNode = regexp.MustCompile(`\bn\d\b|10\.\d+\.0\.[1-9]/|0c:?c4:?7a`)
+
 func (c madeByOthers) checkFiles(t *testing.T, files []machineconfig.DerivedFile) {
 	t.Helper()
 	where := map[string]string{}
@@ -208,14 +228,14 @@ func (c madeByOthers) checkFiles(t *testing.T, files []machineconfig.DerivedFile
 		if strings.Contains(text, "1.35.2") || strings.Contains(text, "installer") {
 			t.Errorf("%s has a version", f.Path)
 		}
-		if !strings.HasPrefix(f.Path, "node/") && (strings.Contains(text, "bond0") || strings.Contains(strings.ToLower(text), "hostname")) {
-			t.Errorf("%s would give its network to a new node", f.Path)
+		if !strings.HasPrefix(f.Path, "node/") && ofOneNode.MatchString(text) {
+			t.Errorf("%s would give the name or the address of a node to a new one", f.Path)
 		}
 	}
 	if diff := cmp.Diff(c.where, where); len(c.where) > 0 && diff != "" {
 		t.Errorf("places (-want +got):\n%s", diff)
 	}
-	if len(c.all) == 0 && len(files) != 2 {
+	if len(c.all)+len(c.own) == 0 && len(files) != 2 {
 		t.Errorf("the defaults give %d files, want the bundle and one patch without content", len(files))
 	}
 }

@@ -39,6 +39,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if len(parts) > 0 && (s.leftOut == nil || !s.leftOut.patches) {
 		m.peer, m.exposure = c.Peer(n), c.exposure()
 	}
+	m.traits = c.traits(n, parts)
 	faults, err := s.checkTalosconfig(&m, c)
 	if !s.leftOut.skips(err) {
 		faults = append(findingOf(err), faults...)
@@ -64,6 +65,7 @@ type member struct {
 	peer     Peer
 	exposure exposure
 	unnamed  bool // its config has no hostname
+	traits   traits
 }
 
 // sameCluster compares the authorities of the Talos API. If a node has another one than the

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -101,7 +102,7 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 
 // installer returns the image that a node installs.
 func (s Source) installer(n inventory.Node) string {
-	return Cluster{TalosVersion: n.TalosVersion, Schematic: n.SchematicID, SecureBoot: n.SecureBoot, Registry: s.Registry}.Image()
+	return Cluster{TalosVersion: n.TalosVersion, Schematic: n.SchematicID, SecureBoot: n.SecureBoot, Registry: cmp.Or(n.InstallerRegistry, s.Registry)}.Image()
 }
 
 // withInstaller names the installer where only a patch describes the installation. Since 1.14, Talos'

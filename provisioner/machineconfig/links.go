@@ -32,6 +32,10 @@ type link struct {
 	inner     bool // no card carries it: a dummy or a tunnel
 	lower     []linkRef
 	addresses []netip.Addr
+	gateways  []netip.Addr // of its default routes
+	dhcp      bool
+	// vlan, mtu and the mode of a bond are as they are written, or "".
+	vlan, mtu, mode string
 }
 
 // linkRef means a link by its name or by a deviceSelector.
@@ -52,7 +56,7 @@ func (l *links) read(kind string, d *yaml.Node) {
 		}
 	case kind == "DHCPv4Config", kind == "DHCPv6Config":
 		l.leases++
-		l.all = append(l.all, link{linkRef: linkRef{name: name}})
+		l.all = append(l.all, link{linkRef: linkRef{name: name}, dhcp: true})
 	case kind == "BGPInstanceConfig":
 		l.routed, l.bgp = true, true
 	case kind == "Layer2VIPConfig":
@@ -107,9 +111,10 @@ func vlanName(parent, id string) string {
 
 // add adds a link with the addresses and routes in d, which may have either form of a config.
 func (l *links) add(one link, d *yaml.Node) {
-	if isTrue(scalar(d, "dhcp")) {
+	if one.dhcp = isTrue(scalar(d, "dhcp")); one.dhcp {
 		l.leases++
 	}
+	one.vlan, one.mtu, one.mode = scalar(d, "vlanId")+scalar(d, "vlanID"), scalar(d, "mtu"), scalar(d, "bond", "mode")+scalar(d, "bondMode")
 	l.addVIP(scalar(d, "vip", "ip"))
 	address := func(text string) {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
@@ -123,9 +128,13 @@ func (l *links) add(one link, d *yaml.Node) {
 		address(item.Value + scalar(item, "address"))
 	}
 	for _, route := range items(find(d, "routes")) {
+		to, _ := netip.ParsePrefix(scalar(route, "network") + scalar(route, "destination")) // a default route needs none
+		if gateway, err := netip.ParseAddr(scalar(route, "gateway")); err == nil && to.Bits() <= 0 {
+			one.gateways = append(one.gateways, gateway)
+		}
 		if scalar(route, "gateway") != "" {
 			l.routed = true
-		} else if to, err := netip.ParsePrefix(scalar(route, "network") + scalar(route, "destination")); err == nil {
+		} else if to.IsValid() {
 			l.onLink = append(l.onLink, to)
 		}
 	}

@@ -153,7 +153,7 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 	}
 	install, image := base.Install(), ""
 	if !install.Given && !n.GeneratesConfig() { // withInstaller knows the registry
-		image = InstallerImage(n.TalosVersion, n.SchematicID, n.SecureBoot)
+		image = Source{}.installer(n)
 	}
 	d := runtime.NewUnattendedInstallConfigV1Alpha1()
 	switch {

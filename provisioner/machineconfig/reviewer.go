@@ -101,6 +101,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	findings := ofNodes.merged()
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
+		findings = append(findings, unlikeSiblings(clusters[name])...)
 	}
 	unread, _ := s.unread(members, r.InstallsOnly)
 	findings = append(findings, unread...)

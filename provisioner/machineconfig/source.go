@@ -17,7 +17,7 @@ type Source struct {
 	// Inventory is the folder of the inventory. Relative paths begin in the folder of the file that
 	// contains them.
 	Inventory string
-	// Registry is where a generated config has its installer from. "" means the public Image Factory.
+	// Registry is where a generated config has its installer from, unless the node has installerRegistry. "" means the public Image Factory.
 	Registry string
 
 	static   bool     // patches that a command prints are left out

@@ -30,6 +30,8 @@ type Link struct {
 	Driver string
 	// Physical is true for a card, and false for a bond, a VLAN or the loopback.
 	Physical bool
+	// Master is the bond or the bridge that the link is a member of, or "".
+	Master string
 }
 
 // Links returns the links of a node in maintenance mode, sorted by name. For a configured node, the
@@ -83,12 +85,16 @@ func readLinks(ctx context.Context, c *session) ([]Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	links := make([]Link, 0, list.Len())
+	links, names := make([]Link, 0, list.Len()), map[uint32]string{}
+	for r := range list.All() {
+		names[r.TypedSpec().Index] = r.Metadata().ID()
+	}
+	delete(names, 0) // no link has this index, and it means none
 	for r := range list.All() {
 		spec := r.TypedSpec()
 		link := Link{
 			Name: r.Metadata().ID(), AltNames: slices.Collect(network.AllLinkAliases(r)),
-			Carrier: spec.LinkState, Driver: spec.Driver, Physical: spec.Physical(),
+			Carrier: spec.LinkState, Driver: spec.Driver, Physical: spec.Physical(), Master: names[spec.MasterIndex],
 			Down: spec.Flags&nethelpers.LinkFlags(nethelpers.LinkUp) == 0,
 		}
 		if !isZero(spec.PermanentAddr) {

@@ -181,7 +181,7 @@ func chooseInstaller(p planner, m Machine, n *PlanNode) []Finding {
 	if len(n.Stops) == 0 {
 		return nil
 	}
-	image := factoryImage(p.Registry, n.TargetSchematic, m.SecureBoot, n.next())
+	image := factoryImage(cmp.Or(m.Registry, p.Registry), n.TargetSchematic, m.SecureBoot, n.next())
 	if n.Image = image.String(); m.Image != "" {
 		n.Image = m.Image
 		return checkNamedImage(m, n.Stops, image)

@@ -22,6 +22,8 @@ type Member struct {
 	Schematic string
 	// SchematicContent is what Schematic consists of, or nil if only its ID is known.
 	SchematicContent *schematic.Schematic
+	// Registry is where the node pulls its installers from. Empty means Options.Registry.
+	Registry string
 	// SecureBoot is true if the node boots the signed image.
 	SecureBoot bool
 	// Image is the installer to use. Empty means the Image Factory's.

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (n PlanNode) images(registry string) []string {
 			images = append(images, n.Image)
 			continue
 		}
-		images = append(images, factoryImage(registry, n.TargetSchematic, n.machine.SecureBoot, stop).String())
+		images = append(images, factoryImage(cmp.Or(n.machine.Registry, registry), n.TargetSchematic, n.machine.SecureBoot, stop).String())
 	}
 	return images
 }

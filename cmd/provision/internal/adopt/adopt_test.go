@@ -39,7 +39,8 @@ func (fakeAdmin) Details(context.Context, string) (talos.Details, error) { retur
 func (fakeAdmin) Platform(context.Context, string) (talos.Platform, error) {
 	return talos.Platform{}, nil
 }
-func (fakeAdmin) Kubeconfig(context.Context, string) ([]byte, error) { return nil, os.ErrNotExist }
+func (fakeAdmin) Links(context.Context, string) ([]talos.Link, error) { return nil, nil }
+func (fakeAdmin) Kubeconfig(context.Context, string) ([]byte, error)  { return nil, os.ErrNotExist }
 
 func (f fakeAdmin) Configs(_ context.Context, host string) (_, _ []byte, _ error) {
 	role := "type: worker"
@@ -99,7 +100,7 @@ func TestAFileInTheWayIsKeptAndAllOthersAreTakenBack(t *testing.T) {
 	configs := filepath.Join(dir, "configs", "prod")
 	p := Plan{
 		options: Options{Inventory: dir, Configs: configs},
-		Files:   []File{{filepath.Join(configs, "all", "secrets.yaml"), Ignored, []byte("secret")}},
+		Files:   []File{{Path: filepath.Join(configs, "all", "secrets.yaml"), Protection: Ignored, data: []byte("secret")}},
 		changes: []discovery.Change{{File: "edited.yaml", Before: []byte("mine"), After: []byte("new")}, {File: "prod/new.yaml", After: []byte("new")}, {File: "late.yaml", After: []byte("new")}},
 	}
 	if err := p.Write(); err == nil {

@@ -7,7 +7,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
@@ -16,34 +15,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
-
-// key is a key of the inventory that the running node decides. "" removes an inherited value.
-type key struct {
-	name string
-	// shared lets a value that all nodes have stand in the cluster's defaults.
-	shared bool
-	of     func(inventory.Node) string
-}
-
-var keys = []key{
-	{"clusterEndpoint", true, func(n inventory.Node) string { return n.ClusterEndpoint }},
-	{"versionContract", true, func(n inventory.Node) string { return n.VersionContract }},
-	{"talosVersion", true, func(n inventory.Node) string { return n.TalosVersion }},
-	{"kubernetesVersion", true, func(n inventory.Node) string { return n.KubernetesVersion }},
-	{"schematicID", true, func(n inventory.Node) string { return n.SchematicID }},
-	{"secureBoot", true, func(n inventory.Node) string { return strconv.FormatBool(n.SecureBoot) }},
-	{"arch", true, func(n inventory.Node) string { return n.Arch }},
-	{"installDisk", true, func(n inventory.Node) string { return n.InstallDisk }},
-	{"vip", true, func(n inventory.Node) string { return n.VIP }},
-	{"gateway", true, func(n inventory.Node) string { return n.Gateway }},
-	{"machineConfig", true, func(n inventory.Node) string { return n.MachineConfig }},
-	{"talosconfig", true, func(n inventory.Node) string { return n.Talosconfig }},
-	{"networkFrom", false, func(n inventory.Node) string { return n.NetworkFrom }},
-	{"labels." + layout.RoleLabel, false, inventory.Node.MachineType},
-}
-
-// pinned are written even if the root has the same value, which may change for another cluster's sake.
-var pinned = []string{"talosVersion", "kubernetesVersion", "versionContract"}
 
 // editor collects the fields to set in the files of the inventory.
 type editor struct {
@@ -55,39 +26,67 @@ type editor struct {
 	fields   map[string][]discovery.Field
 }
 
-// describe makes the changes of the inventory, and returns the members as it would then have them.
-func (p *Plan) describe(members []*member, derived []machineconfig.RunningNode) ([]inventory.Node, error) {
-	e := &editor{Plan: p, fields: map[string][]discovery.Field{}}
+// prepare gives each member its file, address and identity. It returns the members with the values that templates
+// are going to see, which may come from files that exist.
+func (e *editor) prepare(members []*member) ([]machineconfig.RunningNode, error) {
 	if err := e.findFiles(members); err != nil {
 		return nil, err
 	}
-	wanted, vip := make([]inventory.Node, len(members)), sharedVIP(members)
+	e.shareNetmask(members)
 	for i, m := range members {
-		address, err := e.setAddress(e.has[i], m)
-		if err != nil {
+		if err := e.setAddress(e.has[i], m); err != nil {
 			return nil, err
 		}
 		e.setIdentity(e.has[i], m, members)
-		wanted[i] = derived[i].Node
-		wanted[i].Arch, wanted[i].VIP = m.platform.Arch, vip
-		if gateway, err := netip.ParseAddr(e.has[i].Gateway); err == nil && (address.Contains(gateway) || address.IsSingleIP()) {
-			wanted[i].Gateway = e.has[i].Gateway
-		}
 		if e.has[i].Install && e.has[i].Origin("install").File == e.has[i].File {
-			p.note("%s gets install: false, so that no run installs it while it is silent.", m.Hostname)
+			e.note("%s gets install: false, so that no run installs it while it is silent.", m.Hostname)
 		}
 		e.set(e.has[i].File, "install", "false")
 	}
-	if err := e.setReferences(); err != nil {
+	patches := e.options.patches()
+	for _, folder := range machineconfig.PatchFolders() {
+		patches = append(patches, e.options.Configs+"/"+folder)
+	}
+	if err := e.setReference("configPatches", patches...); err != nil {
+		return nil, err
+	}
+	tree, _, err := e.apply() // it is not complete yet
+	if err != nil {
+		return nil, err
+	}
+	running, vip := make([]machineconfig.RunningNode, 0, len(members)), sharedVIP(members)
+	for i, n := range e.membersIn(tree) {
+		m := members[i]
+		n.TalosVersion, n.KubernetesVersion, n.SchematicID, n.SecureBoot = m.Version, m.kubernetes, m.Schematic, m.secureBoot
+		n.Arch, n.VIP, n.NodeID, n.Talosconfig = m.platform.Arch, vip, m.Facts.NodeID, ""
+		running = append(running, machineconfig.RunningNode{Config: m.config, Node: e.withRegistry(withBoot(n, m), m)})
+	}
+	return running, nil
+}
+
+// describe makes the changes of the inventory, and returns the members as it would then have them.
+func (e *editor) describe(derived machineconfig.Derivation) ([]inventory.Node, error) {
+	wanted := make([]inventory.Node, 0, len(derived.Nodes))
+	for _, r := range derived.Nodes {
+		wanted = append(wanted, r.Node)
+	}
+	bundle := e.options.Secrets
+	if bundle == "" {
+		bundle = e.Files[0].Path
+	}
+	if err := e.setReference("secretsBundle", bundle); err != nil {
 		return nil, err
 	}
 	for _, k := range keys {
-		if err := e.setKey(k, wanted); err != nil {
+		if err := e.setKey(k, wanted, derived.SharesNetwork); err != nil {
 			return nil, err
 		}
 	}
 	tree, err := e.load()
-	if err == nil && len(p.options.BMCs) > 0 {
+	if err != nil && e.dropUnbootable() {
+		tree, err = e.load()
+	}
+	if err == nil && len(e.options.BMCs) > 0 {
 		e.joinBMCs(tree)
 		tree, err = e.load()
 	}
@@ -174,66 +173,52 @@ func (e *editor) fileFor(n inventory.Node, name string, common bool) (string, er
 	return n.File, nil
 }
 
-func (e *editor) setKey(k key, wanted []inventory.Node) error {
-	common := k.shared && !slices.ContainsFunc(wanted, func(n inventory.Node) bool { return k.of(n) != k.of(wanted[0]) })
-	for i, n := range e.has {
-		value := k.of(wanted[i])
-		if pins := slices.Contains(pinned, k.name) && path.Dir(n.Origin(k.name).File) == "."; value == k.of(n) && !pins {
-			continue
-		}
-		file, err := e.fileFor(n, k.name, common)
+// setReference names the bundle or the patches. configPatches also ends the patches from above.
+func (e *editor) setReference(name string, paths ...string) error {
+	for _, n := range e.has {
+		file, err := e.fileFor(n, name, true)
 		if err != nil {
 			return err
 		}
-		if k.name == "schematicID" && n.Schematic != nil {
-			e.set(file, "schematic")
+		values := make([]string, 0, len(paths))
+		for _, p := range paths {
+			relative, err := layout.RelativePath(filepath.Join(e.options.Inventory, path.Dir(file)), p)
+			if err != nil {
+				return err
+			}
+			if relative = filepath.ToSlash(relative); strings.HasSuffix(p, "/") {
+				relative += "/"
+			}
+			values = append(values, relative)
 		}
-		e.set(file, k.name, strings.Fields(value)...)
+		e.set(file, name, values...)
 	}
 	return nil
 }
 
-// setReferences names the bundle and the patches. configPatches also ends the patches from above.
-func (e *editor) setReferences() error {
-	for _, n := range e.has {
-		for _, field := range []discovery.Field{
-			{Name: "secretsBundle", Values: []string{filepath.Base(e.Files[0].Path)}}, {Name: "configPatches", Values: machineconfig.PatchFolders()},
-		} {
-			file, err := e.fileFor(n, field.Name, true)
-			if err != nil {
-				return err
-			}
-			folder, err := layout.RelativePath(filepath.Join(e.options.Inventory, path.Dir(file)), e.options.Configs)
-			if err != nil {
-				return err
-			}
-			for i, value := range field.Values {
-				field.Values[i] = filepath.ToSlash(folder) + "/" + value
-			}
-			e.set(file, field.Name, field.Values...)
-		}
-	}
-	return nil
-}
-
-// setAddress writes the address at which the member was read.
-func (e *editor) setAddress(n inventory.Node, m *member) (netip.Prefix, error) {
+// address returns the address at which the member was read, with the length of its network if that is known.
+func (m *member) address() (_ netip.Prefix, known bool) {
 	host := netip.MustParseAddr(m.Host) // readAny has parsed it
-	address := netip.PrefixFrom(host, host.BitLen())
-	known := slices.Concat(m.platform.Addresses, m.Prefixes)
-	if i := slices.IndexFunc(known, func(p netip.Prefix) bool { return p.Addr() == host }); i >= 0 {
-		address = known[i]
-	} else if bits, ok := inventory.MaskBits(n.Netmask); ok && bits <= host.BitLen() {
-		address = netip.PrefixFrom(host, bits)
-	} else {
-		e.note("%s does not report %s as an address of its own, so its network is not known. Correct the prefix length of its ip.", m.Hostname, host)
+	all := slices.Concat(m.platform.Addresses, m.Prefixes)
+	if i := slices.IndexFunc(all, func(p netip.Prefix) bool { return p.Addr() == host }); i >= 0 {
+		return all[i], true
 	}
-	if w, err := n.Network(); err == nil && w.Address.Addr() == host {
-		return w.Address, nil
+	return netip.PrefixFrom(host, host.BitLen()), false
+}
+
+func (e *editor) setAddress(n inventory.Node, m *member) error {
+	address, known := m.address()
+	if bits, ok := inventory.MaskBits(n.Netmask); !known && ok && bits <= address.Bits() {
+		address = netip.PrefixFrom(address.Addr(), bits)
+	} else if !known {
+		e.note("%s does not report %s as an address of its own, so its network is not known. Correct the prefix length of its ip.", m.Hostname, m.Host)
+	}
+	if w, err := n.Network(); err == nil && w.Address.Addr() == address.Addr() {
+		return nil
 	}
 	file, err := e.fileFor(n, "ip", false)
 	e.set(file, "ip", address.String())
-	return address, err
+	return err
 }
 
 // setIdentity adds the values that the file lacks. Only a serial may be shared, as a chassis has one.
@@ -295,17 +280,22 @@ func (e *editor) joinBMCs(tree *inventory.Tree) {
 	}
 }
 
-// load makes the changes from the fields, and returns the inventory with them.
-func (e *editor) load() (*inventory.Tree, error) {
+// apply makes the changes from the fields, and returns the inventory with them.
+func (e *editor) apply() (*inventory.Tree, inventory.Findings, error) {
 	e.changes = nil
 	for _, file := range slices.Sorted(maps.Keys(e.fields)) {
 		change, err := discovery.SetFields(e.options.Inventory, file, e.fields[file])
 		if err != nil {
-			return nil, refuse("%w", err)
+			return nil, nil, refuse("%w", err)
 		}
 		e.changes = append(e.changes, change)
 	}
-	tree, findings, err := discovery.Load(e.options.Inventory, e.changes)
+	return discovery.Load(e.options.Inventory, e.changes)
+}
+
+// load is apply for an inventory that must have no errors.
+func (e *editor) load() (*inventory.Tree, error) {
+	tree, findings, err := e.apply()
 	if e.Findings = findings; err == nil && findings.HasErrors() {
 		err = refuse("with the members, the inventory would have the errors above")
 	}

@@ -34,6 +34,7 @@ type Admin interface {
 	Inspect(ctx context.Context, host string) talos.Running
 	Details(ctx context.Context, host string) (talos.Details, error)
 	Platform(ctx context.Context, host string) (talos.Platform, error)
+	Links(ctx context.Context, host string) ([]talos.Link, error)
 	Configs(ctx context.Context, host string) (active, stored []byte, err error)
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
@@ -60,6 +61,7 @@ type member struct {
 	talos.Running
 	machineconfig.Membership
 	platform   talos.Platform
+	links      []talos.Link
 	config     machineconfig.Config
 	kubernetes string
 	secureBoot bool
@@ -284,6 +286,9 @@ func (r Reader) read(ctx context.Context, host string) (*member, error) {
 		return nil, err
 	}
 	if m.platform, err = r.Admin.Platform(ctx, host); err != nil {
+		return nil, err
+	}
+	if m.links, err = r.Admin.Links(ctx, host); err != nil {
 		return nil, err
 	}
 	m.Membership, m.secureBoot, m.pending = m.config.Membership(), details.SecureBoot, len(stored) > 0 && !bytes.Equal(active, stored)

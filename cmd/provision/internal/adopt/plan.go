@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -21,6 +20,13 @@ type Options struct {
 	Inventory, Configs string
 	// Registry is where installers come from.
 	Registry string
+	// Secrets is the file of the cluster's bundle, and Patches are its files and folders of patches. They stay where they are.
+	Secrets string
+	Patches []string
+	// VersionContract is chosen if it is empty.
+	VersionContract string
+	// Secret and Plain name keys of machine configs.
+	Secret, Plain []string
 	// BMCs are the answers of a scan, and BMCFields the settings that a node needs for its BMC.
 	BMCs      []discovery.Sighting
 	BMCFields []discovery.Field
@@ -60,7 +66,9 @@ type File struct {
 	Path string `json:"path"`
 	// Protection is Encrypted or Ignored for a file with secrets.
 	Protection string `json:"protection,omitempty"`
-	data       []byte // nil for a file of the inventory
+	// Review are the keys of a plain patch that have URLs, domains or free text.
+	Review []string `json:"review,omitempty"`
+	data   []byte   // nil for a file of the inventory
 }
 
 // The protections.
@@ -76,29 +84,30 @@ func (p *Plan) note(format string, args ...any) {
 // Plan makes the files in memory. The result is never nil.
 func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	p := &Plan{Cluster: o.Name, Notes: slices.Clone(c.notes), options: o}
-	if err := checkUnused(o.Configs); err != nil {
+	given, err := o.given()
+	if err = cmp.Or(checkUnused(o), err); err != nil {
 		return p, err
 	}
-	if err := p.checkRegistry(c.members); err != nil {
-		return p, err
-	}
-	running := make([]machineconfig.RunningNode, len(c.members))
-	for i, m := range c.members {
+	for _, m := range c.members {
 		p.noteOddities(m)
-		running[i] = machineconfig.RunningNode{Config: m.config, Node: inventory.Node{
-			Cluster: o.Name, Name: m.Hostname, IP: m.Host, TalosVersion: m.Version, KubernetesVersion: m.kubernetes, SchematicID: m.Schematic, SecureBoot: m.secureBoot,
-			NodeID: m.Facts.NodeID,
-		}}
 	}
-	derived, err := machineconfig.Derive(running)
+	e := &editor{Plan: p, fields: map[string][]discovery.Field{}}
+	running, err := e.prepare(c.members)
+	if err != nil {
+		return p, err
+	}
+	derived, err := given.Derive(running)
 	if err != nil {
 		return p, refuse("%w", err)
 	}
 	p.Endpoint, p.VersionContract = derived.Nodes[0].Node.ClusterEndpoint, derived.Nodes[0].Node.VersionContract
+	if o.Secrets != "" {
+		derived.Files = derived.Files[1:]
+	}
 	if err := p.protect(ctx, derived.Files); err != nil {
 		return p, err
 	}
-	nodes, err := p.describe(c.members, derived.Nodes)
+	nodes, err := e.describe(derived)
 	if err != nil {
 		return p, err
 	}
@@ -112,23 +121,6 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 		p.Files = append(p.Files, File{Path: filepath.Join(o.Inventory, change.File)})
 	}
 	return p, nil
-}
-
-// checkRegistry refuses to move installations and upgrades from the cluster's own Image Factory to another one.
-func (p *Plan) checkRegistry(members []*member) error {
-	const public = "factory.talos.dev"
-	ours := cmp.Or(strings.TrimSuffix(p.options.Registry, "/"), public)
-	uses := func(m *member) bool { return m.config.InstallerRegistry() == ours }
-	for _, m := range members {
-		switch theirs := m.config.InstallerRegistry(); {
-		case theirs == "", theirs == ours:
-		case theirs != public && (ours == public || !slices.ContainsFunc(members, uses)):
-			return refuse("%s has its installer from %s, and installations and upgrades would take it from %s: write `upgrade: {registry: %s}` into provision.yaml", m.Hostname, theirs, ours, theirs)
-		default:
-			p.note("%s has its installer from %s. Installations and upgrades take it from %s, as upgrade.registry says.", m.Hostname, theirs, ours)
-		}
-	}
-	return nil
 }
 
 func (p *Plan) noteOddities(m *member) {

@@ -22,7 +22,7 @@ func (p *Plan) protect(ctx context.Context, files []machineconfig.DerivedFile) e
 		return refuse("%w", err)
 	}
 	for _, derived := range files {
-		f, name := File{data: derived.Data}, derived.Path
+		f, name := File{data: derived.Data, Review: derived.Review}, derived.Path
 		names := []string{strings.TrimSuffix(name, ".yaml") + ".sops.yaml", name}
 		switch i := slices.IndexFunc(names, func(name string) bool { return rules.Cover(filepath.Join(dir, name)) }); {
 		case !derived.Secret:

@@ -17,10 +17,14 @@ import (
 )
 
 // checkUnused refuses a folder with secrets or patches, which would be replaced or mixed with ours.
-func checkUnused(dir string) error {
-	for _, name := range []string{machineconfig.SecretsFile, "secrets.sops.yaml", "all", layout.ControlPlane, layout.Worker, "node"} {
+func checkUnused(o Options) error {
+	dir, names := o.Configs, []string{"all", layout.ControlPlane, layout.Worker, "node"}
+	if o.Secrets == "" {
+		names = append([]string{machineconfig.SecretsFile, "secrets.sops.yaml"}, names...)
+	}
+	for _, name := range names {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return refuse("%s exists: move it away, or name another folder with --out", filepath.Join(dir, name))
+			return refuse("%s exists: move it away, keep it with --secrets or --patches, or name another folder with --out", filepath.Join(dir, name))
 		}
 	}
 	return nil

@@ -35,6 +35,7 @@ var fields = []field{
 	{"bootstrap.program", program, bootstrapPrograms},
 	{"configPatches", file, located(false, inventory.Node.Patches)},
 	{"configPatches.exec", program, located(true, inventory.Node.Patches)},
+	{"installerRegistry", registry, func(n node) []value { return plain(n.InstallerRegistry) }},
 	{"machineConfig", file, located(false, machineConfig)},
 	{"machineConfig.exec", program, located(true, machineConfig)},
 	{"secretsBundle", file, located(false, secretsBundle)},

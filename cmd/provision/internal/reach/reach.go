@@ -44,6 +44,8 @@ var (
 	key = kind{name: "the host's keys for", example: `"*"`}
 	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
 	job = kind{name: "the Job", example: "/PATH/OF/A/COPY/ON/THE/HOST", path: true}
+	// An installer runs as root on the node, and an upgrade trusts its name for the version and the schematic.
+	registry = kind{name: "the registry", example: "HOST"}
 
 	host   = kind{name: "the host", example: "a network or a host", destination: true}
 	server = kind{name: "the server", example: "its URL", destination: true}

@@ -1,0 +1,148 @@
+package machineconfig
+
+import (
+	"encoding/base64"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
+// exceptions to suspect and payloads for what cannot be a credential, and adds what has the form of one.
+
+// suspect finds a secret by the name of its key, by a word in a text, or as the login or query of a URL.
+var suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
+
+var (
+	loginKey = regexp.MustCompile(`(?i)(^|[_.-])(user(name)?|login|auth|authorization|pass|pwd|psk|pin)$`)
+	// publicKey matches the keys that only sound secret, or that say where a secret is.
+	publicKey = regexp.MustCompile(`(?i)(topology|public|label)keys?$|(file|path|dir)$`)
+	// noCredential are the parts of a text in which a suspect word means nothing.
+	noCredential = regexp.MustCompile(`(?i)(topology|public)key|[\w.-]+ ?= ?(true|false)\b|sha256:[0-9a-f]{64}|github(usercontent)?\.com/\S*/[0-9a-f]{40}\b`)
+	loginInText  = regexp.MustCompile(`(?i)\b(user(name)?|pass|pwd|psk|auth\w*|\w*key)["']?\s*[=:]|\blogin\b|\s(-u|--user)\b|[^\s/:]+:[^\s/:]+@\w`)
+	namePair     = regexp.MustCompile(`[\s"'=][A-Za-z][\w.-]*:[^\s/:"']{6,}`)
+	certificate  = regexp.MustCompile(`-----BEGIN CERTIFICATE-----[\w\s+/=]*-----END CERTIFICATE-----`)
+	duration     = regexp.MustCompile(`^(\d+(ms|[smh]))+$`)
+
+	urlInText    = regexp.MustCompile(`\w://[^/\s]*(\S*)`)
+	secretInPath = regexp.MustCompile(`(?i)token|passw|api-?key|[0-9a-f]{8}(-[0-9a-f]{4}){3}-`)
+	apiVersion   = regexp.MustCompile(`^v\d+(alpha|beta)\d+$`)
+
+	variable    = regexp.MustCompile(`^(?:export )?([A-Z][A-Z0-9_]*|\w+_proxy)=(.*)$`)
+	settingLine = regexp.MustCompile(`^\s*($|#|---|- |\[.*\]\s*$|[\]\[{}],?\s*$|["']?[\w./-]+["']?\s*(=|:(\s|$)))`)
+	oneURL      = regexp.MustCompile(`^\w+://\S+$`)
+	domainName  = regexp.MustCompile(`^(\*\.|\{\{ \.name \}\}\.)?([a-z0-9-]+\.)+[a-z]{2,}(:\d+)?$`)
+)
+
+var (
+	// describing are the keys of a payload that say what it is.
+	describing = []string{"name", "path", "mountPath", "image", "mode"}
+	// identifiers are keys below which a random word names hardware or an image.
+	identifiers = []string{"match", "diskSelector", "deviceSelector", "deviceSelectors", "disks", "disk", "interface", "interfaces", "links", "link", "parent", "image", "publicKey"}
+	// selectors of Kubernetes have a label in their key named key.
+	selectors = []string{"tolerations", "matchExpressions", "registerWithTaints", "taints"}
+)
+
+func (p place) passes(keys []string) bool {
+	return slices.ContainsFunc(p.path, func(key string) bool { return slices.Contains(keys, key) })
+}
+
+// withoutCertificates removes certificates, which are public, from a text or from its base64.
+func withoutCertificates(text string) string {
+	if decoded, err := base64.StdEncoding.DecodeString(text); err == nil && certificate.Match(decoded) {
+		text = string(decoded)
+	}
+	return certificate.ReplaceAllString(text, "")
+}
+
+// looksSecret judges a value by its key and its form.
+func looksSecret(p place, text string) bool {
+	switch key := p.last(); {
+	case slices.Contains(grammar, key) && key != "version", text == "true", text == "false", within(tunables, p) && quantity.MatchString(text):
+		return false
+	case isCredentialKey(key) && !duration.MatchString(text) && (key != "key" || !p.passes(selectors)), hasCredential(p, text):
+		return true
+	case isOpaque(p) && !slices.Contains(describing, key):
+		return !isSettings(key, text)
+	}
+	return false
+}
+
+func isCredentialKey(key string) bool {
+	return (suspect.MatchString(key+`"`) || loginKey.MatchString(key)) && !publicKey.MatchString(key)
+}
+
+// isOpaque reports whether a place has content that Talos only passes on. The keys of a pod have a meaning.
+func isOpaque(p place) bool {
+	return p.passes([]string{"secrets", "credentials"}) ||
+		slices.ContainsFunc(payloads, func(name string) bool {
+			return name != "pod" && name != "pods" && (name == p.kind || slices.Contains(p.path, name))
+		})
+}
+
+func isFreeText(text string) bool {
+	return strings.ContainsFunc(text, unicode.IsSpace) || strings.Contains(text, "=") || strings.HasPrefix(text, "-")
+}
+
+// hasCredential finds a token or a login in a text. A single word such as external-secrets is a name.
+func hasCredential(p place, text string) bool {
+	text = noCredential.ReplaceAllString(text, "")
+	for _, url := range urlInText.FindAllStringSubmatch(text, -1) {
+		if strings.Contains(url[0], "?") || secretInPath.MatchString(url[1]) || slices.ContainsFunc(wordsOf(url[1]), mayBeToken) {
+			return true
+		}
+	}
+	if p.passes(identifiers) {
+		return false
+	}
+	prose := urlInText.ReplaceAllString(text, "")
+	return slices.ContainsFunc(wordsOf(text), looksRandom) ||
+		isFreeText(prose) && (suspect.MatchString(prose) || loginInText.MatchString(prose) || !isOpaque(p) && namePair.MatchString(prose))
+}
+
+func wordsOf(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+}
+
+// mayBeToken is for the words of a URL's path, which are otherwise short names and versions.
+func mayBeToken(word string) bool {
+	return len(word) >= 2*shortestWord || len(word) >= shortestWord && strings.ContainsFunc(word, unicode.IsDigit) && !apiVersion.MatchString(word)
+}
+
+// looksRandom is true for hex and base64, which change between digits, small letters and capitals more often than names do.
+func looksRandom(word string) bool {
+	const shortest, lettersPerChange = 12, 4
+	changes, last := 0, rune(0)
+	for i, r := range word {
+		if i > 0 && (unicode.IsDigit(r) != unicode.IsDigit(last) || unicode.IsUpper(r) && unicode.IsLower(last)) {
+			changes++
+		}
+		last = r
+	}
+	return len(word) >= shortest && changes*lettersPerChange >= len(word)
+}
+
+// isSettings reports whether an opaque text has only lines such as `key = value`, whose keys have been judged. A bare word may
+// be a password, and so may the value of a variable.
+func isSettings(key, text string) bool {
+	for line := range strings.SplitSeq(text, "\n") {
+		name, value := key, line
+		if m := variable.FindStringSubmatch(line); m != nil {
+			name, value = m[1], m[2]
+		} else if settingLine.MatchString(line) && !strings.HasSuffix(line, "=") { // base64 ends so
+			continue
+		}
+		known := strings.EqualFold(name, "no_proxy") || name == "TZ" || quantity.MatchString(value) && name != "content" || isInternalAddress(value) || oneURL.MatchString(value)
+		if !known || isCredentialKey(name) {
+			return false
+		}
+	}
+	return true
+}
+
+// needsReview is true for URLs, domains and free text.
+func needsReview(p place, text string) bool {
+	prose := !strings.Contains(text, "{{") && !p.passes(identifiers) && isFreeText(text)
+	return prose || strings.Contains(text, "://") || domainName.MatchString(text)
+}
