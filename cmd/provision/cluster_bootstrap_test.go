@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,80 +15,136 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// fleetWithSteps returns a cluster that is off and has no CNI. Its steps are a chart, and the script flux.sh.
-func fleetWithSteps(t *testing.T) *fleet.Fleet {
+// stepsSite is a cluster that is off and has no CNI. Its steps are a chart, and a script on the host.
+type stepsSite struct {
+	*fleet.Fleet
+	t            *testing.T
+	helm, script string
+	printed      strings.Builder
+}
+
+func newStepsSite(t *testing.T) *stepsSite {
 	t.Helper()
 	kubeapi.Need(t)
-	helm := needs.Cached(t, "helm")
+	helm := needs.Cached(t, "helm") + " template cni ../../charts/cni"
 	f := startFleet(t, fleet.Config{Clusters: oneAndOne, MachineConfigs: true, Kubernetes: true, VIP: true, TalosVersion: "v1.14.1", TimeScale: 0.01})
+	s := &stepsSite{Fleet: f, t: t, helm: helm, script: filepath.Join(folderOf(f), "flux.sh")}
 	if err := os.CopyFS(filepath.Join(folderOf(f), "charts"), os.DirFS("testdata/charts")); err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, filepath.Join(folderOf(f), "none.yaml"), "apiVersion: v1alpha1\nkind: KubeFlannelCNIConfig\n$patch: delete\n")
-	edit(t, f, "nodes/prod/node-01.yaml", "labels:", "configPatches: [../../none.yaml]\nlabels:")
+	writeFile(t, filepath.Join(folderOf(f), "configs/none.yaml"), "apiVersion: v1alpha1\nkind: KubeFlannelCNIConfig\n$patch: delete\n")
+	edit(t, f, "nodes/prod/node-01.yaml", "labels:", "configPatches: [../../configs/none.yaml]\nlabels:")
 	edit(t, f, "nodes/prod/_defaults.yaml", "machineConfig:", `bootstrap:
-- {name: cni, namespace: kube-system, manifests: "exec:`+helm+` template cni ../../charts/cni"}
-- {name: flux, program: [sh, ../../flux.sh]}
+- {name: cni, namespace: kube-system, manifests: "exec:`+helm+`"}
+- {name: flux, program: [sh, `+s.script+`]}
 machineConfig:`)
-	return f
+	return s
+}
+
+func (s *stepsSite) command(status int, args ...string) result {
+	s.t.Helper()
+	r := provision(s.t, append(args, "--config", s.ConfigFile())...)
+	if s.printed.WriteString(r.out + r.err); r.status != status {
+		s.t.Fatalf("%v: status %d, want %d\n%s%s", args, r.status, status, r.out, r.err)
+	}
+	return r
+}
+
+// scriptEndsWith writes the script. It counts the runs in which it has a kubeconfig.
+func (s *stepsSite) scriptEndsWith(text string) {
+	writeFile(s.t, s.script, "grep -q client-key-data $KUBECONFIG && echo >> $0.runs\n"+text)
+}
+
+func (s *stepsSite) runs() int {
+	text, _ := os.ReadFile(s.script + ".runs") // it is missing before the first
+	return len(text)
+}
+
+func (s *stepsSite) wantRuns(want int) {
+	s.t.Helper()
+	if got := s.runs(); got != want {
+		s.t.Fatalf("the script has run %d times, want %d", got, want)
+	}
 }
 
 func TestBootstrapStepsTakeAClusterWithoutACNIToReady(t *testing.T) {
 	t.Parallel()
-	f := fleetWithSteps(t)
-	var printed strings.Builder
-	command := func(status int, args ...string) result {
-		t.Helper()
-		r := provision(t, append(args, "--config", f.ConfigFile())...)
-		if printed.WriteString(r.out + r.err); r.status != status {
-			t.Fatalf("%v: status %d, want %d\n%s%s", args, r.status, status, r.out, r.err)
-		}
-		return r
-	}
-	script, runs := filepath.Join(folderOf(f), "flux.sh"), filepath.Join(folderOf(f), "runs")
-	const counted = "grep -q client-key-data $KUBECONFIG && echo run >> ../../runs"
-	command(exitDone, "inventory", "validate")
+	s := newStepsSite(t)
+	s.command(exitDone, "inventory", "validate")
 	for _, format := range []string{"table", "markdown", "json"} {
-		if r := command(exitDone, "plan", "prod", "-o", format); !strings.Contains(r.out, "applies 4 objects") || !strings.Contains(r.out, "flux") {
+		if r := s.command(exitDone, "plan", "prod", "-o", format); !strings.Contains(r.out, "applies 4 objects") || !strings.Contains(r.out, "flux") {
 			t.Errorf("the plan as %s:\n%s", format, r.out)
 		}
 	}
-
-	writeFile(t, script, "cat $KUBECONFIG; exit 7")
-	if r := command(exitFailed, "install", "prod", "--yes"); !strings.Contains(r.err, "status 7") {
+	s.scriptEndsWith("cat $KUBECONFIG; exit 7")
+	if r := s.command(exitFailed, "install", "prod", "--yes"); !strings.Contains(r.err, "status 7") {
 		t.Errorf("the failure is not told:\n%s", r.err)
 	}
-	if _, err := f.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {
+	if _, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {
 		t.Error(err)
 	}
-	writeFile(t, script, counted)
-	command(exitRefused, "install", "prod") // nobody confirms the step
-	last := states(lastEvents(t, command(exitDone, "install", "prod", "--yes", "-o", "json").out))
+	s.scriptEndsWith("")
+	s.command(exitRefused, "install", "prod") // nobody confirms the step
+	last := states(lastEvents(t, s.command(exitDone, "install", "prod", "--yes", "-o", "json").out))
 	if last["node-01"] != "Ready" || last["node-02"] != "Ready" {
 		t.Errorf("the nodes end in %v", last)
 	}
-	command(exitDone, "install", "prod")
-	command(exitDone, "cluster", "bootstrap", "prod", "--step", "flux", "--dry-run")
-	command(exitDone, "cluster", "bootstrap", "prod", "--step", "flux", "--yes")
-
-	startDaemon(t, f)
-	command(exitUsage, "cluster", "bootstrap", "prod", "--step", "argo")
-	command(exitRefused, "cluster", "bootstrap", "prod", "--step", "flux")
-	command(exitDone, "cluster", "bootstrap", "prod", "--step", "cni,flux", "--yes")
-	var plan provisioner.Plan
-	if err := json.Unmarshal([]byte(command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan); err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != provisioner.StepDone {
-		t.Errorf("the status is %+v, %v", plan.Bootstrap, err)
-	}
-	if text, _ := os.ReadFile(runs); string(text) != "run\nrun\nrun\n" {
-		t.Errorf("the program has run %q, want three times", text)
-	}
-	if diff := cmp.Diff([]int{1, 1}, powerOns(f)); diff != "" {
+	s.command(exitDone, "install", "prod")
+	s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "flux", "--dry-run")
+	s.wantRuns(2)
+	s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "flux", "--yes")
+	s.wantRuns(3)
+	if diff := cmp.Diff([]int{1, 1}, powerOns(s.Fleet)); diff != "" {
 		t.Errorf("power-ons (-want +got):\n%s", diff)
 	}
-	command(exitDone, "events", "prod", "-o", "json")
-	if text := printed.String(); strings.Contains(text, "hunter2") || strings.Contains(text, "client-key-data") {
+	s.command(exitDone, "install", "prod", "--reinstall", "node-[01-02]", "--accept-data-loss", "--yes")
+	s.wantRuns(4)
+
+	s.followGit()
+	s.command(exitDone, "events", "prod", "-o", "json")
+	if text := s.printed.String(); strings.Contains(text, "hunter2") || strings.Contains(text, "client-key-data") {
 		t.Errorf("I9: a secret was printed:\n%s", text)
+	}
+}
+
+// followGit runs the steps again in the checkout of a daemon, which is killed during the second (I8).
+func (s *stepsSite) followGit() {
+	t, r, before := s.t, newSignedRepository(s.t), s.runs()
+	for _, folder := range []string{"nodes", "configs", "charts"} {
+		if err := os.Rename(filepath.Join(folderOf(s.Fleet), folder), filepath.Join(r.dir, folder)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.commit("the cluster", false)
+	allow := fmt.Sprintf("%s, bootstrap.manifests.exec: [%s], bootstrap.program: [sh %s]", allowBMCFiles(s.Fleet), s.helm, s.script)
+	edit(t, s.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', path: nodes, allow: {%s}}\ntalos:\n", r.dir, allow))
+	d := startDaemon(t, s.Fleet)
+	s.command(exitUsage, "cluster", "bootstrap", "prod", "--step", "argo")
+	s.command(exitRefused, "cluster", "bootstrap", "prod", "--step", "flux")
+	s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "cni", "--yes")
+
+	s.scriptEndsWith("exec sleep 600")
+	request := web.RunRequest{Cluster: "prod", Bootstrap: true, Steps: "cni,flux"}
+	answer, err := d.Plan(t.Context(), request)
+	if request.Digest = answer.Digest; err == nil {
+		_, err = d.Start(t.Context(), request)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.until("the script", func() bool { return s.runs() > before })
+	d.kill()
+	s.printed.WriteString(d.log.String())
+	s.scriptEndsWith("")
+	d = startDaemon(t, s.Fleet)
+	d.until("the end of the run", func() bool { return !d.runs()[0].Finished.IsZero() })
+	s.wantRuns(before + 2)
+	var plan provisioner.Plan
+	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
+	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != provisioner.StepDone {
+		t.Errorf("the status is %+v, %v", plan.Bootstrap, err)
 	}
 }
