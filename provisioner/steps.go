@@ -90,7 +90,7 @@ func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-cha
 	}
 	err := c.runDueSteps(ctx, r)
 	if _, failed := errors.AsType[stepsError](err); ctx.Err() != nil {
-		return nil // the caller tells why
+		return nil //nolint:nilerr // the caller returns the cause, with the summary
 	} else if !failed {
 		return err
 	}

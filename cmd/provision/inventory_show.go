@@ -114,8 +114,8 @@ func flatten(n inventory.Node) (map[string]string, error) {
 	values := map[string]string{}
 	for field, value := range tree {
 		nested, ok := value.(map[string]any)
-		if field == "schematic" { // it is shown as one value
-			text, err := json.Marshal(nested)
+		if field == "schematic" || field == "bootstrap" { // it is shown as one value
+			text, err := json.Marshal(value)
 			if err != nil {
 				return nil, err
 			}
