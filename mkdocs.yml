@@ -124,6 +124,7 @@ nav:
   - Moves between states: reference/moves.md
   - Admin API: reference/api.md
   - Inventory fields and rules: reference/inventory.md
+  - Functions of templates: reference/templates.md
   - BMC vendors and errors: reference/bmc.md
   - Limits: limits.md
 - Background:

@@ -18,6 +18,7 @@ const (
 	words               // a list of scalars, or one scalar that is split at white space
 	section             // a mapping with fields of its own
 	free                // a mapping with any keys and scalar values
+	anyData             // a mapping with any keys and values
 	image               // an Image Factory schematic, which is one value
 	policy              // a maintenance.Policy, which is one value
 	steps               // the maintenance.BootstrapSteps, which are one value
@@ -44,6 +45,7 @@ type value struct {
 	policy    *maintenance.Policy
 	steps     maintenance.BootstrapSteps
 	places    []Origin // of the steps
+	data      Data
 }
 
 // fields lists all keys of inventory files. To add a field, add an entry here and to Node. Schema
@@ -146,6 +148,14 @@ var fields = []field{
 	{
 		path: "configPatches", kind: list, format: pathFormat, example: "[../configs/k8s-prod/common.yaml]", set: func(n *Node, v value) { n.ConfigPatches = v.list },
 		doc: "Patches of the machine config, applied in this order. A folder means its files in the order of their names. Their paths are read like that of machineConfig.",
+	},
+	{
+		path: dataPath, kind: anyData, example: "{subnet: 10.20.0.0/24, mirrors: [a.example, b.example]}",
+		doc: "Your own values for templates, as .data. Mappings are merged key by key with those from above. Secrets belong into dataFiles.",
+	},
+	{
+		path: dataFilesPath, kind: list, format: dataFileFormat, example: "[../configs/k8s-prod/data.sops.yaml]",
+		doc: "YAML files with more values for .data, which sops may have encrypted. They are added to those from above, and merged before this file's data. Paths and commands cannot use their values.",
 	},
 	{
 		path: "dns0", format: ipFormat, example: "1.1.1.1", set: func(n *Node, v value) { n.DNS0 = v.text },

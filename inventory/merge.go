@@ -11,6 +11,9 @@ type values struct {
 	slots   []*leaf // by slot; nil if it is not set
 	labels  *labels // nil without labels
 	damaged bool
+	// dataLeaves are the fields data and dataFiles of all files, and data is the former merged.
+	dataLeaves []*leaf
+	data       Data
 }
 
 // labels are those of a file and of the folders above it. A file without labels uses the same value
@@ -45,6 +48,7 @@ func (l *layer) over(below *values) *values {
 		}
 	}
 	merged.extendPatches(l, below)
+	merged.extendData(l, below)
 	merged.replaceSchematicID(below)
 	return merged
 }
@@ -90,6 +94,9 @@ func (v *values) leaf(path string) *leaf {
 		}
 		return v.labels.leaves[key]
 	}
+	if key, isData := strings.CutPrefix(path, dataPath+"."); isData {
+		return v.dataLeaf(key)
+	}
 	slot, known := slotOf[path]
 	if !known {
 		return nil
@@ -98,7 +105,7 @@ func (v *values) leaf(path string) *leaf {
 }
 
 func (v *values) node(file string) Node {
-	n := Node{Name: stem(file), Cluster: folder(file), File: file, Arch: "amd64", values: v}
+	n := Node{Name: stem(file), Cluster: folder(file), File: file, Arch: "amd64", Data: v.data, values: v}
 	for slot, leaf := range v.slots {
 		if leaf != nil && fields[slot].set != nil {
 			fields[slot].set(&n, leaf.value)
@@ -106,6 +113,9 @@ func (v *values) node(file string) Node {
 	}
 	for _, r := range n.Patches()[len(n.ConfigPatches):] {
 		n.ExtraConfigPatches = append(n.ExtraConfigPatches, r.Written)
+	}
+	for _, r := range n.DataReferences() {
+		n.DataFiles = append(n.DataFiles, r.Written)
 	}
 	if v.labels != nil && len(v.labels.texts) > 0 {
 		n.Labels = v.labels.texts

@@ -70,6 +70,10 @@ type Node struct {
 	// change it.
 	Labels map[string]string `json:"labels,omitempty"`
 
+	// Data is what the inventory's own files give to templates. The values of DataFiles are not in it, because they may be secret.
+	Data      Data     `json:"data,omitempty"`
+	DataFiles []string `json:"dataFiles,omitempty"`
+
 	// LocalBoot is how iPXE sends the machine to its own disk. "" means auto.
 	LocalBoot string `json:"localBoot,omitempty"`
 	// BootTimeout limits each stage of a boot, in the form of time.ParseDuration. "" means the limit

@@ -65,6 +65,9 @@ func (n Node) Origins() map[string]Origin {
 	if n.Netmask != "" {
 		origins["netmask"] = n.Origin("netmask")
 	}
+	for key := range n.Data {
+		origins[dataPath+"."+key] = n.Origin(dataPath + "." + key)
+	}
 	if n.values.labels != nil {
 		for _, l := range n.values.labels.leaves {
 			origins[l.path] = l.origin

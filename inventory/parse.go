@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/secret"
 )
 
 // leaf is one value in one file.
@@ -40,7 +42,12 @@ type parser struct {
 // parse reads one file. It keeps the text of scalars, so "0123", "1e5" and "0x1F" do not change.
 func parse(file string, content []byte, schematics SchematicReader) (layer, Findings) {
 	p := &parser{file: file, schematics: schematics}
-	if root := p.root(content); root != nil {
+	if secret.Encrypted(content) {
+		p.drop(Finding{
+			Rule: RuleUnreadable, Line: 1, Message: "the file is encrypted with sops, and the files of the inventory must be plain",
+			Hint: "run `sops decrypt --in-place` on it, and move its secrets into an encrypted file that dataFiles names, outside of the inventory or with a name that begins with _",
+		})
+	} else if root := p.root(content); root != nil {
 		p.mapping(root, "")
 	}
 	return p.layer, p.findings
@@ -132,6 +139,8 @@ func (p *parser) read(f field, val *yaml.Node, l *leaf) bool {
 		return p.readSchematic(val, l)
 	case steps:
 		return p.readBootstrap(val, l)
+	case anyData:
+		return p.readData(val, l)
 	case policy:
 		return p.readPolicy(val, l)
 	case flag:

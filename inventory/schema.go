@@ -96,6 +96,8 @@ func (f field) shape() schema {
 			Type: []string{"object", "null"}, AdditionalProperties: schema{Type: append([]string{"null"}, anyScalar...)},
 			PropertyNames: &schema{Not: matching(`[Pp][Aa][Ss][Ss]([Ww][Oo][Rr][Dd]|[Ww][Dd]|[Pp][Hh][Rr][Aa][Ss][Ee])`)},
 		}
+	case anyData:
+		return schema{Type: []string{"object", "null"}}
 	case image:
 		s := schematicSchema()
 		s.Type, s.Not = []string{"object", "string", "null"}, &schematicFormat.schema

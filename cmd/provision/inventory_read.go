@@ -126,7 +126,7 @@ func configPaths(folder string, tree *inventory.Tree, cluster string) []string {
 		if file := n.SchematicFile(); file != "" && !filepath.IsAbs(file) {
 			paths[filepath.Join(folder, file)] = true
 		}
-		for _, r := range append(n.Patches(), whole, bundle) {
+		for _, r := range append(slices.Concat(n.Patches(), n.DataReferences()), whole, bundle) {
 			l, err := machineconfig.Source{Inventory: folder}.Locate(n, r)
 			if err != nil || r.Written == "" || l.Command != nil {
 				continue

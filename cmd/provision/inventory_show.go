@@ -128,6 +128,9 @@ func flatten(n inventory.Node) (map[string]string, error) {
 		}
 		for key, value := range nested {
 			values[field+"."+key] = valueText(value)
+			if text, err := json.Marshal(value); err == nil && field == "data" { // it has types and levels
+				values[field+"."+key] = string(text)
+			}
 		}
 	}
 	return values, nil

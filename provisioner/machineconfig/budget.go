@@ -1,10 +1,12 @@
 package machineconfig
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
+	"strconv"
 	"strings"
 	"text/template"
 	syntax "text/template/parse"
@@ -24,6 +26,7 @@ type budget struct {
 	left  int // bytes
 	line  int // of the loop or call that began last
 	spent error
+	made  float64 // bytes, by the functions of the library
 }
 
 func newBudget(patience time.Duration) *budget {
@@ -68,8 +71,8 @@ func (w *budgetWriter) Write(p []byte) (int, error) {
 }
 
 // functions replaces the library's functions that make text, because a loop could double a value
-// with each of them.
-func (b *budget) functions() template.FuncMap {
+// with each of them. It adds those of sprig that a text may use.
+func (b *budget) functions(text []byte) template.FuncMap {
 	bounded := func(make func(...any) string) func(...any) (string, error) {
 		return func(args ...any) (string, error) {
 			size := 0
@@ -82,17 +85,22 @@ func (b *budget) functions() template.FuncMap {
 			return make(args...), nil
 		}
 	}
-	return template.FuncMap{
-		stepName: b.step,
-		"print":  bounded(fmt.Sprint), "println": bounded(fmt.Sprintln),
+	functions := template.FuncMap{
+		stepName: b.step, optionalName: optional, presentName: present,
+		"print": bounded(fmt.Sprint), "println": bounded(fmt.Sprintln),
 		"html": bounded(template.HTMLEscaper), "js": bounded(template.JSEscaper), "urlquery": bounded(template.URLQueryEscaper),
 		"printf": func(format string, args ...any) (string, error) {
 			if addressVerb.MatchString(strings.ReplaceAll(format, "%%", "")) {
 				return "", errors.New("it prints an address")
 			}
-			largest := widest(format)
+			width := widest(format)
+			largest := width
 			for _, arg := range args {
-				largest = max(largest, sizeOf(arg))
+				size := sizeOf(arg)
+				if itemsIn(arg) > 0 { // each item gets the width; the estimate is too low by a small factor
+					size = max(size, size/itemSize*width/itemSize)
+				}
+				largest = max(largest, size)
 			}
 			if err := b.check(len(format) + strings.Count(format, "%")*largest); err != nil {
 				return "", err
@@ -100,18 +108,17 @@ func (b *budget) functions() template.FuncMap {
 			return fmt.Sprintf(format, args...), nil
 		},
 	}
+	for name, f := range library() {
+		if bytes.Contains(text, []byte(name)) { // most paths and templates use none, and each costs time for every node
+			functions[name] = b.limited(f)
+		}
+	}
+	return functions
 }
 
 // addressVerb matches %p. With it, a template could give one path when it is checked, and another when
 // it is used.
 var addressVerb = regexp.MustCompile(`%[^a-zA-Z]*p`)
-
-func sizeOf(arg any) int {
-	if text, ok := arg.(string); ok {
-		return len(text)
-	}
-	return len(fmt.Sprint(arg))
-}
 
 // widest returns the largest width or precision in a format. The library accepts six digits, or an
 // argument.
@@ -136,7 +143,7 @@ func widest(format string) int {
 	return width
 }
 
-// watch adds calls of step to a template and to all that it defines.
+// watch adds calls of step, and the rules for missing values, to a template and to all that it defines.
 func (b *budget) watch(t *template.Template) error {
 	for _, each := range t.Templates() {
 		if each.Tree != nil {
@@ -156,10 +163,12 @@ func stepIn(list *syntax.ListNode) error {
 	for _, node := range list.Nodes {
 		var err error
 		switch n := node.(type) {
+		case *syntax.ActionNode:
+			err = errors.Join(allowMissing(n.Pipe), checkPrinted(n))
 		case *syntax.TemplateNode:
 			var step syntax.Node
 			step, err = stepAt(n.Line)
-			nodes = append(nodes, step)
+			nodes, err = append(nodes, step), errors.Join(err, allowMissing(n.Pipe))
 		case *syntax.RangeNode:
 			if err = stepInBranch(&n.BranchNode); err == nil {
 				var step syntax.Node
@@ -181,17 +190,7 @@ func stepIn(list *syntax.ListNode) error {
 }
 
 func stepInBranch(n *syntax.BranchNode) error {
-	if err := stepIn(n.List); err != nil {
-		return err
-	}
-	return stepIn(n.ElseList)
+	return errors.Join(allowMissing(n.Pipe), stepIn(n.List), stepIn(n.ElseList))
 }
 
-// stepAt returns a call of step as the parser would make it.
-func stepAt(line int) (syntax.Node, error) {
-	trees, err := syntax.Parse(stepName, fmt.Sprintf("{{%s %d}}", stepName, line), "", "", map[string]any{stepName: true})
-	if err != nil {
-		return nil, err
-	}
-	return trees[stepName].Root.Nodes[0], nil
-}
+func stepAt(line int) (syntax.Node, error) { return call(stepName, strconv.Itoa(line)) }

@@ -125,8 +125,8 @@ func TestWhatWouldLosePatchesOrCannotBeGeneratedIsRefused(t *testing.T) {
 		rule  inventory.Rule
 	}{
 		"a missing common folder": {map[string]string{"defaults": "configPatches: [../../al/]"}, inventory.RuleConfigFile},
-		"another spelling":        {map[string]string{"defaults": "configPatches: ['../../{{ .labels.role }}/']", "control-plane/a.yaml": ""}, inventory.RuleConfigFile},
-		"another tool's template": {map[string]string{"defaults": "configPatches: [../../all/]", "all/a.yaml.tpl": ""}, inventory.RuleConfigFile},
+		"another spelling":        {map[string]string{"defaults": "configPatches: ['../../{{ .labels.role }}/']", "control_plane/a.yaml": ""}, inventory.RuleConfigFile},
+		"another tool's template": {map[string]string{"defaults": "configPatches: [../../all/]", "all/a.yaml.j2": ""}, inventory.RuleConfigFile},
 		"a command that fails":    {map[string]string{"defaults": "configPatches: ['exec:false hunter2']"}, inventory.RuleConfigSecret},
 		"a misspelt role":         {map[string]string{"nodes/k8s/n1.yaml": "labels: {role: master}"}, inventory.RuleConfigType},
 		"a contract that is new":  {map[string]string{"defaults": "versionContract: v1.14"}, inventory.RuleConfigInputs},

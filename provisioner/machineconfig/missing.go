@@ -50,7 +50,7 @@ func expectedIn(folder, pattern string, present []string) (names []string) {
 	for _, f := range ignoresOf(folder).named(folder) {
 		name := filepath.Base(f.path)
 		stem, extension := strings.TrimSuffix(name, filepath.Ext(name)), filepath.Ext(name)
-		forms := []string{name, stem + ".sops" + extension, stem + ".enc" + extension, name + ".tmpl"}
+		forms := []string{name, stem + ".sops" + extension, stem + ".enc" + extension, name + ".tmpl", name + ".tpl"}
 		if matches, _ := filepath.Match(pattern, name); matches && filepath.Dir(f.path) == absolute(folder) &&
 			!slices.ContainsFunc(forms, func(form string) bool { return slices.Contains(present, form) }) {
 			names = append(names, name)
@@ -93,7 +93,7 @@ func isBelow(folder, path string) bool {
 // listedPatch is content for a patch that a reference has led to. The part is empty if a copy replaces it.
 func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (part, error) {
 	p, err := s.content(n, r.Field, l)
-	if err == nil && p.protected && filepath.Ext(l.Path) != ".tmpl" && len(bytes.TrimSpace(p.data)) == 0 {
+	if err == nil && p.protected && p.refill == nil && len(bytes.TrimSpace(p.data)) == 0 {
 		return p, problem(n, r.Field, inventory.RuleConfigMissing, "correct what writes it; if it is meant to have no settings, let it have a comment such as `# none`",
 			"%w", incomplete{fmt.Errorf("%s is empty, so the machine config would lack its settings", p.file)})
 	}

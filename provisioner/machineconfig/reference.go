@@ -19,6 +19,7 @@ type Location struct {
 	// Path is a file, a folder or a pattern of files. For a command, it is the folder in which that runs.
 	Path    string
 	Command []string
+	listed  bool // it was found in a folder
 }
 
 // String returns the path or the program. Arguments may be secret (I9).
@@ -33,7 +34,7 @@ func referenceOf(n inventory.Node, field, written string) inventory.Reference {
 	return inventory.Reference{Field: field, Written: written, Origin: n.Origin(field)}
 }
 
-// Locate returns what a node means by a reference. It reads nothing. The result does not depend on
+// Locate returns what a node means by a reference. It reads no file. The result does not depend on
 // the card that boots, so the file that was checked is the one that is read.
 func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error) {
 	name := r.Written
@@ -48,6 +49,7 @@ func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error
 		name = string(filled)
 	}
 	folder := filepath.Join(s.Inventory, filepath.Dir(filepath.FromSlash(r.Origin.File)))
+	path := filepath.Join(folder, filepath.FromSlash(name))
 	switch {
 	case secret.IsCommand(r.Written):
 		words, err := secret.Words(name)
@@ -56,9 +58,12 @@ func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error
 		}
 		return Location{Path: folder, Command: words}, nil
 	case filepath.IsAbs(name):
-		return Location{Path: filepath.Clean(name)}, nil
+		path = filepath.Clean(name)
 	}
-	return Location{Path: filepath.Join(folder, filepath.FromSlash(name))}, nil
+	if !strings.Contains(r.Written, "controlplane") && name != r.Written {
+		path = roleFolder(path)
+	}
+	return Location{Path: path}, nil
 }
 
 // load returns the plain text at a location. A command is run, and a file of sops is decrypted.
@@ -129,14 +134,14 @@ func (s Source) Expand(n inventory.Node, r inventory.Reference) ([]Location, err
 	}
 	var all []Location
 	for name := range strings.FieldsFuncSeq(string(listing), func(c rune) bool { return c == 0 }) {
-		all = append(all, Location{Path: filepath.Join(l.Path, name)})
+		all = append(all, Location{Path: filepath.Join(l.Path, name), listed: name != "."})
 	}
 	return all, nil
 }
 
 // patchExtensions are those of the files in a folder that are patches. foreignTemplates would be
 // left out without a word.
-var patchExtensions, foreignTemplates = []string{".yaml", ".yml", ".json", ".tmpl"}, []string{".tpl", ".j2", ".jinja", ".gotmpl"}
+var patchExtensions, foreignTemplates = []string{".yaml", ".yml", ".json", ".tmpl", ".tpl"}, []string{".j2", ".jinja", ".gotmpl"}
 
 func isPatchName(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains(patchExtensions, filepath.Ext(name))
@@ -190,7 +195,7 @@ func listPatches(path, written string) ([]string, error) {
 	return files, nil
 }
 
-// misspeltFolder returns an error if a missing folder exists with another spelling, as control-plane
+// misspeltFolder returns an error if a missing folder exists with another spelling, as control_plane
 // does for controlplane. Otherwise a node would lose its patches without a word.
 func misspeltFolder(folder string) error {
 	letters := strings.NewReplacer("-", "", "_", "")

@@ -159,15 +159,15 @@ type trace struct {
 }
 
 // fill calls the function fill, unless the template did not end before.
-func (t *trace) fill(file string, text []byte, n inventory.Node, base Config) ([]byte, error) {
+func (t *trace) fill(file string, text []byte, n inventory.Node, d nodeData, base Config) ([]byte, error) {
 	if t == nil {
-		return fill(filepath.Base(file), text, n, base)
+		return fillWithin(newBudget(maxFilling), filepath.Base(file), text, n, d, base)
 	}
 	if err, known := t.endless.Load(file); known {
 		return nil, err.(error) //nolint:forcetypeassert // the map contains nothing else
 	}
 	t.filled.Add(1)
-	filled, err := fillWithin(newBudget(cmp.Or(t.patience, maxFilling)), filepath.Base(file), text, n, base)
+	filled, err := fillWithin(newBudget(cmp.Or(t.patience, maxFilling)), filepath.Base(file), text, n, d, base)
 	if errors.Is(err, errEndless) {
 		t.endless.Store(file, err)
 	}

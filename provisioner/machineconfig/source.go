@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/secret"
@@ -20,13 +19,14 @@ type Source struct {
 	// Registry is where a generated config has its installer from, unless the node has installerRegistry. "" means the public Image Factory.
 	Registry string
 
-	static   bool     // patches that a command prints are left out
-	noExec   bool     // no program is run
-	installs bool     // the config gets the inventory's version of Kubernetes, whatever its files say
-	leftOut  *leftOut // set when a check does without the secrets that are not available
-	trace    *trace   // set when many nodes are checked
-	inputs   *inputs  // set when the files are kept for Config.BootedFrom
-	base     Config   // set while the patches for this config are read
+	static   bool      // patches that a command prints are left out
+	noExec   bool      // no program is run
+	installs bool      // the config gets the inventory's version of Kubernetes, whatever its files say
+	leftOut  *leftOut  // set when a check does without the secrets that are not available
+	trace    *trace    // set when many nodes are checked
+	inputs   *inputs   // set when the files are kept for Config.BootedFrom
+	base     Config    // set while the patches for this config are read
+	data     *nodeData // set while the files of a node are read
 }
 
 // Render returns the config of a node, ready to be sent. It is the config from Read with the inventory's version of
@@ -78,14 +78,17 @@ func (s Source) Fingerprint(n inventory.Node) (string, error) {
 func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	var patches []patch
 	var first part
-	switch {
+	if !n.GeneratesConfig() && n.MachineConfig == "" {
+		return Config{}, nil, nil
+	}
+	data, err := s.readData(n)
+	switch s.data = &data; {
+	case err != nil:
 	case n.GeneratesConfig():
 		first = part{field: "secretsBundle", file: inventoryPart}
 		c, patches, err = s.generate(n)
-	case n.MachineConfig != "":
-		c, first, err = s.readWhole(n)
 	default:
-		return Config{}, nil, nil
+		c, first, err = s.readWhole(n)
 	}
 	if err != nil {
 		return Config{}, nil, err
@@ -152,11 +155,16 @@ func (s Source) Path(n inventory.Node, field, written string) (string, error) {
 // content returns the text at a location for a node. A template is filled in.
 func (s Source) content(n inventory.Node, field string, l Location) (part, error) {
 	p, err := s.load(n, field, l)
-	if err != nil || l.Command != nil || filepath.Ext(p.file) != ".tmpl" {
+	if err != nil || !l.isTemplate(p.data) {
 		return p, err
 	}
 	s.inputs.noteTemplate()
-	if p.data, err = s.trace.fill(p.file, p.data, forTemplate(n, p.data), s.base); err != nil {
+	file, text := p.file, p.data
+	p.refill = func(d nodeData) ([]byte, error) { return s.trace.fill(file, text, forTemplate(n, text), d, s.base) }
+	switch p.data, err = s.data.fill(p.refill); {
+	case errors.Is(err, secret.ErrUnavailable):
+		return p, problem(n, field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
+	case err != nil:
 		return p, problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "%s: %w", filePlace(p.file, err), bare(err))
 	}
 	return p, encryptedFile(n, field, p.file, p.data)

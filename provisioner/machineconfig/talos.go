@@ -35,6 +35,8 @@ type part struct {
 	relative    string // the path of a patch from the inventory, if it is a file of the repository
 	data        []byte
 	protected   bool // it was decrypted, a command has printed it, or git ignores it
+	// refill fills in a template again with other data. It is nil for other files.
+	refill func(nodeData) ([]byte, error)
 }
 
 // verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -12,13 +13,15 @@ import (
 	"strings"
 	"text/template"
 
+	sprig "github.com/go-task/slim-sprig/v3"
+
 	"github.com/talos-provision/provision/inventory"
 )
 
 // valuesOf returns the values for a template. The keys are those of the inventory (.talosVersion,
 // .labels.role) and the Go names (.TalosVersion). Unset values are missing, so that their use is an
 // error. Otherwise Talos would accept a config with a gap. The account of the BMC is left out.
-func valuesOf(n inventory.Node) map[string]any {
+func valuesOf(n inventory.Node, d nodeData) map[string]any {
 	values := map[string]any{"labels": labels(n), "Labels": labels(n), "id": n.ID(), "ID": n.ID()}
 	node := reflect.ValueOf(n)
 	for i := range node.NumField() {
@@ -33,7 +36,9 @@ func valuesOf(n inventory.Node) map[string]any {
 		default: // labels are added elsewhere, and a machine config needs neither bmc nor schematic
 		}
 	}
+	values["data"] = d.merged(func(dataSource) bool { return true })
 	derive(values, n)
+	addTopfValues(values, n, d)
 	return values
 }
 
@@ -60,14 +65,19 @@ func labels(n inventory.Node) map[string]string {
 // fill executes a template with a node's values. The error is an atLine, and only contains names
 // from the template. For a patch, base is the config that it applies to.
 func fill(name string, text []byte, n inventory.Node, base Config) ([]byte, error) {
-	return fillWithin(newBudget(maxFilling), name, text, n, base)
+	return fillWithin(newBudget(maxFilling), name, text, n, plainData(n), base)
 }
 
-func fillWithin(b *budget, name string, text []byte, n inventory.Node, base Config) ([]byte, error) {
-	values := valuesOf(n)
-	functions := b.functions()
-	// has reports whether the inventory sets a value.
-	functions["has"] = func(key string) bool { _, there := values[key]; return there }
+func fillWithin(b *budget, name string, text []byte, n inventory.Node, d nodeData, base Config) ([]byte, error) {
+	values := valuesOf(n, d)
+	functions := b.functions(text)
+	// With one argument, has reports whether the inventory sets a value.
+	functions["has"] = func(item any, list ...any) (any, error) {
+		if key, isKey := item.(string); isKey && len(list) == 0 {
+			return values[key] != nil, nil
+		}
+		return b.limited(library()["has"])(append([]any{item}, list...)...)
+	}
 	var patchErr error
 	functions["nodePatch"] = func(version string) (patch string, _ error) {
 		patch, patchErr = generatePatch(n, base, version)
@@ -89,7 +99,7 @@ func fillWithin(b *budget, name string, text []byte, n inventory.Node, base Conf
 		line, _ := lineIn(name, err)
 		return nil, hinted{atLine{line, patchErr.Error()}, "correct or remove it"}
 	case err != nil:
-		return nil, misfilled(name, err, values, n)
+		return nil, misfilled(name, text, err, values, n)
 	}
 	return out.Bytes(), nil
 }
@@ -97,6 +107,7 @@ func fillWithin(b *budget, name string, text []byte, n inventory.Node, base Conf
 var (
 	lineOfTemplate  = regexp.MustCompile(`^:(\d+)(?::\d+)?: `)
 	missingKey      = regexp.MustCompile(`map has no entry for key "([^"]*)"$`)
+	belowData       = regexp.MustCompile(`at <\$?(\.Node)?\.[Dd]ata\.`)
 	unknownFunction = regexp.MustCompile(`^function "(\w+)" not defined$`)
 )
 
@@ -116,15 +127,37 @@ func misreadTemplate(name string, err error) error {
 	if m := unknownFunction.FindStringSubmatch(message); m != nil {
 		message = "there is no function " + m[1]
 		hint = "a value of the node begins with a dot, like {{ .name }}"
+		if sprig.GenericFuncMap()[m[1]] != nil {
+			hint = "templates lack the functions of sprig that depend on the host or change a value: put the value into data"
+		}
 	}
 	return hinted{atLine{line, "it is no valid template: " + withoutValues(message)}, hint}
 }
 
-func misfilled(name string, err error, values map[string]any, n inventory.Node) error {
+// misfilled explains the error of a template with a text. The library's message may have any value, so only what stands in
+// the text is repeated (I9).
+func misfilled(name string, text []byte, err error, values map[string]any, n inventory.Node) error {
 	line, message := lineIn(name, err)
-	if m := missingKey.FindStringSubmatch(message); m != nil {
+	if unset, is := errors.AsType[hinted](err); is {
+		return unset
+	}
+	if function, is := errors.AsType[tooLarge](err); is {
+		return hinted{atLine{line, function.Error()}, "give it smaller ones"}
+	}
+	if r, is := errors.AsType[refusal](err); is {
+		if !bytes.Contains(text, []byte(strconv.Quote(string(r)))) {
+			r = "its message is not shown, because it may have a secret"
+		}
+		return hinted{atLine{line, fmt.Sprintf("it refuses %s: %s", n.ID(), r)}, "give the node the value that the template asks for"}
+	}
+	if m := missingKey.FindStringSubmatch(message); m != nil && bytes.Contains(text, []byte("."+m[1])) {
 		hint := fmt.Sprintf("set it, or leave the part out with {{ if has %q }}; set are %s", m[1], strings.Join(namesOf(values), ", "))
-		if _, isLabel := n.Labels[m[1]]; isLabel {
+		switch _, isLabel := n.Labels[m[1]]; {
+		case m[1] == "RuntimeData":
+			hint = "a config does not depend on the running node: use .TalosVersion or .SchematicID"
+		case belowData.MatchString(message):
+			hint = "set it below data, or give it a default; the values of dataFiles are only for the content of files"
+		case isLabel:
 			hint = fmt.Sprintf("did you mean .labels.%s?", m[1])
 		}
 		return hinted{atLine{line, fmt.Sprintf("%s has no value for %s", n.ID(), m[1])}, hint}

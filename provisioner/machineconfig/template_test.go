@@ -31,7 +31,7 @@ func TestATemplateThatNeverEndsIsRefusedWithItsLine(t *testing.T) {
 	for name, text := range endless {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, err := fillWithin(newBudget(300*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
+			out, err := fillWithin(newBudget(300*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, nil, Config{})
 			var at atLine
 			if !errors.As(err, &at) || at.line != 2 || hintOf(err) != "correct the loop there" {
 				t.Errorf("%d bytes, %v; want it refused in line 2", len(out), err)
@@ -92,7 +92,7 @@ func FuzzTemplate(f *testing.F) {
 	n := inventory.Node{Name: "n1", Cluster: "k8s", MACs: []string{"52:54:00:00:00:01"}, Labels: map[string]string{"role": "x"}}
 	f.Fuzz(func(t *testing.T, text string) {
 		begun := time.Now()
-		out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n, Config{})
+		out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n, nil, Config{})
 		if len(out) > maxConfig || err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%d bytes, %v", len(out), err)
 		}

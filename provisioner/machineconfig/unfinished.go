@@ -14,7 +14,7 @@ import (
 // caller that knows the node to be new may go on without it. For any other, the config is unknown (I14).
 var ErrNoRole = errors.New("has no role")
 
-var roleInPath = regexp.MustCompile(`\{\{[^}]*\.[lL]abels\.role\b`)
+var roleInPath = regexp.MustCompile(`\{\{[^}]*\.([lL]abels\.role|Node\.Role)\b`)
 
 func noRole(n inventory.Node) *Problem {
 	return problem(n, "labels.role", inventory.RuleConfigUnfinished, "write labels: {role: worker} or labels: {role: controlplane} into its file",

@@ -42,7 +42,7 @@ func (f patchFolder) around() string {
 // add notes what a node reads, and returns its folders of patches.
 func (r *usage) add(m member) (folders []patchFolder) {
 	n := m.node
-	for _, ref := range append(n.Patches(), referenceOf(n, "machineConfig", n.MachineConfig)) {
+	for _, ref := range append(slices.Concat(n.Patches(), n.DataReferences()), referenceOf(n, "machineConfig", n.MachineConfig)) {
 		l, err := r.source.Locate(n, ref)
 		if err != nil || ref.Written == "" {
 			continue
@@ -83,7 +83,7 @@ func (r *usage) list(path, written string) string {
 // reads reports whether a node reads a file, or would if the cluster had one of that role.
 func (r *usage) reads(file string) bool {
 	folder := filepath.Dir(file)
-	return r.files[file] || isPatchName(filepath.Base(file)) && r.varied[filepath.Dir(folder)] && slices.Contains([]string{"worker", "controlplane"}, filepath.Base(folder))
+	return r.files[file] || isPatchName(filepath.Base(file)) && r.varied[filepath.Dir(folder)] && slices.Contains([]string{"worker", "controlplane", topfControlPlane}, filepath.Base(folder))
 }
 
 // stray is a patch that no node reads.

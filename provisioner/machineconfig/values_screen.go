@@ -49,9 +49,9 @@ func readDocument(d document) reading {
 	r, left := reading{normal.root, newIndex(), newIndex()}, indexOf(text)
 	r.all.addDocument(normal)
 	for l := range r.all.leaves {
-		if kind, path, _ := strings.Cut(l.at, "\x00"); !left.leaves[l] && !strings.HasSuffix(l.at, "\n") {
+		if !left.leaves[l] && !strings.HasSuffix(l.at, "\n") {
 			r.redacted.keys[l.at] = true
-			r.redacted.addValue(place{kind, strings.Split(path, "\x00")}, l.value)
+			r.redacted.addValue(splitPlace(l.at), l.value)
 		}
 	}
 	return r

@@ -45,6 +45,7 @@ type recipe struct {
 	folder      string
 	parts       []part
 	bundle      []byte
+	data        nodeData
 	ingredients func() []ingredient
 }
 
@@ -52,7 +53,7 @@ var indexes = memo.Table[*index]{Keep: 5 * time.Minute, Size: 256}
 
 // madeOf returns a copy that knows its sources. The original may be shared.
 func (c Config) madeOf(s Source, parts []part) Config {
-	r := &recipe{folder: s.Inventory, parts: slices.Clone(parts), bundle: s.base.of().bundle}
+	r := &recipe{folder: s.Inventory, parts: slices.Clone(parts), bundle: s.base.of().bundle, data: *s.data}
 	r.parts[0].data, r.ingredients = s.base.Data(), sync.OnceValue(r.rate)
 	own := *c.of()
 	own.recipe = r
@@ -73,17 +74,21 @@ func (c Config) Provenance() string {
 		for _, p := range r.parts {
 			inputs = append(inputs, []byte(p.file+strconv.FormatBool(p.protected)), p.data)
 		}
+		for _, source := range r.data {
+			inputs = append(inputs, []byte(source.file+strconv.FormatBool(source.protected)), source.data)
+		}
 	}
 	return fmt.Sprintf("%x", memo.KeyOf(inputs...))
 }
 
-// rate returns the ingredients in the order in which they were applied, after the bundle.
+// rate returns the ingredients in the order in which they were applied, after the bundle and the secret data.
 func (r *recipe) rate() []ingredient {
-	all := make([]ingredient, 0, 1+len(r.parts))
-	if r.bundle != nil {
-		all = append(all, newIngredient(part{data: r.bundle}, confidential))
-	}
 	around := repositoryOf(r.folder)
+	secrets, isSecret := r.rateData(around)
+	if r.bundle != nil {
+		secrets = append(secrets, newIngredient(part{data: r.bundle}, confidential))
+	}
+	all := make([]ingredient, 0, len(r.parts))
 	for i, p := range r.parts {
 		is := public
 		switch isFile := p.file != inventoryPart; {
@@ -96,9 +101,15 @@ func (r *recipe) rate() []ingredient {
 		case isFile && i == 0:
 			is = doubtful
 		}
-		all = append(all, newIngredient(p, is))
+		in := newIngredient(p, is)
+		if p.refill != nil && is != confidential && slices.Contains(isSecret, true) {
+			var rest ingredient
+			in, rest = in.divide(r.data, isSecret)
+			secrets = append(secrets, rest)
+		}
+		all = append(all, in)
 	}
-	return all
+	return append(secrets, all...)
 }
 
 func newIngredient(p part, s secrecy) ingredient {
@@ -229,7 +240,7 @@ func (r *recipe) nameOf(p part, line int) string {
 	if relative, err := filepath.Rel(filepath.Join(r.folder, ".."), name); err == nil && filepath.IsLocal(relative) {
 		name = relative
 	}
-	if line == 0 || p.protected || filepath.Ext(name) == ".tmpl" {
+	if line == 0 || p.protected || p.refill != nil {
 		return name
 	}
 	return name + ":" + strconv.Itoa(line)

@@ -38,6 +38,8 @@ var limits = []struct {
 	{"provisioner/machineconfig/limits_patch.go", "maxCopies", number},
 	{"internal/secret/command.go", "maxOutput", size},
 	{"provisioner/machineconfig/budget.go", "maxFilling", duration},
+	{"provisioner/machineconfig/budget_costs.go", "maxMade", size},
+	{"inventory/data.go", "maxDataDepth", number},
 	{"bmc/transport.go", "maxBody", size},
 	{"bmc/system.go", "maxMembers", number},
 	{"provisioner/web/call.go", "maxBody", size},

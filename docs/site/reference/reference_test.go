@@ -19,6 +19,8 @@ func TestTheReferenceIsWhatTheCodeSays(t *testing.T) {
 		"events.md": Events,
 		"api.md":    API,
 
+		"templates.md": templates,
+
 		"rollouts.md": rollouts,
 		"doctor.md":   doctorChecks,
 		"effects.md":  effects,

@@ -36,6 +36,7 @@ var fields = []field{
 	{"configPatches", file, located(false, inventory.Node.Patches)},
 	{"configPatches.exec", program, located(true, inventory.Node.Patches)},
 	{"installerRegistry", registry, func(n node) []value { return plain(n.InstallerRegistry) }},
+	{"dataFiles", file, located(false, inventory.Node.DataReferences)},
 	{"machineConfig", file, located(false, machineConfig)},
 	{"machineConfig.exec", program, located(true, machineConfig)},
 	{"secretsBundle", file, located(false, secretsBundle)},
@@ -153,7 +154,7 @@ func (n node) encryptedFiles() (values []value) {
 		values = append(values, value{written: n.BMC.PasswordFile, words: []string{anything}, origin: n.Origin(passwordField)})
 	}
 	source := machineconfig.Source{Inventory: n.folder}
-	for _, r := range slices.Concat(n.Patches(), manifests(*n.Node), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
+	for _, r := range slices.Concat(n.Patches(), n.DataReferences(), manifests(*n.Node), machineConfig(*n.Node), secretsBundle(*n.Node), talosconfig(*n.Node)) {
 		if l, err := source.Locate(*n.Node, r); err != nil || l.Command != nil || !within(n.repository, l.Path) {
 			continue
 		}

@@ -18,7 +18,7 @@ import (
 // harmless are the fields that name no program, Job, variable or file. A new field belongs here or
 // into the table fields.
 var harmless = strings.Fields(`
-	arch boardSerial bootTimeout cluster install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
+	arch boardSerial bootTimeout cluster data install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
 	clusterEndpoint networkFrom nodeID versionContract schematicID secureBoot serial talosVersion uuid
 	addresses installDiskModel
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
@@ -88,7 +88,7 @@ func defaults(field, value string) string {
 		field, value = named, "exec:"+value
 	}
 	key := field[strings.LastIndex(field, ".")+1:]
-	if value = "'" + value + "'"; key == "program" || strings.HasSuffix(key, "onfigPatches") {
+	if value = "'" + value + "'"; key == "program" || key == "dataFiles" || strings.HasSuffix(key, "onfigPatches") {
 		value = "[" + strings.ReplaceAll(value, ",", "','") + "]"
 	}
 	entry := key + ": " + value
