@@ -55,8 +55,10 @@ func TestShowTellsTheIDOfASchematicAndWhereItIsFrom(t *testing.T) {
 	wants(t, r, exitDone, noapicID)
 	wants(t, show("-o", "json", "--origin"), exitDone, `"schematicID": "`+noapicID+`"`, `"schematicID": {`)
 	writeFile(t, filepath.Join(filepath.Dir(config), "nodes", "k8s", "node-1.yaml"), "serial: A1\n"+noapicSchematic+"\n")
+	wants(t, show(), exitDone, noapicID) // it replaces the schematicID of the defaults
+	writeFile(t, filepath.Join(filepath.Dir(config), "nodes", "k8s", "node-1.yaml"), "serial: A1\n"+noapicSchematic+"\nschematicID: "+plainSchematic+"\n")
 	wants(t, provision(t, "inventory", "validate", "--config", config), exitUsage,
-		"_defaults.yaml:2:14: error: node-1 has schematicID "+plainSchematic+", but the id of its schematic (k8s/node-1.yaml:2) is "+noapicID)
+		"node-1.yaml:3:14: error: node-1 has schematicID "+plainSchematic+", but the id of its schematic (k8s/node-1.yaml:2) is "+noapicID)
 }
 
 // An upgrade fetches no boot file, so nothing else would tell the factory of a new extension.
