@@ -162,6 +162,9 @@ func misfilled(name string, text []byte, err error, values map[string]any, n inv
 		}
 		return hinted{atLine{line, fmt.Sprintf("%s has no value for %s", n.ID(), m[1])}, hint}
 	}
+	if strings.Contains(message, "exceeded maximum template depth") { // a fast host gets there before the time limit
+		return hinted{atLine{line, "it calls itself without an end"}, "correct the loop there"}
+	}
 	// Otherwise, a function was used with an unsuitable value.
 	return hinted{atLine{line, "it cannot be filled in for " + n.ID()}, "correct the part between {{ and }}"}
 }
