@@ -135,3 +135,26 @@ func TestAWorkerThatIsAddedToAnAdoptedClusterGetsItsBondAndVLANs(t *testing.T) {
 	s.provision(reinstall...).says(t, exitDone)
 	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
 }
+
+func TestAdoptionKeepsTheOperatorsBundleAndTemplates(t *testing.T) {
+	t.Parallel()
+	s := newBondedSite(t)
+	theirs := map[string]string{
+		"configs/prod/secrets.yaml":                textOf(t, filepath.Join(s.old, "configs", machineconfig.SecretsFile)),
+		"configs/prod/all/host.yaml.tpl":           "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: {{ .Node.Host }}\n",
+		"configs/prod/control-plane/etcd.yaml.tpl": "cluster: {etcd: {extraArgs: {election-timeout: \"{{ .Data.timeout }}\"}}}\n",
+	}
+	for name, text := range theirs {
+		s.put(name, text)
+	}
+	s.put("nodes/prod/_defaults.yaml", "data: {timeout: 5000}\n")
+	dir := filepath.Join(s.dir, "configs", "prod")
+	s.writesNothing([]string{"--patches", filepath.Join(dir, "none")}, exitUsage, "none")
+	s.adopt("--secrets", filepath.Join(dir, "secrets.yaml"), "--patches", dir, "--version-contract", "v1.13", "--plain-key", "cluster.extraManifestHeaders").says(t, exitDone)
+	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
+	for name, text := range s.files() {
+		if was, given := theirs[name]; given && text != was || !given && (strings.Contains(text, "election") || strings.Contains(text, "HostnameConfig") || strings.Contains(name, "secrets")) {
+			t.Errorf("%s was changed, or repeats a given file", name)
+		}
+	}
+}

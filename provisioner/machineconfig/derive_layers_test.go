@@ -31,7 +31,7 @@ func (c madeByOthers) derived(t *testing.T, given machineconfig.Given) machineco
 func added(t *testing.T, d machineconfig.Derivation) (inventory.Node, string) {
 	t.Helper()
 	n := d.Nodes[0].Node
-	n.Name, n.IP, n.Labels, n.MACs = "n77", "10.0.0.77", map[string]string{"role": "worker"}, []string{"0c:c4:7a:00:01:77", "0c:c4:7a:00:02:77"}
+	n.Name, n.IP, n.Labels, n.MACs = "n77", "10.0.0.77", map[string]string{"role": "worker"}, []string{"0C-C4-7A-00-01-77", "0c:c4:7a:00:02:77"}
 	if n.InstallDisk = "/dev/sda"; !d.SharesNetwork {
 		n.NetworkFrom = ""
 	}
@@ -103,7 +103,7 @@ cluster: {etcd: {advertisedSubnets: [10.0.0.0/24]}, apiServer: {admissionControl
 		inKind("SysctlConfig", `params: {vm.nr_hugepages: "512"}`), "cluster: {etcd: {advertisedSubnets: [10.0.0.0/24]}}", inKind("KubeFlannelCNIConfig", "$patch: delete"),
 		inKind("KubeInlineManifestConfig", "name: x\nmanifest: 'kind: Namespace'"), inKind("HostnameConfig", "$patch: delete"), inKind("HostnameConfig", "hostname: nNUMBER.example.net"),
 		inKind("LinkAliasConfig", `name: a`+"\n"+`selector: {match: 'mac(link.permanent_addr) == "0c:c4:7a:00:01:0NUMBER"'}`),
-		inKind("BondConfig", "name: bond0\nlinks: [a, eth1]\nbondMode: 802.3ad\nmtu: 9000"),
+		inKind("BondConfig", "name: bond0\nlinks: [a, enx0cc47a00020NUMBER]\nbondMode: 802.3ad\nmtu: 9000"),
 		inKind("VLANConfig", "name: bond0.40\nvlanID: 40\nparent: bond0\naddresses: [{address: 10.0.0.NUMBER/24}]\nroutes: [{gateway: 10.0.0.254}]"),
 		inKind("VLANConfig", "name: bond0.50\nvlanID: 50\nparent: bond0\naddresses: [{address: 10.50.0.NUMBER/24}]"), inKind("Layer2VIPConfig", "name: 10.0.0.10\nlink: bond0.40"),
 	},
@@ -134,7 +134,7 @@ func TestAWorkerGetsTheLinksAndNotTheRoleOfControlPlanes(t *testing.T) {
 			}
 			bare, runs := inventory.Node{IP: "10.0.0.1", Netmask: "24"}, d.Nodes[0].Config
 			boots := runs.WithUplink(bare, present)
-			second := map[string]string{"v1.10": "0c:c4:7a:00:02:01", "v1.14": "eth1"}[contract]
+			second := map[string]string{"v1.10": "0c:c4:7a:00:02:01", "v1.14": "enx0cc47a000201"}[contract]
 			if got, want := fmt.Sprintln(boots.Gateway, boots.VLAN, boots.MTU, boots.Bond), "10.0.0.254 40 9000 {[eno1 "+second+"] 802.3ad}\n"; got != want {
 				t.Errorf("it boots with %s, want %s", got, want)
 			}

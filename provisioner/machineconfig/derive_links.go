@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 )
 
 // ownNetwork is in a node's own patches, or shared as a whole with the values of the inventory.
@@ -101,8 +102,12 @@ func templateOf(key, text string, n inventory.Node) string {
 	case key == "hostname" && strings.HasPrefix(text+".", n.Name+"."):
 		return "{{ .name }}" + text[len(n.Name):]
 	}
-	for i, mac := range n.MACs {
-		text = strings.ReplaceAll(text, mac, fmt.Sprintf("{{ index .macs %d }}", i))
+	for i, written := range n.MACs {
+		if mac := identity.NormalizeMAC(written); mac != "" { // the inventory takes other spellings than Talos
+			value := fmt.Sprintf(`{{ index .macs %d | lower | replace "-" ":"`, i)
+			text = strings.NewReplacer(mac, value+" }}", strings.ToUpper(mac), value+" | upper }}",
+				"enx"+strings.ReplaceAll(mac, ":", ""), "enx"+value+` | replace ":" "" }}`).Replace(text)
+		}
 	}
 	return text
 }
