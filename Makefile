@@ -24,9 +24,10 @@ RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 
 # The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
 QEMU      := ./e2e ./e2e/qemu
 QEMUSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1,-p 2 -parallel 3)
-# The lab of real Talos runs beside them, because it is idle most of its time.
+# These labs run beside them, because they are idle most of their time.
+LABS      := ./e2e/cluster ./e2e/managed
 # WITHOUT names packages that `make e2e` leaves to another target.
-APART      = $(QEMU) ./e2e/cluster $(WITHOUT)
+APART      = $(QEMU) $(LABS) $(WITHOUT)
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
@@ -71,7 +72,7 @@ e2e-qemu:
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
 
 e2e-lab:
-	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
 
 e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -v $(TESTFLAGS) ./e2e/cluster

@@ -65,6 +65,7 @@ nav:
   - Quickstart: quickstart.md
   - Bare metal basics: basics.md
   - The first rack: first-rack.md
+  - A cluster managed from git: managed-from-git.md
   - Concepts: concepts.md
   - Comparison: comparison.md
 - Set up:

@@ -2,11 +2,7 @@ package e2e_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
-	"net/http/httputil"
-	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,7 +18,6 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/talosnet"
-	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 func readmeCommands(t *testing.T, bond bool) []string {
@@ -73,7 +68,7 @@ func TestTheReadmeTakesARackToReady(t *testing.T) {
 			t.Parallel()
 			commands := readmeCommands(t, r.bond)
 			lab.Run(t, nil, func(l *lab.Lab) {
-				f := r.start(t, l)
+				f := l.StartEmulatedRack(fleet.Config{Rack: &fleet.Rack{}}, bmcPassword, r.cards...)
 				if shown := l.Type(commands[0], commandTime, newUser); strings.Count(shown, "sudo") != 1 || strings.Contains(shown, "not ready") {
 					t.Error("init must say once that a run needs sudo, and find the host ready")
 				}
@@ -87,41 +82,6 @@ func TestTheReadmeTakesARackToReady(t *testing.T) {
 			})
 		})
 	}
-}
-
-// start starts four servers that are off. Each has a USB stick, a disk for data and one to boot from.
-func (r rack) start(t *testing.T, l *lab.Lab) *fleet.Fleet {
-	t.Helper()
-	f, err := fleet.Start(t.Context(), fleet.Config{
-		Dir: t.TempDir(), Nodes: 4, Network: netip.MustParsePrefix("10.40.0.0/24"),
-		Rack:        &fleet.Rack{Bridge: lab.Bridge, BMCs: netip.MustParsePrefix("10.99.0.0/28")},
-		Nameservers: []netip.Addr{netip.MustParseAddr(lab.Nameserver)},
-		Log:         slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Adjust: func(m *fleet.Machine) {
-			m.Password = bmcPassword
-			m.SetCards(r.cards...)
-			m.Devices = []talosnode.Device{
-				{Path: "/dev/sda", Size: 32e9, Model: "Stick", Transport: "usb"},
-				{Path: "/dev/sdb", Size: 8e12, Model: "Data", Transport: "sata", Rotational: true},
-				{Path: "/dev/nvme0n1", Size: 480e9, Model: "Boot", Transport: "nvme"},
-			}
-			for i := range m.Devices {
-				d := &m.Devices[i]
-				d.Serial = fmt.Sprintf("%s%d", m.Hardware.BoardSerial, i)
-				d.Symlinks = []string{fmt.Sprintf("/dev/disk/by-id/%s-%s_%s", strings.TrimPrefix(d.Transport, "s"), d.Model, d.Serial)}
-			}
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = f.Close() })
-	factory, err := url.Parse(f.FactoryURL())
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.ServeInternet(httputil.NewSingleHostReverseProxy(factory))
-	return f
 }
 
 // checkMachines asks the machines, not the program, how they ended.

@@ -3,9 +3,6 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +23,7 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 		rack := l.StartRack(4)
 		for _, command := range commands {
 			enter(l, command)
-			fitToTheLab(t, l, command)
+			fitToTheLab(l, command, taloslab.Patch, taloslab.NewKubernetes)
 		}
 
 		// The run has said Ready, so Kubernetes must agree without a wait.
@@ -105,24 +102,13 @@ func reinstallWorker(t *testing.T, l *taloslab.Lab, worker *taloslab.Node) {
 }
 
 // fitToTheLab makes the edits after a command that real servers do not need.
-func fitToTheLab(t *testing.T, l *taloslab.Lab, command string) {
-	t.Helper()
+func fitToTheLab(l *taloslab.Lab, command, patch, kubernetes string) {
 	switch {
 	case strings.HasPrefix(command, "provision init"):
-		setKey(t, l, "nodes/_defaults.yaml", "talosVersion", taloslab.TalosVersion)
+		l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")
 	case strings.HasPrefix(command, "provision cluster init"):
-		l.WriteFile("configs/k8s-prod/all/lab.yaml", taloslab.Patch)
-		setKey(t, l, "nodes/k8s-prod/_defaults.yaml", "kubernetesVersion", taloslab.NewKubernetes)
-		// Otherwise a generated config selects its NIC by the permanent MAC, which a veth lacks.
-		setKey(t, l, "nodes/k8s-prod/_defaults.yaml", "interface", taloslab.NIC)
+		l.WriteFile("configs/k8s-prod/all/lab.yaml", patch)
+		// Without interface, a generated config selects its NIC by the permanent MAC, which a veth lacks.
+		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+kubernetes+"\ninterface: "+taloslab.NIC+"\n")
 	}
-}
-
-func setKey(t *testing.T, l *taloslab.Lab, file, key, value string) {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(lab.Folder, file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.WriteFile(file, regexp.MustCompile("(?m)^"+key+":.*\n").ReplaceAllString(string(text), "")+key+": "+value+"\n")
 }

@@ -6,6 +6,7 @@ var rules = []rule{
 	// understand them. Other pages execute them.
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
 
+	{page: "docs/managed-from-git.md", match: re(`.*`), way: elsewhere, by: "TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit"},
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
 	// Replaced programs stand for those that would change the host during the installation.

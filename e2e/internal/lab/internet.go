@@ -14,15 +14,19 @@ import (
 )
 
 // ServeInternet answers the lab's HTTP requests for any name, and its HTTPS requests for the public
-// Image Factory. The authority of that certificate is the only one that the lab's host trusts.
+// Image Factory. The CA of that certificate is the only one that the lab's host trusts. Requests for
+// git.example go to a git server.
 func (l *Lab) ServeInternet(handler http.Handler) {
 	l.t.Helper()
 	authority, err := redfishtest.NewAuthority()
 	l.check(err)
-	certificate, err := authority.Certificate("factory.talos.dev")
+	certificate, err := authority.Certificate("factory.talos.dev", gitHost)
 	l.check(err)
 	l.check(os.WriteFile("/etc/ssl/certs/ca-certificates.crt", authority.PEM(), 0o644))
-	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	hosts := http.NewServeMux()
+	hosts.Handle("/", handler)
+	hosts.Handle(gitHost+"/", l.gitServer())
+	server := &http.Server{Handler: hosts, ReadHeaderTimeout: time.Minute}
 	l.t.Cleanup(func() { _ = server.Close() })
 	for _, port := range []string{"80", "443"} {
 		listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", net.JoinHostPort(internet, port))

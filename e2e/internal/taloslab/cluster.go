@@ -17,10 +17,13 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/lab"
 )
 
-// Patch is the config patch that every node of the lab needs.
+// BarePatch is the config patch that every node of the lab needs. It leaves the CNI alone.
 //
 //go:embed patch.yaml
-var Patch string
+var BarePatch string
+
+// Patch adds to BarePatch that every node has a bridge CNI already. With "none", nobody would wait for Ready.
+var Patch = strings.Replace(BarePatch, "\ncluster:\n", "\ncluster:\n  network: {cni: {name: custom, urls: ['http://"+registryAddress+"/cni.yaml']}}\n", 1)
 
 // StartTimeout limits each step of starting a cluster, on a busy host.
 const StartTimeout = 8 * time.Minute

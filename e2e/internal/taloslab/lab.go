@@ -41,6 +41,8 @@ const (
 // Lab is a lab with the means to run Talos. The user has talosctl in the PATH.
 type Lab struct {
 	*lab.Lab
+	// NoCNI makes nodes boot without the lab's CNI config. Their kubelets are not Ready until a pod writes one.
+	NoCNI bool
 
 	t testing.TB
 	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.
@@ -83,6 +85,7 @@ func prepare(t testing.TB, files string) {
 			t.Fatal(err)
 		}
 	}
+	lab.LinkReadersPrograms(t, files)
 	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", files, "github.com/talos-provision/provision/e2e/internal/taloslab/guest")
 	build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

@@ -14,11 +14,6 @@ cluster:
     enabled: false
   coreDNS:
     disabled: true
-  network:
-    cni:
-      # Every node has a bridge CNI already. With "none", nobody would wait for Ready.
-      name: custom
-      urls: [http://10.40.0.1:5000/cni.yaml]
 ---
 apiVersion: v1alpha1
 kind: RegistryMirrorConfig

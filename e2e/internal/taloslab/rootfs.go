@@ -27,9 +27,11 @@ func (n *Node) bootFiles(b boot) map[string]string {
 		"root/": "", "work/": "", "cmdline": b.cmdline + "\n",
 		"upper/etc/hostname":        b.hostname,
 		"upper/etc/extensions.yaml": "",
-		// This stands in for a CNI. Pods get addresses, and reach only their own node.
-		"upper/etc/cni/net.d/10-lab.conflist": fmt.Sprintf(
-			`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, n.number),
+		"upper/etc/cni/net.d/":      "",
+	}
+	if !n.lab.NoCNI { // this stands in for a CNI: pods get addresses, and reach only their own node
+		files["upper/etc/cni/net.d/10-lab.conflist"] = fmt.Sprintf(
+			`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, n.number)
 	}
 	if b.schematic != "" { // the Image Factory adds this entry to its images
 		files["upper/etc/extensions.yaml"] = fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q}}]\n", b.schematic)
