@@ -119,6 +119,7 @@ nav:
   - Events, states, causes: reference/events.md
   - Reasons and verdicts of rollouts: reference/rollouts.md
   - Effects of config changes: reference/effects.md
+  - Patches: reference/patches.md
   - Checks of the doctor: reference/doctor.md
   - Metrics: reference/metrics.md
   - Alerts: reference/alerts.md
