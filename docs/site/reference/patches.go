@@ -33,7 +33,7 @@ Talos refuses each key beside its document. A document marked CP belongs into ´
 
 // recipeSections has the name of the files of each recipe, its heading, and what to know.
 var recipeSections = [][3]string{
-	{"cni", "Your own CNI", "´cluster init --cni none´ writes this patch. [Install the CNI](../howto/install-a-network-plugin.md) afterwards."},
+	{"cni", "Your own CNI", "´cluster init --cni none´ writes this patch. [Install the CNI](../bootstrap.md) afterwards."},
 	{"kube-proxy", "No kube-proxy", "´cluster init --kube-proxy=false´ writes this patch. Deleting the document would leave kube-proxy on."},
 	{"labels", "Node labels", "A worker may not set most labels below ´kubernetes.io´ or ´k8s.io´, such as ´node-role.kubernetes.io/worker´. Validation warns of those; set them with ´kubectl label node´."},
 	{"taints", "Node taints", "A worker can only set taints when it joins. Afterwards, change them with ´kubectl taint node´."},
@@ -42,7 +42,7 @@ var recipeSections = [][3]string{
 	{"sans", "Certificate SANs", "The Talos API and the Kubernetes API have separate certificates."},
 	{"scheduling", "Pods on control planes", "This removes the taint ´node-role.kubernetes.io/control-plane´."},
 	{"registry", "Registry mirrors", "The upstream registry remains the fallback, unless you add ´skipFallback: true´."},
-	{"schematic", "System extensions", "Extensions are part of the image, and no patch. Name this file in the cluster's ´_defaults.yaml´, in place of ´schematicID´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},
+	{"schematic", "System extensions", "Extensions are part of the image, and no patch. Name this file in the cluster's ´_defaults.yaml´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},
 	{"volume", "A user volume", "It needs Talos 1.10, and is mounted at ´/var/mnt/data´."},
 	{"encryption", "Disk encryption", "It takes effect at the installation. A ´nodeID´ key protects a disk that leaves its machine; ´tpm´ and ´kms´ keys protect more."},
 	{"mirror", "A mirrored system disk", `It needs the contract v1.14. Replace the ´installDisk´ of each node that reads the patch with the array's link,
