@@ -236,7 +236,7 @@ var ruleInfos = []RuleInfo{
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not the manifest of a Job."},
 	{RuleNotAllowed, Error, "A commit that is not verified names a program, a Job, a variable or a file of the host that serve.git.allow does not list. Only the daemon reports this."},
 	{RuleBootstrapStep, Error, "A bootstrap step lacks its program or valid manifests, or the nodes of a cluster have different steps."},
-	{RuleBootstrapUnread, Warning, "A bootstrap step was not checked, because of --no-exec or a missing sops key."},
+	{RuleBootstrapUnread, Warning, "A bootstrap step was not checked, because of --no-exec, or because this host lacks its program or the sops key."},
 	{RuleSameName, Error, "Two nodes of a cluster have one hostname."},
 	{RuleSameIP, Error, "Two nodes have one ip."},
 	{RuleSameSerial, Error, "Nodes share a serial and nothing tells them apart."},

@@ -48,3 +48,24 @@ func TestAPatchInTheOldFormIsReportedOnceAtItsLineInEveryFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReplacementOfAPatchCanBeCopiedFromTheTerminal(t *testing.T) {
+	t.Parallel()
+	s := newBootedSite(t)
+	s.init(plainAnswers).says(t, exitDone)
+	validate := func(patch string) result {
+		s.put("configs/prod/all/node.yaml", patch)
+		return provision(t, "inventory", "validate", "--config", s.path("provision.yaml"))
+	}
+	var copied strings.Builder
+	for line := range strings.Lines(validate("machine:\n  nodeLabels: {zone: a}\n  kubelet: {extraArgs: {v: '2'}}\n").out) {
+		if text, isIndented := strings.CutPrefix(line, "    "); isIndented {
+			copied.WriteString(text)
+		}
+	}
+	validate(copied.String()).says(t, exitDone)
+	config, err := configloader.NewFromBytes([]byte(copied.String()))
+	if err != nil || config.K8sNodeConfig().Labels()["zone"] != "a" {
+		t.Errorf("the replacement lacks the label (%v):\n%s", err, &copied)
+	}
+}

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"io"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +44,16 @@ func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inven
 // printFindings prints errors and warnings, one on each line.
 func (a *app) printFindings(findings inventory.Findings) {
 	for _, f := range findings {
-		say(a.errOut, "%s\n", a.located(f))
+		a.sayFinding(a.errOut, f)
+	}
+}
+
+// sayFinding writes a finding on one line. YAML to write, which follows an empty line of the hint, keeps its lines.
+func (a *app) sayFinding(w io.Writer, f inventory.Finding) {
+	var example string
+	f.Hint, example, _ = strings.Cut(f.Hint, "\n\n")
+	if say(w, "%s\n", a.located(f)); example != "" {
+		say(w, "    %s\n", indented(strings.TrimSuffix(example, "\n")))
 	}
 }
 

@@ -49,7 +49,7 @@ Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.
 var findingsWriters = map[string]func(*app, *inventory.Tree, inventory.Findings, inventory.Report) error{
 	"table": func(a *app, tree *inventory.Tree, findings inventory.Findings, _ inventory.Report) error {
 		for _, f := range findings {
-			say(a.out, "%s\n", a.located(f))
+			a.sayFinding(a.out, f)
 		}
 		return tell(a.out, "nodes: %d, errors: %d, warnings: %d\n", len(tree.Nodes), findings.Count(inventory.Error), findings.Count(inventory.Warning))
 	},

@@ -24,7 +24,9 @@ func TestI16AMirroredSystemDiskIsInstalledAndReinstalledWithItsDisksNamed(t *tes
 				{Path: "/dev/sda", Size: 480e9, Transport: "sata", Serial: "LEFT"}, {Path: "/dev/sdb", Size: 480e9, Transport: "sata", Serial: "RIGHT"},
 				{Path: "/dev/sdc", Size: 8e12, Transport: "sata", Serial: "DATA"},
 			}
-			if err := m.Disk.Update(func(d *talosnode.DiskState) { d.Add(talosnode.Partition{Disk: "/dev/sdc", Label: "ceph-data", Filesystem: "bluestore"}) }); err != nil {
+			if err := m.Disk.Update(func(d *talosnode.DiskState) {
+				d.Add(talosnode.Partition{Disk: "/dev/sdc", Label: "ceph-data", Filesystem: "bluestore"})
+			}); err != nil {
 				t.Error(err)
 			}
 		},

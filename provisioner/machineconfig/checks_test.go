@@ -118,7 +118,7 @@ func TestEveryRuleAboutConfigsHasACase(t *testing.T) {
 		inventory.RuleConfigPKI: true, inventory.RuleConfigClient: true, inventory.RuleConfigUnfilled: true, inventory.RuleConfigCreate: true,
 		inventory.RuleConfigFirewall: true, inventory.RuleConfigTPM: true, inventory.RuleConfigExempt: true, inventory.RuleConfigInputs: true, inventory.RuleConfigUnchecked: true,
 		inventory.RuleConfigMissing: true, inventory.RuleConfigUnread: true, inventory.RuleConfigLimit: true,
-		inventory.RuleConfigRestricted: true, inventory.RuleConfigLacks: true,
+		inventory.RuleConfigRestricted: true, inventory.RuleConfigLacks: true, inventory.RuleConfigUnfinished: true,
 	}
 	for _, tc := range checkCases {
 		found[tc.rule] = true

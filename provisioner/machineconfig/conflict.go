@@ -78,7 +78,7 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	}
 	o, _ := p.first(func(e entry) bool { return e.isKey && e.kind == mainKind && slices.Contains(keys, e.String()) })
 	o.part = p
-	j.refuse(o, fmt.Sprintf("%s cannot be set beside the documents that replace %s", strings.Join(keys, " and "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
+	j.refuse(o, fmt.Sprintf("%s cannot be set beside the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
 	return true
 }
 
@@ -114,7 +114,7 @@ func (j *judge) tellDocuments(p part, documents []document, clash map[string][]s
 	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
 		why = "Talos " + j.node.TalosVersion + " does not know " + itOrThem(kinds)
 	}
-	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), " and "), why), patches.ToLegacy(roots, j.shows(p)))
+	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), patches.ToLegacy(roots, j.shows(p)))
 	return true
 }
 

@@ -24,6 +24,16 @@ func TestDataIsMergedFromTheRootToTheNode(t *testing.T) {
 	contains(t, string(s.render(t).Data()), "[first defaults second node] defaults [c d]")
 }
 
+func TestSubnetsAreReadFromATemplateWithData(t *testing.T) {
+	t.Parallel()
+	s := withPatches(t, "v1.13", map[string]string{
+		"defaults": withDataFile, "p/private.data": "pods: 10.200.0.0/16\n", "p/a.tmpl": "cluster: {network: {podSubnets: [{{ .data.pods }}]}}\n",
+	})
+	if pods, services, err := s.source.Subnets(s.one(t)); pods != "10.200.0.0/16" || services != "" || err != nil {
+		t.Errorf("pods %q, services %q: %v", pods, services, err)
+	}
+}
+
 func TestAChangeOfDataChangesTheConfigAndItsCheck(t *testing.T) {
 	t.Parallel()
 	s := withPatches(t, "v1.13", map[string]string{"defaults": withDataFile, "p/private.data": "n: 1\n", "p/a.tmpl": sysctl("a", "{{ .data.n }}")})

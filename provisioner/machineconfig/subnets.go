@@ -28,6 +28,11 @@ func (s *subnets) read(network *yaml.Node) {
 // Subnets returns the first pod and service subnet that a node's patches set. "" means the default. It
 // needs no secrets bundle.
 func (s Source) Subnets(n inventory.Node) (pods, services string, err error) {
+	data, err := s.readData(n)
+	if err != nil {
+		return "", "", err
+	}
+	s.data = &data
 	patches, err := s.patches(n)
 	found := subnets{pods: []string{""}, services: []string{""}}
 	for _, p := range patches {

@@ -1,7 +1,9 @@
 package bootstrap
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -67,7 +69,6 @@ func TestI12AMistakeInAStepIsFoundAtItsLineWithoutACluster(t *testing.T) {
 		"no file":           {"{name: a, manifests: b.yaml}", "", "b.yaml"},
 		"no folder":         {"{name: a, manifests: b/}", "", "prod/b"},
 		"no program":        {"{name: a, program: [./missing]}", "", "./missing"},
-		"no command":        {"{name: a, manifests: 'exec:no-such-program hunter2'}", "", "no-such-program"},
 		"a failing command": {"{name: a, manifests: 'exec:sh -c \"echo hunter2 >&2; exit 3\"'}", "", "status 3"},
 		"no object":         {file, "# nothing\n---\n", "no Kubernetes object"},
 		"invalid YAML":      {file, object + "---\na: b\nc: d: hunter2\n", "a.yaml, line 6:"},
@@ -80,6 +81,21 @@ func TestI12AMistakeInAStepIsFoundAtItsLineWithoutACluster(t *testing.T) {
 		if len(found) != 1 || !found.HasErrors() || found[0].File != "prod/_defaults.yaml" || found[0].Line != 3 ||
 			!strings.Contains(found[0].Message, tt.want) || strings.Contains(found[0].String(), "hunter2") {
 			t.Errorf("%s: found %v, want one error in line 3 with %q", name, found, tt.want)
+		}
+	}
+}
+
+// A pipeline validates a clone without Helm.
+func TestAProgramThatIsNotInstalledStopsARunAndNoCheck(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"{name: a, manifests: 'exec:no-such-program hunter2'}", "{name: a, program: [no-such-program, hunter2]}"} {
+		folder, nodes, _ := inventoryWith(t, step, nil)
+		found := Check(t.Context(), folder, nodes, false)
+		if len(found) != 1 || found[0].Rule != inventory.RuleBootstrapUnread || found.HasErrors() || strings.Contains(found[0].String(), "hunter2") {
+			t.Errorf("%s: found %v, want one warning without the arguments", step, found)
+		}
+		if err := Of(folder, nodes[0])[1].Load(t.Context()); !errors.Is(err, exec.ErrNotFound) {
+			t.Errorf("%s: loading it gives %v", step, err)
 		}
 	}
 }

@@ -121,12 +121,14 @@ func (s *Step) findProgram(noExec bool) error {
 		return nil
 	case noExec: // another host may run it
 		return fmt.Errorf("it %w", errNotRun)
+	case errors.Is(err, exec.ErrNotFound):
+		return fmt.Errorf("%s: %w: install it on this host", name, exec.ErrNotFound)
 	}
-	return fmt.Errorf("the program %q is missing or not executable: install it on this host", s.Program[0])
+	return fmt.Errorf("the program %q is missing or not executable: correct its path", s.Program[0])
 }
 
-// Check loads the steps of all clusters of an inventory in a folder. What needs a key that is missing, or a program with
-// noExec, is a warning.
+// Check loads the steps of all clusters of an inventory in a folder. What needs a key or a program that this host lacks,
+// or a program with noExec, is a warning: another host may run the steps.
 func Check(ctx context.Context, folder string, nodes []inventory.Node, noExec bool) inventory.Findings {
 	var findings inventory.Findings
 	checked := map[string]bool{}
@@ -144,7 +146,7 @@ func Check(ctx context.Context, folder string, nodes []inventory.Node, noExec bo
 				Severity: inventory.Error, Rule: inventory.RuleBootstrapStep, File: s.Origin.File, Line: s.Origin.Line, Column: s.Origin.Column,
 				Field: fmt.Sprintf("bootstrap[%d]", i), Message: fmt.Sprintf("the bootstrap step %s: %v", s.Name, err),
 			}
-			if errors.Is(err, errNotRun) || errors.Is(err, secret.ErrUnavailable) {
+			if errors.Is(err, errNotRun) || errors.Is(err, secret.ErrUnavailable) || errors.Is(err, exec.ErrNotFound) {
 				f.Severity, f.Rule = inventory.Warning, inventory.RuleBootstrapUnread
 				f.Message = fmt.Sprintf("the bootstrap step %s was not checked: %v", s.Name, err)
 			}
