@@ -2,6 +2,7 @@ package talos
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +14,9 @@ import (
 // secretArgs are how the kernel arguments begin whose values may hold a machine config, a token that
 // fetches one, a token that joins a network, or the password of a proxy.
 var secretArgs = []string{constants.KernelParamConfig, constants.KernelParamSideroLink, constants.KernelParamEnvironment}
+
+// secretName matches the arguments of extensions that say by their name that they hold one.
+var secretName = regexp.MustCompile(`(?i)token|secret|passw|key$`)
 
 // readCmdline returns the kernel command line without the values of secretArgs (I9). It returns "" if the
 // node does not report it, because no decision depends on it.
@@ -29,7 +33,7 @@ func HideSecretArgs(args []string) []string {
 	args = slices.Clone(args)
 	for i, arg := range args {
 		name, _, hasValue := strings.Cut(arg, "=")
-		if hasValue && slices.ContainsFunc(secretArgs, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if hasValue && (secretName.MatchString(name) || slices.ContainsFunc(secretArgs, func(prefix string) bool { return strings.HasPrefix(name, prefix) })) {
 			args[i] = name + "=" + hidden
 		}
 	}
