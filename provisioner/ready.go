@@ -109,13 +109,14 @@ func (n *node) readyFailed() (transition, error) {
 		return transition{}, failed(CauseBootstrap, "etcd of the cluster was not bootstrapped in %s: %s", timeout, n.waiting.withCrashes(waits))
 	}
 	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
-	if crashes := n.waiting.crashes; len(crashes) > 0 {
+	switch crashes := n.waiting.crashes; {
+	case len(crashes) > 0:
 		failure.Hint = fmt.Sprintf("check the machine config for what Talos names; `talosctl logs %s --nodes %s` has the whole log; run again to continue waiting", crashes[0].Service, n.host())
-	} else if !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI {
+	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, look at the CNI's pods, and run again"
-	} else if !n.c.bringsNetwork(n.Cluster) {
+	case !n.c.bringsNetwork(n.Cluster):
 		failure.Hint = "the machine configs install no network plug-in, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
-	} else if n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready") {
+	case n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready"):
 		failure.Hint = "the network plug-in may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
 	}
 	return transition{}, failure

@@ -59,7 +59,7 @@ type plannedSteps struct {
 
 // approved returns what confirming the plan allows.
 func (p plannedSteps) approved() []approval.BootstrapStep {
-	var steps []approval.BootstrapStep
+	steps := slices.Grow([]approval.BootstrapStep(nil), len(p.due))
 	for _, s := range p.due {
 		steps = append(steps, approval.BootstrapStep{Name: s.Name, Digest: s.Digest, Requested: p.requested})
 	}

@@ -52,7 +52,7 @@ func withSteps(t *testing.T, test func(*testing.T, *stepsSim), names ...string) 
 
 // setSteps gives the cluster a step for each name, which applies an object of that name.
 func (s *stepsSim) setSteps(names ...string) {
-	var steps maintenance.BootstrapSteps
+	steps := make(maintenance.BootstrapSteps, 0, len(names))
 	for _, name := range names {
 		steps = append(steps, maintenance.BootstrapStep{Name: name, Manifests: name + ".yaml"})
 		s.write(name, "{apiVersion: v1, kind: ConfigMap, metadata: {name: "+name+"}}")

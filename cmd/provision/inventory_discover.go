@@ -26,7 +26,7 @@ type discoverFlags struct {
 	timeout                                                       time.Duration
 	insecure, write, install                                      bool
 	changed                                                       func(flag string) bool
-	completion
+	completion                                                    completion
 }
 
 func discoverCommand(a *app) *cobra.Command {
@@ -122,7 +122,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
 		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install,
 	})
-	if err == nil && f.complete {
+	if err == nil && f.completion.complete {
 		err = f.completion.apply(s, &d.report)
 	}
 	if err != nil {

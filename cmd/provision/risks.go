@@ -16,13 +16,13 @@ type risk struct {
 
 // risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap steps.
 func risksOf(p provisioner.Plan) []risk {
-	all := []risk{
+	all := append([]risk{
 		{"These machines are switched on, no Talos answers, and they MAY BE IN USE", maybeInUse(p)},
 		{"These machines have NO BMC, so A PERSON MUST SWITCH THEM ON", byHand(p)},
 		{"This is LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
-	}
-	return slices.DeleteFunc(append(all, stepRisks(p)...), func(r risk) bool { return len(r.lines) == 0 })
+	}, stepRisks(p)...)
+	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
 }
 
 func maybeInUse(p provisioner.Plan) []string {

@@ -84,7 +84,7 @@ func TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit(t *testing.T) {
 
 // differsFrom compares the cluster with one of so many nodes that are all like want.
 func differsFrom(f *fleet.Fleet, nodes int, want managedNode) string {
-	var got, all []managedNode
+	got, all := make([]managedNode, 0, nodes), make([]managedNode, 0, nodes)
 	for _, m := range f.Machines()[:nodes] {
 		want.Name = m.Name
 		all = append(all, want)

@@ -133,12 +133,12 @@ func (r *Cluster) readConfigs(nodes []inventory.Node, source machineconfig.Sourc
 		group.Go(func() error {
 			config, ok, err := source.Read(n)
 			r.nodes[i], failures[i] = member{Node: n, config: config}, err
-			p, is := errors.AsType[*machineconfig.Problem](err)
-			if is && (p.Finding.Rule == inventory.RuleConfigMissing && n.MachineType() != "" || len(machineconfig.Lacking(n, config)) > 0) {
+			switch p, is := errors.AsType[*machineconfig.Problem](err); {
+			case is && (p.Finding.Rule == inventory.RuleConfigMissing && n.MachineType() != "" || len(machineconfig.Lacking(n, config)) > 0):
 				r.nodes[i].role, r.nodes[i].missing, failures[i] = n.MachineType(), err, nil
-			} else if ok && config.ControlPlane() {
+			case ok && config.ControlPlane():
 				r.nodes[i].role = roleControlPlane
-			} else if ok {
+			case ok:
 				r.nodes[i].role = roleWorker
 			}
 			return nil

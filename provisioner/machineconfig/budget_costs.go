@@ -93,7 +93,7 @@ func costOfRange(name string, args []any) float64 {
 	}
 	switch {
 	case len(n) == 1:
-		n = []float64{0, n[0], 1}
+		n = append(n[:0], 0, n[0], 1)
 	case len(n) == 2:
 		n = append(n, 1)
 	case len(n) != 3:
@@ -144,15 +144,15 @@ func sizeOf(value any) int {
 		if v.Kind() == reflect.Interface {
 			v = v.Elem()
 		}
-		switch kind := v.Kind(); {
-		case kind == reflect.String:
+		switch v.Kind() {
+		case reflect.String:
 			size += v.Len() + strings.Count(v.String(), "\n")*indent
-		case kind == reflect.Slice:
+		case reflect.Slice:
 			for i := 0; i < v.Len() && size <= maxConfig; i++ {
 				size += itemSize + indent
 				add(v.Index(i), indent+len(indentation))
 			}
-		case kind == reflect.Map:
+		case reflect.Map:
 			for i := v.MapRange(); size <= maxConfig && i.Next(); {
 				size += itemSize + indent + i.Key().Len()
 				add(i.Value(), indent+len(indentation))

@@ -53,6 +53,7 @@ func (u unit) signature() string {
 // findPatches takes the first way of sharing that gives each node its config, and lets a worker be added.
 func (d *deriver) findPatches() (err error) {
 	bare, errBare := d.generate(d.newWorker(), d.Files)
+	triesWorker := errBare == nil && !d.hasWorkers()
 	givenLinks := len(d.given.Patches) > 0 && slices.ContainsFunc(d.Nodes, func(r RunningNode) bool {
 		c, _ := d.generate(r.Node, d.Files) // the first layer reports the error
 		return len(c.of().facts.links.all) > 0
@@ -66,7 +67,7 @@ func (d *deriver) findPatches() (err error) {
 			continue
 		}
 		worker, errWorker := d.generate(d.newWorker(), d.Files)
-		if d.SharesNetwork = len(worker.of().facts.links.all) > 0; errBare != nil || d.hasWorkers() || errWorker == nil && (worker.mayBeValid() || !bare.mayBeValid()) {
+		if d.SharesNetwork = len(worker.of().facts.links.all) > 0; !triesWorker || errWorker == nil && (worker.mayBeValid() || !bare.mayBeValid()) {
 			return nil
 		}
 		err = cmp.Or(errWorker, errors.New("the patches would give a new worker an invalid config"))

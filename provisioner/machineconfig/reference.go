@@ -42,7 +42,7 @@ func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error
 		return Location{}, noRole(n)
 	}
 	if strings.Contains(name, "{{") {
-		filled, err := fill(r.Field, []byte(name), n.BootedFrom(""), Config{})
+		filled, err := fill(r.Field, []byte(name), n.BootedFrom(""))
 		if err != nil {
 			return Location{}, problem(n, r.Field, inventory.RuleConfigTemplate, hintOf(err), "the path: %w", bare(err))
 		}

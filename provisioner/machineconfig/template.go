@@ -63,11 +63,12 @@ func labels(n inventory.Node) map[string]string {
 }
 
 // fill executes a template with a node's values. The error is an atLine, and only contains names
-// from the template. For a patch, base is the config that it applies to.
-func fill(name string, text []byte, n inventory.Node, base Config) ([]byte, error) {
-	return fillWithin(newBudget(maxFilling), name, text, n, plainData(n), base)
+// from the template.
+func fill(name string, text []byte, n inventory.Node) ([]byte, error) {
+	return fillWithin(newBudget(maxFilling), name, text, n, plainData(n), Config{})
 }
 
+// fillWithin is fill with a budget and data. For a patch, base is the config that it applies to.
 func fillWithin(b *budget, name string, text []byte, n inventory.Node, d nodeData, base Config) ([]byte, error) {
 	values := valuesOf(n, d)
 	functions := b.functions(text)

@@ -34,7 +34,7 @@ func TestFunctionsDoWhatOperatorsKnowFromHelm(t *testing.T) {
 		`{{ semverCompare ">= 1.14.0-0" .TalosVersion }} {{ regexReplaceAll "^n(.)" .name "w$1" }}`:                       "true w1",
 		`{{ .Node.Host }} {{ .Node.IP }} {{ .Node.Role }} {{ .ClusterName }}`:                                             "n1 10.20.0.11 control-plane k8s",
 	} {
-		if out, err := fill("x", []byte(text), nodeWithData(), Config{}); err != nil || string(out) != want {
+		if out, err := fill("x", []byte(text), nodeWithData()); err != nil || string(out) != want {
 			t.Errorf("%s\ngives %q, %v; want %q", text, out, err, want)
 		}
 	}

@@ -44,7 +44,7 @@ func TestWhatATemplateMakesMayBeAsLargeAsTalosTakesIt(t *testing.T) {
 	t.Parallel()
 	for size, want := range map[int]bool{maxConfig: true, maxConfig + 1: false} {
 		text := "{{ range 4 }}" + strings.Repeat("#", size/4) + "{{ end }}" + strings.Repeat("#", size%4)
-		out, err := fill("c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, Config{})
+		out, err := fill("c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"})
 		if (err == nil) != want || want && len(out) != size {
 			t.Errorf("%d bytes: %d came out, %v", size, len(out), err)
 		}
@@ -75,7 +75,7 @@ func TestAFileThatIsNotReadIsToldWithWhatHelps(t *testing.T) {
 func TestFunctionsOfTemplatesMakeWhatTheyAreKnownFor(t *testing.T) {
 	t.Parallel()
 	const text = `{{ printf "%s-%03d %v %*d" .name 7 .macs 4 1 }} {{ print "a" 1 2 }} {{ html "<b>" }} {{ js "'" }} {{ urlquery "a b" }} {{ println "x" }}`
-	out, err := fill("x", []byte(text), inventory.Node{Name: "n1", MACs: []string{"52:54:00:00:00:01"}}, Config{})
+	out, err := fill("x", []byte(text), inventory.Node{Name: "n1", MACs: []string{"52:54:00:00:00:01"}})
 	if want := "n1-007 [52:54:00:00:00:01]    1 a1 2 &lt;b&gt; \\' a+b x\n"; err != nil || string(out) != want {
 		t.Errorf("%q, %v; want %q", out, err, want)
 	}
