@@ -2,7 +2,6 @@ package talosnode
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 )
@@ -70,27 +69,11 @@ func (n *Node) wipe() (reboots bool, err error) {
 		// Talos has no config yet, so it does not know of system volumes on other disks.
 		err = n.destroy(WipeByArgument, func(s *DiskState) []Partition { return s.erase() })
 	case len(partitions) > 0:
-		err = n.wipePartitions(partitions)
+		act, _ := behaviourOf(n.cfg.Version) // start has checked it
+		err = n.destroy(WipeByArgument, func(s *DiskState) []Partition { return s.wipeVolumes(partitions, act.dropsWiped) })
 	default:
 		return false, nil
 	}
 	n.log.Info("emulated Talos node has wiped its disk and reboots", "address", n.cfg.Address)
 	return true, err
-}
-
-func (n *Node) wipePartitions(labels []string) error {
-	if len(labels) == 0 {
-		return nil
-	}
-	return n.cfg.Disk.Update(func(s *DiskState) {
-		if slices.Contains(labels, "STATE") {
-			s.MachineConfig = nil
-		}
-		if slices.Contains(labels, "EPHEMERAL") {
-			s.EtcdMember = 0
-		}
-		if slices.Contains(labels, "META") {
-			s.Meta = nil
-		}
-	})
 }

@@ -35,6 +35,8 @@ type DiskState struct {
 	// Others are the partitions that not every installation has on Device: volumes of the machine
 	// config, and what other systems have left. They may be on any disk.
 	Others []Partition
+	// Dropped are the labels of the partitions that a reset has deleted. The next boot with a config creates them.
+	Dropped []string
 }
 
 // Installed reports whether Talos is on the disk.
@@ -45,7 +47,7 @@ func (s DiskState) Configured() bool { return len(s.MachineConfig) > 0 }
 
 func (s DiskState) clone() DiskState {
 	s.MachineConfig = bytes.Clone(s.MachineConfig)
-	s.Meta, s.Others = maps.Clone(s.Meta), slices.Clone(s.Others)
+	s.Meta, s.Others, s.Dropped = maps.Clone(s.Meta), slices.Clone(s.Others), slices.Clone(s.Dropped)
 	return s
 }
 

@@ -49,7 +49,7 @@ var installation = []Partition{
 func (s DiskState) Partitions() []Partition {
 	var all []Partition
 	for _, p := range installation {
-		if s.Device == "" || p.Label == constants.EphemeralPartitionLabel && labelled(s.Others, p.Label) != nil {
+		if s.Device == "" || slices.Contains(s.Dropped, p.Label) || p.Label == constants.EphemeralPartitionLabel && labelled(s.Others, p.Label) != nil {
 			continue
 		}
 		sum := sha256.Sum256([]byte(s.Volume + p.Label))

@@ -119,7 +119,7 @@ func TestResetEmptiesTheDisk(t *testing.T) {
 			want := talosnode.DiskState{}
 			if partial {
 				req.SystemPartitionsToWipe = []*machine.ResetPartitionSpec{{Label: "STATE", Wipe: true}, {Label: "EPHEMERAL", Wipe: true}}
-				want = talosnode.DiskState{Device: "/dev/vda", Version: "v1.13.9", Schematic: schematic, Cmdline: "talos.platform=metal"}
+				want = talosnode.DiskState{Device: "/dev/vda", Version: "v1.13.9", Schematic: schematic, Cmdline: "talos.platform=metal", Dropped: []string{"STATE", "EPHEMERAL"}}
 			}
 			if _, err := m.admin.MachineClient.Reset(t.Context(), req); err != nil {
 				t.Fatal(err)

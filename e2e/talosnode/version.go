@@ -44,12 +44,17 @@ type behaviour struct {
 	wipesInMaintenance bool
 	// healthNeedsFlannel means that the health check skips the readiness of the nodes with any other CNI.
 	healthNeedsFlannel bool
+	// dropsWiped means that a reset of a volume also deletes its partition.
+	dropsWiped bool
+	// resetsDirectories means that a reset may name a directory volume together with EPHEMERAL.
+	resetsDirectories bool
 }
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
-	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true},
-	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
+	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true},
+	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},
+	{from: 12, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},
 	{from: 11, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},
 	{from: 10, versionResource: true, persistentResource: true},
 	{from: 0},

@@ -91,6 +91,9 @@ func (s *DiskState) diskFor(devices []Device, v volume) string {
 // mountVolumes creates the user's volumes that were added to the config of an installed node, and
 // publishes all volumes.
 func (s *system) mountVolumes(cfg config.Config) {
+	if cfg != nil && len(s.disk().Dropped) > 0 {
+		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.recreate(s.devices, cfg) }))
+	}
 	if cfg != nil && s.disk().Installed() && len(userVolumes(cfg)) > 0 {
 		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.provide(s.devices, userVolumes(cfg)) }))
 	}

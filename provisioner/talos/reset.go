@@ -2,6 +2,7 @@ package talos
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -38,16 +39,33 @@ func ResetDisks(volumes []Volume, systemDisk, version string) []string {
 // The node neither drains itself nor leaves etcd: whoever asks has done that, because the
 // graceful way goes on after a drain that failed, and stops half way where the node is no
 // member of etcd any more (siderolabs/talos, v1alpha1_sequencer.go, Reset).
-func (a Admin) Reset(ctx context.Context, host string) error { return a.reset(ctx, host, false) }
+func (a Admin) Reset(ctx context.Context, host string) error {
+	return a.reset(ctx, host, &machine.ResetRequest{})
+}
 
 // ResetAndReboot is like Reset, but the machine reboots and stays on.
 func (a Admin) ResetAndReboot(ctx context.Context, host string) error {
-	return a.reset(ctx, host, true)
+	return a.reset(ctx, host, &machine.ResetRequest{Reboot: true})
 }
 
-func (a Admin) reset(ctx context.Context, host string, reboot bool) error {
+// ResetVolumes is like ResetAndReboot, but wipes only the partitions with these labels, such as "EPHEMERAL".
+// Talos refuses a volume that is a directory, which ETCD is unless Volumes lists it. Without STATE, the node
+// boots into maintenance mode.
+func (a Admin) ResetVolumes(ctx context.Context, host string, labels []string) error {
+	if len(labels) == 0 { // Talos would wipe whole disks
+		return fmt.Errorf("resetting %s: no volume is named", host)
+	}
+	request := &machine.ResetRequest{Reboot: true}
+	for _, label := range labels {
+		request.SystemPartitionsToWipe = append(request.SystemPartitionsToWipe, &machine.ResetPartitionSpec{Label: label, Wipe: true})
+	}
+	return a.reset(ctx, host, request)
+}
+
+func (a Admin) reset(ctx context.Context, host string, request *machine.ResetRequest) error {
+	request.Mode = machine.ResetRequest_SYSTEM_DISK
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
-		_, err := c.MachineClient.Reset(ctx, &machine.ResetRequest{Mode: machine.ResetRequest_SYSTEM_DISK, Reboot: reboot})
+		_, err := c.MachineClient.Reset(ctx, request)
 		if err != nil {
 			return changeError(ctx, "resetting", host, err)
 		}

@@ -269,3 +269,26 @@ func TestDirectoriesAndKeysLockedToStateAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestI16AResetOfVolumesWipesOnlyThose(t *testing.T) {
+	t.Parallel()
+	s := newTwoDisks(t, "127.77.4.9", "v1.13.9")
+	s.boot("")
+	s.install()
+	before := s.volumes()
+	if err := s.admin.ResetVolumes(t.Context(), s.host, nil); err == nil {
+		t.Fatal("a reset without labels was sent, which wipes whole disks")
+	}
+	if err := s.admin.ResetVolumes(t.Context(), s.host, []string{"STATE", "EPHEMERAL"}); err != nil {
+		t.Fatal(err)
+	}
+	inspectUntil(t, s.admin, s.host, func(r talos.Running) bool { return r.State == talos.Maintenance })
+	wantVolumes(t, talos.Prober{}.Probe(t.Context(), s.host).Volumes, "/dev/vda /dev/vda1 system EFI", "/dev/vda /dev/vda2 system META", "/dev/vdb /dev/vdb2 user archive")
+	s.install()
+	after := s.volumes()
+	wantVolumes(t, after, "/dev/vda /dev/vda1 system EFI", "/dev/vda /dev/vda2 system META", "/dev/vda /dev/vda3 system STATE",
+		"/dev/vdb /dev/vdb2 user archive", "/dev/vdb /dev/vdb3 system EPHEMERAL")
+	if after[2].UUID == before[2].UUID || after[3].UUID != before[4].UUID {
+		t.Errorf("want a new STATE and the old archive: %+v, then %+v", before, after)
+	}
+}
