@@ -24,6 +24,10 @@ type ClusterReport struct {
 	ID, Name string
 	// Bootstraps counts the bootstraps of etcd. On real nodes, more than one means data loss.
 	Bootstraps int
+	// Recoveries counts the bootstraps from a snapshot instead, and Splits the old members that were running at the time.
+	Recoveries, Splits int
+	// Data is what StoreData has stored, unless a bootstrap or a recovery has replaced it.
+	Data string
 	// Members are the host names of the etcd members, sorted.
 	Members []string
 	// Nodes are the configured nodes, sorted by name.
@@ -117,6 +121,8 @@ type peer struct {
 	// runs, connecting that it has not reached another one yet, and serves that it takes part.
 	etcd                         uint64
 	etcdRuns, connecting, serves bool
+	// lostMember is its former member, whose data was wiped. It counts for the quorum until it is replaced.
+	lostMember uint64
 	// etcdMinor is the minor version of the etcd of this boot, and etcdStorage that of its data, or 0.
 	etcdMinor, etcdStorage int
 	// peerAddress is where the other members expect it.
@@ -145,6 +151,9 @@ type cluster struct {
 	index      uint64
 	alarms     []alarm
 	removed    []uint64 // former members
+	// These are as in ClusterReport.
+	recoveries, splits int
+	data               string
 	// etcdDowngrade is the minor version to which a downgrade is enabled, or 0.
 	etcdDowngrade int
 	// forming marks the change that shows a node to this process for the first time. If it is a
@@ -211,7 +220,7 @@ func (c *cluster) authority() *x509.CertificateAuthority {
 func (c *cluster) report() ClusterReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := ClusterReport{ID: c.id, Name: c.name, Bootstraps: c.bootstraps, VIPOutages: c.vipOutages}
+	r := ClusterReport{ID: c.id, Name: c.name, Bootstraps: c.bootstraps, Recoveries: c.recoveries, Splits: c.splits, Data: c.data, VIPOutages: c.vipOutages}
 	if holder := c.vipHolder(); holder != nil {
 		r.VIPHolder = holder.hostname
 	}

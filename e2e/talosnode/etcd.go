@@ -40,6 +40,11 @@ func (c *cluster) quorum() bool {
 			up++
 		}
 	}
+	for _, p := range c.peers {
+		if p.lostMember != 0 {
+			voters = append(voters, p)
+		}
+	}
 	return up > 0 && up*2 > len(voters)
 }
 

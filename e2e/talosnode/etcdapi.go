@@ -1,16 +1,12 @@
 package talosnode
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
 
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -53,7 +49,7 @@ func (s *system) needEtcd(api string) error {
 }
 
 // Bootstrap makes the node the first member of a new etcd. It works once.
-func (s *machineService) Bootstrap(context.Context, *machine.BootstrapRequest) (*machine.BootstrapResponse, error) {
+func (s *machineService) Bootstrap(_ context.Context, request *machine.BootstrapRequest) (*machine.BootstrapResponse, error) {
 	sys := s.system
 	sys.mu.Lock()
 	waits := sys.progress.etcdWaits
@@ -66,7 +62,9 @@ func (s *machineService) Bootstrap(context.Context, *machine.BootstrapRequest) (
 	}
 	// A node that joined or was bootstrapped has data of etcd. A node without data is bootstrapped
 	// whatever the others do, so two calls on two nodes make two clusters.
-	if !sys.bootstrap() {
+	if request.GetRecoverEtcd() && !sys.hasEtcdData() {
+		sys.recoverEtcd()
+	} else if !sys.bootstrap() {
 		return nil, status.Error(codes.AlreadyExists, "etcd data directory is not empty")
 	}
 	return &machine.BootstrapResponse{Messages: []*machine.Bootstrap{{}}}, nil
@@ -120,20 +118,6 @@ func (s *machineService) EtcdAlarmList(context.Context, *emptypb.Empty) (*machin
 		}
 	})
 	return &machine.EtcdAlarmListResponse{Messages: []*machine.EtcdAlarm{list}}, nil
-}
-
-// EtcdSnapshot streams a stand-in for the database. As etcd does, it sends whole pages and then their
-// SHA-256 (etcd-io/etcd, server/etcdserver/api/v3rpc/maintenance.go). Talos passes the stream on.
-func (s *machineService) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, stream grpc.ServerStreamingServer[common.Data]) error {
-	if err := s.system.needEtcd("etcd snapshot"); err != nil {
-		return err
-	}
-	pages := bytes.Repeat([]byte("emulated etcd..."), 4096)
-	sum := sha256.Sum256(pages)
-	if err := stream.Send(&common.Data{Bytes: pages}); err != nil {
-		return err
-	}
-	return stream.Send(&common.Data{Bytes: sum[:]})
 }
 
 // EtcdForfeitLeadership makes another member the leader and returns its name. The name is empty if

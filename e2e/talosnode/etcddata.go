@@ -32,7 +32,7 @@ func (s *system) pullEtcd() bool {
 	asked := false
 	s.advance(func(p *progress) { asked, p.etcdPulls = p.bootstrapAsked, p.bootstrapAsked })
 	if asked {
-		s.becomeMember(true)
+		s.becomeMember(true, false)
 		s.advance(func(p *progress) { p.etcdPulls = false })
 	}
 	return true
@@ -51,7 +51,7 @@ func (s *system) bootstrap() bool {
 	if pulls && again {
 		s.cluster.change(func() { s.cluster.bootstraps++ })
 	}
-	return pulls || s.becomeMember(true)
+	return pulls || s.becomeMember(true, false)
 }
 
 func (s *system) hasEtcdData() (has bool) {

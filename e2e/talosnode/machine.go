@@ -75,6 +75,13 @@ func (s *machineService) Read(req *machine.ReadRequest, stream grpc.ServerStream
 		"/proc/cmdline": s.system.args.String() + "\n",
 		"/proc/uptime":  fmt.Sprintf("%.2f %.2f\n", time.Since(s.system.since).Seconds(), 0.0),
 	}
+	if req.GetPath() == etcdDatabase && s.system.needControlPlane("read") == nil && s.system.hasEtcdData() {
+		pages, err := s.system.database()
+		if err != nil {
+			return err
+		}
+		files[etcdDatabase] = string(pages)
+	}
 	content, found := files[req.GetPath()]
 	if !found {
 		return status.Errorf(codes.Unknown, "stat %s: no such file or directory", req.GetPath())

@@ -68,6 +68,9 @@ func (s *system) join() {
 		p.cutOff, p.network = false, s.node.network
 		p.config, p.peerAddress = s.config, host
 		p.pods, p.stopping, p.vipLease = [3]StaticPod{}, false, s.node.cfg.Lags.VIPLease
+		if p.etcd != 0 && disk.EtcdMember == 0 {
+			p.lostMember = p.etcd
+		}
 		// A disk with data of etcd belongs to a member, even if this process has not seen it
 		// before.
 		p.etcd, p.undiscovered = disk.EtcdMember, !s.discovers()
@@ -143,7 +146,7 @@ func (s *system) startEtcd() bool {
 		if clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 			return false
 		}
-		s.becomeMember(false)
+		s.becomeMember(false, false)
 	}
 	serves := s.etcdCrash == ""
 	s.cluster.change(func() { s.self.serve(serves) })
@@ -153,17 +156,23 @@ func (s *system) startEtcd() bool {
 
 // becomeMember adds the node to etcd if it is not a member yet. Without a bootstrap, etcd must have
 // a quorum.
-func (s *system) becomeMember(bootstraps bool) (done bool) {
+func (s *system) becomeMember(bootstraps, recovers bool) (done bool) {
 	id := s.memberID()
 	s.cluster.change(func() {
 		if s.self.etcd != 0 || !bootstraps && !s.cluster.quorum() {
 			return
 		}
 		done = true
-		s.self.etcd = id
+		s.self.etcd, s.self.lostMember = id, 0 // Talos replaces the old member of its name (addMember in services/etcd.go)
 		s.self.serve(true)
 		if bootstraps {
-			s.cluster.bootstraps++
+			for _, p := range s.cluster.peers {
+				p.lostMember = 0
+			}
+			if !recovers {
+				s.cluster.bootstraps++
+				s.cluster.data = ""
+			}
 			if s.cluster.leader == 0 {
 				s.cluster.leader = id
 			}

@@ -30,6 +30,8 @@ type progress struct {
 	// etcdRemoved means that the member was removed while it ran, and etcdSick that it runs without its
 	// peers. etcdWasHealthy means that it has been healthy since its start.
 	etcdRemoved, etcdSick, etcdWasHealthy bool
+	// etcdUpload is the snapshot that a bootstrap can recover from.
+	etcdUpload string
 	// podStatus means that Talos has asked the running kubelet for its static pods.
 	podStatus bool
 	stage     runtime.MachineStage // of the sequence in progress, if any

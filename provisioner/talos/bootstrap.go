@@ -34,11 +34,15 @@ func (a Admin) confirm(ctx context.Context, c *session, host string) error {
 // an ErrAlreadyBootstrapped, ErrNotWaiting or ErrNotControlPlane. If something cannot be read, the
 // node is not bootstrapped.
 func (a Admin) Bootstrap(ctx context.Context, host string) error {
+	return a.bootstrap(ctx, host, &machine.BootstrapRequest{})
+}
+
+func (a Admin) bootstrap(ctx context.Context, host string, request *machine.BootstrapRequest) error {
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
 		if err := mayBootstrap(ctx, c, host); err != nil {
 			return err
 		}
-		if err := c.Bootstrap(ctx, &machine.BootstrapRequest{}); err != nil {
+		if err := c.Bootstrap(ctx, request); err != nil {
 			return bootstrapError(ctx, host, err)
 		}
 		return nil

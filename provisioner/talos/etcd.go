@@ -1,17 +1,16 @@
 package talos
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"hash"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+
+	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 )
 
 // Member is a member of a cluster's etcd.
@@ -135,30 +134,15 @@ func (a Admin) EtcdSnapshot(ctx context.Context, host string, to io.Writer) erro
 			return callError(ctx, "taking a snapshot of etcd", host, err)
 		}
 		defer func() { _ = stream.Close() }()
-		sum := &trailingSum{hash: sha256.New()}
+		sum := etcdsnapshot.NewScanner()
 		if _, err := io.Copy(io.MultiWriter(to, sum), stream); err != nil {
 			return callError(ctx, "taking a snapshot of etcd", host, err)
 		}
-		if !bytes.Equal(sum.hash.Sum(nil), sum.tail) {
+		if _, err := sum.Finish(); err != nil {
 			return fmt.Errorf("the snapshot of etcd from %s is incomplete: it does not end with its checksum", host)
 		}
 		return nil
 	})
-}
-
-// trailingSum hashes everything except the last bytes, which should be the sum.
-type trailingSum struct {
-	hash hash.Hash
-	tail []byte
-}
-
-// Write implements io.Writer.
-func (t *trailingSum) Write(p []byte) (int, error) {
-	t.tail = append(t.tail, p...)
-	body := max(len(t.tail)-sha256.Size, 0)
-	t.hash.Write(t.tail[:body])
-	t.tail = t.tail[:copy(t.tail, t.tail[body:])]
-	return len(p), nil
 }
 
 // ForfeitLeadership moves the leadership from the node's etcd member to another one, before the
