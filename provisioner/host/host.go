@@ -67,6 +67,7 @@ type Options struct {
 // Upgrades are the options for upgrades and removals.
 type Upgrades struct {
 	Config cluster.Config
+	Backup cluster.BackupConfig
 	// Factory is the URL of the Image Factory, and Releases the file with its list of versions.
 	Factory, Releases string
 	// FactoryClient sends the requests to the factory. It may be nil for a public one.

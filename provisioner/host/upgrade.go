@@ -48,7 +48,7 @@ func (h *Host) guards(g source.Generation) reinstall.Source {
 func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, publish func(store.Event)) cluster.Options {
 	u := h.opts.Upgrades
 	return cluster.Options{
-		Config: u.Config, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,
+		Config: u.Config, Backup: u.Backup, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,
 		Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
 		Access: NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
 		Pull:    func(ctx context.Context, nodes []inventory.Node) error { return h.pull(ctx, Images(nodes)) },

@@ -40,14 +40,15 @@ type File struct {
 	HTTP    HTTP    `yaml:"http"`
 	// IPXEDir is the folder of the iPXE binaries. If it is not set, those in `ipxe` beside this file come first.
 	// `PROVISION_IPXE_DIR` replaces it.
-	IPXEDir string         `yaml:"ipxeDir"`
-	Assets  Assets         `yaml:"assets"`
-	Power   Power          `yaml:"power"`
-	Budgets Budgets        `yaml:"budgets"`
-	Talos   Talos          `yaml:"talos"`
-	Upgrade cluster.Config `yaml:"upgrade"`
-	Admin   Admin          `yaml:"admin"`
-	Serve   Serve          `yaml:"serve"`
+	IPXEDir string               `yaml:"ipxeDir"`
+	Assets  Assets               `yaml:"assets"`
+	Power   Power                `yaml:"power"`
+	Budgets Budgets              `yaml:"budgets"`
+	Talos   Talos                `yaml:"talos"`
+	Upgrade cluster.Config       `yaml:"upgrade"`
+	Backup  cluster.BackupConfig `yaml:"backup"`
+	Admin   Admin                `yaml:"admin"`
+	Serve   Serve                `yaml:"serve"`
 	// Webhooks receive the events, from the daemon that leads the site.
 	Webhooks []Webhook `yaml:"webhooks"`
 	Client   Client    `yaml:"client"`
@@ -151,6 +152,7 @@ func Default() File {
 		Budgets:   Budgets{Attempts: 3, RebootsPerDay: daemon.DefaultRebootsPerDay, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
 		Talos:     Talos{Delivery: string(provisioner.DeliverByAPI)},
 		Upgrade:   cluster.DefaultConfig(),
+		Backup:    cluster.DefaultBackupConfig(),
 	}
 }
 
@@ -220,5 +222,5 @@ func (c *File) check() error {
 	if err := c.Serve.check(); err != nil {
 		return err
 	}
-	return c.Upgrade.Check()
+	return cmp.Or(c.Upgrade.Check(), c.Backup.Check())
 }

@@ -208,7 +208,7 @@ func keysOf(t reflect.Type) []string {
 // isPath returns true if a setting names a file or a folder of this host.
 func isPath(key string) bool {
 	key, _, _ = strings.Cut(key[strings.LastIndex(key, ".")+1:], "[")
-	return strings.HasSuffix(key, "File") || slices.Contains([]string{"inventory", "state", "local", "ipxeDir", "cache", "snapshots", "knownHosts", "verifyKeys"}, key)
+	return strings.HasSuffix(key, "File") || slices.Contains([]string{"inventory", "state", "local", "ipxeDir", "cache", "snapshots", "folder", "knownHosts", "verifyKeys"}, key)
 }
 
 // beside resolves a relative path. If it does not exist in the current folder, but in the folder of the

@@ -46,6 +46,7 @@ var sections = []struct {
 	{"Delivery of machine configs", "clusters.md", []string{"talos"}},
 	{"Rollouts", "upgrades.md", []string{"upgrade"}},
 	{"Windows, checks and hooks", "upgrades.md", []string{"upgrade.windows", "upgrade.checks", "upgrade.hooks"}},
+	{"etcd backups", "backups.md", []string{"backup"}},
 	{"The service", "operations.md", []string{"serve"}},
 	{"The inventory from git", "operations.md", []string{"serve.git"}},
 	{"Admin API and its clients", "operations.md", []string{"admin", "client"}},

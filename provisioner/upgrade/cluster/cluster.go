@@ -35,6 +35,7 @@ import (
 // Options configure an Upgrade or a Removal.
 type Options struct {
 	Config  Config
+	Backup  BackupConfig
 	Request web.UpgradeRequest
 	// MinRebootInterval is the shortest time between two power cycles of a machine (I7).
 	MinRebootInterval time.Duration

@@ -43,10 +43,10 @@ type Config struct {
 	LeaseDuration time.Duration `yaml:"leaseDuration"`
 	// LeaseRenew is how often the Lease is renewed.
 	LeaseRenew time.Duration `yaml:"leaseRenew"`
-	// Snapshots is the folder that gets a snapshot of etcd before the first control plane changes. Without it, none is
-	// taken.
+	// Snapshots is the folder that gets an unencrypted etcd snapshot before the first control plane changes, unless
+	// `backup` is configured.
 	Snapshots string `yaml:"snapshots"`
-	// KeepSnapshots is how many snapshots of each cluster are kept.
+	// KeepSnapshots is how many snapshots of each cluster are kept there.
 	KeepSnapshots int `yaml:"keepSnapshots"`
 	// Checks must pass before and after each node. Hooks run around each node or the whole upgrade.
 	Checks maintenance.Checks `yaml:"checks"`

@@ -34,8 +34,12 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
 	o.Unattended, o.Automatic = u.newest != nil && u.Request.Digest == "" && !u.automatic, u.automatic
-	if u.Config.Snapshots != "" {
-		o.Snapshots = snapshots{u}
+	repository, err := u.backups(u.ctx)
+	if err != nil {
+		return o, web.Invalid(err, "")
+	}
+	if repository != nil {
+		o.Snapshots = snapshots{u, repository}
 	}
 	if u.follows {
 		o.Wanted = u.wanted

@@ -5,69 +5,68 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/google/renameio/v2"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/backup"
 )
 
-// snapshots keeps the snapshots of a cluster's etcd in a folder of its own. They contain every secret of the cluster.
-type snapshots struct{ u *Upgrade }
+// BackupConfig is the section backup of provision.yaml.
+type BackupConfig = backup.Config
+
+// DefaultBackupConfig returns the defaults.
+func DefaultBackupConfig() BackupConfig { return backup.DefaultConfig() }
+
+// backups returns the cluster's repository, or nil if neither backup nor upgrade.snapshots is configured.
+func (u *Upgrade) backups(context.Context) (*backup.Repository, error) {
+	return backup.New(u.Backup, backup.Plain{Folder: u.Config.Snapshots, Keep: u.Config.KeepSnapshots}, u.Request.Cluster)
+}
 
 // snapshotter is a client that can copy etcd. talos.Admin implements it.
 type snapshotter interface {
 	EtcdSnapshot(ctx context.Context, host string, to io.Writer) error
 }
 
-const snapshotPrefix, snapshotSuffix = "etcd-", ".snapshot"
+// snapshots takes the snapshot before a rollout.
+type snapshots struct {
+	u          *Upgrade
+	repository *backup.Repository
+}
 
-func (s snapshots) Folder() string { return filepath.Join(s.u.Config.Snapshots, s.u.Request.Cluster) }
+func (s snapshots) Folder() string { return s.repository.Location() }
 
-// Take asks one control plane after the other, until a snapshot is complete. Only then does it remove the oldest ones.
+// Take accepts a member without a quorum, because the rollout may be the repair.
 func (s snapshots) Take(ctx context.Context, _ string) (string, error) {
-	if err := os.MkdirAll(s.Folder(), 0o700); err != nil {
-		return "", err
+	saved, err := s.u.saveSnapshot(ctx, s.repository, func(n inventory.Node) (uint64, error) {
+		status, _ := s.u.adminOf(n).EtcdStatus(ctx, n.IP) // the snapshot gives the same error
+		if status.Leader == 0 {
+			return 0, nil // its index may be behind that of the last snapshot
+		}
+		return status.RaftIndex, nil
+	})
+	for _, warning := range saved.Warnings {
+		s.u.Log.WarnContext(ctx, warning)
 	}
-	file := filepath.Join(s.Folder(), snapshotPrefix+time.Now().UTC().Format("20060102T150405.000Z")+snapshotSuffix)
-	failures := []error{errors.New("no control plane returned one")}
-	for _, n := range s.u.likelyControlPlanes() {
-		client, ok := s.u.adminOf(n).(snapshotter)
+	return saved.Location, err
+}
+
+// saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the Raft index of a
+// node's member, or why it must not be the source.
+func (u *Upgrade) saveSnapshot(ctx context.Context, to *backup.Repository, admit func(inventory.Node) (uint64, error)) (backup.Saved, error) {
+	failures := []error{errors.New("no control plane returned a snapshot")}
+	for _, n := range u.likelyControlPlanes() {
+		client, ok := u.adminOf(n).(snapshotter)
 		if !ok {
 			continue
 		}
-		err := writeSecret(file, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
+		var saved backup.Saved
+		raftIndex, err := admit(n)
 		if err == nil {
-			return file, s.prune()
+			saved, err = to.Save(ctx, raftIndex, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
+		}
+		if err == nil || errors.Is(err, backup.ErrStorage) || ctx.Err() != nil {
+			return saved, err
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
 	}
-	return "", errors.Join(failures...)
-}
-
-// writeSecret makes a file that only its owner can read. It appears whole or not at all.
-func writeSecret(file string, write func(io.Writer) error) error {
-	pending, err := renameio.NewPendingFile(file, renameio.WithTempDir(filepath.Dir(file)), renameio.WithStaticPermissions(0o600))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = pending.Cleanup() }()
-	if err := write(pending); err != nil {
-		return err
-	}
-	return pending.CloseAtomicallyReplace()
-}
-
-// prune removes the oldest snapshots. Their names sort by time.
-func (s snapshots) prune() error {
-	entries, err := os.ReadDir(s.Folder())
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-		return !strings.HasPrefix(e.Name(), snapshotPrefix) || !strings.HasSuffix(e.Name(), snapshotSuffix)
-	})
-	for _, old := range entries[:max(len(entries)-max(s.u.Config.KeepSnapshots, 1), 0)] {
-		err = errors.Join(err, os.Remove(filepath.Join(s.Folder(), old.Name())))
-	}
-	return err
+	return backup.Saved{}, errors.Join(failures...)
 }

@@ -1,0 +1,41 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Config is the section backup of provision.yaml.
+type Config struct {
+	// Recipients are the age public keys, `age1…`, to which snapshots are encrypted. Without them, backups are off.
+	Recipients []string `yaml:"recipients"`
+	// Interval is the time between the daemon's snapshots of a cluster. `0s` turns the schedule off.
+	Interval time.Duration `yaml:"interval"`
+	// Keep is how many snapshots of each cluster are kept.
+	Keep int `yaml:"keep"`
+	// Folder is where snapshots are stored. Without it and `backup.s3`, it is `backups` in the state folder.
+	Folder string `yaml:"folder"`
+}
+
+// DefaultConfig returns the defaults, which keep a week of snapshots.
+func DefaultConfig() Config { return Config{Interval: 6 * time.Hour, Keep: 28} }
+
+// Enabled reports whether backups are configured.
+func (c *Config) Enabled() bool { return len(c.Recipients) > 0 }
+
+// Check returns an error that begins with the key of an invalid setting.
+func (c *Config) Check() error {
+	switch {
+	case c.Interval != 0 && c.Interval < time.Second:
+		return fmt.Errorf("backup.interval is %v: write a duration such as 6h, or 0s for no schedule", c.Interval)
+	case !c.Enabled() && c.Folder != "":
+		return errors.New("backup has no recipients: add the public key that `age-keygen` prints, as recipients: [age1…]")
+	case !c.Enabled():
+		return nil
+	case c.Keep < 1:
+		return fmt.Errorf("backup.keep is %d: it must be at least 1", c.Keep)
+	}
+	_, err := parseRecipients(c.Recipients)
+	return err
+}

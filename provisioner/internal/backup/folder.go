@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/google/renameio/v2"
+)
+
+// folder is a storage on this host. Only its owner can read it, because a snapshot has every secret of its cluster.
+type folder string
+
+func (f folder) location(name string) string { return filepath.Join(string(f), name) }
+
+func (f folder) put(_ context.Context, name string, write func(io.Writer) error) error {
+	if err := os.MkdirAll(string(f), 0o700); err != nil {
+		return explainWrite(err)
+	}
+	pending, err := renameio.NewPendingFile(f.location(name), renameio.WithTempDir(string(f)), renameio.WithStaticPermissions(0o600))
+	if err != nil {
+		return explainWrite(err)
+	}
+	defer func() { _ = pending.Cleanup() }()
+	if err := write(pending); err != nil {
+		return err
+	}
+	if err := pending.CloseAtomicallyReplace(); err != nil {
+		return err
+	}
+	return f.sync()
+}
+
+// sync makes a rename durable before older snapshots are removed.
+func (f folder) sync() error {
+	dir, err := os.Open(string(f))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) { // as on some network file systems
+		return err
+	}
+	return nil
+}
+
+func explainWrite(err error) error {
+	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: the daemon's user must own the folder, and provision.service needs it in ReadWritePaths=", err)
+	}
+	return err
+}
+
+func (f folder) entries() ([]os.DirEntry, error) {
+	entries, err := os.ReadDir(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return entries, err
+}
+
+func (f folder) list(context.Context) (map[string]int64, error) {
+	entries, err := f.entries()
+	sizes := make(map[string]int64, len(entries))
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() { // it may have been pruned since
+			sizes[e.Name()] = info.Size()
+		}
+	}
+	return sizes, err
+}
+
+func (f folder) open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(f.location(name))
+}
+
+func (f folder) remove(_ context.Context, name string) error {
+	if err := os.Remove(f.location(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (f folder) sweep(ctx context.Context) error {
+	entries, err := f.entries()
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") && abandoned(e.Name()) {
+			err = errors.Join(err, f.remove(ctx, e.Name()))
+		}
+	}
+	return err
+}

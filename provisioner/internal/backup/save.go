@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+)
+
+// ErrStorage means that the folder or the bucket failed, and not the source of a snapshot.
+var ErrStorage = errors.New("the backup storage failed")
+
+type storageError struct{ error }
+
+func (e storageError) Unwrap() []error { return []error{e.error, ErrStorage} }
+
+// Saved is the result of Save.
+type Saved struct {
+	Snapshot
+	// Warnings are about a good snapshot: old ones could not be removed, or a new generation has begun.
+	Warnings []string
+}
+
+// Save stores a snapshot, and only then removes the oldest ones. raftIndex is that of the etcd member, or 0 if it is
+// unknown.
+func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.Writer) error) (Saved, error) {
+	older, err := r.Managed(ctx)
+	if err != nil {
+		return Saved{}, storageError{err}
+	}
+	saved := Saved{Snapshot: r.next(older, raftIndex)}
+	if len(older) > 0 && saved.Generation > older[0].Generation {
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
+			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", older[0].Name))
+	}
+	swept := r.sweep(ctx) // first, because it may free the space
+	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
+		return Saved{}, err
+	}
+	if err := errors.Join(swept, r.prune(ctx, older, saved.Generation)); err != nil {
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files in %s were not removed: %v", r.Location(), err))
+	}
+	return saved, nil
+}
+
+// next names the snapshot that follows older. A Raft index only falls when etcd starts anew.
+func (r *Repository) next(older []Snapshot, raftIndex uint64) Snapshot {
+	s := Snapshot{Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts()}
+	if s.Encrypted {
+		s.Generation, s.raftIndex = 1, raftIndex
+	}
+	if s.Encrypted && len(older) > 0 {
+		switch s.Generation = older[0].Generation; {
+		case raftIndex == 0:
+			s.raftIndex = older[0].raftIndex
+		case raftIndex < older[0].raftIndex:
+			s.Generation++
+		}
+	}
+	s.Name = s.fileName()
+	s.Location = r.storage.location(s.Name)
+	return s
+}
+
+// prune makes room for one new snapshot within its generation. So the snapshots of a cluster that was bootstrapped empty
+// never displace those with its data.
+func (r *Repository) prune(ctx context.Context, older []Snapshot, generation int) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	kept := 1
+	for _, s := range older {
+		if s.Generation != generation {
+			continue
+		}
+		if kept++; kept > r.keep {
+			if err := r.storage.remove(ctx, s.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Repository) sweep(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	return r.storage.sweep(ctx)
+}
+
+// SaveRemains stores the old database of a control plane before a restore clears it. It is encrypted like a snapshot,
+// and is never listed or pruned.
+func (r *Repository) SaveRemains(ctx context.Context, node string, write func(io.Writer) error) (location string, err error) {
+	name := fmt.Sprintf("remains-%s-%s.db", stamp(time.Now()), node)
+	if r.encrypts() {
+		name += ".age"
+	}
+	if _, err := r.put(ctx, name, write); err != nil {
+		return "", err
+	}
+	return r.storage.location(name), nil
+}
+
+// put returns the stored size. Its error is that of write, or an ErrStorage.
+func (r *Repository) put(ctx context.Context, name string, write func(io.Writer) error) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, uploadTimeout)
+	defer cancel()
+	if r.encrypts() {
+		write = encrypted(r.recipients, write)
+	}
+	var stored meter
+	var source error
+	err := r.storage.put(ctx, name, func(to io.Writer) error {
+		stored.to = to
+		source = write(&stored)
+		return source
+	})
+	switch {
+	case err == nil:
+		return stored.size, nil
+	case stored.err != nil: // write may have blamed its own source
+		err = stored.err
+	case source != nil:
+		return 0, source
+	}
+	return 0, storageError{fmt.Errorf("write %s: %w", r.storage.location(name), err)}
+}
+
+// meter counts what is written, and remembers why a write failed.
+type meter struct {
+	to   io.Writer
+	size int64
+	err  error
+}
+
+func (m *meter) Write(p []byte) (int, error) {
+	n, err := m.to.Write(p)
+	if m.size += int64(n); err != nil {
+		m.err = err
+	}
+	return n, err
+}
