@@ -82,6 +82,7 @@ nav:
   - Bootstrap steps: bootstrap.md
   - Upgrades: upgrades.md
   - As a service: operations.md
+  - Node health: health.md
   - The dashboard: dashboard.md
   - GitOps: gitops.md
   - Metrics and alerts: metrics.md

@@ -19,8 +19,8 @@ func describeCommand(a *app) *cobra.Command {
 	var parts bool
 	c := &cobra.Command{
 		Use:   "describe",
-		Short: "Show one node: its identity, disks, network cards, state, and what to do",
-		Long: `describe shows what the inventory and the state know of one node. It asks no machine.
+		Short: "Show one node: its health, last job, identity, disks, NICs, and what to do",
+		Long: `describe shows what the daemon, the inventory and the state know of one node. It asks no machine.
 Disks and network cards are those that Talos reported when a run last saw the node in
 maintenance. If several clusters have a node of that name, write CLUSTER/NODE. With
 -o json or -o yaml, it also prints the node's events and its last boot script.
@@ -159,10 +159,11 @@ func detailRows(d web.NodeDetail) [][]string {
 	if d.Hold != nil {
 		hold = d.Hold.Text(d.Cluster, d.Node)
 	}
-	return slices.DeleteFunc([][]string{
+	return slices.DeleteFunc(slices.Concat([][]string{
 		{"Node:", d.Cluster + "/" + d.Node},
 		{"File:", listed.File},
-		{"State:", state},
+	}, statusRows(d, time.Now()), [][]string{
+		{"Last job:", state},
 		{"Message:", r.Message},
 		{"Hold:", hold},
 		{"Conflict:", d.Conflict},
@@ -178,7 +179,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"Node ID:", listed.Facts.NodeID},
 		{"Booted from:", r.BootMAC},
 		{"Identified by:", string(r.IdentifiedBy)},
-	}, func(row []string) bool { return row[1] == "" })
+	}), func(row []string) bool { return row[1] == "" })
 }
 
 // reported returns a value of the state, and that of the inventory if it differs.

@@ -15,7 +15,7 @@ func eventsCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "events [--follow]",
 		Short: "Show the events of the nodes, oldest first",
-		Long: `events shows each change of a node's state. Finished runs are read from the state, and
+		Long: `events shows each change of a node's state or health. Finished runs are read from the state, and
 current runs from the daemon that carries them out. With -o json, each event is a line.` + exitOfState,
 		Example: `  provision events --cluster k8s-prod
   provision events --cluster k8s-prod --follow -o json`,

@@ -110,6 +110,6 @@ func (s *session) tell(e store.Event) {
 		text += ": " + e.Error
 	}
 	s.screen.withoutProgress(func() {
-		say(s.out, "%s  %-16s %-12s %s\n", e.Time.Local().Format(time.TimeOnly), cmp.Or(e.Node, e.Cluster), e.State, indented(text))
+		say(s.out, "%s  %-16s %-12s %s\n", e.Time.Local().Format(time.TimeOnly), cmp.Or(e.Node, e.Cluster), cmp.Or(e.Health, e.State), indented(text))
 	})
 }

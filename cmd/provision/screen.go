@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +47,8 @@ func (s *screen) shows(e store.Event) bool {
 	if s.board != nil {
 		if s.board.Send(e); e.Node == "" && e.Run != "" { // such as a bootstrap step, which has no row
 			s.board.Log(e.Message)
+		} else if e.Health != "" {
+			s.board.Log(strings.TrimSuffix(e.Subject()+" "+e.Message+": "+e.Error, ": "))
 		}
 		return true
 	}

@@ -191,7 +191,7 @@ func fixedDiffers(before, after settings.File) string {
 	for _, c := range []*settings.File{&before, &after} {
 		c.Power, c.Budgets, c.Serve.AutoInstall, c.Serve.AutoUpgrade = settings.Power{}, settings.Budgets{}, false, false
 		c.Serve.AutoConfigure = false
-		c.Serve.InstallPoweredOn = false
+		c.Serve.InstallPoweredOn, c.Serve.ProbeInterval = false, 0
 	}
 	a, b := reflect.ValueOf(before), reflect.ValueOf(after)
 	for i := range a.NumField() {
@@ -211,6 +211,7 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 	return daemon.Settings{
 		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade, AutoConfigure: c.Serve.AutoConfigure,
 		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(), RebootsPerDay: c.Budgets.RebootsPerDay,
+		ProbeInterval: c.Serve.ProbeInterval,
 	}, nil
 }
 

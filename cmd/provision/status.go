@@ -25,12 +25,14 @@ func statusCommand(a *app) *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the last known state of every node",
-		Long: `status shows what the state, or the daemon that uses it, knows of every node: its state,
-since when, and after how many attempts. Below the table, it says what to do about each
+		Short: "Show the health, the sync status and the last job of every node",
+		Long: `status shows three things of every node: its health at the daemon's last probe, whether it
+is in sync with the inventory, and the state in which its last job left it. Without a
+daemon, health and sync are Unknown. Below the table, it says what to do about each
 failure, and why a cluster is suspended. It asks no machine. With -o wide, it also shows
-the machine, and how long machines of that model usually stay in the state. With
---unknown, it shows the machines that asked for a boot script and are not in the inventory.` + exitOfState,
+the attempts, the machine, and how long machines of that model usually stay in the state.
+With --unknown, it shows the machines that asked for a boot script and are not in the
+inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -46,7 +48,7 @@ the machine, and how long machines of that model usually stay in the state. With
 		},
 	}
 	c.Flags().BoolVar(&f.unknown, "unknown", false, "show machines that asked for a boot script but belong to no node, as inventory files")
-	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "continue to print each node whose state changes, until Ctrl-C")
+	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "continue to print each node whose health, sync status or state changes, until Ctrl-C")
 	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "omit the heading of the table")
 	return c
 }
@@ -110,14 +112,14 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	switch {
 	case s.asJSON && f.watch:
 		return usageError("--watch prints a table: for machines there is `provision events --follow -o json`")
-	case s.asJSON: // only nodes with a state have something to tell a program
-		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
+	case s.asJSON:
+		return a.printJSON(slices.DeleteFunc(nodes, heldNode.unlisted))
 	}
-	forPeople := format.heading != nil // -o name has the nodes of -o json, and those on hold
+	forPeople := format.heading != nil
 	if forPeople {
 		nodes = s.withNodesNotRun(ctx, nodes, picked)
 	}
-	if err := format.print(a.out, nodes, forPeople && !f.noHeaders); err != nil {
+	if err := format.print(a.out, format.shows(nodes), forPeople && !f.noHeaders); err != nil {
 		return err
 	}
 	if f.watch {
@@ -125,6 +127,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		return s.watchStatus(ctx, format, picked, nodes)
 	}
 	if forPeople && !f.noHeaders {
+		printUnprobed(a.out, nodes)
 		printRemedies(a.out, nodes)
 		say(a.out, "%s", strings.Repeat("\n", min(len(suspensions), 1)))
 		a.printSuspensions(a.out, suspensions)
@@ -164,10 +167,10 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 	}
 	for _, n := range known.Nodes {
 		if picked(n.Cluster, n.Name) && !recorded[inventory.Name{Cluster: n.Cluster, Node: n.Name}] {
-			nodes = append(nodes, heldNode{Node: store.Node{Cluster: n.Cluster, Name: n.Name}})
+			nodes = append(nodes, heldNode{Node: store.Node{Cluster: n.Cluster, Name: n.Name}}.unprobed())
 		}
 	}
-	slices.SortStableFunc(nodes, func(a, b heldNode) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name)) })
+	slices.SortStableFunc(nodes, byClusterAndName)
 	return nodes
 }
 
@@ -185,7 +188,11 @@ func (s *session) statusNodes(ctx context.Context, picked func(cluster, node str
 			return nil, err
 		}
 		holds, err := d.Holds(ctx)
-		return slices.DeleteFunc(withHolds(nodes, holds), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
+		if err != nil {
+			return nil, err
+		}
+		statuses, err := d.statuses(ctx, s.flags.cluster)
+		return slices.DeleteFunc(withStatuses(withHolds(nodes, holds), statuses), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
 	})
 	for i := range all {
 		all[i].Suspensions = suspensionsOf(suspensions, all[i].Cluster)
@@ -209,10 +216,12 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 	}
 }
 
-// heldNode is a node of the state with the hold of its machine.
+// heldNode is a node of the state with its current status, and the hold of its machine.
 type heldNode struct {
 	store.Node
-	Hold *store.Hold `json:"hold,omitempty"`
+	Health web.NodeHealth `json:"health"`
+	Sync   web.NodeSync   `json:"sync"`
+	Hold   *store.Hold    `json:"hold,omitempty"`
 	// Suspensions are those of its cluster.
 	Suspensions []web.Suspension `json:"suspensions,omitempty"`
 }

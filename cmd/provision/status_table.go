@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"golang.org/x/term"
-
-	"github.com/talos-provision/provision/cmd/provision/board"
 )
 
 // notRunYet stands for the state of a node on which no run has worked.
@@ -25,28 +23,39 @@ type statusFormat struct {
 }
 
 var statusTable = statusFormat{
-	heading: []string{"CLUSTER", "NODE", "STATE", "SINCE", "AGE", "ATTEMPTS", "ADDRESS", "MESSAGE"},
+	heading: []string{"CLUSTER", "NODE", "HEALTH", "PROBED", "SYNC", "LAST JOB", "AGE", "ADDRESS", "MESSAGE"},
 	row: func(n heldNode, now time.Time) []string {
-		since, age := "-", "-"
-		if !n.Since.IsZero() {
-			since, age = n.Since.Local().Format(time.DateTime), board.Span(now.Sub(n.Since))
+		return []string{
+			n.Cluster, n.Name, string(n.Health.Status), age(n.Health.Checked, now), string(n.Sync.Status),
+			cmp.Or(n.State, notRunYet), age(n.Since, now), orDash(n.Address), n.summary(),
 		}
-		return []string{n.Cluster, n.Name, cmp.Or(n.State, notRunYet), since, age, strconv.Itoa(n.Attempts), orDash(n.Address), n.text()}
 	},
 }
 
 // statusTables has the other tables, by the value of --output.
 var statusTables = map[string]statusFormat{
 	"wide": {
-		uncut:   true,
-		heading: slices.Concat(statusTable.heading[:5], []string{"USUAL"}, statusTable.heading[5:7], []string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:]),
+		uncut: true,
+		heading: slices.Concat(statusTable.heading[:5], []string{
+			"COMPARED", "LAST JOB", "SINCE", "AGE", "USUAL", "ATTEMPTS", "ADDRESS", "TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN", "MESSAGE",
+		}),
 		row: func(n heldNode, now time.Time) []string {
-			row := statusTable.row(n, now)
-			machine := strings.TrimSpace(n.Vendor + " " + n.Model)
-			return slices.Concat(row[:5], []string{orDash(usualText(n.Usual))}, row[5:7], []string{orDash(n.TalosVersion), orDash(machine), orDash(n.Facts.Serial), orDash(n.Facts.BoardSerial), orDash(n.Run)}, row[7:])
+			row, since := statusTable.row(n, now), "-"
+			if !n.Since.IsZero() {
+				since = n.Since.Local().Format(time.DateTime)
+			}
+			return slices.Concat(row[:5], []string{
+				age(n.Sync.Checked, now), row[5], since, row[6], orDash(usualText(n.Usual)), strconv.Itoa(n.Attempts), row[7], orDash(cmp.Or(n.Health.TalosVersion, n.TalosVersion)),
+				orDash(strings.TrimSpace(n.Vendor + " " + n.Model)), orDash(n.Facts.Serial), orDash(n.Facts.BoardSerial), orDash(n.Run), row[8],
+			})
 		},
 	},
 	"name": {row: func(n heldNode, _ time.Time) []string { return []string{n.Cluster + "/" + n.Name} }},
+}
+
+// shows returns the nodes that belong in the table. -o name has those of -o json, and those on hold.
+func (f statusFormat) shows(nodes []heldNode) []heldNode {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return f.heading == nil && n.unlisted() && n.Hold == nil })
 }
 
 func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) error {
@@ -88,6 +97,9 @@ func printRemedies(w io.Writer, nodes []heldNode) {
 		if severalClusters {
 			name = n.Cluster + "/" + n.Name
 		}
+		if n.Health.Hint != "" && n.Hold == nil {
+			all = append(all, trouble{[]string{name}, n.Health.Message, n.Health.Hint})
+		}
 		if n.Hint != "" {
 			all = append(all, trouble{[]string{name}, cmp.Or(n.Cause, strings.ToLower(n.State)), n.Hint})
 		}
@@ -115,17 +127,17 @@ func (s *session) watchStatus(ctx context.Context, format statusFormat, picked f
 		case err != nil:
 			return err
 		}
-		if err := format.print(s.out, changedNodes(shown, nodes), false); err != nil {
+		if err := format.print(s.out, format.shows(changedNodes(shown, nodes)), false); err != nil {
 			return err
 		}
 		shown = nodes
 	}
 }
 
-// changedNodes returns the nodes whose state, address or message is different now.
+// changedNodes returns the nodes whose health, sync status, state, address or message is different now.
 func changedNodes(before, now []heldNode) []heldNode {
 	line := func(n heldNode) string {
-		return strings.Join([]string{n.Cluster, n.Name, n.State, n.Address, n.text()}, "\n")
+		return strings.Join([]string{n.Cluster, n.Name, string(n.Health.Status), string(n.Sync.Status), n.State, n.Address, n.summary()}, "\n")
 	}
 	known := make(map[string]bool, len(before))
 	for _, n := range before {

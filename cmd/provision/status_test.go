@@ -56,7 +56,7 @@ func TestStatusHasTheFormsThatKubectlHas(t *testing.T) {
 		t.Errorf("names: %q, want %q", got, want)
 	}
 	heading := func(text string) []string { return strings.Fields(strings.SplitN(text, "\n", 2)[0]) }
-	if got := heading(shown()); !slices.Equal(got, statusTable.heading) {
+	if got := heading(shown()); !slices.Equal(got, strings.Fields(strings.Join(statusTable.heading, " "))) {
 		t.Errorf("the heading is %q", got)
 	}
 	if got := heading(shown("--no-headers")); got[0] != "demo" {

@@ -93,9 +93,10 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 
 // runningNodes returns what the nodes have told the plans, by name.
 func runningNodes(candidates []candidate) []web.RunningNode {
-	byName := map[string]web.RunningNode{}
+	byName, partial := map[string]web.RunningNode{}, map[string]bool{}
 	for _, c := range candidates {
 		for _, n := range c.plan.Nodes {
+			partial[n.Node] = partial[n.Node] || len(cluster.Uncompared(upgrade.Plan{Nodes: []upgrade.PlanNode{n}})) > 0
 			if n.Version == (upgrade.Version{}) {
 				continue
 			}
@@ -108,6 +109,11 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 			}
 			byName[n.Node] = running
 		}
+	}
+	failed := slices.ContainsFunc(candidates, func(c candidate) bool { return c.err != nil })
+	for name, running := range byName {
+		running.Partial = failed || partial[name]
+		byName[name] = running
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b web.RunningNode) int { return cmp.Compare(a.Node, b.Node) })
 }

@@ -40,6 +40,8 @@ type Settings struct {
 	Budgets     provisioner.Budgets
 	// RebootsPerDay limits the reboots of a machine by automatic rollouts. 0 means DefaultRebootsPerDay.
 	RebootsPerDay int
+	// ProbeInterval is the time between two probes of each member. 0 means no probes.
+	ProbeInterval time.Duration
 }
 
 // allows reports whether the daemon may begin a rollout without a request.
@@ -91,6 +93,7 @@ type Daemon struct {
 	requested   map[string]*requestedUpgrade
 	comparisons map[string]web.Comparison // the newest of each cluster
 	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
+	reloads     int                       // counts the calls of Reload
 
 	shown    []shownPlan
 	planning map[*provisioner.Looking]string // the clusters of the plans that are being made

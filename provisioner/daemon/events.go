@@ -21,6 +21,11 @@ func (d *Daemon) published(e store.Event) {
 	if j := d.jobs[e.Run]; j != nil && j.lane == installs {
 		j.enlistedOnce.Do(func() { close(j.enlisted) })
 	}
+	d.wakeReaders()
+}
+
+// wakeReaders tells those who follow the events that there is a new one. The caller holds d.mu.
+func (d *Daemon) wakeReaders() {
 	close(d.stored)
 	d.stored = make(chan struct{})
 }

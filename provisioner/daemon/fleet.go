@@ -44,7 +44,7 @@ func (d *Daemon) findNode(cluster, node string) (inventory.Node, error) {
 }
 
 // Detail returns everything that is known about a node.
-func (d *Daemon) Detail(_ context.Context, cluster, node string) (web.NodeDetail, error) {
+func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error) {
 	detail, err := web.DetailOf(d.opts.Store, cluster, node)
 	if err != nil && !errors.Is(err, web.ErrNotFound) {
 		return detail, err
@@ -62,6 +62,13 @@ func (d *Daemon) Detail(_ context.Context, cluster, node string) (web.NodeDetail
 	}
 	if l, errLead := d.leader(); errLead == nil && err == nil {
 		detail.Conflict = l.controller.Conflict(cluster + "/" + node)
+	}
+	if err != nil {
+		return detail, err
+	}
+	statuses, err := d.Statuses(ctx, cluster)
+	if i := slices.IndexFunc(statuses, func(s web.NodeStatus) bool { return s.Node == node }); i >= 0 {
+		detail.Health, detail.Sync = &statuses[i].Health, &statuses[i].Sync
 	}
 	return detail, err
 }
@@ -108,6 +115,7 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 func (d *Daemon) Reload(context.Context) error {
 	d.mu.Lock()
 	src := d.src
+	d.reloads++
 	for name := range d.comparisons { // a patch beside the inventory's folder may have changed
 		d.changes[name]++
 	}

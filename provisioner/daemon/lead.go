@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -28,6 +29,7 @@ type leading struct {
 	installsSeen string
 	compared     map[string]*comparison // by cluster
 	suspensions  []store.Suspension     // as watchSuspensions has last seen them
+	swept        atomic.Pointer[sweep]  // nil before the first one
 }
 
 func (l *leading) wake() {
@@ -110,6 +112,7 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 	defer d.savePace()
 	group.Go(func() error { return d.learnPace(ctx) })
 	group.Go(func() error { return d.watchLink(ctx) })
+	group.Go(func() error { return d.probeNodes(l) })
 	group.Go(func() error {
 		if leadership == nil {
 			return nil

@@ -15,6 +15,8 @@ type metrics struct {
 	d *Daemon
 
 	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
+
+	health, sync, swept *prometheus.Desc
 }
 
 // Collector returns the metrics of the daemon. The labels are clusters, states and severities, so their
@@ -37,13 +39,16 @@ func (d *Daemon) Collector() prometheus.Collector {
 		unknown:   desc("unknown_machines", "Machines that asked for a boot script and were no node of the inventory, or not to be told apart; at most 1,000 are kept."),
 		blocked:   desc("upgrade_blocked", "Whether the upgrade that a cluster needs cannot go on (1). A closed maintenance window does not count.", "cluster"),
 		suspended: desc("cluster_suspended", "1 for each cause for which the automatic work on a cluster is suspended.", "cluster", "cause"),
+		health:    desc("node_health", "Members of a cluster by their current health: Healthy, Degraded, Down, Progressing, Unknown, or Held for a held node that is not healthy. Only the leader of their site reports them.", "cluster", "status"),
+		sync:      desc("node_sync", "Members of a cluster by whether they run what the inventory says: Synced, OutOfSync, Pending or Unknown.", "cluster", "status"),
+		swept:     desc("last_probe_timestamp_seconds", "When this controller last finished probing the members of its site, or 0."),
 		holds:     desc("nodes_held_by_a_person", "Nodes that a person holds.", "cluster"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended} {
+	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended, m.health, m.sync, m.swept} {
 		to <- desc
 	}
 }
@@ -85,6 +90,9 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	if alive { // otherwise each request would wait for its timeout, and Prometheus would give up
 		m.state(to, gauge, plans)
 		m.suspensions(to, gauge)
+		if leads {
+			m.statuses(to, gauge, g.Tree.Nodes)
+		}
 	}
 }
 

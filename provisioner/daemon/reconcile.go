@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -167,9 +166,7 @@ func (d *Daemon) ownClusters(tree *inventory.Tree) []string {
 			first[n.Cluster] = n
 		}
 	}
-	maps.DeleteFunc(first, func(_ string, n *inventory.Node) bool {
-		return d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site
-	})
+	maps.DeleteFunc(first, func(_ string, n *inventory.Node) bool { return d.ofAnotherSite(*n) })
 	return slices.Sorted(maps.Keys(first))
 }
 

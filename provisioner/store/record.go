@@ -108,6 +108,8 @@ type Event struct {
 	Hint     string    `json:"hint"`
 	// Cause is the class of Error, in words that do not change. It is empty if nothing failed.
 	Cause string `json:"cause,omitempty"`
+	// Health is the new health, if the event reports that and no step of a job. It leaves State as it was.
+	Health string `json:"health,omitempty"`
 	// NeedsPerson means that the node has no BMC, and waits until a person switches it on.
 	NeedsPerson bool `json:"needsPerson,omitempty"`
 	// Progress is present if the event reports the progress of a download.

@@ -84,22 +84,29 @@ func readMembers(ctx context.Context, c *session) ([]Member, error) {
 // EtcdStatus returns the status of the node's etcd member.
 func (a Admin) EtcdStatus(ctx context.Context, host string) (MemberStatus, error) {
 	var status MemberStatus
-	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		answer, err := c.EtcdStatus(ctx)
-		if err != nil {
+	err := a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
+		if status, err = readMemberStatus(ctx, c); err != nil {
 			return callError(ctx, "reading the etcd status", host, err)
-		}
-		for _, message := range answer.GetMessages() {
-			s := message.GetMemberStatus()
-			status = MemberStatus{
-				MemberID: s.GetMemberId(), Leader: s.GetLeader(), DBSize: s.GetDbSize(), DBInUse: s.GetDbSizeInUse(),
-				RaftIndex: s.GetRaftIndex(), RaftTerm: s.GetRaftTerm(), RaftAppliedIndex: s.GetRaftAppliedIndex(),
-				Errors: s.GetErrors(), Learner: s.GetIsLearner(), StorageVersion: s.GetStorageVersion(),
-			}
 		}
 		return nil
 	})
 	return status, err
+}
+
+func readMemberStatus(ctx context.Context, c *session) (status MemberStatus, err error) {
+	answer, err := c.EtcdStatus(ctx)
+	if err != nil {
+		return status, err
+	}
+	for _, message := range answer.GetMessages() {
+		s := message.GetMemberStatus()
+		status = MemberStatus{
+			MemberID: s.GetMemberId(), Leader: s.GetLeader(), DBSize: s.GetDbSize(), DBInUse: s.GetDbSizeInUse(),
+			RaftIndex: s.GetRaftIndex(), RaftTerm: s.GetRaftTerm(), RaftAppliedIndex: s.GetRaftAppliedIndex(),
+			Errors: s.GetErrors(), Learner: s.GetIsLearner(), StorageVersion: s.GetStorageVersion(),
+		}
+	}
+	return status, nil
 }
 
 // EtcdAlarms returns the alarms of the etcd cluster of the node.

@@ -27,11 +27,16 @@ const longestBootID = 128
 // Values that a version does not have stay empty, and are no error.
 func (a Admin) Inspect(ctx context.Context, host string) Running {
 	r := Running{Host: host}
-	r.Err = a.call(ctx, host, func(ctx context.Context, c *session) error {
+	r.conclude(a.call(ctx, host, func(ctx context.Context, c *session) error {
 		r.State = Configured
 		return r.read(ctx, c)
-	})
-	switch {
+	}))
+	return r
+}
+
+// conclude notes the error of the call, and what it reveals about the node.
+func (r *Running) conclude(err error) {
+	switch r.Err = err; {
 	case errors.Is(r.Err, ErrInMaintenance):
 		r.State, r.WrongPKI = Maintenance, true
 	case errors.Is(r.Err, ErrWrongPKI):
@@ -39,7 +44,6 @@ func (a Admin) Inspect(ctx context.Context, host string) Running {
 	case errors.Is(r.Err, ErrAccessExpired), errors.As(r.Err, new(*tls.CertificateVerificationError)):
 		r.State = Configured
 	}
-	return r
 }
 
 // read fills in what the node reports. The error says what could not be read.

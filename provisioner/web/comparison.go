@@ -39,6 +39,8 @@ type RunningNode struct {
 	TalosVersion string `json:"talosVersion,omitempty"`
 	// KubernetesVersion is only known if the inventory names one.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// Partial means that not everything of the node could be compared.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Rollout is a change that running nodes need.

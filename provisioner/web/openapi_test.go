@@ -120,6 +120,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"GET /api/v1/removals":                          {nil, []web.RemovalInfo{}},
 	"POST /api/v1/removals/plans":                   {web.RemovalRequest{}, web.RemovalPlanAnswer{}},
 	"POST /api/v1/removals":                         {web.RemovalRequest{}, web.RemovalInfo{}},
+	"GET /api/v1/statuses":                          {nil, []web.NodeStatus{}},
 	"GET /api/v1/unknown":                           {nil, []store.Unknown{}},
 	"GET /api/v1/runs":                              {nil, []web.RunInfo{}},
 	"GET /api/v1/runs/{id}":                         {nil, web.RunInfo{}},

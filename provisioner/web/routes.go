@@ -64,6 +64,9 @@ func nodeRoutes() []route {
 		method: "GET", path: Prefix + "/nodes", role: roleRead, handler: readsCluster(Controller.Nodes), query: ofCluster,
 		id: "nodes", summary: "The last known state of every node.", result: "The nodes by cluster and name.",
 	}, {
+		method: "GET", path: Prefix + "/statuses", role: roleRead, handler: readsCluster(statusesOf), query: ofCluster,
+		id: "statuses", summary: "The current health and sync status of every node of the inventory. A stale result is Unknown.", result: "The statuses.",
+	}, {
 		method: "GET", path: Prefix + "/nodes/{cluster}/{node}", role: roleRead, handler: returns((*Server).detail),
 		id: "detail", summary: "Everything that is known of one node, from the inventory, its BMC, its firmware and Talos.", result: "The node.",
 	}, {

@@ -194,6 +194,9 @@ type NodeDetail struct {
 	Inventory *InventoryNode `json:"inventory,omitempty"`
 	// Record is nil if no run has worked on the node.
 	Record *store.Node `json:"record,omitempty"`
+	// Health and Sync are what is true now. They are nil if the node is no longer in the inventory.
+	Health *NodeHealth `json:"health,omitempty"`
+	Sync   *NodeSync   `json:"sync,omitempty"`
 	// Boot is the last boot script, with what the machine sent when it asked for it.
 	Boot *store.Boot `json:"boot,omitempty"`
 	// Hold is nil unless the node is on hold.

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -18,7 +19,7 @@ var problemStates = []string{string(lifecycle.Failed), string(lifecycle.Held)}
 
 // Message is a message in FormatEvents.
 type Message struct {
-	// Type is node. followed by a state in lower case, such as node.failed, or run.finished.
+	// Type is node. followed by a state or a health in lower case, such as node.failed and node.down, or run.finished.
 	Type      string    `json:"type"`
 	Timestamp time.Time `json:"timestamp"`
 	// Data is an Event, or a Finished for run.finished.
@@ -88,7 +89,7 @@ func idOf(parts ...string) string {
 func (i item) body() ([]byte, error) {
 	m := Message{Type: "run.finished", Timestamp: i.time(), Data: i.finished}
 	if i.event != nil {
-		m.Type, m.Data = "node."+strings.ToLower(i.event.State), i.event
+		m.Type, m.Data = "node."+strings.ToLower(news(i.event.Event)), i.event
 	}
 	raw, err := json.Marshal(m)
 	if err != nil {
@@ -97,10 +98,13 @@ func (i item) body() ([]byte, error) {
 	return raw, nil
 }
 
-// wants reports whether a receiver gets an event. Only events that change the state of a node are
+// news returns the health or the state that an event leads to.
+func news(e store.Event) string { return cmp.Or(e.Health, e.State) }
+
+// wants reports whether a receiver gets an event. Only events that change the state or the health of a node are
 // sent.
 func (r Receiver) wants(e store.Event) bool {
-	return e.State != e.Previous && slices.Contains(r.States, e.State) && r.wantsCluster(e.Cluster) &&
+	return (e.State != e.Previous || e.Health != "") && slices.Contains(r.States, news(e)) && r.wantsCluster(e.Cluster) &&
 		(len(r.Causes) == 0 || e.Cause == "" || slices.Contains(r.Causes, e.Cause))
 }
 

@@ -31,10 +31,13 @@ const (
 // RunFinished is the value in States for the end of a run.
 const RunFinished = "RunFinished"
 
-// defaultStates are the states in which the work on a node ends, and the end of a run.
-var defaultStates = []string{
+// healths are the values in States for changes of health.
+var healths = []string{string(lifecycle.Down), string(lifecycle.Degraded), string(lifecycle.Healthy), string(lifecycle.HealthUnknown)}
+
+// defaultStates are the states in which the work on a node ends, the end of a run, and the changes of health.
+var defaultStates = append([]string{
 	string(lifecycle.Failed), string(lifecycle.Held), string(lifecycle.Maintenance), string(lifecycle.Ready), string(lifecycle.Upgraded), RunFinished,
-}
+}, healths...)
 
 // knownStates returns all states that a node can reach in a run or an upgrade.
 func knownStates() []string {
@@ -43,7 +46,7 @@ func knownStates() []string {
 	for _, state := range states {
 		known = append(known, string(state))
 	}
-	return append(known, RunFinished)
+	return slices.Concat(known, []string{RunFinished}, healths)
 }
 
 // Receiver describes a receiver, and which messages it gets.
@@ -62,8 +65,8 @@ type Receiver struct {
 	// Clusters and Causes select messages. Empty means all. Messages without a cause, such as
 	// Ready, are always sent.
 	Clusters, Causes []string
-	// States are the states for which messages are sent, and RunFinished. Empty means those that
-	// end a run.
+	// States are the states for which messages are sent, RunFinished, and values of health. Empty means those
+	// that end a run, and all changes of health.
 	States []string
 	// CAFile contains authorities for the receiver's certificate. "" means those of the host.
 	CAFile string

@@ -44,7 +44,7 @@ func (i item) line() string {
 			why += ". What to do: " + e.Hint
 		}
 	}
-	return plain(fmt.Sprintf("%s is %s", e.Subject(), e.State), why)
+	return plain(fmt.Sprintf("%s is %s", e.Subject(), news(e.Event)), why)
 }
 
 // lines returns the summary of a run, and the nodes that failed or were held.

@@ -100,6 +100,9 @@ func NewFleet(nodes []Node) *Fleet {
 
 // Recall adds an earlier event of a node. It does not change the node's state.
 func (f *Fleet) Recall(e store.Event) {
+	if e.Health != "" {
+		return // the board shows jobs
+	}
 	r := f.row(e.Cluster, e.Node)
 	r.run = e.Run
 	r.progress = nil
@@ -119,8 +122,8 @@ func (f *Fleet) Set(n Node) {
 
 // Apply adds an event, and changes the state of its node. It adds the node if it is new.
 func (f *Fleet) Apply(e store.Event) {
-	if e.Node == "" {
-		return // the event is about the cluster as a whole
+	if e.Node == "" || e.Health != "" {
+		return // the event is about the cluster as a whole, or is no step of a job
 	}
 	r := f.row(e.Cluster, e.Node)
 	if e.Run != r.run && r.run != "" {

@@ -150,6 +150,7 @@ func Default() File {
 		Assets:    Assets{Factory: "https://factory.talos.dev", Cache: "/var/cache/provision"},
 		Power:     Power{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second, RackLabel: "rack"},
 		Budgets:   Budgets{Attempts: 3, RebootsPerDay: daemon.DefaultRebootsPerDay, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
+		Serve:     Serve{ProbeInterval: daemon.DefaultProbeInterval},
 		Talos:     Talos{Delivery: string(provisioner.DeliverByAPI)},
 		Upgrade:   cluster.DefaultConfig(),
 		Backup:    cluster.DefaultBackupConfig(),

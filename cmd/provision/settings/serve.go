@@ -75,6 +75,8 @@ type Serve struct {
 	AutoUpgrade bool `yaml:"autoUpgrade"`
 	// AutoConfigure changes the machine configs of running nodes when they differ from the inventory's.
 	AutoConfigure bool `yaml:"autoConfigure"`
+	// ProbeInterval is how often the daemon probes the health of each cluster member. `0s` disables the probes.
+	ProbeInterval time.Duration `yaml:"probeInterval"`
 	// Git is used instead of the inventory's folder if it has a URL.
 	Git Git `yaml:"git"`
 	// KeepEvents is how many of the newest events are kept. 0 means 200,000.
@@ -97,8 +99,9 @@ type Webhook struct {
 	SecretEnv string `yaml:"secretEnv"`
 	// Clusters limits the messages to these clusters. Without it, all count.
 	Clusters []string `yaml:"clusters"`
-	// States limits the messages to these states, among which `RunFinished` may be. Without it, `Failed`, `Held`,
-	// `Maintenance`, `Ready`, `Upgraded` and `RunFinished` are sent.
+	// States limits the messages to these states, among which may be `RunFinished` and the health values `Down`,
+	// `Degraded`, `Healthy` and `Unknown`. Without it, these five and `Failed`, `Held`, `Maintenance`, `Ready` and
+	// `Upgraded` are sent.
 	States []string `yaml:"states"`
 	// Causes limits the failures that are sent to those with these causes. Without it, all count.
 	Causes []string `yaml:"causes"`
@@ -196,6 +199,9 @@ func (c *Admin) check() error {
 func (c *Serve) check() error {
 	if c.KeepEvents < 0 {
 		return fmt.Errorf("serve.keepEvents is %d: give a number of events, or 0 for the default", c.KeepEvents)
+	}
+	if c.ProbeInterval < 0 {
+		return fmt.Errorf("serve.probeInterval is %s: give a time such as 30s, or 0s for no probes", c.ProbeInterval)
 	}
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
 		return fmt.Errorf("serve.git has no url")

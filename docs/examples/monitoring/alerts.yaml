@@ -71,6 +71,33 @@ groups:
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclustersuspended
 - name: provision-nodes
   rules:
+  - alert: ProvisionNodeDown
+    expr: sum by (cluster) (provision_node_health{status="Down"}) > 0
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} nodes of {{ $labels.cluster }} are down'
+      description: 'Their Talos does not answer, or is not the expected machine. `provision status --cluster {{ $labels.cluster }}` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedown
+  - alert: ProvisionNodeDegraded
+    expr: sum by (cluster) (provision_node_health{status="Degraded"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} nodes of {{ $labels.cluster }} are degraded'
+      description: 'They run, but their Node is not Ready, or their etcd member or kube-apiserver is unhealthy. `provision status --cluster {{ $labels.cluster }}` names the nodes and the failing check.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedegraded
+  - alert: ProvisionNodeHealthUnknown
+    expr: sum by (cluster) (provision_node_health{status="Unknown"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The health of {{ $value }} nodes of {{ $labels.cluster }} is unknown'
+      description: 'The daemon would not notice their outage. It may lack the credentials of the cluster or its own network, the Kubernetes API may be down, or the whole site has lost power. `provision status --cluster {{ $labels.cluster }}` gives the reason.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodehealthunknown
   - alert: ProvisionNodesFailed
     expr: max by (cluster) (provision_nodes{state="Failed"}) > 0
     for: 5m

@@ -31,6 +31,84 @@ tests:
   - eval_time: 10m
     alertname: ProvisionDown
     exp_alerts: []
+- name: members that are down, beside held ones and ones in a rollout
+  interval: 1m
+  input_series:
+  - series: 'provision_node_health{cluster="prod",status="Down",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 0 0 2x10 0x5'
+  - series: 'provision_node_health{cluster="prod",status="Held",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  - series: 'provision_node_health{cluster="prod",status="Progressing",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  alert_rule_test:
+  - eval_time: 2m
+    alertname: ProvisionNodeDown
+    exp_alerts: []
+  - eval_time: 4m
+    alertname: ProvisionNodeDown
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'critical'
+      exp_annotations:
+        summary: '2 nodes of prod are down'
+        description: 'Their Talos does not answer, or is not the expected machine. `provision status --cluster prod` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedown'
+  - eval_time: 15m
+    alertname: ProvisionNodeDown
+    exp_alerts: []
+- name: members that are degraded, beside held ones and ones in a rollout
+  interval: 1m
+  input_series:
+  - series: 'provision_node_health{cluster="prod",status="Degraded",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 0 0 2x10 0x5'
+  - series: 'provision_node_health{cluster="prod",status="Held",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  - series: 'provision_node_health{cluster="prod",status="Progressing",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: ProvisionNodeDegraded
+    exp_alerts: []
+  - eval_time: 8m
+    alertname: ProvisionNodeDegraded
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: '2 nodes of prod are degraded'
+        description: 'They run, but their Node is not Ready, or their etcd member or kube-apiserver is unhealthy. `provision status --cluster prod` names the nodes and the failing check.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedegraded'
+  - eval_time: 15m
+    alertname: ProvisionNodeDegraded
+    exp_alerts: []
+- name: members that are unknown, beside held ones and ones in a rollout
+  interval: 1m
+  input_series:
+  - series: 'provision_node_health{cluster="prod",status="Unknown",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 0 0 2x10 0x5'
+  - series: 'provision_node_health{cluster="prod",status="Held",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  - series: 'provision_node_health{cluster="prod",status="Progressing",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x20'
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: ProvisionNodeHealthUnknown
+    exp_alerts: []
+  - eval_time: 8m
+    alertname: ProvisionNodeHealthUnknown
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'The health of 2 nodes of prod is unknown'
+        description: 'The daemon would not notice their outage. It may lack the credentials of the cluster or its own network, the Kubernetes API may be down, or the whole site has lost power. `provision status --cluster prod` gives the reason.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodehealthunknown'
+  - eval_time: 15m
+    alertname: ProvisionNodeHealthUnknown
+    exp_alerts: []
 - name: a site whose controllers all stand by
   interval: 1m
   input_series:

@@ -89,6 +89,7 @@ func meanings() map[string]string {
 		"error":       "what went wrong; otherwise empty",
 		"hint":        "what a person can do next; empty without an error",
 		"cause":       "the class of the error, one of the causes below",
+		"health":      "the new [health](../health.md), if the event reports that and no step of a job; `run` is then empty, and `state` unchanged",
 		"needsPerson": "the node has no BMC, and waits until a person switches it on",
 		"progress":    "the progress of a download",
 		"file":        "its name",

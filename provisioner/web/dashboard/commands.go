@@ -18,6 +18,7 @@ const (
 	verbInstall = "install"
 	verbPlan    = "plan"
 	verbRelease = "release"
+	verbPowerOn = "bmc power on"
 )
 
 // action is a command for some nodes of a cluster.
@@ -40,7 +41,7 @@ func (c commands) forNodes(a action, cluster string, nodes []string) string {
 	if a.verb == verbRelease {
 		return c.line([]string{a.verb, wording.FoldNames(nodes), "--cluster", cluster})
 	}
-	return c.line([]string{a.verb, "--cluster", cluster}, flag{"node", wording.FoldNames(nodes)}, flag{"until", a.until}, flag{"max-failures", a.maxFailures})
+	return c.line(append(strings.Fields(a.verb), "--cluster", cluster), flag{"node", wording.FoldNames(nodes)}, flag{"until", a.until}, flag{"max-failures", a.maxFailures})
 }
 
 func (c commands) console(cluster, node string) string {

@@ -129,7 +129,7 @@ func New(o Options) (http.Handler, error) {
 		return nil, fmt.Errorf("read the templates of the dashboard: %w", err)
 	}
 	s := &site{
-		opts: o, templates: templates, snapshots: newSnapshotCache(o.Control), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
+		opts: o, templates: templates, snapshots: newSnapshotCache(o.Control, o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
 	}
 	s.mux = s.routes()
 	s.mux.Handle("GET /static/", files)

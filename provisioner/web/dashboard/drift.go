@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -37,6 +38,8 @@ type drift struct {
 	Time    time.Time // zero if the daemon has no comparison
 	// Outdated means that git has an inventory that was not compared: a newer or a refused one.
 	Outdated bool
+	// Stale means that the comparison is too old, or that nodes have changed since. Synced is only set for one node.
+	Stale, Synced bool
 	// Compared is a number of the cluster's nodes, also for one node.
 	Compared, Differing int
 	Rollouts            []driftRollout
@@ -65,8 +68,12 @@ func driftOf(now *snapshot, cluster, node string) drift {
 	d := drift{Cluster: cluster, Node: node}
 	c, differing := now.comparison(cluster), map[string]bool{}
 	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.Loaded))
+	changed := func(name string) bool { return cmp.Or(now.node(cluster, name), &nodeRow{}).Sync.Changed }
+	d.Synced = cmp.Or(now.node(cluster, node), &nodeRow{}).Sync.Status == web.Synced
+	d.Stale = !c.Time.IsZero() && c.Stale(now.time) || changed(node) ||
+		node == "" && slices.ContainsFunc(c.Running, func(n web.RunningNode) bool { return changed(n.Node) })
 	for _, r := range c.Rollouts {
-		nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n web.RolloutNode) bool { return node != "" && n.Node != node })
+		nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n web.RolloutNode) bool { return node != "" && n.Node != node || changed(n.Node) })
 		if len(nodes) == 0 {
 			continue
 		}
@@ -119,12 +126,16 @@ func (d drift) Outcome() outcome {
 		return outcome{groupHeld, "1 node differs from git"}
 	case d.Differing > 1:
 		return outcome{groupHeld, number(d.Differing) + " nodes differ from git"}
+	case d.Synced && !d.Outdated:
+		return outcome{groupOver, "equals git"}
 	case d.Compared == 0:
 		return outcome{groupNew, "unknown: not compared with git"}
 	case len(d.Unknown.Items) > 0:
 		return outcome{groupHeld, "unknown: not fully compared with git"}
 	case d.Outdated:
 		return outcome{groupNew, "unknown: git has changed"}
+	case d.Stale:
+		return outcome{groupNew, "unknown: the comparison is out of date"}
 	case len(d.Pending.Items) > 0:
 		return outcome{groupHeld, "config stored, effect pending"}
 	case d.Node != "": // a comparison does not say whether this node was among those that run

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
 // maxText is how many characters a line shows of a text from a machine or a URL.
@@ -21,17 +23,20 @@ const maxError = 20_000
 // funcs returns the functions for the templates.
 func funcs(o Options, files checksums) template.FuncMap {
 	return template.FuncMap{
-		"static":     files.url,
-		"nodeURL":    nodeURL,
-		"runURL":     runURL,
-		"clusterURL": clusterURL,
-		"bmcURL":     bmcURL,
-		"docs":       func(page string) string { return o.Docs + page },
-		"group":      groupOf,
-		"sources":    func() [sourceCount]string { return sourceNames },
-		"columns":    nodeColumns,
-		"words":      func(s string) []string { return strings.Split(s, " ") },
-		"split":      func(id string) []string { return strings.SplitN(id, "/", 2) },
+		"static":      files.url,
+		"nodeURL":     nodeURL,
+		"runURL":      runURL,
+		"clusterURL":  clusterURL,
+		"bmcURL":      bmcURL,
+		"docs":        func(page string) string { return o.Docs + page },
+		"group":       groupOf,
+		"health":      healthOutcome,
+		"healthEvent": func(h string) outcome { return healthOutcome(lifecycle.Health(h)) },
+		"sync":        syncOutcome,
+		"sources":     func() [sourceCount]string { return sourceNames },
+		"columns":     nodeColumns,
+		"words":       func(s string) []string { return strings.Split(s, " ") },
+		"split":       func(id string) []string { return strings.SplitN(id, "/", 2) },
 
 		"number": number,
 		"plural": plural,

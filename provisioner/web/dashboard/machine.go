@@ -24,7 +24,7 @@ func (s *sighting) see(value string, at time.Time) {
 	}
 }
 
-// machine is what runs, rollouts and comparisons last saw of a node's machine.
+// machine is what jobs, comparisons and probes last saw of a node's machine.
 type machine struct{ Power, role, talos, kubernetes sighting }
 
 // seeMachines fills in the machine and the rollout of each node.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 )
@@ -24,6 +25,9 @@ type needKind struct {
 }
 
 var (
+	needDown      = needKind{groupFailed, "Down", "/nodes?show=down"}
+	needDegraded  = needKind{group{groupHeld.Key, groupHeld.Name, groupDegraded.Mark}, "Degraded", "/nodes?show=degraded"}
+	needUnprobed  = needKind{group{groupHeld.Key, groupHeld.Name, groupUnknown.Mark}, "Health unknown", "/nodes?show=unknown"}
 	needUnhealthy = needKind{groupFailed, "Not healthy", ""}
 	needRefused   = needKind{groupFailed, "Refused", ""}
 	needStopped   = needKind{groupFailed, "Stopped", "/runs"}
@@ -41,15 +45,17 @@ var (
 
 // needKinds has the order of the page, with the most urgent kind first.
 var needKinds = []needKind{
-	needUnhealthy, needRefused, needStopped, needBlocked, needFailed, needPerson, needSuspended, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
+	needDown, needDegraded, needUnhealthy, needUnprobed,
+	needRefused, needStopped, needBlocked, needFailed, needPerson, needSuspended, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
 }
 
 // need is one cause for which a person is needed, with all the nodes that have it.
 type need struct {
 	Kind           needKind
 	Cause          string
-	Detail, Remedy string // of its first node
-	Link, More     string // URL and text of a link
+	Detail, Remedy string    // of its first node
+	Since          time.Time // of its first node; may be zero
+	Link, More     string    // URL and text of a link
 	Places         []place
 	// alike tells needs with the same cause apart, if they have different remedies.
 	alike string

@@ -13,7 +13,7 @@ import (
 // addNodes adds what each node needs.
 func (l *needList) addNodes(now *snapshot) {
 	for _, n := range now.nodes {
-		for _, wanted := range []need{n.holdNeed(), n.stateNeed(now)} {
+		for _, wanted := range []need{n.healthNeed(), n.holdNeed(), n.stateNeed(now)} {
 			if wanted.Cause != "" {
 				wanted.alike = n.gist(wanted.Remedy)
 				l.add(wanted)

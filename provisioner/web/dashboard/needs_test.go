@@ -251,7 +251,7 @@ func TestTheTableOfNodesHasTheNewestThatWasSeenOfEachMachine(t *testing.T) {
 	data.Upgrades = []web.UpgradeInfo{{ID: "u1", Cluster: "prod", Nodes: []web.UpgradeNode{{Node: "n3", State: "Upgraded", From: "v1.13.9", Target: "v1.14.1", Since: ago(2)}}}}
 	p := serve(t, data, nil)
 	want := []string{
-		"on 10 min ago controlplane R650 Talos v1.13.9 → v1.14.1 K8s v1.35.2", "off 3 min ago worker R650 Talos v1.9.5", "on 2 min ago worker R650 Talos v1.14.1",
+		"unknown controlplane R650 Talos v1.13.9 → v1.14.1 K8s v1.35.2", "unknown worker R650 Talos v1.9.5", "on worker R650 Talos v1.14.1", // an old power state is not shown
 		"unknown controlplane", "unknown", "unknown",
 	}
 	if diff := cmp.Diff(want, found(`data-is="Power">(.*?)<td class="minor`, p.get("/nodes"))); diff != "" {

@@ -19,6 +19,8 @@ type nodeData struct {
 	Viewer   Viewer
 	// Console opens the console of the machine, and Command is what to do about the node's state. Each may be empty.
 	Console, Command string
+	// Cure is what to do about the node's health. It may be empty.
+	Cure string
 }
 
 func (s *site) node(r *http.Request, v Viewer) (page, error) {
@@ -33,26 +35,39 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 	}
 	d := nodeData{
 		Drift:      driftOf(now, cluster, node),
-		NodeDetail: detail, Facts: factRows(detail), Evidence: evidenceOf(detail), Events: slices.Clone(detail.Events), Viewer: v,
+		NodeDetail: detail, Evidence: evidenceOf(detail), Events: slices.Clone(detail.Events), Viewer: v,
 		Row: nodeRow{Cluster: cluster, Node: node, Record: detail.Record, Inventory: detail.Inventory, Hold: detail.Hold, Frozen: detail.Conflict != ""},
 	}
 	slices.Reverse(d.Events)
 	if known := now.node(cluster, node); known != nil {
-		d.Row.machine, d.Row.Rollout = known.machine, known.Rollout
+		d.Row.machine, d.Row.Rollout, d.Row.Health, d.Row.Sync = known.machine, known.Rollout, known.Health, known.Sync
 	}
+	d.Facts = factRows(withTalosVersion(detail, d.Row.talos.Value))
 	d.addCommands(now, s.opts.Flags)
 	return page{
 		title: node, section: "fleet", template: "node", data: d, cluster: cluster, node: node, slow: true,
 		parts: []part{
-			{template: "node-state", data: d}, {template: "node-says", data: d.Row, every: announceEvery}, {template: "drift", data: d.Drift},
+			{template: "node-health", data: d}, {template: "node-state", data: d}, {template: "node-says", data: d.Row, every: announceEvery}, {template: "drift", data: d.Drift},
 			{template: "node-facts", data: d}, {template: "node-hardware", data: d}, {template: "node-events", data: d}, {template: "node-boot", data: d},
 		},
 	}, nil
 }
 
+// withTalosVersion replaces the version in the record, which a rollout only updates at its end.
+func withTalosVersion(d web.NodeDetail, version string) web.NodeDetail {
+	if d.Record != nil && version != "" {
+		d.Record = new(*d.Record)
+		d.Record.TalosVersion = version
+	}
+	return d
+}
+
 func (d *nodeData) addCommands(now *snapshot, c commands) {
 	if d.Row.listed().BMC != "" {
 		d.Console = c.console(d.Cluster, d.Node)
+	}
+	if places := d.Row.healthNeed().withCommands(now, c).Places; len(places) > 0 {
+		d.Cure = places[0].Command
 	}
 	if u := d.Row.Rollout; u != nil && stopped(*u) {
 		d.Command = c.toContinue(*u, false)

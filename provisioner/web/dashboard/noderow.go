@@ -19,6 +19,8 @@ type nodeRow struct {
 	Inventory     *web.InventoryNode // nil if the node is no longer in the inventory
 	Hold          *store.Hold
 	Frozen        bool // the node cannot be distinguished from others
+	Health        web.NodeHealth
+	Sync          web.NodeSync
 	machine
 	Rollout *web.UpgradeInfo // nil unless Record is from the newest rollout of the cluster
 	// ShowCluster is for tables with nodes of several clusters.
@@ -96,7 +98,7 @@ func (n nodeRow) Attempts() int { return n.record().Attempts }
 // contains returns whether any name, state or number of the node contains a text in lower case.
 func (n nodeRow) contains(text string) bool {
 	r := n.record()
-	values := []string{n.ID(), n.State(), n.Message(), n.Address(), r.Vendor, r.Model, r.Cause, r.Run, n.Role(), n.talos.Value, n.kubernetes.Value}
+	values := []string{n.ID(), n.State(), string(n.Health.Status), n.Health.Message, n.Message(), n.Address(), r.Vendor, r.Model, r.Cause, r.Run, n.Role(), n.talos.Value, n.kubernetes.Value}
 	facts := []identity.Facts{r.Facts}
 	if i := n.Inventory; i != nil {
 		values, facts = append(values, i.BMC, i.IP, i.TalosVersion), append(facts, i.Facts)

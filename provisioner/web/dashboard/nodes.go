@@ -58,7 +58,7 @@ type nodeFilter struct {
 func nodeFilters() []nodeFilter {
 	var all []nodeFilter
 	for _, g := range groups {
-		all = append(all, nodeFilter{g.Key, g.Name, func(n nodeRow) bool { return groupOf(n.State()) == g }})
+		all = append(all, nodeFilter{g.Key, g.Name, func(n nodeRow) bool { return n.group() == g || groupOf(n.State()) == g && g != groupNew }})
 	}
 	return append(all,
 		nodeFilter{"late", "taking long", nodeRow.Late},
@@ -73,6 +73,10 @@ var nodeOrders = map[string]func(a, b nodeRow) int{
 	"state": func(a, b nodeRow) int {
 		return cmp.Or(cmp.Compare(groupRank(a), groupRank(b)), cmp.Compare(a.State(), b.State()))
 	},
+	"health": func(a, b nodeRow) int {
+		return cmp.Compare(slices.Index(groups, healthOutcome(a.Health.Status).group), slices.Index(groups, healthOutcome(b.Health.Status).group))
+	},
+	"sync":     func(a, b nodeRow) int { return cmp.Compare(a.Sync.Status, b.Sync.Status) },
 	"since":    func(a, b nodeRow) int { return a.Since().Compare(b.Since()) },
 	"attempts": func(a, b nodeRow) int { return cmp.Compare(a.Attempts(), b.Attempts()) },
 	"address":  func(a, b nodeRow) int { return cmp.Compare(a.Address(), b.Address()) },
@@ -156,7 +160,7 @@ func (d *nodesData) fill(now *snapshot, path string) {
 // nodeColumns returns the columns of a table of nodes.
 func nodeColumns() []column {
 	return []column{
-		{Key: "node", Name: "Node"}, {Key: "state", Name: "State"}, {Key: "since", Name: "Since (UTC)"}, {Key: "power", Name: "Power"}, {Key: "role", Name: "Role"},
+		{Key: "node", Name: "Node"}, {Key: "health", Name: "Health"}, {Key: "sync", Name: "Sync"}, {Key: "state", Name: "Last job"}, {Key: "power", Name: "Power"}, {Key: "role", Name: "Role"},
 		{Key: "model", Name: "Model"}, {Key: "versions", Name: "Versions"}, {Key: "address", Name: "Address", Minor: true}, {Key: "message", Name: "Message"},
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 // snapshot is the state of the fleet at one moment. All pages share it, so it must not be changed.
 type snapshot struct {
+	time        time.Time
 	nodes       []nodeRow // by cluster and name
 	clusters    []string
 	runs        []web.RunInfo
@@ -36,6 +37,7 @@ func (s *snapshot) comparison(cluster string) web.Comparison {
 // snapshotCache keeps the newest snapshot, so that many viewers cost no more than one.
 type snapshotCache struct {
 	control Controller
+	now     func() time.Time
 	lock    chan struct{} // protects the fields below; waiting for it can be interrupted
 	last    *snapshot
 	begun   time.Time // when the last snapshot was begun
@@ -45,8 +47,8 @@ type snapshotCache struct {
 // freshness is how long a snapshot is used. A slow one is used for ten times as long as it took.
 const freshness = 400 * time.Millisecond
 
-func newSnapshotCache(c Controller) *snapshotCache {
-	return &snapshotCache{control: c, lock: make(chan struct{}, 1)}
+func newSnapshotCache(c Controller, now func() time.Time) *snapshotCache {
+	return &snapshotCache{control: c, now: now, lock: make(chan struct{}, 1)}
 }
 
 // get returns a fresh snapshot. For a live page after an event, the snapshot is newer than the
@@ -82,7 +84,7 @@ func (c *snapshotCache) try(ctx context.Context, since time.Time) (*snapshot, ti
 		}
 		return c.last, 0, nil
 	}
-	s, err := takeSnapshot(ctx, c.control)
+	s, err := takeSnapshot(ctx, c.control, c.now())
 	if err != nil {
 		return nil, 0, err
 	}
@@ -97,12 +99,13 @@ func (c *snapshotCache) forget() {
 	<-c.lock
 }
 
-func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
-	s := &snapshot{health: c.Health(ctx)}
+func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, error) {
+	s := &snapshot{time: now, health: c.Health(ctx)}
 	var (
-		fleet   []web.InventoryNode
-		records []store.Node
-		holds   []store.Hold
+		fleet    []web.InventoryNode
+		records  []store.Node
+		holds    []store.Hold
+		statuses []web.NodeStatus
 	)
 	for _, read := range []func() error{
 		func() (err error) { fleet, err = c.Fleet(ctx, ""); return err },
@@ -124,6 +127,12 @@ func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
 			}
 			return err
 		},
+		func() (err error) { // last, so that no record is newer than its sync status
+			if reader, able := c.(web.StatusReader); able {
+				statuses, err = reader.Statuses(ctx, "")
+			}
+			return err
+		},
 	} {
 		if err := read(); err != nil {
 			return nil, fmt.Errorf("read the state of the fleet: %w", err)
@@ -135,6 +144,7 @@ func takeSnapshot(ctx context.Context, c Controller) (*snapshot, error) {
 	slices.SortStableFunc(s.unknown, func(a, b store.Unknown) int { return b.Seen.Compare(a.Seen) })
 	s.nodes = joinNodes(fleet, records, holds, s.collisions)
 	s.seeMachines()
+	s.seeStatuses(statuses)
 	for _, n := range s.nodes {
 		if len(s.clusters) == 0 || s.clusters[len(s.clusters)-1] != n.Cluster {
 			s.clusters = append(s.clusters, n.Cluster)

@@ -32,7 +32,7 @@ var (
 )
 
 // groups has the order of bars and legends. Groups that need a person come first.
-var groups = []group{groupFailed, groupHeld, groupBusy, groupUp, groupDone, groupNew}
+var groups = []group{groupDown, groupDegraded, groupFailed, groupHeld, groupBusy, groupUp, groupDone, groupHealthy, groupUnknown, groupNew}
 
 func groupOf(state string) group {
 	switch s := lifecycle.State(state); {
@@ -65,15 +65,21 @@ type bar struct {
 
 // barOf returns the bar for the number of nodes in each state.
 func barOf(counts map[string]int) bar {
-	perGroup := map[string]int{}
-	b := bar{}
+	perGroup := map[group]int{}
 	for state, n := range counts {
-		perGroup[groupOf(state).Key] += n
+		perGroup[groupOf(state)] += n
+	}
+	return barOfGroups(perGroup)
+}
+
+func barOfGroups(perGroup map[group]int) bar {
+	b := bar{}
+	for _, n := range perGroup {
 		b.Total += n
 	}
 	before := 0
 	for _, g := range groups {
-		n := perGroup[g.Key]
+		n := perGroup[g]
 		if n == 0 {
 			continue
 		}
@@ -84,7 +90,14 @@ func barOf(counts map[string]int) bar {
 	return b
 }
 
-func barOfNodes(nodes []nodeRow) bar { return barOf(countStates(nodes)) }
+// barOfNodes returns the bar of how nodes are now.
+func barOfNodes(nodes []nodeRow) bar {
+	perGroup := map[group]int{}
+	for _, n := range nodes {
+		perGroup[n.group()]++
+	}
+	return barOfGroups(perGroup)
+}
 
 func countStates(nodes []nodeRow) map[string]int {
 	counts := map[string]int{}

@@ -60,7 +60,7 @@ func TestHeadsOfColumnsSayHowTheySort(t *testing.T) {
 	body := p.get("/clusters/k8s-prod?sort=state&q=node&page=1")
 	for _, want := range []string{
 		`<th scope="col" aria-sort="ascending"><a id="sort-state" href="/clusters/k8s-prod?dir=desc&amp;q=node&amp;sort=state">`, // the other way round
-		`<a id="sort-since" href="/clusters/k8s-prod?q=node&amp;sort=since">`,                                                    // the filter is kept
+		`<a id="sort-health" href="/clusters/k8s-prod?q=node&amp;sort=health">`,                                                  // the filter is kept
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("the page has no %s", want)

@@ -31,6 +31,7 @@ type Data struct {
 
 	Comparisons []web.Comparison
 	Suspensions []web.Suspension
+	Statuses    []web.NodeStatus
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.

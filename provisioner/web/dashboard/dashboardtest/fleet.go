@@ -33,6 +33,7 @@ func Fleet(size Size, now time.Time) Data {
 		d.addRuns(size, now)
 		d.addProblems(size, now)
 		d.addComparisons(now)
+		d.addStatuses(now)
 	}
 	return d
 }

@@ -1,0 +1,210 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/provisioner/internal/probe"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// DefaultProbeInterval is the usual Settings.ProbeInterval.
+const DefaultProbeInterval = 30 * time.Second
+
+// probeHost is a Host whose machines can be probed.
+type probeHost interface {
+	ProbeSources(g source.Generation) probe.Sources
+}
+
+// sweep is the result of probing all nodes once. It belongs to one leadership.
+type sweep struct {
+	health map[string]web.NodeHealth // by the node's ID
+	at     time.Time
+}
+
+// probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
+func (d *Daemon) probeNodes(l *leading) error {
+	host, able := d.opts.Host.(probeHost)
+	if !able || d.own {
+		return nil
+	}
+	select {
+	case <-l.resumed: // the interrupted runs have their nodes again
+	case <-l.ctx.Done():
+	}
+	p := &probe.Prober{Store: d.opts.Store, Site: d.opts.Site, Working: d.working, Tell: d.tellHealth}
+	p.Publish = func(health map[string]web.NodeHealth) { l.swept.Store(&sweep{health, time.Now()}) }
+	defer p.Wait()
+	var (
+		last       time.Time
+		seen       probeTrigger
+		complained string
+		unpin      = func() {}
+	)
+	defer func() { unpin() }()
+	for pause := time.Duration(0); clock.Sleep(l.ctx, pause) == nil; {
+		settings, g, now := d.probeTrigger()
+		interval := settings.ProbeInterval
+		pause = min(time.Second, cmp.Or(interval, time.Second))
+		if interval <= 0 || now == seen && time.Since(last) < interval {
+			continue
+		}
+		if now.reloads != seen.reloads {
+			p.RetryPasswords()
+		}
+		if now.generation != seen.generation || now.reloads != seen.reloads {
+			unpin()
+			unpin = g.Pin()
+			p.Follow(slices.DeleteFunc(slices.Clone(g.Tree.Nodes), d.ofAnotherSite), func() probe.Sources { return host.ProbeSources(g) })
+		}
+		last, seen = time.Now(), now
+		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))
+		if problem != "" && problem != complained && l.ctx.Err() == nil {
+			d.opts.Log.Error("the probes of the nodes failed; the daemon tries again", "error", problem)
+		}
+		complained = problem
+	}
+	return nil
+}
+
+// probeTrigger changes when a sweep is due early.
+type probeTrigger struct {
+	generation       string
+	reloads, changes int
+}
+
+func (d *Daemon) probeTrigger() (Settings, source.Generation, probeTrigger) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	t := probeTrigger{generation: fmt.Sprint(d.generation.ID, d.generation.Loaded), reloads: d.reloads}
+	for _, count := range d.changes {
+		t.changes += count
+	}
+	return d.settings, d.generation, t
+}
+
+// sweepSlack is how much longer than two intervals a result counts as current, because a sweep takes its time.
+const sweepSlack = 30 * time.Second
+
+func (d *Daemon) ofAnotherSite(n inventory.Node) bool {
+	return d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site
+}
+
+// tellHealth is tell for an event that is no step of a job.
+func (d *Daemon) tellHealth(e store.Event) error {
+	if err := d.opts.Store.Tell(e); err != nil {
+		return err
+	}
+	d.opts.Log.Warn("the health has changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.wakeReaders()
+	if e.Health == string(lifecycle.Healthy) {
+		d.changes[e.Cluster]++ // the last comparison may lack the node
+	}
+	return nil
+}
+
+// interruptedGrace is how long a node counts as worked on after its job has lost its process. A restarted daemon
+// continues the job, and a reboot that was ordered takes its time.
+const interruptedGrace = 15 * time.Minute
+
+// working returns the IDs of the nodes that jobs are changing now. A node that only waits for its turn is not among them.
+func (d *Daemon) working(records []store.Node) (map[string]bool, error) {
+	holders, err := d.opts.Store.Holders() // they include the jobs of other controllers
+	if err != nil {
+		return nil, err
+	}
+	working, claimed, active := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, h := range holders {
+		claimed[h.Key] = true
+	}
+	d.mu.Lock()
+	for id, j := range d.jobs {
+		if active[id] = j.active(); active[id] && j.lane != installs { // the records show how far an installation is
+			for _, name := range j.nodes {
+				working[j.past.Cluster+"/"+name] = true
+			}
+		}
+	}
+	d.mu.Unlock()
+	for _, r := range records {
+		id := r.Cluster + "/" + r.Name
+		if isUnderWay(r) && (active[r.Run] || claimed[id] || time.Since(r.Since) < interruptedGrace) {
+			working[id] = true
+		}
+	}
+	return working, nil
+}
+
+// isUnderWay reports whether a record is between the first step that may disturb the node and the end of its job.
+func isUnderWay(r store.Node) bool {
+	state := lifecycle.State(r.State)
+	return state.Between(lifecycle.Cordoned, lifecycle.Upgraded) ||
+		state.Between(lifecycle.Identified, lifecycle.Ready) && !provisioner.Ended(r, provisioner.Goal(r.Goal))
+}
+
+// healthOf returns the current health of a node. l is nil unless the daemon leads.
+func (d *Daemon) healthOf(l *leading, settings Settings, n inventory.Node, working bool) web.NodeHealth {
+	unknown := func(reason, message string) web.NodeHealth {
+		return web.NodeHealth{Status: lifecycle.HealthUnknown, Reason: reason, Message: message}
+	}
+	switch {
+	case d.own:
+		return web.Unprobed(n.Cluster, n.Name).Health
+	case l == nil, d.ofAnotherSite(n):
+		return unknown(web.ReasonNotProbed, "this controller does not lead the node's site")
+	case settings.ProbeInterval <= 0:
+		return unknown(web.ReasonNotProbed, "serve.probeInterval is 0s")
+	}
+	last := cmp.Or(l.swept.Load(), &sweep{})
+	h, found := last.health[n.ID()]
+	switch {
+	case !found:
+		h = unknown(web.ReasonNotProbed, "it has not been probed yet")
+	case time.Since(last.at) > 2*settings.ProbeInterval+sweepSlack:
+		stale := unknown("Stale", "its last probe is too old")
+		stale.Hint, stale.Checked, stale.Member, stale.Held = "check the daemon's log", h.Checked, h.Member, h.Held
+		h = stale
+	}
+	if working {
+		return probe.Working(h)
+	}
+	return h
+}
+
+// Statuses implements web.StatusReader.
+func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, error) {
+	settings, g := d.current()
+	statuses := []web.NodeStatus{}
+	if g.Tree == nil {
+		return statuses, nil
+	}
+	records, err := d.opts.Store.Status(cluster)
+	if err != nil {
+		return nil, err
+	}
+	working, err := d.working(records)
+	if err != nil {
+		return nil, err
+	}
+	l, _ := d.leader()
+	syncOf := d.syncs(l, g, records)
+	for _, n := range g.Tree.Nodes {
+		if cluster == "" || n.Cluster == cluster {
+			health := d.healthOf(l, settings, n, working[n.ID()])
+			statuses = append(statuses, web.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
+		}
+	}
+	return statuses, nil
+}

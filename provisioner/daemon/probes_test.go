@@ -1,0 +1,91 @@
+package daemon
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// watching returns a daemon that has just found its node n1 healthy and in sync. It does not run.
+func watching(t *testing.T) *Daemon {
+	t.Helper()
+	d, err := New(Options{Store: openState(t), Host: &fakeHost{}, Settings: Settings{ProbeInterval: DefaultProbeInterval}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.generation, d.leading = generation("g1", inventory.Node{Name: "n1"}), &leading{}
+	d.generation.Loaded = time.Now().Add(-24 * time.Hour)
+	d.comparisons["demo"] = web.Comparison{Time: time.Now().Add(-time.Minute), Running: []web.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
+	d.leading.swept.Store(&sweep{map[string]web.NodeHealth{
+		"demo/n1": {Status: lifecycle.Healthy, Member: true, Checked: time.Now(), Power: "On", TalosVersion: "v1.14.1"},
+	}, time.Now()})
+	return d
+}
+
+func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
+	t.Parallel()
+	compared := func(change func(*web.Comparison)) func(*Daemon) {
+		return func(d *Daemon) {
+			c := d.comparisons["demo"]
+			change(&c)
+			d.comparisons["demo"] = c
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*Daemon)
+		want   string
+	}{
+		"current":              {func(*Daemon) {}, "Healthy On Synced"},
+		"no sweep for a while": {func(d *Daemon) { d.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }, "Unknown  Synced"},
+		"on standby":           {func(d *Daemon) { d.leading = nil }, "Unknown  Unknown"},
+		"leading again":        {func(d *Daemon) { d.leading = &leading{} }, "Unknown  Synced"},
+		"probes disabled":      {func(d *Daemon) { d.settings.ProbeInterval = 0 }, "Unknown  Synced"},
+		"a new inventory":      {func(d *Daemon) { d.generation.Loaded = time.Now() }, "Healthy On Unknown"},
+		"an old comparison":    {compared(func(c *web.Comparison) { c.Time = time.Now().Add(-time.Hour) }), "Healthy On Unknown"},
+		"upgraded by hand":     {compared(func(c *web.Comparison) { c.Running[0].TalosVersion = "v1.13.9" }), "Healthy On Unknown"},
+		"partly compared":      {compared(func(c *web.Comparison) { c.Running[0].Partial = true }), "Healthy On Unknown"},
+		"silent when compared": {compared(func(c *web.Comparison) { c.Running = nil }), "Healthy On Unknown"},
+		"drifted":              {compared(func(c *web.Comparison) { c.Rollouts = []web.Rollout{{Nodes: []web.RolloutNode{{Node: "n1"}}}} }), "Healthy On OutOfSync"},
+	} {
+		d := watching(t)
+		c.change(d)
+		all, err := d.Statuses(t.Context(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := all[0]; string(s.Health.Status)+" "+s.Health.Power+" "+string(s.Sync.Status) != c.want {
+			t.Errorf("%s: %+v, want %s", name, s, c.want)
+		}
+	}
+}
+
+func TestOnlyTheNodesThatAJobIsChangingCountAsPlanned(t *testing.T) {
+	t.Parallel()
+	d, long, ended := watching(t), time.Now().Add(-time.Hour), make(chan struct{})
+	close(ended)
+	d.jobs["named"] = &job{lane: rollouts, nodes: []string{"named"}, past: store.Past{Cluster: "demo"}}
+	d.jobs["over"] = &job{lane: removals, nodes: []string{"formerly named"}, past: store.Past{Cluster: "demo"}, ended: ended}
+	d.jobs["active"] = &job{lane: installs, nodes: []string{"queued", "installed", "reinstalling"}, past: store.Past{Cluster: "demo"}}
+	records := []store.Node{
+		{Name: "queued", Run: "active", State: "Pending"},
+		{Name: "installed", Run: "active", State: "Ready", Goal: "ready"},
+		{Name: "reinstalling", Run: "active", State: "Maintenance", Goal: "ready", Since: long},
+		{Name: "failed", Run: "active", State: "Failed", Since: time.Now()},
+		{Name: "just interrupted", State: "Rebooting", Since: time.Now()},
+		{Name: "abandoned", State: "Rebooting", Since: long},
+	}
+	for i := range records {
+		records[i].Cluster = "demo"
+	}
+	working, err := d.working(records)
+	want := []string{"demo/just interrupted", "demo/named", "demo/reinstalling"}
+	if got := slices.Sorted(maps.Keys(working)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("planned are %q (%v), want %q", got, err, want)
+	}
+}

@@ -1,0 +1,71 @@
+package daemon
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// syncs returns a function that gives a node's part of the newest comparison. What was not compared, or has changed since,
+// is Unknown (I14). l is nil unless the daemon leads.
+func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, web.NodeHealth) web.NodeSync {
+	d.mu.Lock()
+	comparisons := maps.Clone(d.comparisons)
+	d.mu.Unlock()
+	running, differs, pending, changed := map[string]web.RunningNode{}, map[string][]string{}, map[string][]string{}, map[string]time.Time{}
+	for name, c := range comparisons {
+		for _, n := range c.Running {
+			running[name+"/"+n.Node] = n
+		}
+		for _, r := range c.Rollouts {
+			for _, n := range r.Nodes {
+				differs[name+"/"+n.Node] = append(differs[name+"/"+n.Node], n.Change)
+			}
+		}
+		for _, n := range c.Pending {
+			for _, key := range n.Keys {
+				pending[name+"/"+n.Node] = append(pending[name+"/"+n.Node], key.String())
+			}
+		}
+	}
+	for _, r := range records {
+		if state := lifecycle.State(r.State); state != lifecycle.Pending && state != lifecycle.Gated && state != lifecycle.Held {
+			changed[r.Cluster+"/"+r.Name] = r.Since
+		}
+	}
+	return func(n inventory.Node, health web.NodeHealth) web.NodeSync {
+		c, found := comparisons[n.Cluster]
+		ran, answered := running[n.ID()]
+		s := web.NodeSync{Status: web.SyncUnknown, Checked: c.Time}
+		otherVersion := health.Checked.After(c.Time) && health.TalosVersion != "" && ran.TalosVersion != "" && health.TalosVersion != ran.TalosVersion
+		switch {
+		case d.own:
+			return web.Unprobed(n.Cluster, n.Name).Sync
+		case l == nil || !found:
+			return web.NodeSync{Status: web.SyncUnknown, Message: "this controller has not compared its cluster"}
+		case changed[n.ID()].After(c.Time), otherVersion:
+			s.Message, s.Changed = "it has changed since the last comparison", true
+		case c.Time.Before(g.Loaded):
+			s.Message = "the inventory has changed since the last comparison"
+		case c.Stale(time.Now()):
+			s.Message = "the last comparison is too old"
+		case len(differs[n.ID()]) > 0:
+			s.Status, s.Message = web.OutOfSync, strings.Join(differs[n.ID()], "; ")
+		case !answered:
+			s.Message = "it did not take part in the last comparison"
+		case ran.Partial:
+			s.Message = "it was not fully compared; `provision plan` says why"
+		case len(pending[n.ID()]) > 0:
+			s.Status, s.Message = web.SyncPending, strings.Join(pending[n.ID()], "; ")
+		default:
+			s.Status = web.Synced
+		}
+		return s
+	}
+}

@@ -1,0 +1,37 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/probe"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// ProbeSources returns what the daemon's probes reach the machines of a generation with.
+func (h *Host) ProbeSources(g source.Generation) probe.Sources {
+	accesses := NewAccesses(machineconfig.Source{Inventory: g.Folder})
+	return probe.Sources{
+		Talos: func(n inventory.Node, timeout time.Duration) (probe.Talos, error) {
+			access, err := accesses.Of(n)
+			if access == nil {
+				return nil, err
+			}
+			return talos.Admin{Access: access, Timeout: timeout}, nil
+		},
+		Power: h.powerState, Leases: h.leases(),
+	}
+}
+
+func (h *Host) powerState(ctx context.Context, n inventory.Node) (bmc.PowerState, error) {
+	client, err := h.Client(ctx, n)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = client.Close(ctx) }() // a failed logout does not change the answer
+	return client.PowerState(ctx)
+}

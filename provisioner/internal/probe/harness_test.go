@@ -1,0 +1,180 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+const interval = 30 * time.Second
+
+// site is a cluster with the control plane n0 and workers, on a virtual clock. A silent node takes its whole timeout.
+type site struct {
+	t       *testing.T
+	state   *store.Store
+	file    string
+	nodes   []inventory.Node
+	prober  *Prober
+	health  map[string]web.NodeHealth
+	events  []string // "node health", since the last call of expect
+	working map[string]bool
+
+	mu                    sync.Mutex
+	answers               map[string]talos.Vitals // by address; any other is silent
+	lost                  map[string]int          // how many probes of an address are lost next
+	power                 bmc.PowerState
+	bmcErr, accessErr     error
+	logins, opens, probes int
+	asking, mostAtOnce    int
+}
+
+func withSite(t *testing.T, size int, test func(*site)) {
+	t.Helper()
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{t: t, file: filepath.Join(t.TempDir(), "state.db"), answers: map[string]talos.Vitals{}, lost: map[string]int{}, power: bmc.On}
+		var err error
+		if s.state, err = store.Open(s.file); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = s.state.Close() }()
+		for i := range size {
+			n := inventory.Node{Cluster: "prod", Name: fmt.Sprint("n", i), IP: fmt.Sprintf("10.0.%d.%d", i/250, i%250+1), UUID: fmt.Sprintf("7a1e0000-1234-4000-8000-0cc47a%06x", i+1)}
+			n.BMC.Address = "bmc-" + n.Name
+			s.nodes = append(s.nodes, n)
+			s.revive(i)
+		}
+		s.restart()
+		test(s)
+		s.prober.Wait()
+	})
+}
+
+// revive makes a node healthy.
+func (s *site) revive(i int) {
+	n := s.nodes[i]
+	v := talos.Vitals{Running: talos.Running{
+		Host: n.IP, State: talos.Configured, Reached: true, Stage: "running", Role: "worker", Version: "v1.14.1", Facts: identity.Facts{UUID: n.UUID},
+		Kubernetes: talos.Node{Name: n.Name, Registered: true, Ready: true},
+	}}
+	if i == 0 {
+		v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1
+	}
+	s.answers[n.IP] = v
+}
+
+func (s *site) kill(indexes ...int) {
+	for _, i := range indexes {
+		delete(s.answers, s.nodes[i].IP)
+	}
+}
+
+func (s *site) change(i int, change func(*talos.Vitals)) {
+	v := s.answers[s.nodes[i].IP]
+	change(&v)
+	s.answers[s.nodes[i].IP] = v
+}
+
+// restart replaces the prober, and keeps only the state.
+func (s *site) restart() {
+	s.prober = &Prober{
+		Store: s.state, Working: func([]store.Node) (map[string]bool, error) { return s.working, nil },
+		Publish: func(health map[string]web.NodeHealth) { s.health = health },
+		Tell: func(e store.Event) error {
+			s.events = append(s.events, e.Node+" "+e.Health)
+			return s.state.Tell(e)
+		},
+	}
+	s.prober.Follow(s.nodes, func() Sources { return Sources{Talos: s.open, Power: s.powerState} })
+}
+
+func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
+	if s.opens++; s.accessErr != nil {
+		return nil, s.accessErr
+	}
+	return s, nil
+}
+
+func (s *site) powerState(context.Context, inventory.Node) (bmc.PowerState, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.logins++; s.bmcErr != nil {
+		return "", s.bmcErr
+	}
+	return s.power, nil
+}
+
+func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) bool) talos.Vitals {
+	s.mu.Lock()
+	v, answers := s.answers[host]
+	s.probes++
+	s.lost[host]--
+	answers = answers && s.lost[host] < 0
+	s.asking++
+	s.mostAtOnce = max(s.mostAtOnce, s.asking)
+	s.mu.Unlock()
+	if !answers {
+		_ = clock.Sleep(ctx, talosTimeout)
+		v = talos.Vitals{Running: talos.Running{Host: host, Err: context.DeadlineExceeded}}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.asking--
+	return v
+}
+
+func (*site) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errors.New("no API") }
+
+// sweeps sweeps several times, each after an interval, and returns how long the last sweep took.
+func (s *site) sweeps(count int) (took time.Duration) {
+	s.t.Helper()
+	for range count {
+		time.Sleep(interval)
+		began := time.Now()
+		if err := s.prober.Sweep(s.t.Context(), interval); err != nil {
+			s.t.Fatal(err)
+		}
+		took = time.Since(began)
+	}
+	return took
+}
+
+// is checks the health of a node, given as status/reason.
+func (s *site) is(node, want string) {
+	s.t.Helper()
+	if h := s.health["prod/"+node]; string(h.Status)+"/"+h.Reason != want {
+		s.t.Errorf("%s is %s/%s (%s), want %s", node, h.Status, h.Reason, h.Message, want)
+	}
+}
+
+// expect checks the events since its last call.
+func (s *site) expect(events ...string) {
+	s.t.Helper()
+	if !slices.Equal(events, s.events) {
+		s.t.Errorf("events (-want +got):\n%s", cmp.Diff(events, s.events))
+	}
+	s.events = nil
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}

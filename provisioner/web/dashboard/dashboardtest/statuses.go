@@ -1,0 +1,49 @@
+package dashboardtest
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Statuses implements web.StatusReader.
+func (c *Control) Statuses(context.Context, string) ([]web.NodeStatus, error) {
+	return read(c, func(d *Data) []web.NodeStatus { return slices.Clone(d.Statuses) })
+}
+
+// addStatuses finds the installed nodes healthy, and gives them their parts of the comparisons.
+func (d *Data) addStatuses(now time.Time) {
+	states, syncs, probed := map[string]lifecycle.State{}, map[string]web.NodeSync{}, now.Add(-12*time.Second)
+	for _, n := range d.Nodes {
+		states[n.Cluster+"/"+n.Name] = lifecycle.State(n.State)
+	}
+	for _, c := range d.Comparisons {
+		for _, n := range c.Running {
+			syncs[c.Cluster+"/"+n.Node] = web.NodeSync{Status: web.Synced, Checked: c.Time}
+		}
+		for _, r := range c.Rollouts {
+			for _, n := range r.Nodes {
+				syncs[c.Cluster+"/"+n.Node] = web.NodeSync{Status: web.OutOfSync, Message: n.Change, Checked: c.Time}
+			}
+		}
+	}
+	for _, n := range d.Fleet {
+		s := web.NodeStatus{
+			Cluster: n.Cluster, Node: n.Node, Sync: web.NodeSync{Status: web.SyncUnknown, Message: "it did not take part in the last comparison"},
+			Health: web.NodeHealth{Status: lifecycle.NotMember, Reason: "NotInstalled", Message: "not installed"},
+		}
+		switch state := states[n.Cluster+"/"+n.Node]; {
+		case state == lifecycle.Ready:
+			s.Health = web.NodeHealth{Status: lifecycle.Healthy, Checked: probed, Member: true, Power: "On", PowerSeen: probed}
+		case state.Between(lifecycle.Armed, lifecycle.Maintenance):
+			s.Health = web.NodeHealth{Status: lifecycle.Progressing, Reason: "Job", Message: "a job is under way"}
+		}
+		if sync, compared := syncs[n.Cluster+"/"+n.Node]; compared {
+			s.Sync = sync
+		}
+		d.Statuses = append(d.Statuses, s)
+	}
+}

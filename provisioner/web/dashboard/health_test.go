@@ -1,0 +1,78 @@
+package dashboard_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func statusOf(node string, h web.NodeHealth) web.NodeStatus {
+	h.Member, h.Checked = true, moment.Add(-5*time.Second)
+	return web.NodeStatus{Cluster: "prod", Node: node, Health: h, Sync: web.NodeSync{Status: web.Synced}}
+}
+
+var poweredOff = web.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Message: "powered off", Hint: "power it on", Power: "Off", PowerSeen: moment}
+
+func TestAMemberThatIsDownIsTheFirstNeedUnlessItIsHeld(t *testing.T) {
+	t.Parallel()
+	data := prod(store.Node{Name: "n1", State: "Upgraded", Power: "On", PowerSeen: moment.Add(-time.Minute)}, failedFor("power", "n2"))
+	data.Health = []web.Check{{Name: "state", What: "no answer"}}
+	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n3", poweredOff)}
+	data.Holds = []store.Hold{{Cluster: "prod", Node: "n3", Reason: "new memory"}}
+	p := serve(t, data, nil)
+	_, needs, _ := strings.Cut(p.get("/"), `<ul id="needs"`)
+	first, _, _ := strings.Cut(needs, "</li>")
+	if said := words(first); !strings.Contains(said, "Down powered off") || !strings.HasSuffix(said, "provision bmc power on --cluster prod --node n1 Copy") {
+		t.Errorf("the first need is: %s", said)
+	}
+	if got := found(`data-is="Power">(.*?)</td>`, p.get("/nodes?show=down")); !cmp.Equal(got, []string{"off", "off"}) {
+		t.Errorf("the power of the nodes that are down is %q", got)
+	}
+}
+
+func TestOnlyAProbeMakesANodeGreen(t *testing.T) {
+	t.Parallel()
+	done := func(node, state string) store.Node {
+		return store.Node{Name: node, State: state, Message: state + " by its job", Since: moment}
+	}
+	data := prod(done("n1", "Ready"), done("n2", "Upgraded"), done("n3", "Upgraded"))
+	healthy := web.NodeHealth{Status: lifecycle.Healthy}
+	data.Statuses = []web.NodeStatus{statusOf("n1", healthy), statusOf("n2", healthy)}
+	p := serve(t, data, nil)
+	if rows := found(`</a></th>(<td.*?)</tr>`, p.get("/nodes")); rows[0] != rows[1] {
+		t.Errorf("healthy nodes look different by their last jobs:\n%s\n%s", rows[0], rows[1])
+	}
+	if row := p.get("/nodes?q=prod/n3"); strings.Contains(row, "g-done") || strings.Contains(row, "g-healthy") {
+		t.Errorf("a node without a probe is green: %s", words(row))
+	}
+	p.says("/", "2 healthy", "1 of unknown health")
+}
+
+func TestThePageOfANodeHasOneVersionDuringItsUpgrade(t *testing.T) {
+	t.Parallel()
+	data := prod(store.Node{Name: "n1", State: "Verifying", TalosVersion: "v1.14.1", Since: moment})
+	data.Fleet[0].TalosVersion = "v1.14.2"
+	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 2, Rollouts: []web.Rollout{{
+		Kind: "talos", Target: "v1.14.2", Nodes: []web.RolloutNode{{Node: "n1", Change: "Talos v1.14.1 -> v1.14.2"}, {Node: "n2", Change: "Talos v1.14.1 -> v1.14.2"}},
+	}}}}
+	data.Statuses = []web.NodeStatus{statusOf("n1", web.NodeHealth{Status: lifecycle.Progressing, TalosVersion: "v1.14.2"})}
+	data.Statuses[0].Sync = web.NodeSync{Status: web.SyncUnknown, Changed: true}
+	p := serve(t, data, nil)
+	if said := p.says("/nodes/prod/n1", "Talos v1.14.2"); strings.Contains(said, "v1.14.1") {
+		t.Errorf("the page still has the old version: %s", said)
+	}
+	p.says("/clusters/prod", "1 node differs from git")
+}
+
+func TestAnOldComparisonDoesNotEqualGit(t *testing.T) {
+	t.Parallel()
+	data := prod()
+	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Hour), Nodes: 6}}
+	serve(t, data, nil).says("/", "unknown: the comparison is out of date")
+}
