@@ -103,10 +103,10 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, which does nothing more to it", unfinished)
 		return p
 	}
-	switch {
-	case m.System == observation.Maintenance:
+	switch wipes := p.Reinstall && !reinstalledAlready(m.Record, unfinished); {
+	case m.System == observation.Maintenance && (!wipes || m.TalosDisk() == ""): // only a wipe replaces an installed Talos
 		return c.judgeMaintenance(p, m, request)
-	case p.Reinstall && !reinstalledAlready(m.Record, unfinished):
+	case wipes:
 		return c.judgeWipe(ctx, p, m, request)
 	case m.RunsConfig():
 		return judgeConfigured(p, m)
@@ -164,6 +164,11 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 // judgeMaintenance decides about a machine that waits for a config. Without one, only a new boot gives
 // it its ip.
 func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if disk, runs := m.TalosDisk(), m.Probe.Version; disk != "" && runs != "" && p.TalosVersion != "" && runs != p.TalosVersion {
+		f := held(CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
+		f.Hint = "set its talosVersion to " + runs + ", and upgrade it once it has joined; or wipe that disk with --reinstall"
+		return p.refuse(f)
+	}
 	_, hasConfig, _ := c.configOf(p.node)
 	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
 		return p.decide(ActionInstall, p.howFound())
@@ -183,6 +188,9 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	}
 	if _, err := p.config.SelectDisk(m.Probe.Disks); err != nil && len(m.Probe.Disks) > 0 {
 		p.Warnings = append(p.Warnings, "its install disk is not certain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
+	}
+	if disk := m.TalosDisk(); disk != "" {
+		reason += "; keeps Talos and the volumes on " + disk
 	}
 	if len(replaced(m)) > 0 {
 		reason += "; its install disk holds another system"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -30,6 +31,10 @@ deletes the Node object. It never takes out a control plane that etcd needs for 
 The windows, checks and hooks of upgrades also protect a node that still works.
 If it was interrupted, run it again to continue.
 
+With --to-maintenance, Talos wipes only STATE, EPHEMERAL and the partitions ETCD, KUBELET,
+CRI and LOG. The node keeps Talos and its user volumes, and reboots into maintenance mode.
+From there it is installed without a BMC or a network boot.
+
 Use --dead for a node that does not come back. remove then checks that the node does not
 answer, and switches its machine off through the BMC. To install a node again under its
 own name, use ` + "`provision install --reinstall`" + ` instead.
@@ -38,6 +43,7 @@ Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error;
 safety; 130 interrupted (run it again to go on).`,
 		Example: `  provision remove node-03 --cluster k8s-prod --dry-run
   provision remove node-03 --cluster k8s-prod
+  provision remove node-03 --cluster k8s-prod --to-maintenance
   provision remove node-03 --cluster k8s-prod --dead`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,6 +52,8 @@ safety; 130 interrupted (run it again to go on).`,
 	}
 	p := c.Flags()
 	p.BoolVar(&f.Dead, "dead", false, "take out a node that does not come back; it must not answer")
+	p.BoolVar(&f.ToMaintenance, "to-maintenance", false, "wipe only the system volumes, and leave the node running in maintenance mode")
+	p.BoolVar(&f.AcceptDHCP, "accept-dhcp", false, "with --to-maintenance: reset a node that loses its static address, and then depends on DHCP")
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "take out one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
@@ -74,7 +82,11 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 		f.Node, s.selected = s.selected[0].Name, nil // a removal boots no node
 		return nil
 	}
-	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
+	duty := daemon.Works
+	if f.AcceptDHCP && s.config.DHCP.Mode == settings.ModeServer { // nobody else gives the node a lease
+		duty = daemon.Boots
+	}
+	n := need{duty: s.unlessDry(duty), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error { return s.runRemoval(ctx, d, f.RemovalRequest) })
 }
 
@@ -107,7 +119,11 @@ func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest
 	if err != nil {
 		return err
 	}
-	return s.showRemoval(ctx, d, info)
+	if err := s.showRemoval(ctx, d, info); err != nil || !r.ToMaintenance {
+		return err
+	}
+	say(s.errOut, "  -> it waits in maintenance mode. To install it again: provision release %[1]s --cluster %[2]s, then provision install %[1]s --cluster %[2]s\n", info.Node, info.Cluster)
+	return nil
 }
 
 // showRemoval shows a removal until it ends, and then what is left to do.
@@ -147,10 +163,10 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 		say(out, "  %d. %s\n", i+1, step)
 	}
 	if len(plan.Destroys) > 0 {
-		say(out, "\nThis is LOST:\n")
+		say(out, "\nThis is LOST:\n  %s\n", strings.Join(plan.Destroys, "\n  "))
 	}
-	for _, lost := range plan.Destroys {
-		say(out, "  %s\n", lost)
+	if len(plan.Keeps) > 0 {
+		say(out, "\nThis stays:\n  %s\n", strings.Join(plan.Keeps, "\n  "))
 	}
 	for _, f := range plan.Findings {
 		say(out, "\n%s\n", f)
@@ -164,10 +180,14 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 	}
 	fate := ", WIPED and SWITCHED OFF"
 	switch {
+	case plan.ToMaintenance:
+		fate = " and RESET to maintenance mode"
 	case dead:
 		fate = " and SWITCHED OFF"
 	case plan.Container:
 		fate = " and STOPPED"
+	case len(plan.Destroys) == 0:
+		fate = " and SWITCHED OFF"
 	}
 	if !s.terminal {
 		return &statusError{exitRefused, plan.Node + " would be taken out of " + plan.Cluster + strings.ToLower(fate) + ", and nobody is here to ask: give --yes"}

@@ -17,6 +17,14 @@ func Remove(s *store.Store, n inventory.Node, by string, at time.Time) error {
 	})
 }
 
+// Reset is Remove for a node that stays in maintenance mode.
+func Reset(s *store.Store, n inventory.Node, by string, at time.Time) error {
+	return Hold(s, n, store.Hold{
+		By: by, Since: at.UTC(), Removed: true, ToMaintenance: true,
+		Reason: "it is taken out of " + n.Cluster + " to maintenance mode; release it to install it again",
+	})
+}
+
 // Removed notes that the machine of a node has left its cluster. Nothing protects an installation on
 // it any more if it was wiped. If it was not, only --reinstall may install it anew (I2): else the
 // system that is still on its disk would start, and go on as a node of its former cluster. While

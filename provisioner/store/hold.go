@@ -23,6 +23,8 @@ type Hold struct {
 	// Removed: the machine is or was taken out of its cluster. The hold ends by itself with the first
 	// inventory that does not want the node installed.
 	Removed bool `json:"removed,omitempty"`
+	// ToMaintenance: that removal keeps the user volumes, and leaves the machine in maintenance mode.
+	ToMaintenance bool `json:"toMaintenance,omitempty"`
 }
 
 // Text says who holds the machine of a node, since when and why. If the machine had another name

@@ -32,6 +32,8 @@ type Volume struct {
 	// A foreign volume has its label or else its file system, or else the name of its device.
 	Name string
 	Kind VolumeKind
+	// ID is the name under which Talos uses the partition or disk, such as "u-archive". It is empty if Talos does not.
+	ID string
 	// Disk is, for example, "/dev/vdb", and Device "/dev/vdb2". They are equal for a whole disk.
 	Disk, Device string
 	// UUID is that of the partition, or else that of the file system. It may be empty.
@@ -90,6 +92,7 @@ func readVolumes(ctx context.Context, c *session, host string) ([]Volume, error)
 			v.Kind = UserVolume // an existing volume, or one of machine.disks
 			v.Name = strings.TrimPrefix(v.Name, constants.ExistingVolumePrefix)
 		}
+		v.ID = r.Metadata().ID()
 		v.LockedToState = v.Kind == UserVolume && lockedToState(ctx, c, r)
 		byDevice[v.Device] = v
 	}

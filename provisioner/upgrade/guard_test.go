@@ -23,16 +23,20 @@ type kind struct {
 	done     func(b *box) bool
 	// removes is the node of a removal, which package cluster carries out in place of runner.
 	removes string
+	// resets means that this removal is to maintenance mode.
+	resets bool
 }
 
 // rolloutKinds get every test in this file. A new kind adds a row.
 var rolloutKinds = []kind{
-	{"Talos", upgrade.SoftwareTalos, talosRunner, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }, ""},
-	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }, ""},
-	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }, ""},
-	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }, ""},
-	{"removal", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1"},
-	{"removal of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2"},
+	{"Talos", upgrade.SoftwareTalos, talosRunner, func(b *box) bool { return b.version == "v1.13.9" && b.boot == 1 }, "", false},
+	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }, "", false},
+	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }, "", false},
+	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }, "", false},
+	{"removal", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1", false},
+	{"removal of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2", false},
+	{"reset to maintenance", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1", true},
+	{"reset of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2", true},
 }
 
 func talosRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }
@@ -136,7 +140,7 @@ var troubles = []trouble{
 }
 
 // changes are the calls that change a node.
-var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "PowerOff", "Send"}
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send"}
 
 // I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
 func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
@@ -225,6 +229,7 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 
 func (r *trial) roll(k kind) error {
 	if k.removes != "" {
+		r.inRack().toMaintenance = k.resets
 		return r.live(func(ctx context.Context) error { return r.inRack().remove(ctx, r.o, k.removes) })
 	}
 	_, err := r.carryOut(func() (*upgrade.Runner, error) { return k.runner(r.world, r.o) })
@@ -251,6 +256,9 @@ func (r *trial) finish(k kind, where string, stopped error) {
 		if !k.done(b) {
 			r.t.Errorf("%s: %s runs %s after %d boots, with the new %v", where, name, b.version, b.boot, b.replaced)
 		}
+	}
+	if k.resets && len(r.inRack().reset) != 1 {
+		r.t.Errorf("%s: in maintenance mode are %v", where, r.inRack().reset)
 	}
 	if len(r.strangers) > 0 {
 		r.t.Errorf("%s: the Node objects %v are left", where, r.strangers)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ type rack struct {
 	newest func() source.Generation
 	// volumes are on every node, beside STATE.
 	volumes []talos.Volume
+	// toMaintenance is the mode of its removals, and reset has the names of the machines that they have left so, by host.
+	toMaintenance bool
+	reset         map[string]string
 }
 
 func uuidOf(name string) string {
@@ -51,7 +55,7 @@ func (w *world) inRack() *rack {
 	if w.rack != nil {
 		return w.rack
 	}
-	r := &rack{world: w, dir: w.t.TempDir()}
+	r := &rack{world: w, dir: w.t.TempDir(), reset: map[string]string{}}
 	var err error
 	if r.state, err = store.Open(filepath.Join(r.dir, "state.db")); err != nil {
 		w.t.Fatal(err)
@@ -111,6 +115,10 @@ func (r *rack) reach(ctx context.Context) context.Context {
 // probe waits for a silent address as the real one does, because a subnet does not refuse for it.
 func (r *rack) probe(ctx context.Context, host string) talos.Observation {
 	seen := talos.Observation{Host: host, State: talos.Configured}
+	var name string
+	if r.with(func() { name = r.reset[host] }); name != "" {
+		return talos.Observation{Host: host, State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: identity.Facts{UUID: uuidOf(name)}}
+	}
 	switch seen.Err = r.node(ctx, "Probe", host, func(*box) error { return nil }); {
 	case errors.Is(seen.Err, talos.ErrInMaintenance):
 		seen.State = talos.Maintenance
@@ -128,7 +136,7 @@ func (r *rack) probe(ctx context.Context, host string) talos.Observation {
 func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error {
 	r.exchange()
 	defer r.exchange()
-	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), web.RemovalRequest{Cluster: "prod", Node: node}, "mei")
+	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), web.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance}, "mei")
 	if err != nil {
 		return err
 	}
@@ -214,7 +222,7 @@ func (t rackTalos) Inspect(ctx context.Context, host string) talos.Running {
 }
 
 func (t rackTalos) Volumes(context.Context, string) ([]talos.Volume, error) {
-	return append([]talos.Volume{{Name: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}}, t.inRack().volumes...), nil
+	return append([]talos.Volume{{Name: "STATE", ID: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}}, t.inRack().volumes...), nil
 }
 
 func (rackTalos) Kubeconfig(context.Context, string) ([]byte, error) {
@@ -235,13 +243,33 @@ func (t rackTalos) EtcdRemove(ctx context.Context, host string, member uint64) e
 	})
 }
 
-// Reset leaves only the Node object of a machine.
-func (t rackTalos) Reset(ctx context.Context, host string) error {
+func (rackTalos) BootSettings(_ context.Context, host string) (talos.BootSettings, error) {
+	address, err := netip.ParseAddr(host)
+	return talos.BootSettings{Addresses: []netip.Addr{address}}, err
+}
+
+func (rackTalos) Configs(context.Context, string) (active, stored []byte, err error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+func (t rackTalos) Reset(ctx context.Context, host string) error { return t.wipe(ctx, "Reset", host) }
+
+func (t rackTalos) ResetVolumes(ctx context.Context, host string, _ []string) error {
+	return t.wipe(ctx, "ResetVolumes", host)
+}
+
+// wipe leaves only the Node object of a machine, and after ResetVolumes its maintenance API.
+func (t rackTalos) wipe(ctx context.Context, call, host string) error {
 	var facts identity.Facts
 	if facts = t.Inspect(ctx, host).Facts; t.confirm(facts) != nil {
 		return talos.ErrNotConfirmed
 	}
-	return t.node(ctx, "Reset", host, func(b *box) error {
+	return t.node(ctx, call, host, func(b *box) error {
+		if t.rack.toMaintenance != (call == "ResetVolumes") {
+			t.blame("%s gets the wrong kind of reset", b.Name)
+		} else if t.rack.toMaintenance {
+			t.rack.reset[host] = b.Name
+		}
 		if slices.Contains(t.controlPlanes(), b) {
 			t.blame("%s is wiped while it is a member of etcd", b.Name)
 		}
@@ -289,7 +317,7 @@ type rackBMC struct {
 func (c rackBMC) Identify(ctx context.Context) (bmc.Identity, error) {
 	id := bmc.Identity{Facts: identity.Facts{UUID: c.node.UUID}, PowerState: bmc.On}
 	err := c.w.do(ctx, "Identify", c.node.Name, func() error {
-		if c.w.boxes[c.node.Name] == nil {
+		if c.w.boxes[c.node.Name] == nil && !c.w.rack.toMaintenance {
 			id.PowerState = bmc.Off
 		}
 		return nil
@@ -299,7 +327,7 @@ func (c rackBMC) Identify(ctx context.Context) (bmc.Identity, error) {
 
 func (c rackBMC) PowerOff(ctx context.Context) error {
 	return c.w.do(ctx, "PowerOff", c.node.Name, func() error {
-		if c.w.boxes[c.node.Name] != nil {
+		if c.w.boxes[c.node.Name] != nil || c.w.rack.toMaintenance {
 			c.w.blame("%s is switched off without being wiped", c.node.Name)
 		}
 		return nil

@@ -224,6 +224,10 @@ type RemovalRequest struct {
 	Node    string `json:"node"`    // required
 	// Dead means that the node does not come back, so that it is not asked to leave.
 	Dead bool `json:"dead,omitempty"`
+	// ToMaintenance wipes only the system volumes, and leaves the node running in maintenance mode.
+	ToMaintenance bool `json:"toMaintenance,omitempty"`
+	// AcceptDHCP allows that for a node whose static address is lost with its machine config.
+	AcceptDHCP bool `json:"acceptDHCP,omitempty"`
 	// AcceptDataLoss allows a removal that leaves a single copy of the cluster's data.
 	AcceptDataLoss bool   `json:"acceptDataLoss,omitempty"`
 	EvictBarePods  bool   `json:"evictBarePods,omitempty"`

@@ -68,6 +68,9 @@ func (o *Observer) selectDisk(m *Machine) {
 		if m.SystemDisk = disk.DevPath; disk.Members != nil {
 			m.Mirror = disk
 		}
+		if installed := m.TalosDisk(); installed != "" {
+			m.SystemDisk, m.InstallDisk = installed, disk.DevPath
+		}
 	}
 }
 

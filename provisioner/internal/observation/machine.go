@@ -135,6 +135,18 @@ func (m *Machine) Powered() Answer {
 // RunsConfig reports whether a configured Talos answers for the machine.
 func (m *Machine) RunsConfig() bool { return m.System == Configured || m.System == Unproven }
 
+// TalosDisk returns the disk on which a machine in maintenance has Talos installed, or "". With its partition META, a
+// machine config does not run the installer (siderolabs/talos, metaMatch and MachineState.Installed).
+func (m *Machine) TalosDisk() string {
+	const metaSize = 1 << 20
+	for _, v := range m.Volumes {
+		if m.System == Maintenance && v.Kind == talos.SystemVolume && v.Name == "META" && v.Size == metaSize {
+			return v.Disk
+		}
+	}
+	return ""
+}
+
 // Address returns where the node is asked, or "". A machine that runs as another node is not followed
 // there.
 func (m *Machine) Address() string {

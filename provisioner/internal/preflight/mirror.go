@@ -34,7 +34,7 @@ func withMembers(m *observation.Machine, action Action, losses []Loss) []Loss {
 	for _, l := range slices.Clone(losses) {
 		add(l.Disk, membersNow(m, l.Disk))
 	}
-	if action&(Reinstall|Configure) != 0 {
+	if action == Reinstall || action == Configure && m.TalosDisk() == "" {
 		add(m.Mirror.DevPath, m.Mirror.Members)
 	}
 	return losses

@@ -15,24 +15,26 @@ type Effect string
 
 // The effects.
 const (
-	Arm         Effect = "arm"
-	PowerOff    Effect = "power off"
-	WipeDisk    Effect = "wipe the system disk of"
-	wipeVolumes Effect = "wipe old volumes of"
-	reset       Effect = "reset"
-	leaveEtcd   Effect = "take out of etcd"
-	bootstrap   Effect = "bootstrap etcd on"
+	Arm          Effect = "arm"
+	PowerOff     Effect = "power off"
+	WipeDisk     Effect = "wipe the system disk of"
+	wipeVolumes  Effect = "wipe old volumes of"
+	reset        Effect = "reset"
+	resetVolumes Effect = "reset the system volumes of"
+	leaveEtcd    Effect = "take out of etcd"
+	bootstrap    Effect = "bootstrap etcd on"
 )
 
 // effects has the actions whose permit covers each effect.
 var effects = map[Effect]Action{
-	Arm:         powers,
-	PowerOff:    powers | Remove,
-	WipeDisk:    Wipe,
-	wipeVolumes: Sweep,
-	reset:       Remove,
-	leaveEtcd:   Reinstall | Remove,
-	bootstrap:   Bootstrap,
+	Arm:          powers,
+	PowerOff:     powers | Remove,
+	WipeDisk:     Wipe,
+	wipeVolumes:  Sweep,
+	reset:        Remove,
+	resetVolumes: Reset,
+	leaveEtcd:    Reinstall | removes,
+	bootstrap:    Bootstrap,
 }
 
 // lifetime is how long after its observation a permit is valid. Callers ask for one right before they

@@ -34,6 +34,8 @@ const (
 	Remove
 	// Manual is an order that a person gives to a BMC.
 	Manual
+	// Reset takes a node out of its cluster, wipes only its system volumes, and leaves it in maintenance mode.
+	Reset
 )
 
 // Consent is what the person has allowed.

@@ -33,6 +33,10 @@ var (
 	dataOnA      = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda"}
 	dataOnB      = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdb"}
 	partitionOnC = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sdc", Device: "/dev/sdc1"}
+	usedState    = talos.Volume{Name: "STATE", ID: "STATE", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda3"}
+	usedVar      = talos.Volume{Name: "EPHEMERAL", ID: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda4"}
+	directory    = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda", Device: "/dev/sda4"}
+	sealed       = talos.Volume{Name: "data", ID: "u-data", Kind: talos.UserVolume, Disk: "/dev/sdb", Device: "/dev/sdb1", LockedToState: true}
 	sick         = []upgrade.Finding{{Text: "is behind"}}
 )
 
@@ -41,6 +45,7 @@ var (
 		unchanged,
 		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{} },
 		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{Removed: true} },
+		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{Removed: true, ToMaintenance: true} },
 		func(m *machine, _ *Consent) { m.StateErr = errSilent },
 	}
 	conflicts = dimension{unchanged, func(m *machine, _ *Consent) { m.Conflict = "it is another machine" }}
@@ -86,6 +91,7 @@ var (
 	disks = dimension{
 		unchanged, func(m *machine, _ *Consent) { m.VolumesErr = errSilent },
 		with(state), with(state, dataOnA), with(state, dataOnB), with(state, varOnB, dataOnB),
+		with(usedState, usedVar, directory), with(usedState, sealed),
 		func(m *machine, c *Consent) {
 			with(state, partitionOnC)(m, c)
 			m.Mirror = talos.Disk{DevPath: "/dev/md127", Members: []string{"/dev/sda", "/dev/sdc"}}
@@ -132,12 +138,14 @@ func product(m *machine, c Consent, dimensions []dimension, visit func(*machine,
 func breach(m *machine, a Action, c Consent) string {
 	is := func(actions Action) bool { return a&actions != 0 }
 	has := func(v talos.Volume) bool { return slices.Contains(m.Volumes, v) }
+	removal := is(Remove | Reset)
 	configured := m.System == observation.Configured || m.System == observation.Unproven
 	silent, off := m.System == observation.Silent, m.BMC.PowerState == bmc.Off
 	manual := errors.Is(m.BMCErr, observation.ErrNoBMC)
-	inEtcd := m.Role == observation.ControlPlane && m.Etcd.Member != observation.No && (m.System != observation.Maintenance || a == Remove && m.Etcd.Member == observation.Yes)
+	inEtcd := m.Role == observation.ControlPlane && m.Etcd.Member != observation.No && (m.System != observation.Maintenance || removal && m.Etcd.Member == observation.Yes)
 	spare := m.Etcd.Member == observation.Yes && m.Etcd.Findings == nil
-	losesData := has(dataOnA) && is(Reinstall|Configure) || a == Remove && m.System == observation.Configured && (has(dataOnA) || has(dataOnB) && has(varOnB))
+	losesData := has(dataOnA) && is(Reinstall|Configure) || (has(directory) && is(Reinstall|Configure) || has(sealed) && a == Reinstall) ||
+		a == Remove && m.System == observation.Configured && (has(directory) || has(sealed)) || a == Remove && m.System == observation.Configured && (has(dataOnA) || has(dataOnB) && has(varOnB))
 	for _, invariant := range []struct {
 		name   string
 		broken bool
@@ -145,20 +153,22 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I1: its identity is in doubt", m.Conflict != "" || m.BMCErr != nil && (is(Reboot|Manual) || !manual && is(Install|Reinstall))},
 		{"I1: nothing identifies it", m.Anonymous != "" && is(Install|Reinstall|Wipe)},
 		{"I15: a person would stop it long after the check", manual && configured && a == Reinstall},
-		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (a != Remove || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
+		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (!removal || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
 		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
 		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
 		{"I2: it is a member", a == Install && silent && !off && m.Listed == observation.Yes && (!c.Begun || !m.Record.Reinstall)},
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
-		{"I14: it is taken for dead, or for the node", a == Remove && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
-		{"I15: it is another installation", is(Reinstall|Remove) && m.System == observation.Configured && c.Installation == ""},
-		{"I13: etcd needs it", inEtcd && (a == Remove && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
+		{"I14: it is taken for dead, or for the node", removal && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
+		{"I15: it is another installation", is(Reinstall|Remove|Reset) && m.System == observation.Configured && c.Installation == ""},
+		{"I13: etcd needs it", inEtcd && (removal && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
 		{"I13: etcd needs it since its first boot", a == Reboot && c.Begun && inEtcd && !c.DataLoss && !spare && !m.Etcd.Last},
 		{"I12: it would get the secrets of another cluster", a == Reinstall && m.Refusing != nil && !c.DataLoss},
-		{"I13: one copy is left", a == Remove && m.Etcd.Left == 1 && !c.DataLoss},
+		{"I13: one copy is left", removal && m.Etcd.Left == 1 && !c.DataLoss},
 		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
-		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove)},
+		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove|Reset)},
+		{"I16: a reset loses a volume unnamed", a == Reset && m.System == observation.Configured && (has(directory) || has(sealed)) && c.Volumes == nil},
+		{"I16: a reset is continued as a wipe", a == Remove && m.Known.Hold != nil && m.Known.Hold.ToMaintenance && !c.Dead},
 		{"I12: the mirror would wait for a disk forever", has(partitionOnC) && is(Reinstall|Configure)},
 		{"I16: an old system volume stays", has(varOnB) && is(Reinstall|Sweep|Configure) && !c.OtherDisks},
 	} {
@@ -173,7 +183,7 @@ func breach(m *machine, a Action, c Consent) string {
 // tries the products of those inputs that one rule reads together.
 func TestI12ThePreflightPermitsWhatBreaksNoInvariantAndNothingElse(t *testing.T) {
 	t.Parallel()
-	for action := Adopt; action <= Manual; action <<= 1 {
+	for action := Adopt; action <= Reset; action <<= 1 {
 		t.Run(fmt.Sprint(action), func(t *testing.T) {
 			t.Parallel()
 			permits, failures := 0, 0
@@ -215,7 +225,7 @@ func TestTheInvariantsNoticeTheLackOfEachRule(t *testing.T) {
 	for i, r := range all {
 		rules = slices.Delete(slices.Clone(all), i, i+1)
 		noticed := false
-		for action := Adopt; action <= Manual && !noticed; action <<= 1 {
+		for action := Adopt; action <= Reset && !noticed; action <<= 1 {
 			if r.actions&action == 0 {
 				continue
 			}

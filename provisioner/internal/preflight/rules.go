@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual
+	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual | Reset
 	powers     = Install | Reinstall | Reboot | Manual
 	wipes      = Reinstall | Wipe
+	removes    = Remove | Reset
 )
 
 // rules are all reasons to leave a machine alone. A rule returns what it has found and the remedy, or
@@ -32,26 +33,27 @@ var rules = []struct {
 	{Install, CodeInUse, mayBeInUse},
 
 	{wipes, CodeInstalled, runsWithoutBMC},
-	{Reinstall | Remove, CodeInstalled, anotherInstallation},
+	{Reinstall | removes, CodeInstalled, anotherInstallation},
 	{Wipe, CodeWrongMachine, stillAnswers},
 	{Sweep | Configure, CodeInstalled, notInMaintenance},
 
-	{Remove, CodeUnreachable, silentButNotDead},
-	{Remove, CodeAlive, deadButAnswers},
-	{Remove, CodeWrongCluster, unproven},
+	{Remove, CodeHeld, begunAsReset},
+	{removes, CodeUnreachable, silentButNotDead},
+	{removes, CodeAlive, deadButAnswers},
+	{removes, CodeWrongCluster, unproven},
 	{Reinstall, CodeWrongCluster, secretsRefused},
 
-	{wipes | Remove, CodeSingleNode, onlyControlPlane},
-	{wipes | Remove, CodeEtcd, etcdNeedsIt},
+	{wipes | removes, CodeSingleNode, onlyControlPlane},
+	{wipes | removes, CodeEtcd, etcdNeedsIt},
 	{Reinstall, CodeEtcd, controlPlaneAbsent},
 	{Wipe, CodeEtcd, stillInEtcd},
 	{Reboot, CodeEtcd, etcdNeedsItSince},
-	{Remove, CodeEtcdTwo, leavesOneCopy},
+	{removes, CodeEtcdTwo, leavesOneCopy},
 	{Bootstrap, CodeEtcd, etcdMayExist},
 
-	{Reinstall | Remove, CodeVolumes, volumesUnread},
+	{Reinstall | removes, CodeVolumes, volumesUnread},
 	{Reinstall | Configure, CodeVolumes, unusableMembers},
-	{Reinstall | Remove | Configure, CodeVolumes, userVolumes},
+	{Reinstall | removes | Configure, CodeVolumes, userVolumes},
 	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
 }
 
@@ -63,10 +65,16 @@ func held(r request) (text, hint string) {
 	case r.action == Manual && r.consent.Held:
 	case r.StateErr != nil:
 		return "cannot find out whether it is on hold: " + r.StateErr.Error(), "to go on without the state, run this command at a terminal without --yes, and confirm it"
-	case hold != nil && (r.action != Remove || !hold.Removed): // a removal holds the machine itself
+	case hold != nil && (r.action&removes == 0 || !hold.Removed): // a removal holds the machine itself
 		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("when it may be worked on again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
 	}
 	return "", ""
+}
+
+// begunAsReset keeps a forgotten flag from wiping the disks that an earlier plan promised to keep (I16).
+func begunAsReset(r request) (text, hint string) {
+	return when(r.Known.Hold != nil && r.Known.Hold.ToMaintenance && !r.consent.Dead, "its removal was begun with --to-maintenance, which keeps its user volumes and its power"),
+		fmt.Sprintf("add --to-maintenance; or, for another kind of removal, first run provision release %s --cluster %s", r.Node.Name, r.Node.Cluster)
 }
 
 func conflict(r request) (text, hint string) {
@@ -184,12 +192,12 @@ const dataLossHint = "bring the other control planes back first; --accept-data-l
 // guardsEtcd reports whether etcd may lose a member that it needs. No flag lifts this for a removal,
 // because the node does not come back.
 func (r request) guardsEtcd() bool {
-	return r.Role == observation.ControlPlane && r.System != observation.Maintenance && r.Etcd.Member != observation.No && (r.action == Remove || !r.consent.DataLoss) ||
-		r.action == Remove && r.Etcd.Member == observation.Yes
+	return r.Role == observation.ControlPlane && r.System != observation.Maintenance && r.Etcd.Member != observation.No && (r.action&removes != 0 || !r.consent.DataLoss) ||
+		r.action&removes != 0 && r.Etcd.Member == observation.Yes
 }
 
 func onlyControlPlane(r request) (text, hint string) {
-	if hint = dataLossHint; r.action == Remove {
+	if hint = dataLossHint; r.action&removes != 0 {
 		hint = "add another control plane first: the cluster would end with its last one"
 	}
 	return when(r.guardsEtcd() && r.Etcd.Last, "it is the only control plane, and the cluster's data is on it alone"), hint

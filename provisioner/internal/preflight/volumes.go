@@ -57,7 +57,10 @@ func Losses(m *observation.Machine, action Action) (losses []Loss) {
 	if action&(Reinstall|Sweep|Configure) != 0 {
 		swept = Leftovers(m)
 	}
-	losesState := len(losses) > 0 && action&(Reinstall|Remove) != 0
+	if action == Reset {
+		swept = resetTargets(m)
+	}
+	losesState := len(losses) > 0 && action&(Reinstall|Remove) != 0 || action == Reset && len(swept) > 0
 	single := slices.DeleteFunc(slices.Clone(m.Volumes), func(v talos.Volume) bool {
 		// A directory volume shares the device of EPHEMERAL.
 		wiped := slices.ContainsFunc(swept, func(s talos.Volume) bool { return s == v || s.Device != "" && s.Device == v.Device })
@@ -94,7 +97,7 @@ func ForApproval(losses []Loss) (converted []approval.Loss) {
 // wholeDisks returns the disks that an action wipes whole.
 func wholeDisks(m *observation.Machine, action Action) []string {
 	switch {
-	case m.SystemDisk == "":
+	case m.SystemDisk == "", action == Configure && m.TalosDisk() != "":
 	case action == Remove && m.System == observation.Configured:
 		return talos.ResetDisks(m.Volumes, m.SystemDisk, m.Running.Version)
 	case action == Reinstall && m.InstallDisk != m.SystemDisk && len(on(m.Volumes, m.InstallDisk)) > 0:

@@ -44,6 +44,9 @@ type RemovalPlan struct {
 	Findings []upgrade.Finding `json:"findings"`
 	// Destroys names each disk and volume that the removal wipes (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// ToMaintenance means that the node stays on in maintenance mode, and Keeps names what stays on its disks.
+	ToMaintenance bool     `json:"toMaintenance,omitempty"`
+	Keeps         []string `json:"keeps,omitempty"`
 	// Container means that Talos only stops the node, and wipes nothing.
 	Container bool `json:"container,omitempty"`
 
@@ -61,7 +64,7 @@ func (p RemovalPlan) Digest() string {
 	if p.observed.Machine != nil {
 		installation = p.observed.Running.SystemVolume
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{p.Cluster, p.Node, p.Host, installation, p.Destroys}))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{p.Cluster, p.Node, p.Host, installation, p.Destroys, p.ToMaintenance}))
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -69,6 +72,12 @@ func (p RemovalPlan) Digest() string {
 func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
 	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), u: newUpgrade(ctx, o)}
+	switch {
+	case request.ToMaintenance && request.Dead:
+		return nil, web.Invalid(errors.New("--to-maintenance needs a node that answers, and --dead says that it does not"), "give only one of them")
+	case request.AcceptDHCP && !request.ToMaintenance:
+		return nil, web.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
+	}
 	var known bool
 	if r.node, known = r.u.findMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
 		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in cluster %s", request.Node, o.Request.Cluster), "")
@@ -100,7 +109,8 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 		return RemovalPlan{}, err
 	}
 	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: s.Host, Role: s.Running.Role, Findings: r.findings(s), Steps: []string{}, Container: s.Running.Container, observed: s}
-	for _, loss := range preflight.Losses(s.Machine, preflight.Remove) {
+	plan.ToMaintenance, plan.Keeps = r.ToMaintenance, r.keeps(s)
+	for _, loss := range preflight.Losses(s.Machine, r.action()) {
 		plan.Destroys = append(plan.Destroys, loss.String())
 	}
 	for _, step := range r.steps(s) {
@@ -151,7 +161,7 @@ func (r *Removal) Run(ctx context.Context) error {
 // Remains says which line of the inventory must change, because it would install the node again. It is empty if there is
 // no such line.
 func (r *Removal) Remains() string {
-	if !r.node.Install {
+	if !r.node.Install || r.ToMaintenance {
 		return ""
 	}
 	origin := r.node.Origin("install")
@@ -175,6 +185,8 @@ type situation struct {
 
 	vips   []talos.VIP
 	vipErr error
+
+	next unconfigured
 
 	// work is nil until the loop carries out the steps.
 	work *upgrade.Work
@@ -200,11 +212,13 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	if s.Machine, err = r.u.observe(ctx, observation.Target{Node: r.node, BMC: r.u.askBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}
-	s.begun = s.Known.Hold != nil && s.Known.Hold.Removed
+	// A machine that another kind of removal has silenced will not come back in maintenance mode.
+	s.begun = s.Known.Hold != nil && s.Known.Hold.Removed && (s.Known.Hold.ToMaintenance || !r.ToMaintenance)
 	if err := r.u.lookAtCluster(ctx, r.options.Kubernetes, &s); err != nil {
 		return s, err
 	}
 	r.lookAtVIPs(ctx, &s)
+	s.next = r.lookAtNextBoot(ctx, s)
 	return s, ctx.Err()
 }
 
@@ -221,18 +235,18 @@ func (r *Removal) permit(ctx context.Context, planned situation, identify observ
 	if err != nil {
 		return preflight.Permit{}, err
 	}
-	permit, refusals := preflight.Check(m, preflight.Remove, r.consent(planned))
+	permit, refusals := preflight.Check(m, r.action(), r.consent(planned))
 	if refusals != nil {
 		return permit, refusals[0]
 	}
-	if err := planned.work.MayDestroy(lossesOf(m)); err != nil {
+	if err := planned.work.MayDestroy(r.lossesOf(m)); err != nil {
 		return preflight.Permit{}, fmt.Errorf("%w; run this again, and look at the new plan", err)
 	}
 	return permit, nil
 }
 
-func lossesOf(m *observation.Machine) []approval.Loss {
-	return preflight.ForApproval(preflight.Losses(m, preflight.Remove))
+func (r *Removal) lossesOf(m *observation.Machine) []approval.Loss {
+	return preflight.ForApproval(preflight.Losses(m, r.action()))
 }
 
 // lookAtCluster adds to each situation what the state and Kubernetes say.
@@ -275,19 +289,4 @@ func (s situation) objectIn(objects []upgrade.KubernetesNode) *upgrade.Kubernete
 		return nil
 	}
 	return &objects[i]
-}
-
-// event returns an event about the node.
-func (r *Removal) event(state upgrade.State, message string) store.Event {
-	return store.Event{Time: time.Now().UTC(), Run: r.id, Cluster: r.node.Cluster, Node: r.node.Name, State: string(state), Message: message}
-}
-
-// tell stores an event about the next step, and then publishes it.
-func (r *Removal) tell(state upgrade.State, message string) error {
-	event := r.event(state, message)
-	if err := r.u.State.Tell(event); err != nil {
-		return err
-	}
-	r.u.Publish(event)
-	return nil
 }

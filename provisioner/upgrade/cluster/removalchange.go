@@ -53,7 +53,7 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	if s.Etcd.Member == observation.Yes {
 		record.Role = upgrade.ControlPlane
 	}
-	return empty, []upgrade.Task{{Record: record, Dead: !s.alive(), Losses: lossesOf(s.Machine)}}, nil
+	return empty, []upgrade.Task{{Record: record, Dead: !s.alive(), Losses: r.lossesOf(s.Machine)}}, nil
 }
 
 // Apply takes the steps after the drain. Each one asks the preflight for its own permit.
@@ -103,7 +103,7 @@ func (r *Removal) member(ctx context.Context) ([]upgrade.Member, error) {
 // own gives an event of the loop the ID and the remedy of this removal.
 func (r *Removal) own(e store.Event) store.Event {
 	if e.Run = r.id; e.Hint != "" {
-		e.Hint = "when that is fixed, run `provision remove " + r.node.Name + " --cluster " + r.node.Cluster + "` again"
+		e.Hint = "when that is fixed, run `" + r.command() + "` again"
 	}
 	return e
 }

@@ -44,8 +44,17 @@ var removalChecks = []struct {
 		}
 		return "we reach the Kubernetes API at its address, " + r.options.APIHost
 	}},
-	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(_ *Removal, s situation) string {
-		if s.container() {
+	{codeNoMaintenance, upgrade.ScopeRun, "leave out --to-maintenance, or use `provision install --reinstall`", func(_ *Removal, s situation) string {
+		return s.next.obstacle
+	}},
+	{codeStaticAddress, upgrade.ScopeRun, "give --accept-dhcp if a DHCP server answers on an untagged link of it", func(r *Removal, s situation) string {
+		return losesAddress(s, !r.AcceptDHCP)
+	}},
+	{codeStaticAddress, upgrade.ScopeNote, "it is looked for at this address, its ip, and the leases of our DHCP server", func(r *Removal, s situation) string {
+		return losesAddress(s, r.AcceptDHCP)
+	}},
+	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(r *Removal, s situation) string {
+		if s.container() || r.ToMaintenance {
 			return ""
 		}
 		return withPrefix("we will not know whether the machine is off: ", fault.Text(s.BMCErr))
@@ -55,7 +64,7 @@ var removalChecks = []struct {
 // findings returns the reasons not to remove the node, including those why etcd cannot lose a member now (I13).
 func (r *Removal) findings(s situation) []upgrade.Finding {
 	found := []upgrade.Finding{}
-	_, refusals := preflight.Check(s.Machine, preflight.Remove, r.consent(s))
+	_, refusals := preflight.Check(s.Machine, r.action(), r.consent(s))
 	for _, refusal := range refusals {
 		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
 			found = append(found, s.Etcd.Findings...) // each has a code and a remedy of its own

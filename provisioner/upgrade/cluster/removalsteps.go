@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -45,6 +46,8 @@ func (r *Removal) steps(s situation) []removalStep {
 	if r.node.BMC.NeverOff {
 		off, end = "leave its power alone, because of bmc.neverOff: make sure yourself that it does no work", " and reboot it"
 	}
+	fences, wipesDisks := !s.alive() && !r.ToMaintenance, s.alive() && !r.ToMaintenance
+	wiped := s.wiped() || r.ToMaintenance
 	var steps []removalStep
 	for _, step := range []struct {
 		due bool
@@ -53,16 +56,19 @@ func (r *Removal) steps(s situation) []removalStep {
 		{s.drains(), removalStep{"cordon and drain " + name, nil}},
 		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
-		{!s.alive() && !s.Manual(), removalStep{off, r.switchOff}},
-		{!s.alive() && s.Manual(), removalStep{"leave it to you that the machine is off, because it has no BMC", r.switchOff}},
+		{fences && !s.Manual(), removalStep{off, r.switchOff}},
+		{fences && s.Manual(), removalStep{"leave it to you that the machine is off, because it has no BMC", r.switchOff}},
 		{len(s.vips) > 0 || s.vipErr != nil, removalStep{s.vipStep(), r.moveVIP}},
 		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
-		{s.alive() && s.Running.Container, removalStep{"let Talos stop the container, which wipes nothing: delete it and its volumes yourself", r.reset}},
-		{s.alive() && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
+		{wipesDisks && s.Running.Container, removalStep{"let Talos stop the container, which wipes nothing: delete it and its volumes yourself", r.reset}},
+		{wipesDisks && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
+		{r.ToMaintenance && s.alive(), removalStep{s.resetStep(), r.resetVolumes}},
+		{r.ToMaintenance, removalStep{"wait until it answers in maintenance mode", r.awaitMaintenance}},
 		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
-		{s.wiped(), removalStep{"note that nothing is installed on it", r.forget}},
-		{!s.wiped() && s.container(), removalStep{"note that it has left the cluster", r.forget}},
-		{!s.wiped() && !s.container(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
+		{r.ToMaintenance, removalStep{"note that it has no machine config", r.forget}},
+		{wiped && !r.ToMaintenance, removalStep{"note that nothing is installed on it", r.forget}},
+		{!wiped && s.container(), removalStep{"note that it has left the cluster", r.forget}},
+		{!wiped && !s.container(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
 	} {
 		if step.due {
 			steps = append(steps, step.removalStep)
@@ -85,6 +91,9 @@ func (r *Removal) hold(_ context.Context, s situation) error {
 		if err := r.u.State.SaveMachines(machine.Machine); err != nil {
 			return err
 		}
+	}
+	if r.ToMaintenance {
+		return machines.Reset(r.u.State, r.node, r.by, time.Now())
 	}
 	return machines.Remove(r.u.State, r.node, r.by, time.Now())
 }
@@ -167,7 +176,7 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 
 func (r *Removal) forget(_ context.Context, s situation) error {
 	event := r.event(upgrade.Pending, "removed from its cluster by "+r.by)
-	if err := machines.Removed(r.u.State, r.node, event, s.wiped()); err != nil {
+	if err := machines.Removed(r.u.State, r.node, event, s.wiped() || r.ToMaintenance); err != nil {
 		return err
 	}
 	r.u.Publish(event)
@@ -194,4 +203,19 @@ func (u *Upgrade) await(ctx context.Context, limit time.Duration, look func(cont
 			return err
 		}
 	}
+}
+
+// event returns an event about the node.
+func (r *Removal) event(state upgrade.State, message string) store.Event {
+	return store.Event{Time: time.Now().UTC(), Run: r.id, Cluster: r.node.Cluster, Node: r.node.Name, State: string(state), Message: message}
+}
+
+// tell stores an event about the next step, and then publishes it.
+func (r *Removal) tell(state upgrade.State, message string) error {
+	event := r.event(state, message)
+	if err := r.u.State.Tell(event); err != nil {
+		return err
+	}
+	r.u.Publish(event)
+	return nil
 }

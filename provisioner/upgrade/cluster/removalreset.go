@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// These codes only appear in a removal to maintenance mode.
+const (
+	codeNoMaintenance upgrade.Code = "no-maintenance"
+	codeStaticAddress upgrade.Code = "static-address"
+)
+
+// action is what the preflight is asked for.
+func (r *Removal) action() preflight.Action {
+	if r.ToMaintenance {
+		return preflight.Reset
+	}
+	return preflight.Remove
+}
+
+// command returns the command that continues this removal.
+func (r *Removal) command() string {
+	command := "provision remove " + r.node.Name + " --cluster " + r.node.Cluster
+	if r.ToMaintenance {
+		command += " --to-maintenance"
+	}
+	return command
+}
+
+// unconfigured is how a node boots once its machine config is gone.
+type unconfigured struct {
+	// obstacle says why it would not wait in maintenance mode, or why that is unknown.
+	obstacle string
+	// staticAddress means that only its machine config has the address at which we reach it.
+	staticAddress bool
+}
+
+// lookAtNextBoot asks the node itself, because its config may differ from the inventory's.
+func (r *Removal) lookAtNextBoot(ctx context.Context, s situation) (next unconfigured) {
+	if !r.ToMaintenance || !s.alive() {
+		return next
+	}
+	if s.Running.Container {
+		return unconfigured{obstacle: "it runs in a container, where a reset only stops Talos"}
+	}
+	admin := r.u.adminOf(r.node)
+	settings, err := admin.BootSettings(ctx, s.Host)
+	switch {
+	case err != nil:
+		return unconfigured{obstacle: "it is unknown how it boots without its machine config: " + err.Error()}
+	case settings.ConfigSource != "":
+		return unconfigured{obstacle: "its kernel argument " + settings.ConfigSource + " tells it where to get a machine config, so it would not wait for one"}
+	}
+	address, _ := netip.ParseAddr(s.Host)
+	if slices.Contains(settings.Addresses, address) {
+		return next
+	}
+	active, _, err := admin.Configs(ctx, s.Host)
+	config, errParse := machineconfig.Parse(active)
+	// An address of unknown origin may be static (I14).
+	return unconfigured{staticAddress: err != nil || errParse != nil || slices.Contains(config.Addresses(), address)}
+}
+
+func losesAddress(s situation, applies bool) string {
+	if !s.next.staticAddress || !applies {
+		return ""
+	}
+	return "its address " + s.Host + " is static in its machine config: in maintenance mode it has only DHCP, without a bond or VLAN"
+}
+
+// keeps names what a removal to maintenance mode leaves on the disks (I16).
+func (r *Removal) keeps(s situation) []string {
+	if !r.ToMaintenance || !s.alive() || s.Running.Container {
+		return nil
+	}
+	kept := []string{"Talos " + s.Running.Version + " on " + s.SystemDisk}
+	for _, disk := range preflight.Survivors(s.Machine, preflight.Reset) {
+		kept = append(kept, disk.String())
+	}
+	return kept
+}
+
+func (s situation) resetStep() string {
+	return "let Talos wipe " + strings.Join(preflight.ResetLabels(s.Machine), ", ") + " and reboot"
+}
+
+func (r *Removal) resetVolumes(ctx context.Context, s situation) error {
+	permit, err := r.permit(ctx, s, nil)
+	if err != nil {
+		return err
+	}
+	if err := permit.ResetVolumes(ctx, r.u.adminOf(r.node)); !errors.Is(err, talos.ErrOutcomeUnknown) {
+		return err
+	}
+	return nil // awaitMaintenance finds out
+}
+
+// awaitMaintenance returns when the machine itself answers in maintenance mode, at any address (I5, I21). It never
+// uses the BMC, because a power cut would not help a machine that lacks an address (I6).
+func (r *Removal) awaitMaintenance(ctx context.Context, s situation) error {
+	var m *observation.Machine
+	err := r.u.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (_ string, err error) {
+		switch m, err = r.u.observe(ctx, observation.Target{Node: r.node, NoBMC: true, Hosts: []string{s.Host}}); {
+		case err != nil, m.System == observation.Maintenance && m.Probe.Up():
+			return "", err
+		case m.RunsConfig():
+			return "it still has a machine config: look at its console", nil
+		}
+		return fmt.Sprintf("it does not answer in maintenance mode at %s or at a lease of ours: look at its console, and set ip in %s if DHCP gave it another address", s.Host, r.node.File), nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.tell(upgrade.Drained, "in maintenance mode at "+m.Host+", confirmed by its identity")
+}
