@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,13 +21,15 @@ func clusterHealthCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check the health of a cluster, and compare its nodes with the inventory",
-		Long: `health asks a control plane node to check its cluster, and prints what that node reports.
-It also asks each node for its version, schematic, hostname, role and machine config. A
-node that differs from the inventory has drifted.
+		Long: `health asks a control plane node to check its cluster. It also asks each node for its
+version, schematic, hostname, role and machine config. A node that differs from the
+inventory has drifted. health prints what fails, and a summary. -o wide lists every node
+and every check.
 
 Exit status: 0 healthy, and as the inventory says; 1 unhealthy or drifted; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision cluster health k8s-prod
+  provision cluster health k8s-prod -o wide
   provision cluster health k8s-prod --timeout 10m -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -64,14 +69,33 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 }
 
 func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, asJSON bool) error {
-	nodes := r.Inspect(ctx)
-	progress := func(line string) { say(a.errOut, "%s\n", line) }
-	if asJSON {
-		progress = func(string) {}
-	} else if err := healthTable(a.out, nodes); err != nil {
-		return err
+	var (
+		nodes []health.Node
+		check health.Check
+		err   error
+		doing atomic.Value // the check that is waited for
+	)
+	wide := a.flags.output == "wide"
+	doing.Store("asking the nodes")
+	progress := func(line string) {
+		if doing.Store(line); wide {
+			a.note("%s", line)
+		}
 	}
-	check, err := r.Check(ctx, timeout, progress)
+	work := func(do func()) {
+		if asJSON || wide {
+			do()
+			return
+		}
+		a.meanwhile(func() string { return fmt.Sprint(doing.Load()) }, do)
+	}
+	work(func() { nodes = r.Inspect(ctx) })
+	if !asJSON {
+		if err := printNodeHealth(a.out, nodes, wide); err != nil {
+			return err
+		}
+	}
+	work(func() { check, err = r.Check(ctx, timeout, progress) })
 	if err != nil {
 		return err
 	}
@@ -108,10 +132,21 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	if printPending(a.out, diffs) {
 		verdict += "; some config keys have had no effect yet"
 	}
-	return tell(a.out, "\n%s is %s\n", report.Cluster, verdict)
+	return tell(a.out, "%s is %s (nodes with problems: %d of %d)\n", report.Cluster, verdict, len(ailing(report.Nodes)), len(report.Nodes))
 }
 
-func healthTable(w io.Writer, nodes []health.Node) error {
+func ailing(nodes []health.Node) []health.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return len(n.Problems) == 0 })
+}
+
+func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
+	if !wide {
+		var rows [][]string
+		for _, n := range ailing(nodes) {
+			rows = append(rows, []string{n.Node + ":", strings.Join(n.Problems, "; ")})
+		}
+		return bareTable(w, rows)
+	}
 	heading := []string{"NODE", "ROLE", "TALOS", "SCHEMATIC", "STAGE", "READY", "KUBERNETES", "PROBLEMS"}
 	return tableOf(w, heading, nodes, func(n health.Node) []string {
 		ready := "-"

@@ -94,6 +94,10 @@ func TestAClusterMadeByInitIsHealthyAndGivesItsKubeconfig(t *testing.T) {
 	s.start(t, nil)
 
 	r := s.until(t, func(r result) bool { return r.status == exitDone }, "cluster", "health", "prod")
+	if strings.Count(r.out, "\n") != 1 || !strings.HasPrefix(r.out, "prod is healthy") {
+		t.Errorf("a healthy cluster gets more than its summary:\n%s", r.out)
+	}
+	r = s.run(t, "cluster", "health", "prod", "-o", "wide")
 	if r.status != exitDone || !strings.Contains(r.out, "prod is healthy, and as the inventory says") || !strings.Contains(r.err, "waiting for etcd") {
 		t.Fatalf("health: status %d\n%s%s", r.status, r.out, r.err)
 	}

@@ -17,7 +17,8 @@ func historyCommand(a *app) *cobra.Command {
 		Use:   "history",
 		Short: "Show the newest runs and upgrades of each cluster",
 		Long: `history shows when installations, upgrades, reboots and removals began, who asked for
-them, how they ended and how long they took. The state keeps the newest fifty of each cluster.` + exitOfState,
+them, how they ended and how long they took. COMMIT is the git commit of the inventory, with
+-dirty for uncommitted changes. The state keeps the newest fifty of each cluster.` + exitOfState,
 		Example: `  provision history --cluster k8s-prod
   provision history -o json`,
 		Args: cobra.NoArgs,
@@ -42,7 +43,7 @@ func (a *app) history(ctx context.Context) error {
 	if s.asJSON {
 		return a.printJSON(past)
 	}
-	return tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "MESSAGE"}, past, historyRow)
+	return tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "COMMIT", "MESSAGE"}, past, historyRow)
 }
 
 func historyRow(p store.Past) []string {
@@ -56,6 +57,18 @@ func historyRow(p store.Past) []string {
 	}
 	return []string{
 		p.Started.Local().Format(time.DateTime), p.Cluster, strings.TrimSpace(what + " " + p.Target), p.Outcome,
-		strconv.Itoa(p.Nodes), strconv.Itoa(p.Failed), strconv.Itoa(p.Held), took, orDash(p.By), p.Error,
+		strconv.Itoa(p.Nodes), strconv.Itoa(p.Failed), strconv.Itoa(p.Held), took, orDash(p.By), commitCell(p.Commit), p.Error,
 	}
+}
+
+// commitCell is short, so that the error stays in sight. -o json has the whole texts.
+func commitCell(c store.PastCommit) string {
+	if c.Hash == "" {
+		return "-"
+	}
+	hash := c.Short()
+	if c.Dirty {
+		hash += "-dirty"
+	}
+	return hash + " " + cut(c.Subject, 40) + " (" + cut(c.AuthorName(), 24) + ")"
 }

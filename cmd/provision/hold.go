@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"os"
 	"os/user"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/sudo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -143,5 +145,5 @@ func userName() string {
 	if err != nil {
 		return "somebody"
 	}
-	return u.Username
+	return sudo.Name(os.Getuid(), u.Username, sudo.Caller())
 }

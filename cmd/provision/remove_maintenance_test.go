@@ -142,3 +142,21 @@ func TestI8AKilledResetGoesOnAndNeverBecomesAWipe(t *testing.T) {
 		t.Errorf("etcd has %v, and Kubernetes %v", s.etcdMembers(), s.nodeObjects())
 	}
 }
+
+func TestADaemonDoesNotInstallAResetNodeByItself(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	edit(t, s.Fleet, "provision.yaml", "talos:\n", "serve:\n  autoInstall: true\ntalos:\n")
+	d := startDaemon(t, s.Fleet)
+	waits := func() bool { return len(d.runs()) == 0 && !s.machine("node-02").Disk.State().Configured() }
+	s.toMaintenance("node-02").says(t, exitDone)
+	s.onNode("release", "node-02").says(t, exitDone)
+	d.afterEdit(func() {
+		edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: true\ndns1: 127.0.0.53")
+	})
+	d.stays("it waits in maintenance mode, even without its hold", waits)
+	s.onNode("install", "node-02", "--yes").says(t, exitDone)
+	if len(s.nodeObjects()) != 2 {
+		t.Errorf("Kubernetes has %v", s.nodeObjects())
+	}
+}

@@ -221,4 +221,7 @@ func TestTheDaemonFollowsSignedCommits(t *testing.T) {
 	if result.status != exitRefused || last["node-01"].State != "Maintenance" || last["node-02"].State != "Held" {
 		t.Errorf("status %d, %v", result.status, states(last))
 	}
+	if got := newestPast(t, f).Commit; got.Hash != signed || got.Subject != "Ann's" || got.Author != "Ann <ann@example.com>" || got.Dirty {
+		t.Errorf("the history names %+v, want %s", got, signed)
+	}
 }

@@ -67,7 +67,9 @@ type Options struct {
 	// Link returns an error while this host has no link in the provisioning network. The daemon then
 	// leaves the lead to another controller. It is nil if there is no other.
 	Link func() error
-	Log  *slog.Logger
+	// CheckedOut returns the commit of an inventory whose folder is a git checkout, for the history of a cluster. It may be nil.
+	CheckedOut func(g source.Generation, cluster string) store.PastCommit
+	Log        *slog.Logger
 }
 
 const (

@@ -18,6 +18,20 @@ func (d *Daemon) keepPast(p store.Past) {
 	}
 }
 
+// commitInUse returns the commit of the current inventory, or the zero value.
+func (d *Daemon) commitInUse(cluster string) store.PastCommit {
+	d.mu.Lock()
+	g, src := d.generation, d.src
+	d.mu.Unlock()
+	switch {
+	case g.Commit != nil:
+		return store.PastCommit{Hash: g.Commit.Hash, Author: g.Commit.Author, Subject: g.Commit.Subject}
+	case d.opts.CheckedOut == nil, src != nil && src.Status().Refusal != nil: // the folder no longer has what is in use
+		return store.PastCommit{}
+	}
+	return d.opts.CheckedOut(g, cluster)
+}
+
 // History returns the runs and upgrades of a cluster, with the newest first. An empty cluster means all
 // clusters.
 func (d *Daemon) History(_ context.Context, cluster string) ([]store.Past, error) {

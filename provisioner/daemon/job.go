@@ -66,7 +66,9 @@ func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
 		j.begun()
 	}
 	if !j.refused {
-		d.keepPast(j.past)
+		first := j.past
+		first.Commit, first.After = d.commitInUse(first.Cluster), j.after
+		d.keepPast(first)
 	}
 	go func() {
 		defer l.jobs.Done()

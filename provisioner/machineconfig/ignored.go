@@ -83,6 +83,9 @@ func (files ignoreFiles) exclude(path []string, isDir bool) bool {
 	return false
 }
 
+// GitIgnores reports whether a .gitignore in or above the folder of a file covers it.
+func GitIgnores(file string) bool { return ignoresOf(filepath.Dir(file)).cover(file, false) }
+
 // isIgnored reports whether git ignores a file, which is how a repository says that it is secret.
 func (s Source) isIgnored(file string) bool {
 	files := ignoresOf(filepath.Dir(file))

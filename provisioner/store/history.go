@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/talos-provision/provision/internal/rollout"
 )
@@ -33,6 +34,45 @@ type Past struct {
 	Outcome string `json:"outcome"`
 	// Error is the reason if it ended early.
 	Error string `json:"error,omitempty"`
+	// Commit is the commit of the inventory with which it began. It is missing if the inventory is not in git.
+	Commit PastCommit `json:"commit,omitzero"`
+	// After is the number of the newest event before it. It is 0 in the entries of earlier releases.
+	After uint64 `json:"after,omitempty"`
+}
+
+// PastCommit is a git commit of the inventory.
+type PastCommit struct {
+	Hash    string `json:"hash"`
+	Author  string `json:"author"` // name <email>
+	Subject string `json:"subject"`
+	// Dirty means that the checkout had uncommitted changes.
+	Dirty bool `json:"dirty,omitempty"`
+}
+
+// Short returns the abbreviated hash.
+func (c PastCommit) Short() string { return c.Hash[:min(len(c.Hash), 7)] }
+
+// AuthorName returns the author without the email address.
+func (c PastCommit) AuthorName() string {
+	name, _, _ := strings.Cut(c.Author, " <")
+	return cmp.Or(name, c.Author)
+}
+
+// maxCommitText is the maximum length of a stored author or subject, in characters.
+const maxCommitText = 120
+
+// plainLine makes a text from git safe for every reader of the history, because anybody who commits chooses it.
+func plainLine(text string) string {
+	line := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return ' '
+		}
+		return r
+	}, text))
+	if len(line) > maxCommitText {
+		line = append(line[:maxCommitText-1], '…')
+	}
+	return strings.TrimSpace(string(line))
 }
 
 // What names the kind of work for people.
@@ -59,12 +99,13 @@ const historyLength = 50
 const maxPastError = 1000
 
 // SavePast writes a run to the history of its cluster. It replaces an earlier entry of the same
-// run, and keeps the newest fifty runs. By and Started keep their first values, because a run that
-// another process continues is still the same run.
+// run, and keeps the newest fifty runs. By, Started, Commit and After keep their first values, because a
+// run that another process continues is still the same run.
 func (s *Store) SavePast(p Past) error {
 	if len(p.Error) > maxPastError {
 		p.Error = strings.ToValidUTF8(p.Error[:maxPastError], "") + "…"
 	}
+	p.Commit.Author, p.Commit.Subject = plainLine(p.Commit.Author), plainLine(p.Commit.Subject)
 	err := s.db.update(func(tx writer) error {
 		var all []Past
 		if _, err := getJSON(tx, bucketHistory, []byte(p.Cluster), &all); err != nil {
@@ -73,6 +114,7 @@ func (s *Store) SavePast(p Past) error {
 		next := p
 		if at := slices.IndexFunc(all, func(known Past) bool { return known.ID == p.ID }); at >= 0 {
 			next.By, next.Started = cmp.Or(all[at].By, p.By), all[at].Started
+			next.Commit, next.After = all[at].Commit, all[at].After
 			all[at] = next
 		} else {
 			all = append(all, next)

@@ -137,6 +137,7 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 	}
 	inspectUntilReady(t, s.admin, s.host, "")
 	old := s.volumes()[3:]
+	old[0].ID, old[1].ID = "", "" // without a config, Talos uses neither
 
 	if diff := cmp.Diff(old, s.wiped().Volumes); diff != "" {
 		t.Fatalf("after the kernel argument (-want +got):\n%s", diff)

@@ -7,7 +7,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/sudo"
 )
+
+// sudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.
+const sudoHeader = "Provision-Sudo-User"
 
 // identify finds out who sends a request. The error says how to sign in. A token or a session was
 // given on purpose, so it counts before a client certificate, which browsers always send. If the
@@ -22,7 +27,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 				Code: CodeForbidden, Message: "only the user of the daemon may use its socket", Hint: "run the command as that user, or use --server with a token",
 			}
 		}
-		return caller{role: roleAdmin, name: name}, nil
+		return caller{role: roleAdmin, name: sudo.Name(from.uid, name, r.Header.Get(sudoHeader))}, nil
 	}
 	creds := s.credentials.Load()
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); scheme != "" {

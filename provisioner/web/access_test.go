@@ -271,3 +271,18 @@ func TestABackupIsForWhoMayDoEverything(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenHolderCannotClaimToBeAUser(t *testing.T) {
+	t.Parallel()
+	r := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, adminToken)})
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.url("http")+web.Prefix+"/nodes/prod/a/hold", strings.NewReader(`{"reason":"a fan"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+adminToken)
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Provision-Sudo-User", "alice")
+	if status, body := raw(t, r, request); !strings.Contains(strings.ReplaceAll(body, " ", ""), `"by":"token"`) {
+		t.Errorf("status %d: %s", status, body)
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/talos-provision/provision/internal/sudo"
 )
 
 // Client uses the API of a daemon. It is safe for concurrent use. Its errors are *Error values:
@@ -83,6 +85,9 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, acc
 	}
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if caller := sudo.Caller(); caller != "" && c.endpoint.Socket != "" {
+		request.Header.Set(sudoHeader, caller)
 	}
 	response, err := c.http.Do(request)
 	if err != nil {

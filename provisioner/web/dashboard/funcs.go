@@ -50,6 +50,7 @@ func funcs(o Options, files checksums) template.FuncMap {
 
 		"iso":     func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"utc":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") + " UTC" },
+		"clock":   func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
 		"minute":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 		"brief":   func(t time.Time) string { return brief(t, o.Now()) },
 		"ago":     func(t time.Time) string { return ago(o.Now().Sub(t)) },

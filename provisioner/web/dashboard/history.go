@@ -2,34 +2,79 @@ package dashboard
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// pastRow is a run or an upgrade in the history of a cluster.
+// pastRow is a run of any kind in the history of a cluster.
 type pastRow struct {
 	store.Past
-	// HasPage means that there is a page for it. Only the newest of each cluster have one.
-	HasPage bool
+	ShowCluster bool
 }
 
-func pastRows(now *snapshot, past []store.Past) []pastRow {
+// pastRows returns the newest entries of the history of a cluster, or of all clusters.
+func (s *site) pastRows(r *http.Request, cluster string) ([]pastRow, error) {
+	past, err := s.opts.Control.History(r.Context(), cluster)
 	rows := make([]pastRow, 0, len(past))
-	for _, p := range past {
-		hasPage := slices.ContainsFunc(now.runs, func(r web.RunInfo) bool { return r.ID == p.ID }) ||
-			slices.ContainsFunc(now.upgrades, func(u web.UpgradeInfo) bool { return u.ID == p.ID })
-		rows = append(rows, pastRow{p, hasPage})
+	for _, p := range past[:min(len(past), pageSize)] {
+		rows = append(rows, pastRow{p, cluster == ""})
 	}
-	return rows
+	return rows, err
 }
+
+// findPast returns the entry of a run. Its ID is empty if the history has none.
+func (s *site) findPast(r *http.Request, id string) (store.Past, error) {
+	past, err := s.opts.Control.History(r.Context(), "")
+	if i := slices.IndexFunc(past, func(p store.Past) bool { return p.ID == id }); i >= 0 {
+		return past[i], nil
+	}
+	return store.Past{}, err
+}
+
+// pastData is the data of the page of a run of which only the history and the events tell.
+type pastData struct {
+	pastRow
+	Log runLog
+}
+
+func (s *site) past(r *http.Request, run store.Past) (page, error) {
+	log, err := readRunLog(r.Context(), s.opts.Control, run)
+	d := pastData{pastRow{Past: run}, log}
+	p := page{title: "Run " + run.ID, section: "runs", template: "past", data: d, cluster: run.Cluster, slow: true}
+	if run.Outcome == store.PastRunning || isLive(r) { // a page that saw it running also gets its end
+		p.parts = []part{{template: "past-state", data: d}, {template: "past-nodes", data: d}, {template: "run-events", data: log}}
+	}
+	return p, err
+}
+
+// isLive reports whether a request is for the updates of an open page.
+func isLive(r *http.Request) bool { return r.Context().Value(captureKey{}) != nil }
 
 // Key returns the id of the row's element.
 func (p pastRow) Key() string { return elementID("p", p.Cluster, p.ID) }
 
-// Kind names the kind of work.
-func (p pastRow) Kind() string { return p.What() }
+// Goal names the kind of work and its target.
+func (p pastRow) Goal() string {
+	switch kind, known := rollout.Find(p.Kind); {
+	case p.Target == "":
+		return p.What()
+	case kind.Removes:
+		return p.What() + " of " + p.Target
+	case !known && !p.Upgrade && p.Kind != "":
+		return p.What() + " " + p.Target
+	}
+	return p.What() + " to " + p.Target
+}
+
+// Heading returns the title of its page.
+func (p pastRow) Heading() string {
+	goal := p.Goal()
+	return strings.ToUpper(firstOf(goal, 1)) + goal[len(firstOf(goal, 1)):] + " in " + p.Cluster
+}
 
 // Outcome returns the state in words, with its colour and symbol.
 func (p pastRow) Outcome() outcome {
@@ -39,6 +84,8 @@ func (p pastRow) Outcome() outcome {
 	word, g := "ended", groupOver
 	if p.Past.Outcome == store.PastStopped {
 		word = "stopped"
+	} else if p.Past.Outcome == store.PastFailed && p.Failed+p.Held == 0 {
+		word = "failed"
 	}
 	if p.Failed > 0 || p.Past.Outcome == store.PastFailed && p.Held == 0 {
 		g = groupFailed

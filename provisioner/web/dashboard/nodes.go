@@ -108,11 +108,11 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 			return page{}, web.NotFound("No cluster is called %s.", clip(d.Cluster, maxText))
 		}
 		p.title, p.section, path = d.Cluster, "fleet", clusterURL(d.Cluster)
-		past, err := s.opts.Control.History(r.Context(), d.Cluster)
+		past, err := s.pastRows(r, d.Cluster)
 		if err != nil {
 			return page{}, err
 		}
-		d.History, d.Drift = pastRows(now, past), driftOf(now, d.Cluster, "")
+		d.History, d.Drift = past, driftOf(now, d.Cluster, "")
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
 		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift})
 	}

@@ -123,9 +123,15 @@ func rowOfUpgrade(u web.UpgradeInfo) runRow {
 	return row
 }
 
-func (s *site) runs(now *snapshot, _ *http.Request, _ Viewer) (page, error) {
+func (s *site) runs(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 	rows := runRows(now)
-	return page{title: "Runs", section: "runs", template: "runs", data: rows, parts: []part{rowsOf("run-rows", rows, "run-row", rows)}}, nil
+	past, err := s.pastRows(r, "")
+	data := struct {
+		Newest  []runRow
+		History []pastRow
+	}{rows, past}
+	parts := []part{rowsOf("run-rows", rows, "run-row", rows), {template: "history", data: past}}
+	return page{title: "Runs", section: "runs", template: "runs", data: data, parts: parts}, err
 }
 
 // runData is the data of the page of a run or an upgrade.
@@ -137,18 +143,36 @@ type runData struct {
 	Skipped     []provisioner.PlanNode
 	Upgrade     []web.UpgradeNode
 	Viewer      Viewer
+	Commit      store.PastCommit
+	Log         runLog
 }
 
 func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	id := r.PathValue("id")
-	d := runData{Viewer: v}
+	past, err := s.findPast(r, id)
+	if err != nil {
+		return page{}, err
+	}
+	d := runData{Viewer: v, Commit: past.Commit}
 	if i := slices.IndexFunc(now.runs, func(r web.RunInfo) bool { return r.ID == id }); i >= 0 {
 		d.runRow, d.MaxFailures = rowOfRun(now.runs[i]), now.runs[i].MaxFailures
 		d.fill(now, &now.runs[i])
 	} else if i := slices.IndexFunc(now.upgrades, func(u web.UpgradeInfo) bool { return u.ID == id }); i >= 0 {
 		d.runRow, d.Upgrade = rowOfUpgrade(now.upgrades[i]), now.upgrades[i].Nodes
+	} else if past.ID != "" {
+		return s.past(r, past)
 	} else {
-		return page{}, web.NotFound("There is no run %s. Only the newest of each cluster are kept.", clip(id, maxText))
+		return page{}, web.NotFound("There is no run %s. The history keeps the newest fifty of each cluster.", clip(id, maxText))
+	}
+	d.By = cmp.Or(past.By, d.By) // the daemon only knows who asked this process
+	if past.Outcome == store.PastFailed && !d.Stoppable {
+		d.Stopped = cmp.Or(d.Stopped, past.Error)
+	}
+	if !isLive(r) { // a large run has too many events to read them for each update
+		if d.Log, err = readRunLog(r.Context(), s.opts.Control, store.Past{ID: id, Cluster: d.Cluster, After: past.After, Finished: d.Finished}); err != nil {
+			return page{}, err
+		}
+		d.Log.Static = d.Active()
 	}
 	parts := []part{{template: "run-state", data: d}, {template: "run-counts", data: d, every: announceEvery}, {template: "run-skipped", data: d}}
 	if d.Rolling {

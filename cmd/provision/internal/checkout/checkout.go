@@ -34,6 +34,29 @@ func Head(folder string) string {
 	return head.Hash().String()
 }
 
+// Commit describes a commit. Its texts are as git has them, and may be hostile.
+type Commit struct{ Hash, Author, Subject string }
+
+// HeadCommit returns the commit that is checked out around an absolute folder. It is not found if it has nothing in
+// that folder, because the repository is then about something else.
+func HeadCommit(folder string) (_ Commit, found bool) {
+	repository, err := open(folder)
+	if err != nil {
+		return Commit{}, false
+	}
+	c, err := repository.CommitObject(plumbing.NewHash(Head(folder)))
+	if err != nil {
+		return Commit{}, false
+	}
+	tree, errTree := c.Tree()
+	name, err := filepath.Rel(Top(folder), folder)
+	if errTree != nil || err != nil || len(hashesIn(tree, name)) == 0 {
+		return Commit{}, false
+	}
+	subject, _, _ := strings.Cut(strings.TrimSpace(c.Message), "\n")
+	return Commit{Hash: c.Hash.String(), Author: c.Author.String(), Subject: subject}, true
+}
+
 // Differing returns the files in a folder and at more paths that are not as in a commit, from the top of the repository. All
 // paths are absolute. It leaves out what is outside of the repository, and names that begin with a dot, as the inventory does.
 func Differing(folder, commit string, more []string) ([]string, error) {

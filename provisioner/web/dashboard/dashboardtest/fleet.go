@@ -189,9 +189,11 @@ func (d *Data) addHistory(newest web.RunInfo, now time.Time) {
 			p.Outcome = store.PastFailed
 		}
 	}
+	p.Commit = store.PastCommit{Hash: "4f2a9c1e8b7d6a5f4e3d2c1b0a9f8e7d6c5b4a39", Author: "Mei Chen <mei@example.com>", Subject: "Add rack 12 to " + p.Cluster}
+	bump := store.PastCommit{Hash: "b81d03e5c4a6f7980a1b2c3d4e5f60718293a4b5", Author: "Alice Novak <alice@example.com>", Subject: "Upgrade Talos to v1.13.9", Dirty: true}
 	d.History = append(d.History, p,
 		store.Past{ID: "u2-" + p.Cluster, Cluster: p.Cluster, Upgrade: true, Target: "v1.13.9", By: "user alice", Started: day(12), Finished: day(12).Add(94 * time.Minute), Nodes: p.Nodes, Outcome: store.PastDone},
-		store.Past{ID: "u1-" + p.Cluster, Cluster: p.Cluster, Upgrade: true, Target: "v1.13.9", By: "user alice", Started: day(13), Finished: day(13).Add(11 * time.Minute), Nodes: p.Nodes, Failed: 1, Outcome: store.PastFailed, Error: "a node failed to upgrade"},
+		store.Past{ID: "u1-" + p.Cluster, Cluster: p.Cluster, Upgrade: true, Target: "v1.13.9", By: "user alice", Started: day(13), Finished: day(13).Add(11 * time.Minute), Nodes: p.Nodes, Failed: 1, Outcome: store.PastFailed, Error: "a node failed to upgrade", Commit: bump},
 		store.Past{ID: "r1-" + p.Cluster, Cluster: p.Cluster, Target: "ready", By: "user bob", Started: day(41), Finished: day(41).Add(31 * time.Minute), Nodes: p.Nodes - 1, Outcome: store.PastStopped},
 	)
 }
