@@ -23,7 +23,7 @@ func (s upgradeSite) toMaintenance(node string, args ...string) result {
 
 func (s upgradeSite) onNode(command, node string, args ...string) result {
 	s.t.Helper()
-	return provision(s.t, append([]string{command, node, "--config", s.ConfigFile(), "--cluster", "prod"}, args...)...)
+	return provision(s.t, append([]string{command, "--node", node, "--config", s.ConfigFile(), "--cluster", "prod"}, args...)...)
 }
 
 // wiped returns the labels of all partitions that a machine has lost, and fails the test for a power cut.
