@@ -2,13 +2,16 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -115,10 +118,19 @@ func TestI16AResetRefusesWhatItCannotKeep(t *testing.T) {
 
 	// A config does not run the installer, so only a wipe gives the node another version.
 	s.onNode("release", "node-02").says(t, exitDone)
-	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: true\ntalosVersion: v1.13.9")
-	s.onNode("install", "node-02", "--yes").says(t, exitRefused, "set its talosVersion to "+before)
+	m := s.machine("node-02")
+	older := func(d *talosnode.DiskState) { d.Version = "v1.13.1" }
+	if err := errors.Join(m.PowerOff(t.Context()), m.Disk.Update(older), m.PowerOn(t.Context(), redfishtest.Boot{})); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(patience); !strings.Contains(s.onNode("plan", "node-02").out, "v1.13.1"); {
+		if time.Now().After(deadline) {
+			t.Fatal("node-02 has not booted")
+		}
+	}
+	s.onNode("install", "node-02", "--yes").says(t, exitRefused, "set its talosVersion to v1.13.1")
 	s.onNode("install", "node-02", "--yes", "--reinstall", "node-02").says(t, exitDone, "all of /dev/vda")
-	if version := s.machine("node-02").Disk.State().Version; version != "v1.13.9" {
+	if version := m.Disk.State().Version; version != before {
 		t.Errorf("its disk has Talos %s", version)
 	}
 }
