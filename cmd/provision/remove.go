@@ -162,12 +162,16 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 	for i, step := range plan.Steps {
 		say(out, "  %d. %s\n", i+1, step)
 	}
-	if len(plan.Destroys) > 0 {
-		say(out, "\nThis is LOST:\n  %s\n", strings.Join(plan.Destroys, "\n  "))
+	list := func(heading string, lines []string) {
+		if len(lines) > 0 {
+			say(out, "\n%s\n", heading)
+		}
+		for _, line := range lines {
+			say(out, "  %s\n", line)
+		}
 	}
-	if len(plan.Keeps) > 0 {
-		say(out, "\nThis stays:\n  %s\n", strings.Join(plan.Keeps, "\n  "))
-	}
+	list("This is LOST:", plan.Destroys)
+	list("This stays:", plan.Keeps)
 	for _, f := range plan.Findings {
 		say(out, "\n%s\n", f)
 	}

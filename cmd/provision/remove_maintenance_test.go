@@ -65,7 +65,7 @@ func TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes(t *testing.T) 
 		t.Errorf("destroyed and kept (-want +got):\n%s", diff)
 	}
 
-	s.toMaintenance("node-03").says(t, exitDone, "provision release node-03 --cluster prod")
+	s.toMaintenance("node-03").says(t, exitDone, "/dev/vda\n  ETCD on /dev/vdb\n", "provision release node-03 --cluster prod")
 	if m.Disk.State().Configured() || m.Disk.State().EtcdMember != 0 || len(s.etcdMembers()) != 2 || len(s.nodeObjects()) != 2 {
 		t.Errorf("etcd has %v, and Kubernetes %v", s.etcdMembers(), s.nodeObjects())
 	}
