@@ -107,7 +107,7 @@ func TestANodeWhosePowerIsCutIsReportedEverywhere(t *testing.T) {
 	}
 	provision(t, "status", "--config", s.ConfigFile()).says(t, exitDone, "Down", "powered off", "provision hold")
 	provision(t, "describe", victim.Name, "--config", s.ConfigFile()).says(t, exitDone, "Down since", "Off (seen")
-	provision(t, "events", "--config", s.ConfigFile()).says(t, exitDone, "is down")
+	provision(t, "events", "--config", s.ConfigFile()).says(t, exitDone, "failed its probe: ")
 
 	d.stop()
 	if r := provision(t, "status", "--config", s.ConfigFile()); strings.Contains(r.out, "Healthy") || !strings.Contains(r.out, "no daemon probes it") {

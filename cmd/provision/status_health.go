@@ -75,7 +75,7 @@ func (n heldNode) summary() string {
 // printUnprobed says why the health of all nodes is unknown, if no daemon probes them.
 func printUnprobed(w io.Writer, nodes []heldNode) {
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != web.ReasonNotProbed }) {
-		say(w, "\nThe health of each node is unknown: %s. `provision cluster health %s` checks it now.\n", nodes[0].Health.Message, nodes[0].Cluster)
+		say(w, "\nThe health of each node is unknown: %s. `provision cluster health CLUSTER` checks it now.\n", nodes[0].Health.Message)
 	}
 }
 

@@ -27,7 +27,7 @@ var statusTable = statusFormat{
 	row: func(n heldNode, now time.Time) []string {
 		return []string{
 			n.Cluster, n.Name, string(n.Health.Status), age(n.Health.Checked, now), string(n.Sync.Status),
-			cmp.Or(n.State, notRunYet), age(n.Since, now), orDash(n.Address), n.summary(),
+			cmp.Or(n.State, notRunYet), age(n.Since, now), orDash(cmp.Or(n.Health.Address, n.Address)), n.summary(),
 		}
 	},
 }

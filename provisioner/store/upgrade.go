@@ -48,7 +48,7 @@ func (s *Store) Tell(e Event) error {
 	event, err := json.Marshal(e)
 	if err == nil {
 		err = s.db.batch(func(tx writer) error {
-			if e.Node != "" {
+			if e.Node != "" && e.Health == "" { // a node can fail while another controller has claimed it
 				tx.fence(e.Cluster + "/" + e.Node)
 			}
 			return tx.append(event)

@@ -25,6 +25,8 @@ type NodeHealth struct {
 	// Checked is when the node was probed, and Since when it was first found Down or Degraded.
 	Checked time.Time `json:"checked,omitzero"`
 	Since   time.Time `json:"since,omitzero"`
+	// Address is where it was probed.
+	Address string `json:"address,omitempty"`
 	// Member means that the node is known to belong to its cluster.
 	Member bool `json:"member,omitempty"`
 	// Held means that a person holds the node, which silences its events and alerts.

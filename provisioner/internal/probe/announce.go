@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -96,13 +95,13 @@ func (n *node) news(interval time.Duration) (told, *store.Event) {
 	}
 	switch {
 	case h.Status == lifecycle.Healthy && before.Status.Failing():
-		return told{h.Status, h.Checked}, n.event("is healthy again")
+		return told{h.Status, h.Checked}, n.event("recovered")
 	case !h.Status.Failing(), h.Status == before.Status, h.Held:
 		return before, nil
 	case h.Status == lifecycle.Degraded && n.degraded.After(h.Checked.Add(-interval/2)): // a booting node or a restarting pod recovers by itself
 		return before, nil
 	}
-	return told{h.Status, h.Since}, n.event("is " + strings.ToLower(string(h.Status)))
+	return told{h.Status, h.Since}, n.event("failed its probe")
 }
 
 // event leaves the node in the state of its last job.

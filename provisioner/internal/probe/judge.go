@@ -42,9 +42,9 @@ var verdicts = map[string]struct {
 	summary, hint string
 }{
 	"":                 {lifecycle.Healthy, "", ""},
-	reasonPoweredOff:   {lifecycle.Down, "powered off", "power it on, or silence it with `provision hold`"},
-	reasonNoAnswer:     {lifecycle.Down, "Talos does not answer", "check its console and its network, or silence it with `provision hold`"},
-	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: install it again, or take it out with `provision remove --dead`"},
+	reasonPoweredOff:   {lifecycle.Down, "powered off", "power it on, or silence it with `provision hold NODE --reason TEXT`"},
+	reasonNoAnswer:     {lifecycle.Down, "Talos does not answer", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
+	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: install it again, or take it out with `provision remove NODE --dead`"},
 	reasonWrongMachine: {lifecycle.Down, "another machine answers at its address", "check its ip and its identity in the inventory"},
 	reasonStage:        {lifecycle.Degraded, "Talos is not in the stage running", "check `talosctl dashboard` on it"},
 	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", "check `talosctl etcd status` and `talosctl logs etcd` on it"},
@@ -257,8 +257,8 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 // describe adds to a verdict what the probe has seen.
 func (n *node) describe(h web.NodeHealth, power reading) web.NodeHealth {
 	h.Member, h.Held = n.member(), n.known.Hold != nil
-	if h.Member || n.answers() {
-		h.Checked = n.probed.UTC()
+	if h.Member {
+		h.Checked, h.Address = n.probed.UTC(), n.vitals.Host
 	}
 	if h.Status.Failing() {
 		h.Since = cmp.Or(n.health.Since, h.Checked)

@@ -113,7 +113,7 @@ func (n nodeRow) toInstall() bool {
 	case !n.listed().Install || n.Rollout != nil:
 		return false
 	case n.Record == nil:
-		return n.talos.Value == "" // otherwise it has answered a comparison
+		return n.talos.Value == "" && !n.Health.Member // otherwise it was adopted
 	case state.GivenUp():
 		return r.Cause != "" && r.Cause != string(provisioner.CauseConfigured)
 	default:

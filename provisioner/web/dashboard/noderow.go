@@ -86,7 +86,7 @@ func (n nodeRow) Address() string {
 	if n.Inventory == nil {
 		return n.record().Address
 	}
-	return cmp.Or(n.record().Address, n.Inventory.IP)
+	return cmp.Or(n.Health.Address, n.record().Address, n.Inventory.IP)
 }
 
 // Since returns when the node entered its state.
