@@ -21,6 +21,7 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sops/          sops, from conda-forge or built from deploy/image/sops/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/helm/          Helm, from conda-forge or built from its Go module
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/weed/          SeaweedFS, an S3 server, from conda-forge
 set -eu
 
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision
@@ -48,6 +49,8 @@ SOPS_MODULE=$(cd "$(dirname "$0")/.." && pwd)/deploy/image/sops
 SOPS_VERSION=$(sed -n 's|^.*github.com/getsops/sops/v3 v\([0-9.]*\).*$|\1|p' "$SOPS_MODULE/go.mod")
 HELM=$CACHE/helm/helm
 HELM_VERSION=4.2.0
+WEED=$CACHE/weed/weed
+WEED_VERSION=4.18
 
 # iPXE comes from Debian 13, because older builds support neither autoexec.ipxe nor arm64.
 IPXE_SUITE=trixie
@@ -154,6 +157,11 @@ helm_good() {
 	"$HELM" version --template '{{ .Version }}' 2>/dev/null | cut -d + -f 1 | grep -qxF "v$HELM_VERSION"
 }
 
+# weed_good succeeds if SeaweedFS exists and has its version.
+weed_good() {
+	"$WEED" version 2>/dev/null | grep -qF " $WEED_VERSION "
+}
+
 # kernel_good DIR
 kernel_good() {
 	present "$1/boot/vmlinuz-*" || return 1
@@ -161,7 +169,7 @@ kernel_good() {
 }
 
 unpacked_good() {
-	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good
+	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good && weed_good
 }
 
 report() {
@@ -170,6 +178,7 @@ report() {
 	say "Kubernetes: $KUBE"
 	say "sops: $SOPS"
 	say "Helm: $HELM"
+	say "SeaweedFS: $WEED"
 	for f in "$KERNEL"/boot/vmlinuz-* "$KERNEL_ARM64"/boot/vmlinuz-*; do say "guest kernel: $f"; done
 	say "everything is here"
 }
@@ -356,6 +365,11 @@ fetch_helm() {
 	fetch_conda "kubernetes-helm=$HELM_VERSION" "${HELM%/*}" helm && helm_good
 }
 
+fetch_weed() {
+	fetch_conda "seaweedfs=$WEED_VERSION" "${WEED%/*}" weed || true
+	weed_good || fail "cannot download SeaweedFS $WEED_VERSION: install micromamba, or put its program weed into ${WEED%/*}"
+}
+
 # build_helm builds Helm from source, because Debian 12 has no package of it.
 build_helm() {
 	command -v go >/dev/null 2>&1 || fail "there is no Go to build Helm with: install the version that go.mod names"
@@ -411,6 +425,7 @@ main() {
 	kube_good || fetch_kube || build_kube
 	sops_good || fetch_sops || build_sops
 	helm_good || fetch_helm || build_helm
+	weed_good || fetch_weed
 	report
 }
 

@@ -22,7 +22,8 @@ func (a *app) restoreOwners() {
 	}
 	schematicID := strings.Repeat("[0-9a-f]", 64)
 	err := errors.Join(
-		owner.Restore(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*"),
+		owner.Restore(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*", "backups"),
+		owner.Restore(c.Backup.Folder, a.flags.cluster),
 		owner.Restore(c.Assets.Cache, schematicID, "sha256", "versions.json"),
 	)
 	if err == nil {

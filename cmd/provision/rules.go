@@ -94,6 +94,7 @@ var rules = map[string]rule{
 	"cluster":            {},
 	"cluster init":       {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster},
 	"cluster adopt":      {selects: clusterFlag, uses: fileFlags, formats: sharedFormats, argument: aCluster},
+	"cluster backup":     {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster bootstrap":  {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster health":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide"), argument: aCluster},
 	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aCluster},

@@ -27,6 +27,7 @@ type leading struct {
 	resumed    chan struct{} // closed when the interrupted runs have their nodes again
 	// installsSeen identifies what autoInstall has completely handled.
 	installsSeen string
+	backups      backupSchedules
 	compared     map[string]*comparison // by cluster
 	suspensions  []store.Suspension     // as watchSuspensions has last seen them
 	swept        atomic.Pointer[sweep]  // nil before the first one
@@ -111,6 +112,7 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 	defer l.services.Close()
 	defer d.savePace()
 	group.Go(func() error { return d.learnPace(ctx) })
+	group.Go(func() error { return d.scheduleBackups(l) })
 	group.Go(func() error { return d.watchLink(ctx) })
 	group.Go(func() error { return d.probeNodes(l) })
 	group.Go(func() error {

@@ -12,7 +12,8 @@ import (
 
 // metrics collects all values when Prometheus asks for them.
 type metrics struct {
-	d *Daemon
+	d       *Daemon
+	backups backupMetrics
 
 	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
 
@@ -27,6 +28,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 	}
 	return metrics{
 		d:         d,
+		backups:   newBackupMetrics(desc),
 		leads:     desc("site_leader", "Whether this controller leads its site (1) or stands by (0).", "site"),
 		alive:     desc("state_reachable", "Whether the state store is within reach."),
 		refused:   desc("inventory_refused", "Whether the newest inventory is refused (1), so that the last good one goes on."),
@@ -51,6 +53,7 @@ func (m metrics) Describe(to chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended, m.health, m.sync, m.swept} {
 		to <- desc
 	}
+	m.backups.describe(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -69,6 +72,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	alive := m.d.opts.Store.Alive() == nil
 	gauge(m.alive, truth(alive))
 	gauge(m.runs, float64(len(runs)))
+	m.backups.collect(m.d.backupStatuses(), gauge)
 	if src != nil {
 		status := src.Status()
 		found := status.Good.Warnings

@@ -29,7 +29,7 @@ type route struct {
 
 // routes returns the whole API, by subject.
 func routes() []route {
-	return slices.Concat(daemonRoutes(), nodeRoutes(), runRoutes(), upgradeRoutes(), suspensionRoutes())
+	return slices.Concat(daemonRoutes(), nodeRoutes(), runRoutes(), upgradeRoutes(), suspensionRoutes(), backupRoutes())
 }
 
 func daemonRoutes() []route {

@@ -228,6 +228,6 @@ func (c *File) SecretFiles() []string {
 	}
 	return append(files,
 		c.Admin.TokenFile, c.Admin.ReadTokenFile, c.Admin.KeyFile, c.Client.TokenFile, c.Client.KeyFile, c.Etcd.KeyFile,
-		c.Serve.Git.TokenFile, c.Serve.Git.KeyFile, c.Assets.PasswordFile, c.Assets.TokenFile,
+		c.Serve.Git.TokenFile, c.Serve.Git.KeyFile, c.Assets.PasswordFile, c.Assets.TokenFile, c.Backup.S3.SecretKeyFile,
 	)
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -16,6 +17,7 @@ type Config struct {
 	Keep int `yaml:"keep"`
 	// Folder is where snapshots are stored. Without it and `backup.s3`, it is `backups` in the state folder.
 	Folder string `yaml:"folder"`
+	S3     S3     `yaml:"s3"`
 }
 
 // DefaultConfig returns the defaults, which keep a week of snapshots.
@@ -29,13 +31,15 @@ func (c *Config) Check() error {
 	switch {
 	case c.Interval != 0 && c.Interval < time.Second:
 		return fmt.Errorf("backup.interval is %v: write a duration such as 6h, or 0s for no schedule", c.Interval)
-	case !c.Enabled() && c.Folder != "":
+	case !c.Enabled() && (c.Folder != "" || c.S3.configured()):
 		return errors.New("backup has no recipients: add the public key that `age-keygen` prints, as recipients: [age1…]")
 	case !c.Enabled():
 		return nil
 	case c.Keep < 1:
 		return fmt.Errorf("backup.keep is %d: it must be at least 1", c.Keep)
+	case c.Folder != "" && c.S3.configured():
+		return errors.New("backup.folder cannot be used together with backup.s3: remove one of them")
 	}
 	_, err := parseRecipients(c.Recipients)
-	return err
+	return cmp.Or(err, c.S3.check())
 }

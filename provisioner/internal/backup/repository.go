@@ -71,6 +71,9 @@ func New(c Config, plain Plain, cluster string) (*Repository, error) {
 		return nil, err
 	}
 	r.storage, r.keep = folder(filepath.Join(c.Folder, cluster)), max(c.Keep, 1)
+	if c.S3.configured() {
+		r.storage = newBucket(c.S3, cluster)
+	}
 	return r, nil
 }
 
@@ -81,7 +84,7 @@ func (r *Repository) encrypts() bool { return len(r.recipients) > 0 }
 
 // List returns the complete snapshots, newest first.
 func (r *Repository) List(ctx context.Context) ([]Snapshot, error) {
-	all, err := r.Managed(ctx)
+	all, err := r.managed(ctx)
 	if err != nil || r.plain == nil || !r.encrypts() {
 		return all, err
 	}
@@ -89,8 +92,20 @@ func (r *Repository) List(ctx context.Context) ([]Snapshot, error) {
 	return newestFirst(append(all, older...)), err
 }
 
-// Managed returns those of List that count for the schedule and for retention.
-func (r *Repository) Managed(ctx context.Context) ([]Snapshot, error) {
+// Newest returns the time from which the schedule counts, or the zero time. A snapshot from the future, which a wrong
+// clock has named, must not suspend the schedule.
+func (r *Repository) Newest(ctx context.Context) (time.Time, error) {
+	all, err := r.managed(ctx)
+	for _, s := range all {
+		if time.Until(s.Taken) < time.Minute {
+			return s.Taken, nil
+		}
+	}
+	return time.Time{}, err
+}
+
+// managed returns those of List that count for the schedule and for retention.
+func (r *Repository) managed(ctx context.Context) ([]Snapshot, error) {
 	return list(ctx, r.storage, r.encrypts())
 }
 

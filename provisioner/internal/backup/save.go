@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -25,14 +27,15 @@ type Saved struct {
 // Save stores a snapshot, and only then removes the oldest ones. raftIndex is that of the etcd member, or 0 if it is
 // unknown.
 func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.Writer) error) (Saved, error) {
-	older, err := r.Managed(ctx)
+	older, err := r.managed(ctx)
 	if err != nil {
 		return Saved{}, storageError{err}
 	}
-	saved := Saved{Snapshot: r.next(older, raftIndex)}
-	if len(older) > 0 && saved.Generation > older[0].Generation {
+	last := furthest(older)
+	saved := Saved{Snapshot: r.next(last, raftIndex)}
+	if len(older) > 0 && saved.Generation > last.Generation {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
-			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", older[0].Name))
+			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", last.Name))
 	}
 	swept := r.sweep(ctx) // first, because it may free the space
 	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
@@ -44,19 +47,24 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 	return saved, nil
 }
 
-// next names the snapshot that follows older. A Raft index only falls when etcd starts anew.
-func (r *Repository) next(older []Snapshot, raftIndex uint64) Snapshot {
+// furthest returns the snapshot with etcd's latest state, whatever the clock has said.
+func furthest(all []Snapshot) Snapshot {
+	if len(all) == 0 {
+		return Snapshot{Generation: 1}
+	}
+	return slices.MaxFunc(all, func(a, b Snapshot) int {
+		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.raftIndex, b.raftIndex))
+	})
+}
+
+// next names the snapshot that follows last. A Raft index only falls when etcd starts anew.
+func (r *Repository) next(last Snapshot, raftIndex uint64) Snapshot {
 	s := Snapshot{Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts()}
 	if s.Encrypted {
-		s.Generation, s.raftIndex = 1, raftIndex
+		s.Generation, s.raftIndex = last.Generation, cmp.Or(raftIndex, last.raftIndex)
 	}
-	if s.Encrypted && len(older) > 0 {
-		switch s.Generation = older[0].Generation; {
-		case raftIndex == 0:
-			s.raftIndex = older[0].raftIndex
-		case raftIndex < older[0].raftIndex:
-			s.Generation++
-		}
+	if s.raftIndex < last.raftIndex {
+		s.Generation++
 	}
 	s.Name = s.fileName()
 	s.Location = r.storage.location(s.Name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
 )
 
 // BackupConfig is the section backup of provision.yaml.
@@ -52,6 +53,9 @@ func (s snapshots) Take(ctx context.Context, _ string) (string, error) {
 // saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the Raft index of a
 // node's member, or why it must not be the source.
 func (u *Upgrade) saveSnapshot(ctx context.Context, to *backup.Repository, admit func(inventory.Node) (uint64, error)) (backup.Saved, error) {
+	if err := restore.Refuse(u.State, u.Request.Cluster); err != nil { // etcd may be empty or half recovered
+		return backup.Saved{}, err
+	}
 	failures := []error{errors.New("no control plane returned a snapshot")}
 	for _, n := range u.likelyControlPlanes() {
 		client, ok := u.adminOf(n).(snapshotter)

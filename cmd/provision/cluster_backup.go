@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func clusterBackupCommand(a *app) *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "backup",
+		Short: "Take, list and verify etcd snapshots",
+		Long: `Snapshots are encrypted with age, and go to the folder or the S3 bucket in the section
+backup of provision.yaml. The daemon also takes them on a schedule (docs/backups.md).`,
+		Example: `  provision cluster backup take k8s-prod`,
+	}, backupTakeCommand(a), backupListCommand(a), backupVerifyCommand(a))
+}
+
+func backupTakeCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "take",
+		Short: "Take an etcd snapshot now",
+		Long: `take stores a snapshot from a control plane that is part of the etcd quorum, and then
+removes the snapshots beyond backup.keep.
+
+Exit status: 0 stored; 1 failed, and nothing was removed; 2 usage, configuration or
+inventory error; 130 interrupted.`,
+		Example: `  provision cluster backup take k8s-prod`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) error {
+				taken, err := d.TakeSnapshot(ctx, a.flags.cluster)
+				if err != nil {
+					return err
+				}
+				if a.printsData() {
+					return a.printJSON(taken)
+				}
+				for _, warning := range taken.Warnings {
+					say(a.errOut, "warning: %s\n", warning)
+				}
+				return tell(a.out, "stored %s (%s)\n", taken.Location, sizeOfSnapshot(taken.Snapshot))
+			})
+		},
+	}
+}
+
+func backupListCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the stored etcd snapshots, newest first",
+		Long: `list shows the complete snapshots of a cluster, also those in upgrade.snapshots. The
+generation rises when etcd was bootstrapped again or restored. It needs no node to answer.
+
+Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inventory error.`,
+		Example: `  provision cluster backup list k8s-prod
+  provision cluster backup list k8s-prod -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.withBackups(cmd.Context(), "listing the etcd snapshots of", func(ctx context.Context, d web.BackupKeeper) error {
+				all, err := d.Snapshots(ctx, a.flags.cluster)
+				switch {
+				case err != nil:
+					return err
+				case a.printsData():
+					return a.printJSON(all)
+				case len(all) == 0:
+					return tell(a.errOut, "%s has no snapshots: `provision cluster backup take %[1]s` takes one\n", a.flags.cluster)
+				}
+				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED"}, all, snapshotRow)
+			})
+		},
+	}
+}
+
+func sizeOfSnapshot(s web.Snapshot) string { return humanize.IBytes(uint64(max(s.Size, 0))) }
+
+func snapshotRow(s web.Snapshot) []string {
+	if !s.Encrypted {
+		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no"}
+	}
+	return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), strconv.Itoa(s.Generation), "yes"}
+}
+
+func backupVerifyCommand(a *app) *cobra.Command {
+	var name, keyFile string
+	c := &cobra.Command{
+		Use:   "verify",
+		Short: "Check that an etcd snapshot can be restored",
+		Long: `verify decrypts a whole snapshot, checks etcd's checksum, and compares the Kubernetes CA in
+it with that of the control planes. The daemon gets the age key for this request, and
+neither stores nor logs it.
+
+Exit status: 0 intact, and the cluster's unless no control plane answers; 1 damaged, wrong
+key, or another cluster's; 2 usage, configuration or inventory error; 130 interrupted.`,
+		Example: `  provision cluster backup verify k8s-prod --identity backup-key.txt`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			identities, err := a.readIdentities(keyFile)
+			if err != nil {
+				return err
+			}
+			return a.withBackups(cmd.Context(), "verifying an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) error {
+				verified, err := d.VerifySnapshot(ctx, a.flags.cluster, web.VerifyRequest{Name: name, Identities: web.Identities(identities)})
+				switch {
+				case err != nil:
+					return err
+				case a.printsData():
+					return a.printJSON(verified)
+				case !verified.OwnerChecked:
+					return tell(a.out, "%s is intact; whether it belongs to %s was not checked, because no control plane answers\n", verified.Location, a.flags.cluster)
+				}
+				return tell(a.out, "%s is intact, and belongs to %s\n", verified.Location, a.flags.cluster)
+			})
+		},
+	}
+	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the newest)")
+	addIdentity(c, &keyFile)
+	return c
+}
+
+// withBackups calls command with the daemon. If that takes a while, it says what it is doing to the cluster.
+func (a *app) withBackups(ctx context.Context, doing string, command func(context.Context, web.BackupKeeper) error) error {
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	return s.withDaemon(ctx, need{duty: daemon.Plans, read: func() error { return s.readNodes("") }}, func(ctx context.Context, d client) error {
+		defer inBackground(ctx, func(ctx context.Context) {
+			began := time.Now()
+			for pause := 2 * time.Second; clock.Sleep(ctx, pause) == nil; pause = silence {
+				say(a.errOut, "%s %s (%s) ...\n", doing, a.flags.cluster, board.Span(time.Since(began)))
+			}
+		})()
+		return command(ctx, d.Client.(web.BackupKeeper)) //nolint:forcetypeassert // both kinds of client assert it
+	})
+}

@@ -1,0 +1,164 @@
+package daemon
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// parallelBackups limits the memory and the bandwidth when many clusters are due at once.
+const parallelBackups = 2
+
+// backupSchedules has the schedule of each cluster that the daemon leads.
+type backupSchedules struct {
+	mu  sync.Mutex
+	all map[string]*backup.Schedule // it is replaced, never changed
+}
+
+func (s *backupSchedules) current() map[string]*backup.Schedule {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.all
+}
+
+func (s *backupSchedules) of(name string) *backup.Schedule { return s.current()[name] }
+
+// scheduleBackups runs a schedule for each cluster of the site until the leadership ends. A suspension does not stop it,
+// because a snapshot changes no node.
+func (d *Daemon) scheduleBackups(l *leading) error {
+	host, able := d.opts.Host.(backupHost)
+	if !able || d.own {
+		return nil
+	}
+	config := host.BackupConfig()
+	if !config.Enabled() {
+		return nil
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	stops, slots := map[string]context.CancelFunc{}, semaphore.NewWeighted(parallelBackups)
+	for {
+		next := map[string]*backup.Schedule{}
+		for _, name := range d.ownClusters(d.newestGeneration().Tree) {
+			if next[name] = l.backups.of(name); next[name] == nil {
+				schedule := d.newSchedule(name, config.Interval, slots)
+				ctx, stop := context.WithCancel(l.ctx)
+				next[name], stops[name] = schedule, stop
+				running.Go(func() { schedule.Run(ctx) })
+			}
+		}
+		for name, stop := range stops {
+			if next[name] == nil {
+				stop()
+				delete(stops, name)
+			}
+		}
+		l.backups.mu.Lock()
+		l.backups.all = next
+		l.backups.mu.Unlock()
+		if clock.Sleep(l.ctx, retryInterval) != nil {
+			return nil //nolint:nilerr // the end of ctx is no failure
+		}
+	}
+}
+
+func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semaphore.Weighted) *backup.Schedule {
+	return &backup.Schedule{
+		Interval: interval,
+		Newest: func(ctx context.Context) (time.Time, error) {
+			return withBackups(ctx, d, name, (*cluster.Backups).Newest)
+		},
+		Take: func(ctx context.Context) (time.Time, error) {
+			if err := slots.Acquire(ctx, 1); err != nil {
+				return time.Time{}, err
+			}
+			defer slots.Release(1)
+			installing := d.installs(name)
+			taken, err := d.TakeSnapshot(ctx, name)
+			if err != nil && (installing || d.installs(name)) { // a new cluster has no etcd until its run has ended
+				err = installingError{err}
+			}
+			return taken.Taken, err
+		},
+		Changed: func(err error) {
+			if err == nil {
+				d.announce(name, "", lifecycle.BackupRecovered, "etcd backups work again", nil)
+				return
+			}
+			d.opts.Log.Error("the etcd backup failed, and is retried", "cluster", name, "error", err)
+			d.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed, and is retried", err)
+		},
+	}
+}
+
+// installingError is no failure for a cluster that has never had a snapshot.
+type installingError struct{ error }
+
+func (installingError) Is(target error) bool { return target == backup.ErrNoCluster }
+
+func (d *Daemon) installs(name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.active(installs, name) != nil
+}
+
+// BackupStatuses implements web.BackupKeeper.
+func (d *Daemon) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
+	return d.backupStatuses(), nil
+}
+
+func (d *Daemon) backupStatuses() (all []web.BackupStatus) {
+	l, err := d.leader()
+	if err != nil {
+		return nil
+	}
+	schedules := l.backups.current()
+	for _, name := range slices.Sorted(maps.Keys(schedules)) {
+		s, interval := schedules[name].Status(), schedules[name].Interval
+		if s.Newest.IsZero() && s.Err == nil {
+			continue // it is not installed, or its first snapshot is under way
+		}
+		all = append(all, web.BackupStatus{
+			Cluster: name, Newest: s.Newest, IntervalSeconds: interval.Seconds(), Error: fault.Text(s.Err), FailingSince: s.FailingSince,
+			Overdue: interval > 0 && !s.Newest.IsZero() && time.Since(s.Newest) > 2*interval,
+		})
+	}
+	return all
+}
+
+// backupMetrics describes the metrics of the schedules.
+type backupMetrics struct{ newest, interval, failing *prometheus.Desc }
+
+func newBackupMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) backupMetrics {
+	return backupMetrics{
+		newest:   desc("backup_last_success_timestamp_seconds", "When the newest complete etcd snapshot was taken, or 0 if none is known.", "cluster"),
+		interval: desc("backup_interval_seconds", "The time between scheduled etcd snapshots, or 0 without a schedule.", "cluster"),
+		failing:  desc("backup_failing", "Whether the last scheduled etcd snapshot failed (1).", "cluster"),
+	}
+}
+
+func (m backupMetrics) describe(to chan<- *prometheus.Desc) {
+	to <- m.newest
+	to <- m.interval
+	to <- m.failing
+}
+
+func (m backupMetrics) collect(all []web.BackupStatus, gauge setGauge) {
+	for _, s := range all {
+		gauge(m.newest, float64(max(s.Newest.Unix(), 0)), s.Cluster)
+		gauge(m.interval, s.IntervalSeconds, s.Cluster)
+		gauge(m.failing, truth(s.Error != ""), s.Cluster)
+	}
+}

@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var _ web.BackupKeeper = (*Daemon)(nil)
+
+// backupHost is a Host that can back up etcd.
+type backupHost interface {
+	BackupConfig() cluster.BackupConfig
+	Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error)
+}
+
+// withBackups calls use with the backups of a cluster of the newest inventory.
+func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
+	host, able := d.opts.Host.(backupHost)
+	if !able {
+		return none, web.NotFound("this daemon keeps no backups of etcd")
+	}
+	g := d.newestGeneration()
+	if g.Tree == nil || !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
+		return none, web.NotFound("the inventory has no cluster %s", name)
+	}
+	defer g.Pin()()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	backups, err := host.Backups(ctx, name, g)
+	if err != nil {
+		return none, err
+	}
+	value, err := use(backups, ctx)
+	if _, classified := errors.AsType[*web.Error](err); err != nil && !classified && ctx.Err() == nil {
+		err = web.Unavailable(err, "") // the storage or the cluster has failed, not the daemon
+	}
+	return value, err
+}
+
+// Snapshots implements web.BackupKeeper.
+func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, error) {
+	return withBackups(ctx, d, name, (*cluster.Backups).List)
+}
+
+// VerifySnapshot implements web.BackupKeeper.
+func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
+	return withBackups(ctx, d, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
+}
+
+// TakeSnapshot implements web.BackupKeeper.
+func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapshot, error) {
+	l, err := d.leader()
+	if err != nil {
+		return web.TakenSnapshot{}, err
+	}
+	taken, err := withBackups(ctx, d, name, (*cluster.Backups).Take)
+	if err != nil || d.own { // a command opens the state only to read
+		return taken, err
+	}
+	d.announce(name, "", lifecycle.BackupTaken, fmt.Sprintf("the etcd snapshot is in %s (%s)", taken.Location, humanize.IBytes(uint64(max(taken.Size, 0)))), nil)
+	for _, warning := range taken.Warnings {
+		d.announce(name, "", lifecycle.BackupWarning, warning, nil)
+	}
+	if schedule := l.backups.of(name); schedule != nil {
+		schedule.Succeeded(taken.Taken)
+	}
+	return taken, nil
+}

@@ -1,0 +1,17 @@
+package host
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// BackupConfig returns the settings of etcd backups.
+func (h *Host) BackupConfig() cluster.BackupConfig { return h.opts.Upgrades.Backup }
+
+// Backups returns the etcd backups of a cluster.
+func (h *Host) Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error) {
+	return cluster.NewBackups(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
+}

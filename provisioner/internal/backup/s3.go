@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// partSize is all that an upload holds in memory. S3 allows 10,000 parts, which is far more than any etcd.
+const partSize = 16 << 20
+
+// bucket is a storage in S3.
+type bucket struct {
+	config S3
+	// prefix ends with the cluster's name and a slash.
+	prefix string
+}
+
+func newBucket(c S3, cluster string) bucket {
+	return bucket{c, strings.TrimPrefix(path.Join(c.Prefix, cluster), "/") + "/"}
+}
+
+func (b bucket) location(name string) string {
+	return strings.TrimSuffix("s3://"+b.config.Bucket+"/"+b.prefix+name, "/")
+}
+
+// with calls S3 with a new client, so that rotated credentials work at once, and a plan needs none.
+func (b bucket) with(ctx context.Context, call func(*minio.Client) error) error {
+	client, err := b.config.client(ctx)
+	if err != nil {
+		return err
+	}
+	return explainS3(call(client))
+}
+
+// errAborted ends an upload whose source has failed. The source's own error would not do, because the client takes
+// io.ErrUnexpectedEOF for the end of the data, and completes the object.
+var errAborted = errors.New("the upload was aborted")
+
+func (b bucket) put(ctx context.Context, name string, write func(io.Writer) error) error {
+	return b.with(ctx, func(client *minio.Client) error {
+		from, to := io.Pipe()
+		uploaded := make(chan error, 1)
+		go func() {
+			_, err := client.PutObject(ctx, b.config.Bucket, b.prefix+name, from, -1, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
+			from.CloseWithError(explainS3(err))
+			uploaded <- err
+		}()
+		if err := write(to); err != nil {
+			to.CloseWithError(errAborted)
+			<-uploaded
+			return err
+		}
+		_ = to.Close() // a pipe's never fails
+		return <-uploaded
+	})
+}
+
+func (b bucket) list(ctx context.Context) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	return sizes, b.with(ctx, func(client *minio.Client) error {
+		for object := range client.ListObjectsIter(ctx, b.config.Bucket, minio.ListObjectsOptions{Prefix: b.prefix}) {
+			if object.Err != nil {
+				return object.Err
+			}
+			sizes[strings.TrimPrefix(object.Key, b.prefix)] = object.Size
+		}
+		return ctx.Err() // it ends the iterator without an error
+	})
+}
+
+func (b bucket) open(ctx context.Context, name string) (stored io.ReadCloser, err error) {
+	err = b.with(ctx, func(client *minio.Client) (err error) {
+		stored, _, _, err = minio.Core{Client: client}.GetObject(ctx, b.config.Bucket, b.prefix+name, minio.GetObjectOptions{})
+		return err
+	})
+	return stored, err
+}
+
+func (b bucket) remove(ctx context.Context, name string) error {
+	return b.with(ctx, func(client *minio.Client) error {
+		return client.RemoveObject(ctx, b.config.Bucket, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+}
+
+func (b bucket) sweep(ctx context.Context) error {
+	return b.with(ctx, func(client *minio.Client) (failed error) {
+		for upload := range client.ListIncompleteUploads(ctx, b.config.Bucket, b.prefix, true) {
+			err := upload.Err
+			if name, ours := strings.CutPrefix(upload.Key, b.prefix); err == nil && ours && abandoned(name) {
+				err = minio.Core{Client: client}.AbortMultipartUpload(ctx, b.config.Bucket, upload.Key, upload.UploadID)
+			}
+			failed = errors.Join(failed, err)
+		}
+		return failed
+	})
+}
+
+// s3Remedies are by the error codes of S3.
+var s3Remedies = map[string]string{
+	minio.NoSuchBucket:                 "create the bucket, or correct backup.s3.bucket",
+	minio.InvalidAccessKeyID:           "correct backup.s3.accessKeyID or AWS_ACCESS_KEY_ID",
+	minio.SignatureDoesNotMatch:        "correct the secret key in backup.s3.secretKeyFile or AWS_SECRET_ACCESS_KEY",
+	minio.AuthorizationHeaderMalformed: "correct backup.s3.region",
+	minio.AccessDenied:                 "the key must be allowed to list the bucket and its multipart uploads, and to get, put and delete objects",
+}
+
+func explainS3(err error) error {
+	if refused, is := errors.AsType[minio.ErrorResponse](err); is && s3Remedies[refused.Code] != "" {
+		return fmt.Errorf("S3 answers %s: %s", refused.Code, s3Remedies[refused.Code])
+	}
+	if _, is := errors.AsType[*tls.CertificateVerificationError](err); is {
+		return fmt.Errorf("%s; name a private CA in backup.s3.caFile", err.Error())
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package backup
+
+import (
+	"encoding/pem"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/talos-provision/provision/internal/s3server"
+)
+
+func s3Of(s *s3server.Server) S3 {
+	return S3{Endpoint: s.Endpoint, Bucket: s3server.Bucket, Prefix: "/site a/", AccessKeyID: s3server.AccessKeyID, SecretKeyFile: s.SecretKeyFile}
+}
+
+//nolint:paralleltest // it sets the environment
+func TestS3(t *testing.T) {
+	server := s3server.Start(t)
+	uploads := func(r keyed) (n int) {
+		for upload := range server.Client.ListIncompleteUploads(t.Context(), s3server.Bucket, r.storage.(bucket).prefix, true) {
+			must(0, upload.Err)
+			n++
+		}
+		return n
+	}
+	storageContract(t, Config{S3: s3Of(server)}, uploads)
+
+	t.Run("an outage in mid-upload behind a private CA keeps the good snapshot", func(t *testing.T) {
+		var gone atomic.Bool
+		proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(server.Endpoint)))
+		front := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if gone.Load() {
+				panic(http.ErrAbortHandler)
+			}
+			proxy.ServeHTTP(w, r)
+		}))
+		defer front.Close()
+		c := Config{Keep: 1, S3: s3Of(server)}
+		c.S3.Endpoint = front.URL
+		if _, err := newKeyed(t, c, Plain{}, "outage").List(t.Context()); err == nil || !strings.Contains(err.Error(), "caFile") {
+			t.Errorf("without the CA: %v", err)
+		}
+		c.S3.CAFile = filepath.Join(t.TempDir(), "ca.pem")
+		must(0, os.WriteFile(c.S3.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}), 0o600))
+		r := newKeyed(t, c, Plain{}, "outage")
+		r.save(1, "good")
+		_, err := r.Save(t.Context(), 2, func(w io.Writer) error {
+			must(w.Write(make([]byte, partSize+1<<20)))
+			gone.Store(true)
+			_, _ = w.Write(make([]byte, 2*partSize))
+			return errors.New("the source blames itself")
+		})
+		if !errors.Is(err, ErrStorage) {
+			t.Errorf("the error is %v, want that of the storage", err)
+		}
+		gone.Store(false)
+		r.holds("good")
+	})
+
+	t.Run("only our own old uploads are aborted", func(t *testing.T) {
+		r := newKeyed(t, Config{Keep: 1, S3: s3Of(server)}, Plain{}, "crashed")
+		for _, name := range []string{"etcd-20200101T000000.000Z-g1-i1.snapshot.age", "etcd-29990101T000000.000Z-g1-i1.snapshot.age", "foreign"} {
+			must(minio.Core{Client: server.Client}.NewMultipartUpload(t.Context(), s3server.Bucket, "site a/crashed/"+name, minio.PutObjectOptions{}))
+		}
+		if saved := r.save(1, "one"); uploads(r) != 2 || len(saved.Warnings) > 0 {
+			t.Errorf("%d of 3 uploads are left, want 2: %v", uploads(r), saved.Warnings)
+		}
+	})
+
+	t.Run("a wrong setting is named", func(t *testing.T) {
+		t.Setenv("AWS_ACCESS_KEY_ID", s3server.AccessKeyID)
+		fromEnvironment := func(c *S3) { c.AccessKeyID, c.SecretKeyFile = "", "" }
+		for _, test := range []struct {
+			change       func(*S3)
+			secret, want string
+		}{
+			{func(c *S3) { c.Bucket = "missing" }, "", "backup.s3.bucket"},
+			{func(c *S3) { c.AccessKeyID = "stranger" }, "", "backup.s3.accessKeyID"},
+			{fromEnvironment, "canary-wrong", "SignatureDoesNotMatch"},
+			{fromEnvironment, "", "no credentials"},
+			{fromEnvironment, s3server.SecretKey, ""},
+		} {
+			t.Setenv("AWS_SECRET_ACCESS_KEY", test.secret)
+			c := Config{Keep: 1, S3: s3Of(server)}
+			test.change(&c.S3)
+			_, err := newKeyed(t, c, Plain{}, "settings").Save(t.Context(), 1, writing("x"))
+			if (err == nil) != (test.want == "") || err != nil && (!strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), "canary")) {
+				t.Errorf("want %q: %v", test.want, err)
+			}
+		}
+	})
+}
+
+// BenchmarkASnapshotOf2GB stores and reads one, and fails if the process needs 100 MB for that.
+func BenchmarkASnapshotOf2GB(b *testing.B) {
+	const size, chunk = 2 << 30, 32 << 10 // etcd sends such chunks
+	for name, config := range map[string]func(*testing.B) Config{
+		"folder": func(b *testing.B) Config { b.Helper(); return Config{Keep: 1, Folder: b.TempDir()} },
+		"s3":     func(b *testing.B) Config { b.Helper(); return Config{Keep: 1, S3: s3Of(s3server.Start(b))} },
+	} {
+		b.Run(name, func(b *testing.B) {
+			r, data := newKeyed(b, config(b), Plain{}, "prod"), make([]byte, chunk)
+			debug.FreeOSMemory()
+			must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // it resets VmHWM: proc(5)
+			b.SetBytes(size)
+			for b.Loop() {
+				saved := must(r.Save(b.Context(), 1, func(w io.Writer) (err error) {
+					for i := 0; i < size/chunk && err == nil; i++ {
+						_, err = w.Write(data)
+					}
+					return err
+				}))
+				stream := must(r.Open(b.Context(), saved.Name, r.key))
+				if n := must(io.Copy(io.Discard, stream)); n != size || stream.Close() != nil {
+					b.Fatalf("%d bytes came back", n)
+				}
+			}
+			kB := regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(must(os.ReadFile("/proc/self/status")))[1]
+			peak := must(strconv.ParseFloat(string(kB), 64)) * 1024 / 1e6
+			if b.ReportMetric(peak, "peak-RSS-MB"); peak >= 100 {
+				b.Errorf("the peak RSS is %.0f MB", peak)
+			}
+		})
+	}
+}

@@ -1,0 +1,149 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Snapshot is a stored snapshot of a cluster's etcd.
+type Snapshot struct {
+	Name string `json:"name"`
+	// Location is a path on the daemon's host, or an s3:// URL.
+	Location  string    `json:"location"`
+	Taken     time.Time `json:"taken"`
+	Size      int64     `json:"size"`
+	Encrypted bool      `json:"encrypted"`
+	// Generation rises when etcd was bootstrapped again or restored. An unencrypted snapshot has none.
+	Generation int `json:"generation,omitempty"`
+}
+
+// TakenSnapshot is a new snapshot.
+type TakenSnapshot struct {
+	Snapshot
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Identities is the text of an age key file. It prints as a placeholder, because requests go to the audit log (I9).
+type Identities string
+
+// String implements fmt.Stringer.
+func (Identities) String() string { return "[secret]" }
+
+// VerifyRequest names a snapshot, or the newest one by no name.
+type VerifyRequest struct {
+	Name       string     `json:"name,omitempty"`
+	Identities Identities `json:"identities,omitempty"`
+}
+
+func (VerifyRequest) check() error { return nil }
+
+// VerifiedSnapshot is a snapshot that was decrypted, and matches its checksum.
+type VerifiedSnapshot struct {
+	Snapshot
+	// SHA256 is the checksum with which etcd has ended it.
+	SHA256 string `json:"sha256"`
+	// OwnerChecked is false if no control plane has answered, so that it may be of another cluster.
+	OwnerChecked bool `json:"ownerChecked"`
+}
+
+// BackupStatus is how the scheduled backups of a cluster are doing.
+type BackupStatus struct {
+	Cluster string `json:"cluster"`
+	// Newest is the time of the newest complete snapshot, if one is known.
+	Newest time.Time `json:"newest,omitzero"`
+	// IntervalSeconds is 0 without a schedule.
+	IntervalSeconds float64 `json:"intervalSeconds"`
+	// Overdue means that Newest is more than two intervals old.
+	Overdue bool `json:"overdue"`
+	// Error is why the last attempt failed.
+	Error        string    `json:"error,omitempty"`
+	FailingSince time.Time `json:"failingSince,omitzero"`
+}
+
+// BackupKeeper is a Controller or a client that keeps backups of etcd.
+type BackupKeeper interface {
+	// BackupStatuses returns the clusters that have or need backups. Only the daemon that leads a site knows any.
+	BackupStatuses(ctx context.Context) ([]BackupStatus, error)
+	// Snapshots returns those of a cluster, newest first.
+	Snapshots(ctx context.Context, cluster string) ([]Snapshot, error)
+	TakeSnapshot(ctx context.Context, cluster string) (TakenSnapshot, error)
+	VerifySnapshot(ctx context.Context, cluster string, r VerifyRequest) (VerifiedSnapshot, error)
+}
+
+var _ BackupKeeper = (*Client)(nil)
+
+func backupRoutes() []route {
+	const snapshots = Prefix + "/clusters/{cluster}/snapshots"
+	return []route{{
+		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: returns((*Server).backupStatuses),
+		id: "etcdBackups", summary: "The age of each cluster's newest etcd snapshot, and whether its backups fail.", result: "The status by cluster.",
+	}, {
+		method: "GET", path: snapshots, role: roleRead, handler: returns((*Server).snapshots), slow: true,
+		id: "snapshots", summary: "The stored etcd snapshots of a cluster.", result: "The snapshots, newest first.",
+	}, {
+		method: "POST", path: snapshots, role: roleAdmin, handler: returns((*Server).takeSnapshot), slow: true, status: http.StatusCreated,
+		id: "takeSnapshot", summary: "Take and store an etcd snapshot, then apply retention.", result: "The stored snapshot.",
+	}, {
+		method: "POST", path: snapshots + "/verify", role: roleAdmin, handler: accepts((*Server).verifySnapshot), slow: true,
+		id: "verifySnapshot", summary: "Decrypt a snapshot, and check its checksum and its cluster. The age identities are neither stored nor logged.",
+		result: "The snapshot is intact.",
+	}}
+}
+
+// withBackups answers a call about the cluster in its path.
+func withBackups[T any](s *Server, c *call, ask func(BackupKeeper, context.Context, string) (T, error)) (T, error) {
+	keeper, able := s.control.(BackupKeeper)
+	if !able {
+		return *new(T), NotFound("this daemon keeps no backups of etcd")
+	}
+	return ask(keeper, c.Context(), c.PathValue("cluster"))
+}
+
+func (s *Server) backupStatuses(c *call) ([]BackupStatus, error) {
+	keeper, able := s.control.(BackupKeeper)
+	if !able {
+		return []BackupStatus{}, nil
+	}
+	all, err := keeper.BackupStatuses(c.Context())
+	return orEmpty(all), err
+}
+
+func (s *Server) snapshots(c *call) ([]Snapshot, error) {
+	return withBackups(s, c, BackupKeeper.Snapshots)
+}
+
+func (s *Server) takeSnapshot(c *call) (TakenSnapshot, error) {
+	return withBackups(s, c, BackupKeeper.TakeSnapshot)
+}
+
+func (s *Server) verifySnapshot(c *call, r VerifyRequest) (VerifiedSnapshot, error) {
+	return withBackups(s, c, func(k BackupKeeper, ctx context.Context, cluster string) (VerifiedSnapshot, error) {
+		return k.VerifySnapshot(ctx, cluster, r)
+	})
+}
+
+func snapshotsPath(cluster string) string {
+	return "/clusters/" + url.PathEscape(cluster) + "/snapshots"
+}
+
+// BackupStatuses implements BackupKeeper.
+func (c *Client) BackupStatuses(ctx context.Context) ([]BackupStatus, error) {
+	return get[[]BackupStatus](ctx, c, "/etcd-backups", nil)
+}
+
+// Snapshots implements BackupKeeper.
+func (c *Client) Snapshots(ctx context.Context, cluster string) ([]Snapshot, error) {
+	return get[[]Snapshot](ctx, c, snapshotsPath(cluster), nil)
+}
+
+// TakeSnapshot implements BackupKeeper.
+func (c *Client) TakeSnapshot(ctx context.Context, cluster string) (TakenSnapshot, error) {
+	return post[TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster), nil)
+}
+
+// VerifySnapshot implements BackupKeeper.
+func (c *Client) VerifySnapshot(ctx context.Context, cluster string, r VerifyRequest) (VerifiedSnapshot, error) {
+	return post[VerifiedSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/verify", r)
+}
