@@ -136,14 +136,15 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 		t.Fatal(err)
 	}
 	inspectUntilReady(t, s.admin, s.host, "")
-	old := s.volumes()[3:]
+	used := s.volumes()[3:]
+	old := slices.Clone(used)
 	old[0].ID, old[1].ID = "", "" // without a config, Talos uses neither
 
 	if diff := cmp.Diff(old, s.wiped().Volumes); diff != "" {
 		t.Fatalf("after the kernel argument (-want +got):\n%s", diff)
 	}
 	s.install()
-	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); empty || err != nil || !slices.Equal(old, s.volumes()[3:]) {
+	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); empty || err != nil || !slices.Equal(used, s.volumes()[3:]) {
 		t.Fatalf("etcd is empty: %t, %v; volumes %+v, want the old ones with their data", empty, err, s.volumes())
 	}
 
@@ -153,7 +154,7 @@ func TestAnOldEphemeralVolumeIsUsedAgainUnlessItIsWiped(t *testing.T) {
 	}
 	s.install()
 	now := s.volumes()[3:]
-	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); !empty || err != nil || now[0] != old[1] || now[1].Name != "EPHEMERAL" || now[1].UUID == old[0].UUID {
+	if empty, err := s.admin.EtcdEmpty(t.Context(), s.host); !empty || err != nil || now[0] != used[1] || now[1].Name != "EPHEMERAL" || now[1].UUID == old[0].UUID {
 		t.Errorf("etcd is empty: %t, %v; volumes %+v, want the old archive and a new EPHEMERAL", empty, err, now)
 	}
 }
