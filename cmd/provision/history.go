@@ -57,7 +57,7 @@ func historyRow(p store.Past) []string {
 	}
 	return []string{
 		p.Started.Local().Format(time.DateTime), p.Cluster, strings.TrimSpace(what + " " + p.Target), p.Outcome,
-		strconv.Itoa(p.Nodes), strconv.Itoa(p.Failed), strconv.Itoa(p.Held), took, orDash(p.By), commitCell(p.Commit), p.Error,
+		strconv.Itoa(p.Nodes), strconv.Itoa(p.Failed), strconv.Itoa(p.Held), took, orDash(p.By), commitCell(p.Commit), orDash(p.Error),
 	}
 }
 

@@ -122,7 +122,7 @@ func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest
 	if err := s.showRemoval(ctx, d, info); err != nil || !r.ToMaintenance {
 		return err
 	}
-	say(s.errOut, "  -> it waits in maintenance mode. To install it again: provision release %[1]s --cluster %[2]s, then provision install %[1]s --cluster %[2]s\n", info.Node, info.Cluster)
+	say(s.errOut, "  -> it waits in maintenance mode. To install it again: %s\n", plan.Next)
 	return nil
 }
 

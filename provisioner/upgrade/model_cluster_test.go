@@ -248,10 +248,6 @@ func (rackTalos) BootSettings(_ context.Context, host string) (talos.BootSetting
 	return talos.BootSettings{Addresses: []netip.Addr{address}}, err
 }
 
-func (rackTalos) Configs(context.Context, string) (active, stored []byte, err error) {
-	return nil, nil, errors.ErrUnsupported
-}
-
 func (t rackTalos) Reset(ctx context.Context, host string) error { return t.wipe(ctx, "Reset", host) }
 
 func (t rackTalos) ResetVolumes(ctx context.Context, host string, _ []string) error {

@@ -21,7 +21,6 @@ type Talos interface {
 	preflight.Resetter
 	preflight.VolumeResetter
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
-	Configs(ctx context.Context, host string) (active, stored []byte, err error)
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
 	SetComponent(ctx context.Context, host string, component talos.Component, image string) error

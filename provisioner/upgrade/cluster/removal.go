@@ -47,6 +47,8 @@ type RemovalPlan struct {
 	// ToMaintenance means that the node stays on in maintenance mode, and Keeps names what stays on its disks.
 	ToMaintenance bool     `json:"toMaintenance,omitempty"`
 	Keeps         []string `json:"keeps,omitempty"`
+	// Next says how it is then installed again.
+	Next string `json:"next,omitempty"`
 	// Container means that Talos only stops the node, and wipes nothing.
 	Container bool `json:"container,omitempty"`
 
@@ -109,7 +111,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 		return RemovalPlan{}, err
 	}
 	plan := RemovalPlan{Cluster: r.node.Cluster, Node: r.node.Name, Host: s.Host, Role: s.Running.Role, Findings: r.findings(s), Steps: []string{}, Container: s.Running.Container, observed: s}
-	plan.ToMaintenance, plan.Keeps = r.ToMaintenance, r.keeps(s)
+	plan.ToMaintenance, plan.Keeps, plan.Next = r.ToMaintenance, r.keeps(s), r.nextSteps()
 	for _, loss := range preflight.Losses(s.Machine, r.action()) {
 		plan.Destroys = append(plan.Destroys, loss.String())
 	}

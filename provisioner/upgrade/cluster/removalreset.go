@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -66,10 +67,25 @@ func (r *Removal) lookAtNextBoot(ctx context.Context, s situation) (next unconfi
 	if slices.Contains(settings.Addresses, address) {
 		return next
 	}
-	active, _, err := admin.Configs(ctx, s.Host)
-	config, errParse := machineconfig.Parse(active)
-	// An address of unknown origin may be static (I14).
-	return unconfigured{staticAddress: err != nil || errParse != nil || slices.Contains(config.Addresses(), address)}
+	next.staticAddress = true // an address of unknown origin may be static (I14)
+	if reader, reads := admin.(drift.Reader); reads {
+		active, _, err := reader.Configs(ctx, s.Host)
+		config, errParse := machineconfig.Parse(active)
+		next.staticAddress = err != nil || errParse != nil || slices.Contains(config.Addresses(), address)
+	}
+	return next
+}
+
+// nextSteps says how a node is installed after its removal to maintenance mode.
+func (r *Removal) nextSteps() string {
+	selection := r.node.Name + " --cluster " + r.node.Cluster
+	switch {
+	case !r.ToMaintenance:
+		return ""
+	case r.node.Install:
+		return "provision release " + selection + ", then provision install " + selection
+	}
+	return "write install: true into " + r.node.File + ", then provision install " + selection // install: false ends its hold
 }
 
 func losesAddress(s situation, applies bool) string {
@@ -117,7 +133,7 @@ func (r *Removal) awaitMaintenance(ctx context.Context, s situation) error {
 		case m.RunsConfig():
 			return "it still has a machine config: look at its console", nil
 		}
-		return fmt.Sprintf("it does not answer in maintenance mode at %s or at a lease of ours: look at its console, and set ip in %s if DHCP gave it another address", s.Host, r.node.File), nil
+		return fmt.Sprintf("it does not answer in maintenance mode at %s or at a lease of ours: look at its console, and set ip in %s if DHCP gave it another address; to give it up, use --dead in place of --to-maintenance", s.Host, r.node.File), nil
 	})
 	if err != nil {
 		return err
