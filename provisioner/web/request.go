@@ -30,6 +30,9 @@ func readRequest[T request](body []byte) (r T, err error) {
 		return r, err
 	}
 	for name, value := range fieldsOf(r) {
+		if value.Type() == reflect.TypeFor[Identities]() { // a key file has lines, and must not be quoted (I9)
+			continue
+		}
 		if text := value.String(); value.Kind() == reflect.String && (!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)) {
 			return r, Invalid(fmt.Errorf("%s: %q contains a control character", name, clip(text)), "write it on one line")
 		}
