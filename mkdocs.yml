@@ -83,6 +83,7 @@ nav:
   - Upgrades: upgrades.md
   - As a service: operations.md
   - Node health: health.md
+  - etcd backups: backups.md
   - The dashboard: dashboard.md
   - GitOps: gitops.md
   - Metrics and alerts: metrics.md

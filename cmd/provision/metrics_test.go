@@ -139,11 +139,14 @@ func (s remoteSite) scrape(t *testing.T) scraped {
 func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	t.Parallel()
 	const up, imageSize, binarySize = 3, 256 << 10, 64 << 10
-	s := newRemoteSite(t, startFleet(t, fleet.Config{Nodes: up + 2, Adjust: func(m *fleet.Machine) {
+	f := startFleet(t, fleet.Config{Nodes: up + 2, Adjust: func(m *fleet.Machine) {
 		if m.Name == "node-04" {
 			m.Password = "another-password"
 		}
-	}}))
+	}})
+	enableBackups(t, f, "interval: 0s")
+	plantSnapshot(t, f, "demo", "a cluster with a snapshot has the metrics of backups")
+	s := newRemoteSite(t, f)
 	before := s.scrape(t)
 	provision(t, "hold", "node-05", "--cluster", "demo", "--reason", "a disk is changed", "--config", s.admin).says(t, exitDone)
 	boot := "http://" + s.fleet.Controller()

@@ -78,7 +78,7 @@ func planNotes(plan upgrade.Plan) []string {
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
 	}):
-		notes = append(notes, "No snapshot of etcd is taken; upgrade.snapshots names a folder for one.")
+		notes = append(notes, "No snapshot of etcd is taken; backup.recipients in provision.yaml turns that on.")
 	}
 	return notes
 }

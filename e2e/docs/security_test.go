@@ -86,7 +86,8 @@ var proofs = map[string][]string{
 	"An error about a file":    {"TestI9NoFindingQuotesAFileThatWasNamedByMistake"},
 	"A check":                  {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
 	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},
-	"State, backups, logs, events and metrics": {
+	"etcd snapshots":           {"TestI9TheDaemonBacksUpToS3ReportsAnOutageAndTellsNoKey", "TestTheAgeProgramDecryptsASnapshot"},
+	"State, its backups, logs, events and metrics": {
 		"TestI9TheStateHoldsNoMachineConfigAndNoToken",
 		"TestI9NoSecretOfAClusterIsLoggedOrStored",
 		"TestI9TheDaemonTellsNoSecret",

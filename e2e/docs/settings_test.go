@@ -23,6 +23,7 @@ var (
 // settings are for pages that do not begin with machines that are off.
 var settings = map[string]setting{
 	"docs/clusters.md":                     {fleet: withFiles},
+	"docs/backups.md":                      {fleet: running},
 	"docs/upgrades.md":                     {fleet: outdated},
 	"docs/install.md":                      {fleet: fresh, before: install},
 	"docs/operations.md":                   {fleet: fresh, before: install},

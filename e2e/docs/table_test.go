@@ -111,6 +111,10 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 
 	{match: re(`provision cluster bootstrap k8s-prod( --dry-run| --step cni)?`), way: elsewhere, by: "TestBootstrapStepsTakeAClusterWithoutACNIToReady"},
 
+	// Backups of etcd.
+	{match: re(`age-keygen -o backup-key\.txt`), way: executed, after: `echo "backup: {recipients: [$(age-keygen -y backup-key.txt)]}" >>provision.yaml`},
+	{page: "docs/backups.md", match: re(`provision cluster backup (take|list|verify) k8s-prod.*`), way: executed, says: `etcd-\S+\.snapshot\.age`},
+
 	// Boot files.
 	{match: re(`provision assets (list|pull|verify|prune)( --cluster k8s-prod| --dry-run| --unused-for \w+| --all)*( --urls > urls\.txt)?`), way: executed},
 	{match: re(`mkdir carry && cd carry && wget .*`), way: executed},

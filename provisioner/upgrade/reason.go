@@ -217,7 +217,7 @@ var reasons = map[Code]reason{
 	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
 	CodeCheckFailed:      {ScopeRun, "repair what the check reports, then run the upgrade again; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks by hand to see why it fails, then use --continue"},
-	CodeSnapshot:         {ScopeRun, "look at the folder upgrade.snapshots and at `talosctl etcd status`, then use --continue"},
+	CodeSnapshot:         {ScopeRun, "look at the backup storage and at `talosctl etcd status`, then use --continue"},
 	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
 
 	CodeKubernetesPath:      {ScopeRun, "take the stops one after the other, each with --kubernetes, or all of them with --stops"},

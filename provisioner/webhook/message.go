@@ -19,7 +19,8 @@ var problemStates = []string{string(lifecycle.Failed), string(lifecycle.Held)}
 
 // Message is a message in FormatEvents.
 type Message struct {
-	// Type is node. followed by a state or a health in lower case, such as node.failed and node.down, or run.finished.
+	// Type is node. followed by a state or a health in lower case, such as node.failed and node.down, or run.finished,
+	// or one such as backup.failed.
 	Type      string    `json:"type"`
 	Timestamp time.Time `json:"timestamp"`
 	// Data is an Event, or a Finished for run.finished.
@@ -89,7 +90,7 @@ func idOf(parts ...string) string {
 func (i item) body() ([]byte, error) {
 	m := Message{Type: "run.finished", Timestamp: i.time(), Data: i.finished}
 	if i.event != nil {
-		m.Type, m.Data = "node."+strings.ToLower(news(i.event.Event)), i.event
+		m.Type, m.Data = cmp.Or(backupTypes[i.event.State], "node."+strings.ToLower(news(i.event.Event))), i.event
 	}
 	raw, err := json.Marshal(m)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -34,9 +35,17 @@ const RunFinished = "RunFinished"
 // healths are the values in States for changes of health.
 var healths = []string{string(lifecycle.Down), string(lifecycle.Degraded), string(lifecycle.Healthy), string(lifecycle.HealthUnknown)}
 
-// defaultStates are the states in which the work on a node ends, the end of a run, and the changes of health.
+// backupTypes has the Message.Type of each event about etcd backups.
+var backupTypes = map[string]string{
+	string(lifecycle.BackupTaken): "backup.taken", string(lifecycle.BackupWarning): "backup.warning",
+	string(lifecycle.BackupFailed): "backup.failed", string(lifecycle.BackupRecovered): "backup.recovered",
+}
+
+// defaultStates are the states in which the work on a node ends, the end of a run, trouble with backups, and the changes
+// of health.
 var defaultStates = append([]string{
 	string(lifecycle.Failed), string(lifecycle.Held), string(lifecycle.Maintenance), string(lifecycle.Ready), string(lifecycle.Upgraded), RunFinished,
+	string(lifecycle.BackupWarning), string(lifecycle.BackupFailed), string(lifecycle.BackupRecovered),
 }, healths...)
 
 // knownStates returns all states that a node can reach in a run or an upgrade.
@@ -46,7 +55,7 @@ func knownStates() []string {
 	for _, state := range states {
 		known = append(known, string(state))
 	}
-	return slices.Concat(known, []string{RunFinished}, healths)
+	return slices.Concat(known, []string{RunFinished}, healths, slices.Sorted(maps.Keys(backupTypes)))
 }
 
 // Receiver describes a receiver, and which messages it gets.
@@ -65,8 +74,8 @@ type Receiver struct {
 	// Clusters and Causes select messages. Empty means all. Messages without a cause, such as
 	// Ready, are always sent.
 	Clusters, Causes []string
-	// States are the states for which messages are sent, RunFinished, and values of health. Empty means those
-	// that end a run, and all changes of health.
+	// States are the states for which messages are sent, RunFinished, values of health, and events of backups.
+	// Empty means those that end a run, all changes of health, and trouble with backups.
 	States []string
 	// CAFile contains authorities for the receiver's certificate. "" means those of the host.
 	CAFile string

@@ -44,6 +44,9 @@ func (i item) line() string {
 			why += ". What to do: " + e.Hint
 		}
 	}
+	if backupTypes[e.State] != "" {
+		return plain(e.Cluster+": "+e.Message, e.Error)
+	}
 	return plain(fmt.Sprintf("%s is %s", e.Subject(), news(e.Event)), why)
 }
 

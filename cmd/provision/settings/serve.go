@@ -99,9 +99,9 @@ type Webhook struct {
 	SecretEnv string `yaml:"secretEnv"`
 	// Clusters limits the messages to these clusters. Without it, all count.
 	Clusters []string `yaml:"clusters"`
-	// States limits the messages to these states, among which may be `RunFinished` and the health values `Down`,
-	// `Degraded`, `Healthy` and `Unknown`. Without it, these five and `Failed`, `Held`, `Maintenance`, `Ready` and
-	// `Upgraded` are sent.
+	// States limits the messages to these states, among which may be `RunFinished`, the health values `Down`,
+	// `Degraded`, `Healthy` and `Unknown`, and the [events of backups](events.md#events-of-etcd-backups). Without it, these
+	// are sent, except `BackupTaken`, and also `Failed`, `Held`, `Maintenance`, `Ready` and `Upgraded`.
 	States []string `yaml:"states"`
 	// Causes limits the failures that are sent to those with these causes. Without it, all count.
 	Causes []string `yaml:"causes"`

@@ -125,6 +125,28 @@ groups:
       summary: 'Machines that are not in the inventory boot from {{ $labels.instance }}'
       description: 'Machines that are not in the inventory ask for a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines
+- name: provision-backups
+  rules:
+  - alert: ProvisionBackupFailing
+    expr: max by (cluster) (provision_backup_failing) == 1
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'etcd backups of {{ $labels.cluster }} fail'
+      description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take {{ $labels.cluster }}` tries at once, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackupfailing
+  - alert: ProvisionBackupTooOld
+    expr: |-
+      time() - max by (cluster) (provision_backup_last_success_timestamp_seconds)
+        > 2 * max by (cluster) (provision_backup_interval_seconds > 0)
+    for: 30m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.cluster }} has no recent etcd backup'
+      description: 'There is no snapshot, or the newest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take {{ $labels.cluster }}` takes one, or prints why it cannot.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackuptooold
 - name: provision-bmc
   rules:
   - alert: ProvisionBMCErrors

@@ -631,3 +631,53 @@ tests:
   - eval_time: 20m
     alertname: ProvisionWebhooksFail
     exp_alerts: []
+- name: backups that keep failing, and those that a retry mends
+  interval: 1m
+  input_series:
+  - series: 'provision_backup_failing{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 1x30'
+  - series: 'provision_backup_failing{cluster="lab",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 1x7 0x22'
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: ProvisionBackupFailing
+    exp_alerts: []
+  - eval_time: 20m
+    alertname: ProvisionBackupFailing
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'etcd backups of prod fail'
+        description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take prod` tries at once, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackupfailing'
+- name: an old backup, regular ones, and an old one without a schedule
+  interval: 1m
+  input_series:
+  - series: 'provision_backup_last_success_timestamp_seconds{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '600x200'
+  - series: 'provision_backup_interval_seconds{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '3600x200'
+  - series: 'provision_backup_last_success_timestamp_seconds{cluster="lab",instance="10.0.0.10:9090",job="provision"}'
+    values: '0x59 3600x59 7200x59 10800x20'
+  - series: 'provision_backup_interval_seconds{cluster="lab",instance="10.0.0.10:9090",job="provision"}'
+    values: '3600x200'
+  - series: 'provision_backup_last_success_timestamp_seconds{cluster="manual",instance="10.0.0.10:9090",job="provision"}'
+    values: '600x200'
+  - series: 'provision_backup_interval_seconds{cluster="manual",instance="10.0.0.10:9090",job="provision"}'
+    values: '0x200'
+  alert_rule_test:
+  - eval_time: 125m
+    alertname: ProvisionBackupTooOld
+    exp_alerts: []
+  - eval_time: 170m
+    alertname: ProvisionBackupTooOld
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'critical'
+      exp_annotations:
+        summary: 'prod has no recent etcd backup'
+        description: 'There is no snapshot, or the newest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take prod` takes one, or prints why it cannot.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackuptooold'

@@ -58,6 +58,14 @@ The states are in the order of a node's life. ` + "`Failed`, `Held`" + ` and the
 {{ end }}
 A node whose upgrade has failed has a [verdict](rollouts.md#verdicts).
 
+## Events of etcd backups
+
+These events have no ` + "`node`" + `.
+
+| state | it means |
+| --- | --- |
+{{ range .Backups }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
+{{ end }}
 ## Causes
 
 A node that is ` + "`Failed` or `Held`" + ` has a ` + "`cause`" + `. The table shows the usual hint for each cause. Some errors
@@ -103,23 +111,25 @@ func Events(root string) ([]byte, error) {
 	var page struct {
 		Event, Progress []Field
 		States, Upgrade []Constant
+		Backups         []Constant
 		Causes, DHCP    []term
 	}
 	record, failure := filepath.Join(root, "provisioner/store/record.go"), filepath.Join(root, "provisioner/failure.go")
-	var errEvent, errProgress, errCauses, errDHCP error
+	var errEvent, errProgress, errCauses, errDHCP, errBackups error
 	page.Event, errEvent = Fields(record, "Event")
 	page.Progress, errProgress = Fields(record, "Progress")
 	page.Causes, errCauses = terms(failure, "Cause", "hints")
 	page.DHCP, errDHCP = terms(filepath.Join(root, "pxe/dhcp/problem.go"), "ProblemKind", "")
+	page.Backups, errBackups = Constants(filepath.Join(root, "provisioner/lifecycle/backup.go"), "State")
 	states, errStates := Constants(filepath.Join(root, "provisioner/lifecycle/states.go"), "State")
-	if err := errors.Join(errEvent, errProgress, errCauses, errDHCP, errStates); err != nil {
+	if err := errors.Join(errEvent, errProgress, errCauses, errDHCP, errBackups, errStates); err != nil {
 		return nil, err
 	}
 	page.States, page.Upgrade = among(states, lifecycle.Installation()), among(states, lifecycle.Upgrade())
 	if err := explain(page.Event, page.Progress); err != nil {
 		return nil, err
 	}
-	for _, states := range [][]Constant{page.States, page.Upgrade} {
+	for _, states := range [][]Constant{page.States, page.Upgrade, page.Backups} {
 		for i := range states {
 			states[i].Comment = withoutInvariants(oneLine(states[i].Comment))
 		}

@@ -126,8 +126,12 @@ func list(ctx context.Context, from storage, encrypted bool) ([]Snapshot, error)
 	return newestFirst(all), nil
 }
 
+// newestFirst trusts etcd's progress more than the clock. Otherwise the snapshots that a fast clock has named would
+// displace all later ones, and a restore would choose one of them.
 func newestFirst(all []Snapshot) []Snapshot {
-	slices.SortFunc(all, func(a, b Snapshot) int { return cmp.Or(b.Taken.Compare(a.Taken), cmp.Compare(b.Name, a.Name)) })
+	slices.SortFunc(all, func(a, b Snapshot) int {
+		return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(b.raftIndex, a.raftIndex), b.Taken.Compare(a.Taken))
+	})
 	return all
 }
 

@@ -216,6 +216,16 @@ func TestASnapshotFromTheFutureDoesNotSuspendTheSchedule(t *testing.T) {
 	}
 }
 
+func TestSnapshotsThatAFastClockHasNamedDoNotDisplaceLaterOnes(t *testing.T) {
+	t.Parallel()
+	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
+	must(r.put(t.Context(), "etcd-29990101T000000.000Z-g1-i10.snapshot.age", writing("stale")))
+	r.save(20, "two")
+	r.holds("two", "stale")
+	r.save(30, "three")
+	r.holds("three", "two")
+}
+
 func TestADamagedOrTruncatedFileDoesNotDecrypt(t *testing.T) {
 	t.Parallel()
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 1}, Plain{}, "prod")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 )
 
@@ -31,7 +30,10 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 	if err != nil {
 		return Saved{}, storageError{err}
 	}
-	last := furthest(older)
+	last := Snapshot{Generation: 1}
+	if len(older) > 0 {
+		last = older[0]
+	}
 	saved := Saved{Snapshot: r.next(last, raftIndex)}
 	if len(older) > 0 && saved.Generation > last.Generation {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
@@ -45,16 +47,6 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files in %s were not removed: %v", r.Location(), err))
 	}
 	return saved, nil
-}
-
-// furthest returns the snapshot with etcd's latest state, whatever the clock has said.
-func furthest(all []Snapshot) Snapshot {
-	if len(all) == 0 {
-		return Snapshot{Generation: 1}
-	}
-	return slices.MaxFunc(all, func(a, b Snapshot) int {
-		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.raftIndex, b.raftIndex))
-	})
 }
 
 // next names the snapshot that follows last. A Raft index only falls when etcd starts anew.

@@ -46,7 +46,7 @@ var (
 // needKinds has the order of the page, with the most urgent kind first.
 var needKinds = []needKind{
 	needDown, needDegraded, needUnhealthy, needUnprobed,
-	needRefused, needStopped, needBlocked, needFailed, needPerson, needSuspended, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
+	needRefused, needStopped, needBlocked, needFailed, needBackup, needPerson, needSuspended, needConflict, needHeld, needLate, needWarning, needOnHold, needUnknown,
 }
 
 // need is one cause for which a person is needed, with all the nodes that have it.
@@ -126,6 +126,7 @@ func needsOf(now *snapshot, c commands) []need {
 	l.addDaemon(now)
 	l.addRollouts(now, c)
 	l.addSuspensions(now, c)
+	l.addBackups(now, c)
 	l.addRuns(now, c)
 	l.addNodes(now)
 	var all []need

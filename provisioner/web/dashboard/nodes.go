@@ -32,6 +32,7 @@ type nodesData struct {
 	Runs     []runRow // active ones of this cluster
 	History  []pastRow
 	Drift    drift
+	Backup   web.BackupStatus
 }
 
 // nodeQuery is the query of the page's URL.
@@ -112,9 +113,9 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		d.History, d.Drift = past, driftOf(now, d.Cluster, "")
+		d.History, d.Drift, d.Backup = past, driftOf(now, d.Cluster, ""), now.backup(d.Cluster)
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
-		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift})
+		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift}, part{template: "backup", data: d.Backup})
 	}
 	d.fill(now, path)
 	p.data = d

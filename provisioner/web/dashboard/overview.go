@@ -15,6 +15,7 @@ type clusterRow struct {
 	Name    string
 	Bar     bar
 	Drift   drift
+	Backup  web.BackupStatus
 	Install int      // nodes that are still to be installed
 	Running []runRow // active runs and rollouts
 }
@@ -47,7 +48,7 @@ func clusterRows(now *snapshot) []clusterRow {
 	rows, active := make([]clusterRow, 0, len(now.clusters)), activeRuns(now)
 	nodes := now.nodes // of this cluster and the following ones
 	for _, name := range now.clusters {
-		c, count := clusterRow{Name: name, Drift: driftOf(now, name, "")}, 0
+		c, count := clusterRow{Name: name, Drift: driftOf(now, name, ""), Backup: now.backup(name)}, 0
 		for ; count < len(nodes) && nodes[count].Cluster == name; count++ {
 			if nodes[count].toInstall() {
 				c.Install++

@@ -24,6 +24,7 @@ type snapshot struct {
 	health      []web.Check
 	comparisons []web.Comparison
 	suspensions []web.Suspension
+	backups     []web.BackupStatus
 }
 
 // comparison returns the last comparison of a cluster, or the zero one.
@@ -124,6 +125,12 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		func() (err error) {
 			if keeper, able := c.(suspensionKeeper); able {
 				s.suspensions, err = keeper.Suspensions(ctx)
+			}
+			return err
+		},
+		func() (err error) {
+			if watcher, able := c.(backupWatcher); able {
+				s.backups, err = watcher.BackupStatuses(ctx)
 			}
 			return err
 		},

@@ -32,6 +32,7 @@ type Data struct {
 	Comparisons []web.Comparison
 	Suspensions []web.Suspension
 	Statuses    []web.NodeStatus
+	Backups     []web.BackupStatus
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.

@@ -34,6 +34,7 @@ func Fleet(size Size, now time.Time) Data {
 		d.addProblems(size, now)
 		d.addComparisons(now)
 		d.addStatuses(now)
+		d.addBackups(now)
 	}
 	return d
 }

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	agelib "filippo.io/age"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// backupKey is an age key with its file.
+type backupKey struct {
+	*agelib.X25519Identity
+	file string
+}
+
+func newBackupKey(t *testing.T) backupKey {
+	t.Helper()
+	identity, err := agelib.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := backupKey{identity, filepath.Join(t.TempDir(), "key.txt")}
+	writeFile(t, key.file, identity.String()+"\n")
+	return key
+}
+
+// enableBackups writes the section backup with a new key, and more settings in flow style.
+func enableBackups(t *testing.T, f *fleet.Fleet, more string) backupKey {
+	t.Helper()
+	key := newBackupKey(t)
+	edit(t, f, "provision.yaml", "talos:\n", "backup: {recipients: ["+key.Recipient().String()+"], "+more+"}\ntalos:\n")
+	return key
+}
+
+// plantSnapshot puts an old snapshot into the default folder, and returns its name.
+func plantSnapshot(t *testing.T, f *fleet.Fleet, cluster, content string) string {
+	t.Helper()
+	const name = "etcd-20200101T000000.000Z-g1-i0.snapshot.age"
+	folder := filepath.Join(folderOf(f), "state", "backups", cluster)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, filepath.Join(folder, name), content)
+	return name
+}
+
+func (s upgradeSite) backup(args ...string) result {
+	s.t.Helper()
+	return provision(s.t, slices.Concat([]string{"cluster", "backup"}, args, []string{"--config", s.ConfigFile()})...)
+}
+
+// backupData returns what a subcommand prints as JSON.
+func backupData[T any](s upgradeSite, args ...string) (data T) {
+	s.t.Helper()
+	r := s.backup(append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(r.out), &data); err != nil || r.status != exitDone {
+		s.t.Fatalf("%v: status %d, %v:\n%s%s", args, r.status, err, r.out, r.err)
+	}
+	return data
+}
+
+// reencrypted returns a stored snapshot after a change of its content, which age cannot notice.
+func (k backupKey) reencrypted(t *testing.T, stored string, change func([]byte) []byte) string {
+	t.Helper()
+	opened, err := agelib.Decrypt(strings.NewReader(stored), k)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, err := io.ReadAll(opened)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sealed bytes.Buffer
+	w, err := agelib.Encrypt(&sealed, k.Recipient())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Write(change(plain)); err != nil || w.Close() != nil {
+		t.Fatal(err)
+	}
+	return sealed.String()
+}
+
+func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}, {Name: "lab", ControlPlanes: 1}}})
+	s.backup("take", "prod").says(t, exitUsage, "backup.recipients")
+	key := enableBackups(t, s.Fleet, "interval: 0s, keep: 2")
+	foreign := textOf(t, backupData[web.TakenSnapshot](s, "take", "lab").Location)
+
+	check := func() {
+		s.backup("take", "prod").says(t, exitDone, "stored")
+		second, third := backupData[web.TakenSnapshot](s, "take", "prod"), backupData[web.TakenSnapshot](s, "take", "prod")
+		if all := backupData[[]web.Snapshot](s, "list", "prod"); !slices.Equal(all, []web.Snapshot{third.Snapshot, second.Snapshot}) {
+			t.Errorf("the list is %+v, want %s and %s", all, third.Name, second.Name)
+		}
+		s.backup("list", "prod").says(t, exitDone, second.Name, third.Name)
+		if v := backupData[web.VerifiedSnapshot](s, "verify", "prod", "--identity", key.file); v.Snapshot != third.Snapshot || !v.OwnerChecked || len(v.SHA256) != 64 {
+			t.Errorf("verified %+v, want %s", v, third.Name)
+		}
+		s.backup("verify", "prod", "--identity", newBackupKey(t).file).says(t, exitFailed, "no age identity matches")
+		s.backup("verify", "prod", "--identity", key.file, "--snapshot", "../lab").says(t, exitUsage, "no such snapshot")
+		s.backup("list", "nobody").says(t, exitUsage, "nobody")
+
+		good := textOf(t, third.Location)
+		for _, bad := range []struct{ content, says string }{
+			{foreign, "Kubernetes CA"},
+			{good[:len(good)-1], "cannot be restored"},
+			{key.reencrypted(t, good, func(plain []byte) []byte { plain[len(plain)/2] ^= 1; return plain }), "cannot be restored"},
+			{"", "cannot be restored"},
+		} {
+			name := plantSnapshot(t, s.Fleet, "prod", bad.content)
+			s.backup("verify", "prod", "--identity", key.file, "--snapshot", name).says(t, exitFailed, bad.says)
+		}
+	}
+	check()
+	d := startDaemon(t, s.Fleet)
+	check()
+	d.stop()
+
+	// A member without a quorum may be stale, and must not displace a good snapshot. Those can still be verified.
+	kept := backupData[[]web.Snapshot](s, "list", "prod")
+	for _, m := range s.Machines()[1:3] {
+		if err := m.PowerOff(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.backup("take", "prod").says(t, exitFailed, s.Machines()[0].Name)
+	if now := backupData[[]web.Snapshot](s, "list", "prod"); !slices.Equal(now, kept) {
+		t.Errorf("a failed snapshot has changed the list to %+v", now)
+	}
+	if err := s.Machines()[0].PowerOff(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if v := backupData[web.VerifiedSnapshot](s, "verify", "prod", "--identity", key.file); v.OwnerChecked {
+		t.Errorf("the owner was checked without a control plane: %+v", v)
+	}
+}
+
+func TestARolloutStoresItsSnapshotAmongTheBackupsOnceTheyAreConfigured(t *testing.T) {
+	t.Parallel()
+	s, plain := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne}), t.TempDir()
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  snapshots: "+plain+"\n")
+	s.policy("{singleNode: true}")
+	s.provision("reboot", "--no-drain", "--yes", "--node", "node-01").says(t, exitDone)
+	key := enableBackups(t, s.Fleet, "keep: 1")
+	s.provision("reboot", "--no-drain", "--yes", "--node", "node-01").says(t, exitDone)
+	all := backupData[[]web.Snapshot](s, "list", "prod")
+	if len(all) != 2 || !all[0].Encrypted || all[1].Encrypted || !strings.HasPrefix(all[1].Location, plain) {
+		t.Fatalf("the snapshots are %+v, want an encrypted one, and the plain one from before", all)
+	}
+	for _, one := range all {
+		s.backup("verify", "prod", "--identity", key.file, "--snapshot", one.Name).says(t, exitDone, "belongs to prod")
+	}
+}

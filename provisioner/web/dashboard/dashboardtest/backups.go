@@ -1,0 +1,21 @@
+package dashboardtest
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// BackupStatuses is that of web.BackupKeeper.
+func (c *Control) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
+	return read(c, func(d *Data) []web.BackupStatus { return slices.Clone(d.Backups) })
+}
+
+// addBackups gives the running clusters a recent snapshot.
+func (d *Data) addBackups(now time.Time) {
+	for _, c := range d.Comparisons {
+		d.Backups = append(d.Backups, web.BackupStatus{Cluster: c.Cluster, Newest: now.Add(-134 * time.Minute), IntervalSeconds: (6 * time.Hour).Seconds()})
+	}
+}
