@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -56,6 +57,7 @@ func Start(t testing.TB) *Server {
 	server := exec.CommandContext(ctx, program, "server", "-dir=.", "-ip="+address, "-ip.bind="+address, //nolint:gosec // a program of `make deps`
 		"-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.port=8380", "-volume.max=32", "-volume.minFreeSpace=0",
 		"-filer", "-filer.localSocket=filer.sock", "-s3", "-s3.ip.bind="+address, "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock")
+	server.Args = append(server.Args, grpcPorts(t)...)
 	var output bytes.Buffer
 	server.Dir, server.Env, server.Stdout, server.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, &output, &output
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -72,6 +74,24 @@ func Start(t testing.TB) *Server {
 		t.Fatalf("SeaweedFS does not work: %v (%v)\n%s", err, <-ended, &output)
 	}
 	return s
+}
+
+// grpcPorts returns flags for ports that no other SeaweedFS on this host has. Its parts call each other through a socket in
+// /tmp that is named after the port alone, so servers with the same ports would join, even across network namespaces.
+func grpcPorts(t testing.TB) (flags []string) {
+	t.Helper()
+	for _, part := range []string{"master", "volume", "filer", "s3"} {
+		port, socket := 0, ""
+		for taken := true; taken; {
+			port = 20000 + rand.IntN(10000) //nolint:gosec // no secret
+			socket = fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, port)
+			_, err := os.Lstat(socket)
+			taken = err == nil || strings.Contains(strings.Join(flags, " "), strconv.Itoa(port))
+		}
+		t.Cleanup(func() { _ = os.Remove(socket) }) // a killed server leaves it
+		flags = append(flags, fmt.Sprintf("-%s.port.grpc=%d", part, port))
+	}
+	return flags
 }
 
 func (s *Server) await(ctx context.Context) (err error) {
