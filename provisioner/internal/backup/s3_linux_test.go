@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"encoding/pem"
 	"errors"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/talos-provision/provision/internal/s3server"
+	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 )
 
 func s3Of(s *s3server.Server) S3 {
@@ -104,15 +106,20 @@ func TestS3(t *testing.T) {
 	})
 }
 
-// BenchmarkASnapshotOf2GB stores and reads one, and fails if the process needs 100 MB for that.
+// BenchmarkASnapshotOf2GB stores and verifies one, and fails if the process needs 100 MB for that.
 func BenchmarkASnapshotOf2GB(b *testing.B) {
 	const size, chunk = 2 << 30, 32 << 10 // etcd sends such chunks
+	data, hash := make([]byte, chunk), sha256.New()
+	for range size / chunk {
+		hash.Write(data)
+	}
+	checksum := hash.Sum(nil)
 	for name, config := range map[string]func(*testing.B) Config{
 		"folder": func(b *testing.B) Config { b.Helper(); return Config{Keep: 1, Folder: b.TempDir()} },
 		"s3":     func(b *testing.B) Config { b.Helper(); return Config{Keep: 1, S3: s3Of(s3server.Start(b))} },
 	} {
 		b.Run(name, func(b *testing.B) {
-			r, data := newKeyed(b, config(b), Plain{}, "prod"), make([]byte, chunk)
+			r := newKeyed(b, config(b), Plain{}, "prod")
 			debug.FreeOSMemory()
 			must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // it resets VmHWM: proc(5)
 			b.SetBytes(size)
@@ -121,10 +128,13 @@ func BenchmarkASnapshotOf2GB(b *testing.B) {
 					for i := 0; i < size/chunk && err == nil; i++ {
 						_, err = w.Write(data)
 					}
+					if err == nil {
+						_, err = w.Write(checksum)
+					}
 					return err
 				}))
 				stream := must(r.Open(b.Context(), saved.Name, r.key))
-				if n := must(io.Copy(io.Discard, stream)); n != size || stream.Close() != nil {
+				if n := must(etcdsnapshot.Inspect(stream)).Size; n != size+sha256.Size || stream.Close() != nil {
 					b.Fatalf("%d bytes came back", n)
 				}
 			}
