@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -142,6 +143,9 @@ type etcdCensus struct {
 // census asks every control plane of the inventory, also those that are not part of the run. A
 // silent one may have the cluster's data.
 func (c *Controller) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
+	if err := restore.Refuse(c.opts.Store, first.Cluster); err != nil { // all control planes are empty in the middle of one
+		return etcdCensus{doubt: err.Error()}, nil //nolint:nilerr // the node waits for its end
+	}
 	var found etcdCensus
 	for _, n := range c.current().of(first.Cluster) {
 		config, has, err := c.configOf(n)

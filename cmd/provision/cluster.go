@@ -16,7 +16,7 @@ func clusterCommand(a *app) *cobra.Command {
 		Long: `The nodes of a cluster are installed with machine configs. init makes them, or you bring
 your own (docs/clusters.md). adopt takes them from a cluster that runs already.`,
 		Example: `  provision cluster init k8s-prod`,
-	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterBackupCommand(a))
+	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
 }
 
 // openCluster reads the inventory, and the talosconfig that it names for the cluster.

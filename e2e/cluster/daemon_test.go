@@ -8,6 +8,8 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
+const serve = "sudo sh -c 'setsid provision serve >>serve.log 2>&1 & echo $! >serve.pid' && until provision reload; do sleep 1; done"
+
 // A stop outlasts a new patch and a kill -9 of the daemon (I19).
 func TestAStoppedDaemonLeavesRealTalosAloneUntilItIsResumed(t *testing.T) {
 	slow(t)
@@ -15,7 +17,6 @@ func TestAStoppedDaemonLeavesRealTalosAloneUntilItIsResumed(t *testing.T) {
 	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
 		c := l.StartCluster(taloslab.Spec{Name: "auto", ControlPlanes: 1, Workers: 1, Containers: true})
 		adopt(l, c)
-		const serve = "sudo sh -c 'setsid provision serve >>serve.log 2>&1 & echo $! >serve.pid' && until provision reload; do sleep 1; done"
 		awaitRefusals := func(n int) {
 			enter(l, fmt.Sprintf("until test $(provision events | grep -c 'not taken to its inventory') -ge %d; do sleep 1; done", n))
 			if hasSysctl(c, c.Nodes[1]) {

@@ -78,6 +78,9 @@ type Fleet struct {
 // Clusters returns the true state of the clusters of installed nodes.
 func (f *Fleet) Clusters() []talosnode.ClusterReport { return f.clusters.Report() }
 
+// StoreData replaces what the etcd of a cluster holds for its users. Clusters shows it.
+func (f *Fleet) StoreData(cluster, data string) { f.clusters.StoreData(cluster, data) }
+
 // Outages returns how often etcd of a cluster has lost its quorum.
 func (f *Fleet) Outages(cluster string) int { return f.clusters.Outages(cluster) }
 

@@ -30,6 +30,8 @@ type DiskState struct {
 	MachineConfig []byte
 	// EtcdMember is the ID of the member whose data is in the partition ETCD or EPHEMERAL, or 0.
 	EtcdMember uint64
+	// HostFiles are the paths of files that workloads have written to EPHEMERAL.
+	HostFiles []string
 	// Meta holds the values of the partition META by tag.
 	Meta map[uint8]string
 	// Others are the partitions that not every installation has on Device: volumes of the machine
@@ -46,7 +48,7 @@ func (s DiskState) Installed() bool { return s.Version != "" }
 func (s DiskState) Configured() bool { return len(s.MachineConfig) > 0 }
 
 func (s DiskState) clone() DiskState {
-	s.MachineConfig = bytes.Clone(s.MachineConfig)
+	s.MachineConfig, s.HostFiles = bytes.Clone(s.MachineConfig), slices.Clone(s.HostFiles)
 	s.Meta, s.Others, s.Dropped = maps.Clone(s.Meta), slices.Clone(s.Others), slices.Clone(s.Dropped)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
@@ -59,17 +60,28 @@ func (s *system) hasEtcdData() (has bool) {
 	return has || s.disk().EtcdMember != 0
 }
 
-// List lists a folder, beginning with the folder itself. There is only that of etcd's data.
+// List lists a folder to a depth, beginning with the folder itself. There are only etcd's data and DiskState.HostFiles.
 func (s *machineService) List(req *machine.ListRequest, stream grpc.ServerStreamingServer[machine.FileInfo]) error {
-	if req.GetRoot() != constants.EtcdDataPath || s.system.needControlPlane("list") != nil {
+	files := s.system.disk().HostFiles
+	if s.system.needControlPlane("list") == nil {
+		if files = append(files, constants.EtcdDataPath); s.system.hasEtcdData() {
+			files = append(files, etcdDatabase)
+		}
+	}
+	var names []string
+	for _, file := range files {
+		for name := file; strings.HasPrefix(name+"/", req.GetRoot()+"/"); name = path.Dir(name) {
+			if strings.Count(strings.TrimPrefix(name, req.GetRoot()), "/") <= max(int(req.GetRecursionDepth()), 1) {
+				names = append(names, name)
+			}
+		}
+	}
+	if names == nil {
 		return status.Errorf(codes.Unknown, "lstat %s: no such file or directory", req.GetRoot())
 	}
-	names := []string{"."}
-	if s.system.hasEtcdData() {
-		names = append(names, "member")
-	}
-	for _, name := range names {
-		if err := stream.Send(&machine.FileInfo{Name: path.Join(req.GetRoot(), name), RelativeName: name, IsDir: true}); err != nil {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		relative := cmp.Or(strings.TrimPrefix(name[len(req.GetRoot()):], "/"), ".")
+		if err := stream.Send(&machine.FileInfo{Name: name, RelativeName: relative, IsDir: name == constants.EtcdDataPath || !slices.Contains(files, name)}); err != nil {
 			return err
 		}
 	}

@@ -96,6 +96,9 @@ func (s *DiskState) drop(gone func(Partition) bool) (lost []Partition) {
 	if etcd == nil || gone(*etcd) {
 		s.EtcdMember = 0
 	}
+	if ephemeral := labelled(all, constants.EphemeralPartitionLabel); ephemeral == nil || gone(*ephemeral) {
+		s.HostFiles = nil
+	}
 	s.Others = slices.DeleteFunc(s.Others, gone)
 	return slices.DeleteFunc(all, func(p Partition) bool { return !gone(p) })
 }

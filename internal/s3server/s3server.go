@@ -44,9 +44,14 @@ const identities = `{"identities": [{"name": "test", "credentials": [{"accessKey
 // Start returns when the bucket can be written. The server ends with the test, which is skipped without the program.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	program, dir := needs.Cached(t, "weed"), t.TempDir()
 	// Its parts need eight ports, which are free on an address of its own.
-	address := fmt.Sprintf("127.253.%d.%d", rand.IntN(256), 1+rand.IntN(254)) //nolint:gosec // no secret
+	return StartAt(t, fmt.Sprintf("127.253.%d.%d", rand.IntN(256), 1+rand.IntN(254))) //nolint:gosec // no secret
+}
+
+// StartAt is Start for an address in a network namespace of the test.
+func StartAt(t testing.TB, address string) *Server {
+	t.Helper()
+	program, dir := needs.Cached(t, "weed"), t.TempDir()
 	s := &Server{Endpoint: "http://" + address + ":8333", SecretKeyFile: filepath.Join(dir, "secret-key")}
 	for file, text := range map[string]string{s.SecretKeyFile: SecretKey + "\n", filepath.Join(dir, "s3.json"): fmt.Sprintf(identities, AccessKeyID, SecretKey)} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -22,9 +22,10 @@ const (
 	installs lane = iota
 	rollouts
 	removals
+	restores
 )
 
-// job is an installation, a rollout or a removal that this process works on, or has worked on. It outlives the request
+// job is an installation, a rollout, a removal or a restore that this process works on, or has worked on. It outlives the request
 // that started it.
 type job struct {
 	lane

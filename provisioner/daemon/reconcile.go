@@ -53,9 +53,9 @@ func (d *Daemon) reconcile(l *leading) {
 	}
 }
 
-// isChanging reports whether nodes are installed or removed. The caller holds d.mu.
+// isChanging reports whether nodes are installed, removed or restored. The caller holds d.mu.
 func (d *Daemon) isChanging(name string) bool {
-	return d.active(installs, name) != nil || d.active(removals, name) != nil
+	return d.active(installs, name) != nil || d.active(removals, name) != nil || d.active(restores, name) != nil
 }
 
 // isDue reports whether a requested upgrade should be tried now. The caller holds d.mu.

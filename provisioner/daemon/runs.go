@@ -110,13 +110,13 @@ func (d *Daemon) settleRun(j *job, err error, failed bool) {
 // does not continue it without a request. It suspends the cluster even if nothing runs.
 func (d *Daemon) Stop(ctx context.Context, cluster string) error {
 	d.mu.Lock()
-	run, removal := d.active(installs, cluster), d.active(removals, cluster)
+	run, removal, restore := d.active(installs, cluster), d.active(removals, cluster), d.active(restores, cluster)
 	if run != nil {
 		run.stopped = true
 	}
 	rollsOut := d.active(rollouts, cluster) != nil || d.requested[cluster] != nil
 	d.mu.Unlock()
-	if j := cmp.Or(run, removal); j != nil {
+	if j := cmp.Or(restore, run, removal); j != nil {
 		err := d.suspendFor(ctx, store.SuspendedByStop, cluster, stopped{})
 		if j == run {
 			err = errors.Join(err, d.markStopped(run))

@@ -32,6 +32,11 @@ func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g s
 	return removal, nil
 }
 
+// Restore makes the restore of a cluster's etcd.
+func (h *Host) Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error) {
+	return cluster.NewRestore(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
+}
+
 // Fingerprint returns a text that changes with the machine config of a node.
 func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) {
 	return machineconfig.Source{Inventory: g.Folder}.Fingerprint(n)

@@ -183,6 +183,18 @@ func upgradeRoutes() []route {
 		method: "POST", path: Prefix + "/removals", role: roleAdmin, handler: accepts((*Server).startRemoval), status: http.StatusAccepted, slow: true,
 		id: "startRemoval", summary: "Start to take a node out of its cluster: drain it, take it out of etcd, wipe it and switch it off.",
 		result: "The removal has started.",
+	}, {
+		method: "GET", path: Prefix + "/restores", role: roleRead, handler: reads(restores),
+		id: "restores", summary: "The newest restore of each cluster's etcd, as far as this daemon has begun them.", result: "The restores by cluster.",
+	}, {
+		method: "POST", path: Prefix + "/restores/plans", role: roleAdmin, handler: accepts((*Server).planRestore), slow: true,
+		id: "planRestore", summary: "Verify a snapshot, and show what a restore of etcd would do. This changes nothing.", result: "The plan.",
+	}, {
+		method: "POST", path: Prefix + "/restores", role: roleAdmin, handler: accepts((*Server).startRestore), status: http.StatusAccepted, slow: true,
+		id: "startRestore", summary: "Start or continue a restore of etcd, which wipes its data on all control planes, and suspend the cluster.", result: "The restore has started.",
+	}, {
+		method: "POST", path: Prefix + "/restores/{cluster}/abandon", role: roleAdmin, handler: returns((*Server).abandonRestore),
+		id: "abandonRestore", summary: "Forget an unfinished restore. No node is touched.", result: "The restore.",
 	}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/protobuf"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	smbios "github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
@@ -28,7 +29,7 @@ type hardware struct {
 	// config returns the machine config on the disk.
 	config func() []byte
 	// These say what the machine does when Talos has ended.
-	reboot, wipe, installed atomic.Bool
+	reboot, wipe, wipeEphemeral, installed atomic.Bool
 }
 
 // amendments are all calls whose answers or effects the proxy changes. docs/unproven.md lists them.
@@ -54,7 +55,9 @@ func (h *hardware) resources() []resource.Resource {
 	}
 	systemDisk := block.NewSystemDisk(block.NamespaceName, block.SystemDiskID)
 	*systemDisk.TypedSpec() = block.SystemDiskSpec{DiskID: "sda", DevPath: Disk}
-	return []resource.Resource{system, disk, systemDisk}
+	ephemeral := block.NewDiscoveredVolume(block.NamespaceName, "sda4")
+	*ephemeral.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: Disk + "4", ParentDevPath: Disk, Name: "xfs", PartitionLabel: constants.EphemeralPartitionLabel}
+	return []resource.Resource{system, disk, systemDisk, ephemeral}
 }
 
 func (r *relay) get(e *exchange) error {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/s3server"
 )
 
 // The versions that deps.sh provides.
@@ -92,6 +93,9 @@ func prepare(t testing.TB, files string) {
 		t.Fatalf("building the first process of the nodes: %v\n%s", err, out)
 	}
 }
+
+// StartS3 starts an S3 server that the controller's host can reach.
+func (l *Lab) StartS3() *s3server.Server { return s3server.StartAt(l.t, router) }
 
 // showConsoles logs the end of each node's console if the test has failed.
 func (l *Lab) showConsoles() {

@@ -105,6 +105,8 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 	switch {
 	case h.wipe.Load():
 		err = errors.Join(err, n.wipe(), m.Disk.Wipe())
+	case h.wipeEphemeral.Load():
+		err = errors.Join(err, n.WipeEphemeral())
 	case h.installed.Load():
 		err = errors.Join(err, writeImage(m, b.schematic))
 	}

@@ -64,6 +64,11 @@ func (n *Node) wipe() error {
 	return errors.Join(os.RemoveAll(n.disk()), writeTree(n.disk(), map[string]string{"var/": "", "state/": ""}))
 }
 
+// WipeEphemeral empties /var of a node that is off.
+func (n *Node) WipeEphemeral() error {
+	return errors.Join(os.RemoveAll(n.disk()+"/var"), writeTree(n.disk(), map[string]string{"var/": ""}))
+}
+
 // run is one boot. It ends when Talos ends, or with ctx, which is a power cut. It reports whether Talos
 // asked the kernel for a reboot.
 func (n *Node) run(ctx context.Context, b boot) (reboot bool, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -38,13 +39,30 @@ func (r *relay) shutdown(e *exchange) error {
 	return errors.Join(r.talos.Signal(syscall.SIGTERM), e.answer(&machine.ShutdownResponse{Messages: []*machine.Shutdown{{}}}))
 }
 
+// forContainer returns the request for apid. A container would refuse the reset of a partition, which it does not have.
+func (e *exchange) forContainer() []byte {
+	var request machine.ResetRequest
+	if e.method != machine.MachineService_Reset_FullMethodName || proto.Unmarshal(e.request, &request) != nil || !onlyEphemeral(&request) {
+		return e.request
+	}
+	request.SystemPartitionsToWipe = nil
+	data, _ := proto.Marshal(&request) // it was just unmarshalled
+	return data
+}
+
+func onlyEphemeral(request *machine.ResetRequest) bool {
+	named := request.GetSystemPartitionsToWipe()
+	return len(named) == 1 && named[0].GetWipe() && named[0].GetLabel() == constants.EphemeralPartitionLabel
+}
+
 // reset adds the wipe and the reboot. In a container, Talos only stops.
 func (r *relay) reset(e *exchange) error {
 	var request machine.ResetRequest
 	if err := proto.Unmarshal(e.request, &request); err != nil || e.err != nil {
 		return err
 	}
-	r.hardware.wipe.Store(request.GetMode() != machine.ResetRequest_USER_DISKS)
+	r.hardware.wipeEphemeral.Store(onlyEphemeral(&request))
+	r.hardware.wipe.Store(request.GetMode() != machine.ResetRequest_USER_DISKS && !onlyEphemeral(&request))
 	r.hardware.reboot.Store(request.GetReboot())
 	return nil
 }

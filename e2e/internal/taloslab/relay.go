@@ -46,6 +46,7 @@ type relay struct {
 
 // exchange is a call with one request, and apid's complete answer to it.
 type exchange struct {
+	method string
 	// forwarded means that the call comes through the apid of another node.
 	forwarded bool
 	request   []byte
@@ -63,7 +64,7 @@ func (r *relay) call(_ any, client grpc.ServerStream) error {
 		return err
 	}
 	if amend := amendments[method]; amend != nil && r.isLocal(headers) {
-		return r.amended(client, apid, amend, exchange{forwarded: len(headers.Get("proxyfrom")) > 0})
+		return r.amended(client, apid, amend, exchange{method: method, forwarded: len(headers.Get("proxyfrom")) > 0})
 	}
 	r.work.Go(func() { // ends with the client's call
 		_ = pump(client.RecvMsg, apid.SendMsg) // apid's answer has the error
@@ -97,7 +98,7 @@ func (r *relay) amended(client grpc.ServerStream, apid grpc.ClientStream, amend 
 	if err := client.RecvMsg(&e.request); err != nil {
 		return err
 	}
-	_, _ = apid.SendMsg(e.request), apid.CloseSend() // apid's answer has the error
+	_, _ = apid.SendMsg(e.forContainer()), apid.CloseSend() // apid's answer has the error
 	e.err = pump(apid.RecvMsg, func(message any) error {
 		answer, err := rawCodec{}.Marshal(message)
 		e.answers = append(e.answers, answer)

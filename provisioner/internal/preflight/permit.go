@@ -21,6 +21,7 @@ const (
 	wipeVolumes  Effect = "wipe old volumes of"
 	reset        Effect = "reset"
 	resetVolumes Effect = "reset the system volumes of"
+	wipeEtcd     Effect = "wipe the etcd data of"
 	leaveEtcd    Effect = "take out of etcd"
 	bootstrap    Effect = "bootstrap etcd on"
 )
@@ -33,6 +34,7 @@ var effects = map[Effect]Action{
 	wipeVolumes:  Sweep,
 	reset:        Remove,
 	resetVolumes: Reset,
+	wipeEtcd:     Restore,
 	leaveEtcd:    Reinstall | removes,
 	bootstrap:    Bootstrap,
 }

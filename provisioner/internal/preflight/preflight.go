@@ -36,6 +36,8 @@ const (
 	Manual
 	// Reset takes a node out of its cluster, wipes only its system volumes, and leaves it in maintenance mode.
 	Reset
+	// Restore wipes the partition with etcd's data, and keeps the node's config.
+	Restore
 )
 
 // Consent is what the person has allowed.

@@ -160,7 +160,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
 		{"I14: it is taken for dead, or for the node", removal && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
-		{"I15: it is another installation", is(Reinstall|Remove|Reset) && m.System == observation.Configured && c.Installation == ""},
+		{"I15: it is another installation", is(Reinstall|Remove|Reset|Restore) && m.System == observation.Configured && c.Installation == ""},
 		{"I13: etcd needs it", inEtcd && (removal && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},
 		{"I13: etcd needs it since its first boot", a == Reboot && c.Begun && inEtcd && !c.DataLoss && !spare && !m.Etcd.Last},
 		{"I12: it would get the secrets of another cluster", a == Reinstall && m.Refusing != nil && !c.DataLoss},
@@ -168,6 +168,8 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I6: etcd may exist", a == Bootstrap && (m.Etcd.Empty != observation.Yes || m.System != observation.Configured)},
 		{"I16: a volume is lost unnamed", losesData && c.Volumes == nil || m.VolumesErr != nil && is(Reinstall|Remove|Reset)},
 		{"I16: a reset loses a volume unnamed", a == Reset && m.System == observation.Configured && (has(directory) || has(sealed)) && c.Volumes == nil},
+		{"I16: a restore loses a volume unnamed", a == Restore && (m.VolumesErr != nil || has(directory) && c.Volumes == nil)},
+		{"I14: it is unknown where etcd has its data", a == Restore && (m.System != observation.Configured || !has(usedVar) && !has(varOnB))},
 		{"I16: a reset is continued as a wipe", a == Remove && m.Known.Hold != nil && m.Known.Hold.ToMaintenance && !c.Dead},
 		{"I12: the mirror would wait for a disk forever", has(partitionOnC) && is(Reinstall|Configure)},
 		{"I16: an old system volume stays", has(varOnB) && is(Reinstall|Sweep|Configure) && !c.OtherDisks},
@@ -183,7 +185,7 @@ func breach(m *machine, a Action, c Consent) string {
 // tries the products of those inputs that one rule reads together.
 func TestI12ThePreflightPermitsWhatBreaksNoInvariantAndNothingElse(t *testing.T) {
 	t.Parallel()
-	for action := Adopt; action <= Reset; action <<= 1 {
+	for action := Adopt; action <= Restore; action <<= 1 {
 		t.Run(fmt.Sprint(action), func(t *testing.T) {
 			t.Parallel()
 			permits, failures := 0, 0
@@ -225,7 +227,7 @@ func TestTheInvariantsNoticeTheLackOfEachRule(t *testing.T) {
 	for i, r := range all {
 		rules = slices.Delete(slices.Clone(all), i, i+1)
 		noticed := false
-		for action := Adopt; action <= Reset && !noticed; action <<= 1 {
+		for action := Adopt; action <= Restore && !noticed; action <<= 1 {
 			if r.actions&action == 0 {
 				continue
 			}

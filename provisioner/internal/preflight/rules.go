@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual | Reset
+	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual | Reset | Restore
 	powers     = Install | Reinstall | Reboot | Manual
 	wipes      = Reinstall | Wipe
 	removes    = Remove | Reset
@@ -33,7 +33,7 @@ var rules = []struct {
 	{Install, CodeInUse, mayBeInUse},
 
 	{wipes, CodeInstalled, runsWithoutBMC},
-	{Reinstall | removes, CodeInstalled, anotherInstallation},
+	{Reinstall | removes | Restore, CodeInstalled, anotherInstallation},
 	{Wipe, CodeWrongMachine, stillAnswers},
 	{Sweep | Configure, CodeInstalled, notInMaintenance},
 
@@ -51,9 +51,10 @@ var rules = []struct {
 	{removes, CodeEtcdTwo, leavesOneCopy},
 	{Bootstrap, CodeEtcd, etcdMayExist},
 
-	{Reinstall | removes, CodeVolumes, volumesUnread},
+	{Reinstall | removes | Restore, CodeVolumes, volumesUnread},
+	{Restore, CodeVolumes, etcdNotWipeable},
 	{Reinstall | Configure, CodeVolumes, unusableMembers},
-	{Reinstall | removes | Configure, CodeVolumes, userVolumes},
+	{Reinstall | removes | Configure | Restore, CodeVolumes, userVolumes},
 	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
 }
 

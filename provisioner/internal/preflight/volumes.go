@@ -60,6 +60,9 @@ func Losses(m *observation.Machine, action Action) (losses []Loss) {
 	if action == Reset {
 		swept = resetTargets(m)
 	}
+	if action == Restore {
+		swept = EtcdVolume(m)
+	}
 	losesState := len(losses) > 0 && action&(Reinstall|Remove) != 0 || action == Reset && len(swept) > 0
 	single := slices.DeleteFunc(slices.Clone(m.Volumes), func(v talos.Volume) bool {
 		// A directory volume shares the device of EPHEMERAL.

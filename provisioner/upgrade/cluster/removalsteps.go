@@ -212,10 +212,5 @@ func (r *Removal) event(state upgrade.State, message string) store.Event {
 
 // tell stores an event about the next step, and then publishes it.
 func (r *Removal) tell(state upgrade.State, message string) error {
-	event := r.event(state, message)
-	if err := r.u.State.Tell(event); err != nil {
-		return err
-	}
-	r.u.Publish(event)
-	return nil
+	return r.u.announce(r.event(state, message))
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -19,12 +20,19 @@ var _ upgrade.Store = runStore{}
 // Lock claims every node of the cluster. This excludes other runs of this process, and other controllers that share the
 // state. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
+	if err := restore.Refuse(s.u.State, cluster); err != nil {
+		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+	}
+	return s.claim(ctx, "upgrade of "+cluster)
+}
+
+func (s runStore) claim(ctx context.Context, what string) (func(context.Context) error, error) {
 	members := s.u.members()
 	ids := make([]string, 0, len(members))
 	for _, n := range members {
 		ids = append(ids, n.ID())
 	}
-	claim, err := s.u.State.Claim(ctx, ids, "upgrade of "+cluster)
+	claim, err := s.u.State.Claim(ctx, ids, what)
 	if errors.Is(err, store.ErrClaimed) {
 		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
 	}
@@ -70,4 +78,13 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 		}
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
+}
+
+// announce stores an event, and then publishes it.
+func (u *Upgrade) announce(event store.Event) error {
+	if err := u.State.Tell(event); err != nil {
+		return err
+	}
+	u.Publish(event)
+	return nil
 }

@@ -1,0 +1,214 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+type restoreFlags struct {
+	web.RestoreRequest
+	identity string
+	abandon  bool
+}
+
+// restorer is what both kinds of daemon have beside daemon.Client.
+type restorer interface {
+	web.Restorer
+	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
+}
+
+func clusterRestoreCommand(a *app) *cobra.Command {
+	var f restoreFlags
+	c := &cobra.Command{
+		Use:   "restore",
+		Short: "Restore etcd from a snapshot, after it has lost its quorum",
+		Long: `restore verifies that a snapshot is intact and belongs to this cluster, shows a plan, and asks.
+Then it saves the old database of each control plane, wipes etcd's data, recovers one control
+plane from the snapshot, and waits until the others have joined. Everything that Kubernetes
+stored after the snapshot is lost. Workers are not touched.
+
+A control plane that does not answer must be powered off, or named with --lost. If the restore
+is interrupted, run it again to continue. The daemon never starts or continues one.
+
+Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
+safety; 130 interrupted.`,
+		Example: `  provision cluster restore k8s-prod --dry-run
+  provision cluster restore k8s-prod --identity backup.key
+  provision cluster restore k8s-prod --snapshot ./db.snapshot --lost node-03`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.restoreEtcd(cmd.Context(), f) },
+	}
+	p := c.Flags()
+	p.StringVar(&f.Snapshot, "snapshot", "", "`name` of a backup, or a snapshot file on the controller (default: the newest backup)")
+	addIdentity(c, &f.identity)
+	p.StringSliceVar(&f.Lost, "lost", nil, "unreachable control planes that will not come back with their data")
+	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "restore although etcd has a quorum")
+	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", "user volumes and hostPath directories on EPHEMERAL that may be lost, comma-separated")
+	p.BoolVar(&f.NoSave, "no-save", false, "wipe the old databases without saving them")
+	p.BoolVar(&f.abandon, "abandon", false, "forget the unfinished restore; no node is touched")
+	a.addYes(c, "do not ask before etcd's data is wiped")
+	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only verify the snapshot and show the plan")
+	return c
+}
+
+func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
+	if f.abandon && a.flags.dryRun {
+		return usageError("--abandon has no dry run: leave out one of the two")
+	}
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	identities, err := a.readIdentities(f.identity)
+	if err != nil {
+		return err
+	}
+	f.Cluster, f.Identities = a.flags.cluster, web.Identities(identities)
+	if _, err := os.Stat(f.Snapshot); err == nil { // the daemon has another working directory
+		if f.Snapshot, err = filepath.Abs(f.Snapshot); err != nil {
+			return err
+		}
+	}
+	read := func() error {
+		err := s.readNodes("")
+		s.selected = nil // a restore boots no node
+		return err
+	}
+	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}, func(ctx context.Context, d client) error {
+		r, _ := d.Client.(restorer)
+		if !f.abandon {
+			return s.runRestore(ctx, d, r, f.RestoreRequest)
+		}
+		info, err := r.AbandonRestore(ctx, f.Cluster)
+		if err == nil {
+			say(s.errOut, "the restore %s of %s is abandoned; its control planes stay as they are\n", info.ID, info.Cluster)
+		}
+		return err
+	})
+}
+
+var _, _ restorer = (*web.Client)(nil), (*daemon.Own)(nil)
+
+func (s *session) runRestore(ctx context.Context, d client, r restorer, request web.RestoreRequest) error {
+	s.tellLooking(d, "the snapshot and the control planes of "+request.Cluster)
+	plan, err := r.PlanRestore(ctx, request)
+	if err != nil {
+		return planError(ctx, err)
+	}
+	if err := s.tellRestore(plan); err != nil {
+		return err
+	}
+	if len(plan.Refusals) > 0 {
+		codes := make([]string, 0, len(plan.Refusals))
+		for _, o := range plan.Refusals {
+			codes = append(codes, o.Code)
+		}
+		return &statusError{exitRefused, "refused, and nothing was touched: " + strings.Join(slices.Compact(codes), ", ")}
+	}
+	if s.flags.dryRun {
+		return nil
+	}
+	if err := s.confirmRestore(ctx, plan); err != nil {
+		return err
+	}
+	request.Snapshot, request.Digest = plan.Snapshot.Location, plan.Digest // a newer backup may arrive meanwhile
+	info, err := r.StartRestore(ctx, request)
+	if err != nil {
+		return err
+	}
+	var ended web.RestoreInfo
+	w := work{name: "the restore of " + plan.Cluster, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		ended, err = r.WaitRestore(ctx, info.ID)
+		return err
+	}}
+	if err := s.follow(ctx, d, w); err != nil {
+		return err
+	}
+	if ended.Outcome == web.UpgradeFailed {
+		ended.Error = strings.TrimSpace(ended.Error) + "; when that is fixed, run it again to continue"
+	}
+	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to continue"); err != nil {
+		return err
+	}
+	s.tellRestored(plan)
+	return nil
+}
+
+func (s *session) tellRestore(plan web.RestorePlan) error {
+	if s.asJSON && s.flags.dryRun {
+		return s.printJSON(plan)
+	}
+	out := s.out
+	if s.asJSON {
+		out = s.errOut // standard output is for events
+	}
+	say(out, "Restore of %s from %s\n", plan.Cluster, plan.Snapshot.Location)
+	if taken := plan.Snapshot.Taken; !taken.IsZero() {
+		say(out, "  taken %s (%s)\n", taken.Local().Format(time.DateTime), humanize.Time(taken))
+	}
+	if plan.Snapshot.Size > 0 {
+		say(out, "  %s, checksum verified\n", humanize.IBytes(uint64(plan.Snapshot.Size)))
+	}
+	if plan.Continues != "" {
+		say(out, "  continues the unfinished restore %s\n", plan.Continues)
+	}
+	say(out, "\nControl planes:\n")
+	for _, p := range plan.ControlPlanes {
+		line := fmt.Sprintf("  %s: %s", p.Node, p.State)
+		if len(p.Destroys) > 0 {
+			line += ", LOSES " + strings.Join(p.Destroys, "; ")
+		}
+		say(out, "%s\n", line)
+	}
+	if len(plan.Steps) > 0 {
+		say(out, "\nSteps:\n")
+	}
+	for i, step := range plan.Steps {
+		say(out, "  %d. %s\n", i+1, step)
+	}
+	for _, note := range plan.Notes {
+		say(out, "\n%s\n", note)
+	}
+	for _, o := range plan.Refusals {
+		say(out, "\nrefused (%s): %s\n", o.Code, o.Text)
+		if o.Hint != "" {
+			say(out, "  -> %s\n", o.Hint)
+		}
+	}
+	return nil
+}
+
+func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) error {
+	if s.flags.yes {
+		return nil
+	}
+	if !s.terminal {
+		return &statusError{exitRefused, "etcd of " + plan.Cluster + " would be replaced by the snapshot, and nobody is here to ask: give --yes"}
+	}
+	say(s.errOut, "\nEverything that %s has stored since this snapshot will be LOST.\nGo on? Type yes: ", plan.Cluster)
+	return s.askYes(ctx)
+}
+
+func (s *session) tellRestored(plan web.RestorePlan) {
+	say(s.errOut, "%s is restored. Next:\n", plan.Cluster)
+	for _, p := range plan.ControlPlanes {
+		switch p.State {
+		case "powered-off", "lost":
+			say(s.errOut, "  provision release %[1]s --cluster %[2]s && provision install --cluster %[2]s --reinstall %[1]s\n", p.Node, plan.Cluster)
+		case "maintenance":
+			say(s.errOut, "  provision install --cluster %s --node %s\n", plan.Cluster, p.Node)
+		}
+	}
+	say(s.errOut, "  provision reboot --cluster %[1]s   # kubelets and controllers still cache the newer state\n  provision resume --cluster %[1]s   # automatic work is suspended\n", plan.Cluster)
+}

@@ -1,0 +1,364 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	agekey "filippo.io/age"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// restoreSite has a backup of prod with the data "backed up", and has stored "newer" since.
+type restoreSite struct {
+	upgradeSite
+	key, backups string
+}
+
+func newAgeKey(t *testing.T) (file, recipient string) {
+	t.Helper()
+	identity, err := agekey.GenerateX25519Identity()
+	file = filepath.Join(t.TempDir(), "backup.key")
+	if err != nil || os.WriteFile(file, []byte("# as age-keygen writes it\n"+identity.String()+"\n"), 0o600) != nil {
+		t.Fatal("cannot make a key", err)
+	}
+	return file, identity.Recipient().String()
+}
+
+func newRestoreSite(t *testing.T, config fleet.Config) restoreSite {
+	t.Helper()
+	if config.Clusters == nil {
+		config.Clusters = []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}
+	}
+	s := restoreSite{upgradeSite: newUpgradeSite(t, config), backups: t.TempDir()}
+	var recipient string
+	s.key, recipient = newAgeKey(t)
+	edit(t, s.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("backup: {folder: %q, recipients: [%s], interval: 0s}\ntalos:\n", s.backups, recipient))
+	s.StoreData("prod", "backed up")
+	s.takeBackup("prod")
+	s.StoreData("prod", "newer")
+	return s
+}
+
+func (s restoreSite) provision(args ...string) result {
+	s.t.Helper()
+	return provision(s.t, append(args, "--config", s.ConfigFile())...)
+}
+
+func (s restoreSite) takeBackup(cluster string) {
+	s.t.Helper()
+	s.provision("cluster", "backup", "take", "--cluster", cluster).says(s.t, exitDone)
+}
+
+func (s restoreSite) restoreArgs(args ...string) []string {
+	return append([]string{"cluster", "restore", "prod", "--config", s.ConfigFile(), "--identity", s.key}, args...)
+}
+
+func (s restoreSite) restore(args ...string) result {
+	s.t.Helper()
+	return provision(s.t, s.restoreArgs(args...)...)
+}
+
+func (s restoreSite) files(pattern string) []string {
+	found, _ := filepath.Glob(filepath.Join(s.backups, pattern)) // the pattern is valid
+	return found
+}
+
+func (s restoreSite) report() talosnode.ClusterReport {
+	all := s.Clusters()
+	return all[slices.IndexFunc(all, func(c talosnode.ClusterReport) bool { return c.Name == "prod" })]
+}
+
+func (s restoreSite) powerOff(names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		if err := s.machine(name).PowerOff(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// loseData restarts control planes without their etcd data, and waits until they run.
+func (s restoreSite) loseData(names ...string) {
+	s.t.Helper()
+	s.powerOff(names...)
+	for _, name := range names {
+		m := s.machine(name)
+		if m.Disk.Update(func(d *talosnode.DiskState) { d.EtcdMember = 0 }) != nil || m.PowerOn(s.t.Context(), redfishtest.Boot{}) != nil {
+			s.t.Fatal("cannot restart", name)
+		}
+	}
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+	defer cancel()
+	for slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return slices.Contains(names, p.Node) && p.State != "empty" }) {
+		if ctx.Err() != nil {
+			s.t.Fatal("the control planes do not come back")
+		}
+	}
+}
+
+func (s restoreSite) plan(args ...string) (plan web.RestorePlan) {
+	s.t.Helper()
+	r := s.restore(append(args, "--dry-run", "-o", "json")...)
+	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
+		s.t.Fatalf("%v: %+v", err, r)
+	}
+	return plan
+}
+
+// refuses checks the code of the refusal, and that no machine and no data has changed.
+func (s restoreSite) refuses(code string, args ...string) {
+	s.t.Helper()
+	boots, remains := s.boots(), s.files("prod/remains-*")
+	s.restore(append(args, "--yes")...).says(s.t, exitRefused, "refused ("+code+")")
+	if c := s.report(); c.Data != "newer" || !cmp.Equal(boots, s.boots()) || !cmp.Equal(remains, s.files("prod/remains-*")) {
+		s.t.Errorf("the refusal %s has touched something: data %q, boots %v", code, c.Data, s.boots())
+	}
+}
+
+func (s restoreSite) isRestored(data string, recoveries int, members ...string) {
+	s.t.Helper()
+	if c := s.report(); c.Data != data || c.Recoveries != recoveries || c.Splits != 0 || c.Bootstraps != 0 || !slices.Equal(c.Members, members) {
+		s.t.Errorf("want %q on %v after %d recoveries, got %+v", data, members, recoveries, c)
+	}
+}
+
+var threePlanes = []string{"node-01", "node-02", "node-03"}
+
+func TestOneCommandRestoresAClusterWithoutQuorumAndKeepsItsOldData(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{})
+	s.refuses("quorum")
+	s.loseData("node-01", "node-03")
+	s.restore().says(t, exitRefused, "--yes")
+
+	s.restore("--yes").says(t, exitDone)
+	s.isRestored("backed up", 1, threePlanes...)
+	if diff := cmp.Diff(map[string]int{"node-01": 2, "node-02": 2, "node-03": 2, "node-04": 1}, s.boots()); diff != "" {
+		t.Errorf("only the control plane with data may reboot (-want +got):\n%s", diff)
+	}
+	var history []store.Past
+	if err := json.Unmarshal([]byte(s.provision("history", "-o", "json").out), &history); err != nil || len(history) != 1 || history[0].Kind != "restore" || history[0].Outcome != store.PastDone {
+		t.Errorf("the history is %+v (%v)", history, err)
+	}
+
+	remains := s.files("prod/remains-*node-02*")
+	if len(remains) != 1 {
+		t.Fatalf("the saved databases are %q", s.files("prod/*"))
+	}
+	s.restore("--yes", "--snapshot", remains[0], "--accept-data-loss").says(t, exitDone)
+	s.isRestored("newer", 2, threePlanes...)
+}
+
+func TestI12ADamagedOrForeignSnapshotOrAWrongKeyIsRefusedWithNothingTouched(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}, {Name: "stage", ControlPlanes: 1}}})
+	s.takeBackup("stage")
+	s.loseData("node-02", "node-03")
+	whole, err := os.ReadFile(s.files("prod/etcd-*")[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	flipped := slices.Clone(whole)
+	flipped[len(flipped)/2]++
+	for name, content := range map[string][]byte{"truncated": whole[:len(whole)-1], "flipped": flipped, "text": []byte("hello"), "empty": nil} {
+		file := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.refuses("snapshot-unusable", "--snapshot", file)
+	}
+	otherKey, _ := newAgeKey(t)
+	s.refuses("snapshot-unusable", "--identity", otherKey)
+	s.refuses("snapshot-foreign", "--snapshot", s.files("stage/etcd-*")[0])
+	s.restore("--yes", "--snapshot", "etcd-none").says(t, exitUsage)
+	s.provision("hold", "node-02", "--cluster", "prod", "--reason", "new DIMM").says(t, exitDone)
+	s.refuses("held")
+}
+
+func TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{})
+	s.powerOff("node-01", "node-02")
+	s.machine("node-02").SwitchOnSilently()
+	s.refuses("unreachable")
+	s.refuses("alive", "--lost", "node-02,node-03")
+	s.restore("--yes", "--lost", "node-04").says(t, exitUsage)
+
+	s.restore("--yes", "--lost", "node-02").says(t, exitDone)
+	s.isRestored("backed up", 1, "node-03")
+	s.provision("bmc", "power", "on", "node-01", "--cluster", "prod", "--yes")
+	if s.machine("node-01").Powered() {
+		t.Fatal("a machine with the old data must be held")
+	}
+
+	s.provision("release", "node-01", "--cluster", "prod").says(t, exitDone)
+	s.provision("install", "--cluster", "prod", "--node", "node-01", "--reinstall", "node-01", "--yes").says(t, exitDone)
+	s.isRestored("backed up", 1, "node-01", "node-03")
+}
+
+func TestI16ARestoreWipesOnlyThePartitionWithEtcdAndNamesWhatElseIsOnIt(t *testing.T) {
+	t.Parallel()
+	const replica = "/var/lib/longhorn/replicas/a"
+	s := newRestoreSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}, Adjust: func(m *fleet.Machine) {
+		if m.AddVolume("archive", "/dev/vdb"); m.Name != "node-03" {
+			m.AddVolume("ETCD", "/dev/vdb")
+		}
+	}})
+	for _, m := range s.Machines() {
+		if err := m.Disk.Update(func(d *talosnode.DiskState) { d.HostFiles = []string{replica, "/var/log/audit/kube.log"} }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	archive := func(m *fleet.Machine) string {
+		all := m.Partitions()
+		return all[slices.IndexFunc(all, func(p talosnode.Partition) bool { return p.Label == "u-archive" })].UUID
+	}
+	before := archive(s.machine("node-01"))
+	s.refuses("volumes", "--accept-data-loss")
+
+	flags := []string{"--accept-data-loss", "--wipe-volumes", "/var/lib/longhorn"}
+	planes := s.plan(flags...).ControlPlanes
+	if own, shared := planes[0].Destroys[0], planes[2].Destroys[0]; !strings.HasPrefix(own, "ETCD on /dev/vdb") || !strings.HasPrefix(shared, "EPHEMERAL, /var/lib/longhorn") {
+		t.Errorf("the plan destroys %q and %q", own, shared)
+	}
+	s.restore(append(flags, "--yes")...).says(t, exitDone)
+	s.isRestored("backed up", 1, threePlanes...)
+	if kept := s.machine("node-01"); archive(kept) != before || !slices.Contains(kept.Disk.State().HostFiles, replica) || s.machine("node-03").Disk.State().HostFiles != nil {
+		t.Error("a node with an ETCD partition must keep everything else, and one without must lose EPHEMERAL")
+	}
+}
+
+// killAt starts a restore, and kills it at the first event that begins with a text.
+func (s restoreSite) killAt(at string, args ...string) {
+	s.t.Helper()
+	p := startCommand(s.t, s.restoreArgs(append(args, "--yes", "-o", "json")...)...)
+	p.await(at, func(e store.Event) bool { return strings.HasPrefix(e.Message, at) })
+	_ = p.cmd.Process.Signal(syscall.SIGKILL) // after its last step, it may have ended
+	p.end()
+}
+
+func TestI8ARestoreSurvivesAKillAtEachStep(t *testing.T) {
+	t.Parallel()
+	for _, at := range []string{"hold ", "save the old", "the old database of node-01", "wipe etcd", "wait until etcd has no data", "recover etcd", "wait until etcd has the members", "wait for the Kubernetes"} {
+		t.Run(at, func(t *testing.T) {
+			t.Parallel()
+			s := newRestoreSite(t, fleet.Config{POST: 300 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+			s.powerOff("node-03")
+			s.killAt(at, "--accept-data-loss")
+			// The kill may come so late that the restore has ended, or so early that it has stored no flag.
+			if s.plan().Continues != "" {
+				s.restore("--yes").says(t, exitDone)
+			}
+			s.isRestored("backed up", 1, "node-01", "node-02")
+			if boots := s.boots(); boots["node-01"] > 3 || boots["node-02"] > 3 || len(s.files("prod/remains-*node-01*")) == 0 {
+				t.Errorf("boots %v, saved %q", boots, s.files("prod/*"))
+			}
+		})
+	}
+}
+
+func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	older := s.files("prod/etcd-*")[0]
+	s.takeBackup("prod")
+	resume := s.PausePOST()
+	s.killAt("wait until etcd has no data", "--accept-data-loss")
+	resume()
+
+	s.restore("--yes", "--snapshot", older).says(t, exitRefused, "refused (restore-unfinished)")
+	s.provision("cluster", "backup", "take", "--cluster", "prod").says(t, exitFailed, "cluster restore prod")
+	s.restore("--abandon").says(t, exitDone)
+	s.restore("--abandon").says(t, exitUsage)
+	for s.plan().ControlPlanes[0].State != "empty" {
+		if t.Context().Err() != nil {
+			t.Fatal("the control plane does not come back")
+		}
+	}
+	s.restore("--yes", "--snapshot", filepath.Base(older)).says(t, exitDone)
+	s.isRestored("backed up", 1, "node-01")
+}
+
+// pauseAfterWipe starts a restore, and returns when no disk has data of etcd, and no machine can boot.
+func (s restoreSite) pauseAfterWipe() (p *process, resume func()) {
+	s.t.Helper()
+	resume = s.PausePOST()
+	p = startCommand(s.t, s.restoreArgs("--accept-data-loss", "--yes", "-o", "json")...)
+	p.await("the reboots", func(e store.Event) bool { return strings.HasPrefix(e.Message, "wait until etcd has no data") })
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+	defer cancel()
+	for slices.ContainsFunc(s.Machines(), func(m *fleet.Machine) bool { return m.Disk.State().EtcdMember != 0 }) {
+		if clock.Sleep(ctx, 10*time.Millisecond) != nil {
+			s.t.Fatal("the control planes are not wiped")
+		}
+	}
+	return p, resume
+}
+
+func TestAControlPlaneThatHasDataAfterItsWipeIsWipedAgain(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{})
+	late := s.machine("node-02")
+	member := late.Disk.State().EtcdMember
+	p, resume := s.pauseAfterWipe()
+	if err := late.Disk.Update(func(d *talosnode.DiskState) { d.EtcdMember = member }); err != nil {
+		t.Fatal(err)
+	}
+	resume()
+	if status := p.end(); status != exitDone || s.boots()["node-02"] < 3 {
+		t.Errorf("status %d, boots %v", status, s.boots())
+	}
+	s.isRestored("backed up", 1, threePlanes...)
+}
+
+func TestI19ADaemonNeverContinuesARestoreAndKeepsNoKey(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{})
+	first := startDaemon(t, s.Fleet)
+	p, resume := s.pauseAfterWipe()
+	first.kill()
+	_ = p.cmd.Process.Kill() // it may have noticed, and ended
+	p.end()
+	resume()
+
+	second := startDaemon(t, s.Fleet)
+	second.until("empty control planes", func() bool {
+		return !slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return p.State != "empty" })
+	})
+	second.stays("there is no etcd", func() bool { return s.report().Recoveries+s.report().Bootstraps == 0 })
+	s.restore("--yes").says(t, exitDone)
+	s.isRestored("backed up", 1, threePlanes...)
+	if all, err := second.Suspensions(t.Context()); err != nil || len(all) != 1 {
+		t.Errorf("the cluster must stay suspended: %+v, %v", all, err)
+	}
+
+	second.stop()
+	written := first.log.String() + second.log.String()
+	err := filepath.WalkDir(filepath.Dir(s.ConfigFile()), func(name string, e fs.DirEntry, err error) error {
+		if err == nil && e.Type().IsRegular() {
+			var content []byte
+			content, err = os.ReadFile(name)
+			written += string(content)
+		}
+		return err
+	})
+	if err != nil || strings.Contains(written, "AGE-SECRET-KEY") {
+		t.Errorf("the log or the state has the age key (%v)", err)
+	}
+}

@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// readTimeout limits one pass over a snapshot.
+const readTimeout = 20 * time.Minute
+
+// verifySnapshot reads the whole snapshot, unless it has been restored already.
+func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
+	stored := web.RestoreSnapshot{Location: r.record.Snapshot, Checksum: r.record.Approved.Target}
+	if r.recovered() && cmp.Or(r.request.Snapshot, stored.Location) == stored.Location {
+		return stored, nil, nil
+	}
+	if snapshot, err = r.findSnapshot(ctx, cmp.Or(r.request.Snapshot, stored.Location)); err != nil {
+		return snapshot, nil, err
+	}
+	refuse := func(code string, reason error, hint string) (web.RestoreSnapshot, []web.Obstacle, error) {
+		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
+	}
+	another := fmt.Sprintf("choose another one of `provision cluster backup list %s` with --snapshot NAME", r.request.Cluster)
+	contents, err := r.readSnapshot(ctx, snapshot.Location, func(from io.Reader) error {
+		_, err := io.Copy(io.Discard, from)
+		return err
+	})
+	if errors.Is(err, backup.ErrWrongKey) {
+		return refuse(codeSnapshotUnusable, err, "")
+	} else if err != nil {
+		return refuse(codeSnapshotUnusable, err, another)
+	}
+	snapshot.Size, snapshot.Checksum = contents.Size, contents.Sum
+	if stored.Checksum != "" && stored.Checksum != contents.Sum {
+		return refuse(codeUnfinished, fmt.Errorf("the unfinished restore %s uses %s", r.record.Run, stored.Location), "continue it without --snapshot, or "+r.startOver())
+	}
+	if stored.Checksum != "" { // it was proven then, and all control planes may be rebooting now
+		return snapshot, nil, nil
+	}
+	switch err := r.u.ownsSnapshot(ctx, contents); {
+	case errors.Is(err, errForeignSnapshot):
+		return refuse(codeSnapshotForeign, err, another)
+	case err != nil:
+		return refuse(codeSnapshotForeign, err, "bring a control plane back, so that the snapshot can be compared with it")
+	}
+	return snapshot, nil, nil
+}
+
+// findSnapshot prefers the backups to a file, because they say when a snapshot was taken.
+func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSnapshot, error) {
+	repository, err := r.u.backups(ctx)
+	var found backup.Snapshot
+	switch {
+	case err == nil && repository == nil:
+		err = fmt.Errorf("%w: provision.yaml has neither backup nor upgrade.snapshots", backup.ErrNotFound)
+	case err == nil:
+		found, err = repository.Find(ctx, name)
+	}
+	switch {
+	case err == nil:
+		return web.RestoreSnapshot{Location: found.Location, Taken: found.Taken}, nil
+	case filepath.IsAbs(name):
+		return web.RestoreSnapshot{Location: name}, nil
+	case errors.Is(err, backup.ErrNotFound):
+		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("name a file, or one of `provision cluster backup list %s`, with --snapshot", r.request.Cluster))
+	}
+	return web.RestoreSnapshot{}, err
+}
+
+// readSnapshot passes the decrypted snapshot to use, and then says what it was.
+func (r *Restore) readSnapshot(ctx context.Context, location string, use func(io.Reader) error) (etcdsnapshot.Contents, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	plain, stored, err := r.openSnapshot(ctx, location)
+	if err != nil {
+		return etcdsnapshot.Contents{}, err
+	}
+	defer func() { _ = stored.Close() }()
+	scanner := etcdsnapshot.NewScanner()
+	if err := use(io.TeeReader(plain, scanner)); err != nil {
+		return etcdsnapshot.Contents{}, err
+	}
+	return scanner.Finish()
+}
+
+func (r *Restore) openSnapshot(ctx context.Context, location string) (io.Reader, io.Closer, error) {
+	if !filepath.IsAbs(location) {
+		repository, err := r.u.backups(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		plain, err := repository.Open(ctx, location, string(r.request.Identities)) // findSnapshot has found it there
+		return plain, plain, err
+	}
+	if info, err := os.Stat(location); err != nil || !info.Mode().IsRegular() {
+		return nil, nil, fmt.Errorf("the controller cannot read it: %w", cmp.Or(err, errors.New("it is not a regular file")))
+	}
+	file, err := os.Open(location) //nolint:gosec // an administrator names it, and only a snapshot of this cluster has an effect
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := backup.Decrypt(file, string(r.request.Identities))
+	if err != nil {
+		return nil, nil, errors.Join(err, file.Close())
+	}
+	return plain, file, nil
+}
+
+// remains returns where the old databases are saved. Without backups, that is a folder beside the snapshot's file.
+func (r *Restore) remains(ctx context.Context) (*backup.Repository, error) {
+	repository, err := r.u.backups(ctx)
+	if err != nil || repository != nil {
+		return repository, err
+	}
+	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.request.Cluster)
+}

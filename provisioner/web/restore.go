@@ -1,0 +1,177 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"time"
+)
+
+// Restorer is a Controller or a client that can restore the etcd of a cluster from a snapshot.
+type Restorer interface {
+	// PlanRestore verifies the snapshot and observes the control planes. It changes nothing.
+	PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan, error)
+	// StartRestore begins or continues a restore. It returns at once.
+	StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error)
+	// Restores returns the newest restore of each cluster that this process has begun.
+	Restores(ctx context.Context) ([]RestoreInfo, error)
+	// AbandonRestore forgets the unfinished restore of a cluster, and touches no node.
+	AbandonRestore(ctx context.Context, cluster string) (RestoreInfo, error)
+}
+
+var _ Restorer = (*Client)(nil)
+
+// RestoreRequest contains the flags of `provision cluster restore`.
+type RestoreRequest struct {
+	Cluster string `json:"cluster"` // required
+	// Snapshot is the name of a backup, or the absolute path of a file on the daemon's host. Empty means the newest backup.
+	Snapshot string `json:"snapshot,omitempty"`
+	// Identities is the text of an age key file. It is neither stored nor logged.
+	Identities Identities `json:"identities,omitempty"`
+	// Lost names the unreachable control planes that will not come back with their data.
+	Lost []string `json:"lost,omitempty"`
+	// AcceptDataLoss allows a restore although etcd has a quorum.
+	AcceptDataLoss bool `json:"acceptDataLoss,omitempty"`
+	// WipeVolumes lists the user's volumes and directories that may be lost, with commas between their names.
+	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// NoSave wipes the old databases without a copy.
+	NoSave bool `json:"noSave,omitempty"`
+	// Digest names the confirmed plan. A start requires it.
+	Digest string `json:"digest,omitempty"`
+}
+
+func (r RestoreRequest) check() error {
+	if r.Cluster == "" {
+		return errNoCluster()
+	}
+	return nil
+}
+
+// RestorePlan is what a restore would do.
+type RestorePlan struct {
+	Cluster  string          `json:"cluster"`
+	Snapshot RestoreSnapshot `json:"snapshot"`
+	// Continues is the run of the unfinished restore, if there is one.
+	Continues     string         `json:"continues,omitempty"`
+	ControlPlanes []RestorePlane `json:"controlPlanes"`
+	Steps         []string       `json:"steps"`
+	// Refusals forbid the restore. Notes do not.
+	Refusals []Obstacle `json:"refusals"`
+	Notes    []string   `json:"notes,omitempty"`
+	// Digest changes if the restore would use another snapshot or destroy anything else.
+	Digest string `json:"digest,omitempty"`
+}
+
+// RestoreSnapshot is the snapshot of a plan.
+type RestoreSnapshot struct {
+	Location string `json:"location"`
+	// Taken is missing for a file that is not one of the cluster's backups.
+	Taken time.Time `json:"taken,omitzero"`
+	// Size is in bytes. Checksum is etcd's SHA-256, and is missing unless the snapshot is intact.
+	Size     int64  `json:"size,omitempty"`
+	Checksum string `json:"checksum,omitempty"`
+}
+
+// RestorePlane is a control plane in a plan.
+type RestorePlane struct {
+	Node string `json:"node"`
+	// State is has-data, empty, rebooting, maintenance, powered-off, lost or unreachable.
+	State string `json:"state"`
+	// Destroys names the volumes that are wiped on it (I16).
+	Destroys []string `json:"destroys,omitempty"`
+}
+
+// RestoreInfo is a restore that this daemon has begun.
+type RestoreInfo struct {
+	ID      string `json:"run"`
+	Cluster string `json:"cluster"`
+	By      string `json:"by,omitempty"`
+	// After is the number of the newest event before the restore.
+	After  uint64 `json:"after"`
+	Active bool   `json:"active"`
+	// Outcome is how it ended: done, failed or refused. It is empty if it was stopped.
+	Outcome string `json:"outcome,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+// restoring returns the controller as a Restorer.
+func restoring(c Controller) (Restorer, error) {
+	if r, can := c.(Restorer); can {
+		return r, nil
+	}
+	return nil, Unavailable(errors.New("this controller cannot restore etcd"), "ask the daemon of the cluster's site")
+}
+
+func (s *Server) planRestore(c *call, r RestoreRequest) (RestorePlan, error) {
+	restorer, err := restoring(s.control)
+	if err != nil {
+		return RestorePlan{}, err
+	}
+	return restorer.PlanRestore(c.Context(), r)
+}
+
+func (s *Server) startRestore(c *call, r RestoreRequest) (RestoreInfo, error) {
+	restorer, err := restoring(s.control)
+	if err != nil {
+		return RestoreInfo{}, err
+	}
+	info, err := restorer.StartRestore(c.Context(), r)
+	c.note("run", info.ID)
+	return info, err
+}
+
+func (s *Server) abandonRestore(c *call) (RestoreInfo, error) {
+	restorer, err := restoring(s.control)
+	if err != nil {
+		return RestoreInfo{}, err
+	}
+	return restorer.AbandonRestore(c.Context(), c.PathValue("cluster"))
+}
+
+func restores(c Controller, ctx context.Context) ([]RestoreInfo, error) { //nolint:revive // it has the form of a method
+	restorer, err := restoring(c)
+	if err != nil {
+		return nil, err
+	}
+	return restorer.Restores(ctx)
+}
+
+// restorePlanTimeout allows for the download of a large snapshot.
+const restorePlanTimeout = 30 * time.Minute
+
+// PlanRestore implements Restorer.
+func (c *Client) PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan, error) {
+	return post[RestorePlan](ctx, c, restorePlanTimeout, "/restores/plans", r)
+}
+
+// StartRestore implements Restorer.
+func (c *Client) StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error) {
+	return post[RestoreInfo](ctx, c, planTimeout, "/restores", r)
+}
+
+// Restores implements Restorer.
+func (c *Client) Restores(ctx context.Context) ([]RestoreInfo, error) {
+	return get[[]RestoreInfo](ctx, c, "/restores", nil)
+}
+
+// AbandonRestore implements Restorer.
+func (c *Client) AbandonRestore(ctx context.Context, cluster string) (RestoreInfo, error) {
+	return post[RestoreInfo](ctx, c, planTimeout, "/restores/"+url.PathEscape(cluster)+"/abandon", nil)
+}
+
+// WaitRestore waits for the end of a restore. A daemon that was restarted does not continue it.
+func (c *Client) WaitRestore(ctx context.Context, id string) (info RestoreInfo, err error) {
+	err = c.poll(ctx, func() (over bool, err error) {
+		all, err := c.Restores(ctx)
+		if err != nil {
+			return false, err
+		}
+		for _, info = range all {
+			if info.ID == id {
+				return !info.Active, nil
+			}
+		}
+		return false, NotFound("the daemon does not know the restore %q: it was restarted; run the same command again to continue", id)
+	})
+	return info, err
+}
