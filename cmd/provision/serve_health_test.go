@@ -96,14 +96,19 @@ func TestANodeWhosePowerIsCutIsReportedEverywhere(t *testing.T) {
 	d.until("the webhook", sent("node.down"))
 	d.until("the BMC's answer", func() bool { return d.statusOf(victim.Name).Health.Reason == "PoweredOff" })
 
-	var nodes []heldNode
-	if r := provision(t, "status", "--config", s.ConfigFile(), "-o", "json"); json.Unmarshal([]byte(r.out), &nodes) != nil || len(nodes) != 5 {
-		t.Fatalf("status lists %d members:\n%s%s", len(nodes), r.out, r.err)
+	table := provision(t, "status", "--config", s.ConfigFile(), "--no-headers").out
+	if strings.Count(table, " Healthy ") != 4 || strings.Count(table, " Down ") != 1 {
+		t.Errorf("the table does not have the five adopted members:\n%s", table)
 	}
-	for _, n := range nodes {
-		if down := n.Health.Status == lifecycle.Down; down != (n.Name == victim.Name) || n.Health.Checked.IsZero() || n.State != "" {
-			t.Errorf("status says of %s: %+v", n.Name, n)
+	for format, want := range map[string]string{"json": "[]", "name": ""} {
+		if r := provision(t, "status", "--config", s.ConfigFile(), "-o", format); strings.TrimSpace(r.out) != want {
+			t.Errorf("-o %s lists nodes without a state:\n%s%s", format, r.out, r.err)
 		}
+	}
+	var detail web.NodeDetail
+	r := provision(t, "describe", victim.Name, "--config", s.ConfigFile(), "-o", "json")
+	if json.Unmarshal([]byte(r.out), &detail) != nil || detail.Health == nil || detail.Health.Status != lifecycle.Down {
+		t.Errorf("describe -o json says:\n%s%s", r.out, r.err)
 	}
 	provision(t, "status", "--config", s.ConfigFile()).says(t, exitDone, "Down", "powered off", "provision hold")
 	provision(t, "describe", victim.Name, "--config", s.ConfigFile()).says(t, exitDone, "Down since", "Off (seen")

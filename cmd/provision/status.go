@@ -30,9 +30,9 @@ func statusCommand(a *app) *cobra.Command {
 is in sync with the inventory, and the state in which its last job left it. Without a
 daemon, health and sync are Unknown. Below the table, it says what to do about each
 failure, and why a cluster is suspended. It asks no machine. With -o wide, it also shows
-the attempts, the machine, and how long machines of that model usually stay in the state.
-With --unknown, it shows the machines that asked for a boot script and are not in the
-inventory.` + exitOfState,
+the machine, and how long machines of that model usually stay in the state. -o json omits
+nodes that have had no job; describe -o json has their health. With --unknown, it shows the
+machines that asked for a boot script and are not in the inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -112,8 +112,8 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	switch {
 	case s.asJSON && f.watch:
 		return usageError("--watch prints a table: for machines there is `provision events --follow -o json`")
-	case s.asJSON:
-		return a.printJSON(slices.DeleteFunc(nodes, heldNode.unlisted))
+	case s.asJSON: // programs rely on each node having a state
+		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
 	}
 	forPeople := format.heading != nil
 	if forPeople {

@@ -56,9 +56,6 @@ func (n heldNode) unprobed() heldNode {
 	return n
 }
 
-// unlisted reports whether -o json and -o name leave the node out: no job has worked on it, and it is no known member.
-func (n heldNode) unlisted() bool { return n.State == "" && !n.Health.Member }
-
 // summary returns the most urgent of what the probe, the last job and the comparison say.
 func (n heldNode) summary() string {
 	switch {

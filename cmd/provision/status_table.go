@@ -15,6 +15,10 @@ import (
 // notRunYet stands for the state of a node on which no run has worked.
 const notRunYet = "not run yet"
 
+// fullStatusWidth is the narrowest terminal that gets SINCE and ATTEMPTS. On a narrower one, they would push HEALTH and
+// MESSAGE out of sight.
+const fullStatusWidth = 160
+
 // statusFormat is a table of nodes.
 type statusFormat struct {
 	heading []string
@@ -22,12 +26,17 @@ type statusFormat struct {
 	uncut   bool // long lines are not cut at the width of the terminal
 }
 
+// Scripts read these tables by position, so new columns go just before MESSAGE, which is free text.
 var statusTable = statusFormat{
-	heading: []string{"CLUSTER", "NODE", "HEALTH", "PROBED", "SYNC", "LAST JOB", "AGE", "ADDRESS", "MESSAGE"},
+	heading: []string{"CLUSTER", "NODE", "LAST JOB", "SINCE", "AGE", "ATTEMPTS", "ADDRESS", "HEALTH", "PROBED", "SYNC", "MESSAGE"},
 	row: func(n heldNode, now time.Time) []string {
+		since := "-"
+		if !n.Since.IsZero() {
+			since = n.Since.Local().Format(time.DateTime)
+		}
 		return []string{
-			n.Cluster, n.Name, string(n.Health.Status), age(n.Health.Checked, now), string(n.Sync.Status),
-			cmp.Or(n.State, notRunYet), age(n.Since, now), orDash(cmp.Or(n.Health.Address, n.Address)), n.summary(),
+			n.Cluster, n.Name, cmp.Or(n.State, notRunYet), since, age(n.Since, now), strconv.Itoa(n.Attempts), orDash(cmp.Or(n.Health.Address, n.Address)),
+			string(n.Health.Status), age(n.Health.Checked, now), string(n.Sync.Status), orDash(n.summary()),
 		}
 	},
 }
@@ -36,18 +45,15 @@ var statusTable = statusFormat{
 var statusTables = map[string]statusFormat{
 	"wide": {
 		uncut: true,
-		heading: slices.Concat(statusTable.heading[:5], []string{
-			"COMPARED", "LAST JOB", "SINCE", "AGE", "USUAL", "ATTEMPTS", "ADDRESS", "TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN", "MESSAGE",
-		}),
+		heading: slices.Concat(statusTable.heading[:5], []string{"USUAL"}, statusTable.heading[5:7],
+			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10], []string{"COMPARED", "MESSAGE"}),
 		row: func(n heldNode, now time.Time) []string {
-			row, since := statusTable.row(n, now), "-"
-			if !n.Since.IsZero() {
-				since = n.Since.Local().Format(time.DateTime)
+			row := statusTable.row(n, now)
+			machine := []string{
+				orDash(cmp.Or(n.Health.TalosVersion, n.TalosVersion)), orDash(strings.TrimSpace(n.Vendor + " " + n.Model)),
+				orDash(n.Facts.Serial), orDash(n.Facts.BoardSerial), orDash(n.Run),
 			}
-			return slices.Concat(row[:5], []string{
-				age(n.Sync.Checked, now), row[5], since, row[6], orDash(usualText(n.Usual)), strconv.Itoa(n.Attempts), row[7], orDash(cmp.Or(n.Health.TalosVersion, n.TalosVersion)),
-				orDash(strings.TrimSpace(n.Vendor + " " + n.Model)), orDash(n.Facts.Serial), orDash(n.Facts.BoardSerial), orDash(n.Run), row[8],
-			})
+			return slices.Concat(row[:5], []string{orDash(usualText(n.Usual))}, row[5:7], machine, row[7:10], []string{age(n.Sync.Checked, now), row[10]})
 		},
 	},
 	"name": {row: func(n heldNode, _ time.Time) []string { return []string{n.Cluster + "/" + n.Name} }},
@@ -55,7 +61,7 @@ var statusTables = map[string]statusFormat{
 
 // shows returns the nodes that belong in the table. -o name has those of -o json, and those on hold.
 func (f statusFormat) shows(nodes []heldNode) []heldNode {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return f.heading == nil && n.unlisted() && n.Hold == nil })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return f.heading == nil && n.State == "" && n.Hold == nil })
 }
 
 func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) error {
@@ -75,6 +81,11 @@ func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) err
 	width, _, err := term.GetSize(int(terminal.Fd()))
 	if err != nil || width < 2 {
 		return bareTable(w, rows)
+	}
+	if width < fullStatusWidth && f.heading != nil {
+		for i, row := range rows {
+			rows[i] = slices.Concat(row[:3], row[4:5], row[6:])
+		}
 	}
 	var text strings.Builder
 	if err := bareTable(&text, rows); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
@@ -59,8 +60,26 @@ func TestStatusHasTheFormsThatKubectlHas(t *testing.T) {
 	if got := heading(shown()); !slices.Equal(got, strings.Fields(strings.Join(statusTable.heading, " "))) {
 		t.Errorf("the heading is %q", got)
 	}
-	if got := heading(shown("--no-headers")); got[0] != "demo" {
-		t.Errorf("without a heading it begins with %q", got)
+	// Scripts pick fields with awk. SINCE is two of them.
+	var nodes []heldNode
+	if err := json.Unmarshal([]byte(shown("-o", "json")), &nodes); err != nil {
+		t.Fatal(err)
+	}
+	n := nodes[0]
+	for output, fields := range map[string]map[int]string{
+		"":     {1: "demo", 2: "node-01", 3: n.State, 4: n.Since.Local().Format(time.DateOnly), 7: "1", 8: n.Address},
+		"wide": {1: "demo", 2: "node-01", 3: n.State, 4: n.Since.Local().Format(time.DateOnly), 8: "1", 9: n.Address, 10: "v1.13.9"},
+	} {
+		args := []string{"--no-headers"}
+		if output != "" {
+			args = append(args, "-o", output)
+		}
+		got := heading(shown(args...))
+		for i, want := range fields {
+			if got[i-1] != want {
+				t.Errorf("%q: $%d of %q is not %q", args, i, got, want)
+			}
+		}
 	}
 	wide := shown("-o", "wide")
 	for _, want := range []string{"BOARD SERIAL", f.Machines()[1].Hardware.BoardSerial, "v1.13.9"} {
