@@ -120,6 +120,9 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 				n.degraded = n.probed
 			}
 			n.health = n.describe(h, power)
+		}
+		p.adviseOnEtcd(c)
+		for _, n := range c.nodes {
 			results[n.ID()] = n.health
 		}
 	}

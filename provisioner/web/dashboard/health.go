@@ -97,7 +97,10 @@ func (n nodeRow) healthNeed() need {
 	}
 	cause := cmp.Or(probe.Summary(h.Reason), h.Message)
 	wanted := need{Kind: kind, Cause: cause, Detail: strings.TrimPrefix(strings.TrimPrefix(h.Message, cause), ": "), Remedy: h.Hint, Since: h.Since, Places: n.with(action{})}
-	if h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") {
+	switch {
+	case h.Hint == probe.RestoreHint(n.Cluster): // the remedy is a command for one cluster
+		wanted.alike = n.Cluster
+	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off"):
 		wanted.Places = n.with(action{verb: verbPowerOn})
 	}
 	return wanted

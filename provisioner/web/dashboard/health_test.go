@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/internal/probe"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -34,6 +35,14 @@ func TestAMemberThatIsDownIsTheFirstNeedUnlessItIsHeld(t *testing.T) {
 	if got := found(`data-is="Power">(.*?)</td>`, p.get("/nodes?show=down")); !cmp.Equal(got, []string{"off", "off"}) {
 		t.Errorf("the power of the nodes that are down is %q", got)
 	}
+}
+
+func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
+	t.Parallel()
+	data, lost := prod(), poweredOff
+	lost.Hint = probe.RestoreHint("prod")
+	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n2", lost)}
+	serve(t, data, nil).says("/", "provision cluster restore prod", "provision bmc power on --cluster prod --node n1 Copy")
 }
 
 func TestOnlyAProbeMakesANodeGreen(t *testing.T) {

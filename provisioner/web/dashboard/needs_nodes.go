@@ -15,7 +15,7 @@ func (l *needList) addNodes(now *snapshot) {
 	for _, n := range now.nodes {
 		for _, wanted := range []need{n.healthNeed(), n.holdNeed(), n.stateNeed(now)} {
 			if wanted.Cause != "" {
-				wanted.alike = n.gist(wanted.Remedy)
+				wanted.alike += n.gist(wanted.Remedy)
 				l.add(wanted)
 			}
 		}

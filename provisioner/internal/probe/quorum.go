@@ -1,0 +1,35 @@
+package probe
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/internal/restore"
+)
+
+// hintNoQuorum names the restore last, because it loses what was written after the snapshot.
+const hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see docs/howto/restore-etcd.md"
+
+// RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
+func RestoreHint(cluster string) string {
+	return "a restore of etcd is unfinished: continue it with `provision cluster restore " + cluster + "`"
+}
+
+// adviseOnEtcd replaces the hints of failing control planes if the fault is the cluster's. The remedy for one node would
+// then not work, or do harm: a control plane that a restore takes for lost must stay off.
+func (p *Prober) adviseOnEtcd(c *cluster) {
+	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.controlPlane || !n.health.Member })
+	failing := slices.DeleteFunc(slices.Clone(planes), func(n *node) bool { return !n.health.Status.Failing() })
+	if len(failing) == 0 || slices.ContainsFunc(planes, func(n *node) bool { return n.working }) {
+		return
+	}
+	unfinished, _ := restore.Load(p.Store, c.name) // an unreadable record must not hide the outage
+	led := slices.ContainsFunc(planes, func(n *node) bool { return n.answers() && n.vitals.Member.Leader != 0 })
+	for _, n := range failing {
+		switch reason := n.health.Reason; {
+		case unfinished.Run != "":
+			n.health.Hint = RestoreHint(c.name)
+		case !led && len(failing) == len(planes) && (reason == reasonEtcd || reason == reasonMaintenance):
+			n.health.Hint = hintNoQuorum
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package probe
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
+	withSite(t, 4, func(s *site) {
+		hints := func(when string, want ...string) {
+			s.t.Helper()
+			s.sweeps(1)
+			for i, n := range s.nodes {
+				if got := s.health[n.ID()].Hint; got != want[i] {
+					s.t.Errorf("%s, %s has the hint %q, want %q", when, n.Name, got, want[i])
+				}
+			}
+		}
+		silent, worker, resume := verdicts[reasonNoAnswer].hint, verdicts[reasonAPIDown].hint, RestoreHint("prod")
+		for i := range 3 {
+			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
+		}
+		hints("at first", "", "", "", "")
+		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
+		hints("with a quorum", "", verdicts[reasonEtcd].hint, "", "")
+		s.kill(2)
+		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
+		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)
+		s.must(restore.Record{Run: "r1"}.Save(s.state, "prod"))
+		hints("after an interrupted restore", resume, resume, resume, worker)
+		s.working = map[string]bool{"prod/n0": true, "prod/n1": true}
+		hints("while the restore runs", "", "", silent, "")
+		s.working = nil
+		s.must(restore.End(s.state, "prod"))
+		hints("after it was abandoned", hintNoQuorum, hintNoQuorum, silent, worker)
+	})
+}
