@@ -43,7 +43,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 		suspended: desc("cluster_suspended", "1 for each cause for which the automatic work on a cluster is suspended.", "cluster", "cause"),
 		health:    desc("node_health", "Members of a cluster by their current health: Healthy, Degraded, Down, Progressing, Unknown, or Held for a held node that is not healthy. Only the leader of their site reports them.", "cluster", "status"),
 		sync:      desc("node_sync", "Members of a cluster by whether they run what the inventory says: Synced, OutOfSync, Pending or Unknown.", "cluster", "status"),
-		swept:     desc("last_probe_timestamp_seconds", "When this controller last finished probing the members of its site, or 0."),
+		swept:     desc("last_probe_timestamp_seconds", "When this controller last finished probing the members of its site, or 0. Absent on standby and with probes disabled."),
 		holds:     desc("nodes_held_by_a_person", "Nodes that a person holds.", "cluster"),
 	}
 }

@@ -98,6 +98,15 @@ groups:
       summary: 'The health of {{ $value }} nodes of {{ $labels.cluster }} is unknown'
       description: 'The daemon would not notice their outage. It may lack the credentials of the cluster or its own network, the Kubernetes API may be down, or the whole site has lost power. `provision status --cluster {{ $labels.cluster }}` gives the reason.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodehealthunknown
+  - alert: ProvisionProbesFail
+    expr: provision_last_probe_timestamp_seconds == 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} does not probe its nodes'
+      description: 'No probe of the nodes has finished since the controller began to lead, so an outage would raise no alert. Its log has the cause.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail
   - alert: ProvisionNodesFailed
     expr: max by (cluster) (provision_nodes{state="Failed"}) > 0
     for: 5m

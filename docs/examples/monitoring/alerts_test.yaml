@@ -109,6 +109,31 @@ tests:
   - eval_time: 15m
     alertname: ProvisionNodeHealthUnknown
     exp_alerts: []
+- name: a leader whose first sweep does not succeed, beside one that has just started
+  interval: 1m
+  input_series:
+  - series: 'provision_last_probe_timestamp_seconds{instance="10.0.0.10:9090",job="provision"}'
+    values: '0x9 600+60x5'
+  - series: 'provision_last_probe_timestamp_seconds{instance="10.0.1.10:9090",job="provision"}'
+    values: '0 60+60x14'
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: ProvisionProbesFail
+    exp_alerts: []
+  - eval_time: 6m
+    alertname: ProvisionProbesFail
+    exp_alerts:
+    - exp_labels:
+        instance: '10.0.0.10:9090'
+        job: 'provision'
+        severity: 'warning'
+      exp_annotations:
+        summary: '10.0.0.10:9090 does not probe its nodes'
+        description: 'No probe of the nodes has finished since the controller began to lead, so an outage would raise no alert. Its log has the cause.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail'
+  - eval_time: 11m
+    alertname: ProvisionProbesFail
+    exp_alerts: []
 - name: a site whose controllers all stand by
   interval: 1m
   input_series:
