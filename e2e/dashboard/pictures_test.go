@@ -33,6 +33,11 @@ var pictured = []struct {
 	{"login", "/login", false},
 }
 
+// scenes are a fleet in service on a good day and on two bad ones.
+var scenes = map[string]func(time.Time) dashboardtest.Data{
+	"healthy": dashboardtest.Healthy, "dead": dashboardtest.DeadNode, "stopped": dashboardtest.FailedRollout,
+}
+
 // widths are those of a phone, of a tablet, and of a small laptop.
 var widths = []int64{375, 768, 1366}
 
@@ -47,6 +52,13 @@ func TestNoPageIsWiderThanItsWindow(t *testing.T) {
 	if folder != "" {
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			t.Fatal(err)
+		}
+	}
+	for name, scene := range scenes {
+		url := serveFixture(t, dashboardtest.New(scene(moment)), func() time.Time { return moment })
+		p := newTab(t)
+		for page, path := range map[string]string{"overview": "/", "cluster": "/clusters/k8s-prod", "node": "/nodes/k8s-prod/node-05"} {
+			p.survey(url, path, page+"-"+name, folder)
 		}
 	}
 	for _, size := range []dashboardtest.Size{{}, {Clusters: 2, Nodes: 12}, {Clusters: 6, Nodes: 1000}} {
@@ -64,27 +76,32 @@ func TestNoPageIsWiderThanItsWindow(t *testing.T) {
 			case "node-failed":
 				path = fmt.Sprintf(path, fleet.Named("k8s-stage", "Failed"))
 			}
-			p.size(widths[0], 800)
-			if status := p.open(url + path); status != 200 {
-				t.Errorf("%s: status %d", path, status)
-			}
-			if page.name != "login" {
-				p.live()
-			}
-			for _, width := range widths {
-				p.size(width, 800)
-				p.fits(fmt.Sprintf("%s of %d nodes", page.name, size.Nodes), width)
-				if folder == "" {
-					continue
-				}
-				p.size(width, min(tallest, max(800, value[int64](p, `document.documentElement.scrollHeight`))))
-				for _, scheme := range []string{"light", "dark"} {
-					p.scheme(scheme)
-					name := fmt.Sprintf("dashboard-%s-%d-%d-%s.png", page.name, size.Nodes, width, scheme)
-					if err := os.WriteFile(filepath.Join(folder, name), p.picture(), 0o644); err != nil {
-						t.Fatal(err)
-					}
-				}
+			p.survey(url, path, fmt.Sprintf("%s-%d", page.name, size.Nodes), folder)
+		}
+	}
+}
+
+// survey checks that a page fits each width. With a folder, it also writes the pictures.
+func (p *tab) survey(url, path, name, folder string) {
+	p.t.Helper()
+	p.size(widths[0], 800)
+	if status := p.open(url + path); status != 200 {
+		p.t.Errorf("%s: status %d", path, status)
+	}
+	if path != "/login" {
+		p.live()
+	}
+	for _, width := range widths {
+		p.size(width, 800)
+		p.fits(name, width)
+		if folder == "" {
+			continue
+		}
+		p.size(width, min(tallest, max(800, value[int64](p, `document.documentElement.scrollHeight`))))
+		for _, scheme := range []string{"light", "dark"} {
+			p.scheme(scheme)
+			if err := os.WriteFile(filepath.Join(folder, fmt.Sprintf("dashboard-%s-%d-%s.png", name, width, scheme)), p.picture(), 0o644); err != nil {
+				p.t.Fatal(err)
 			}
 		}
 	}

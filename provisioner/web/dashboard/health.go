@@ -49,6 +49,7 @@ func (n nodeRow) group() group {
 	switch job := groupOf(n.State()); {
 	case n.Health.Status.Failing():
 		return healthGroups[n.Health.Status]
+	case job == groupBusy && n.Rollout != nil && stopped(*n.Rollout): // nothing is in progress, so its health counts
 	case job != groupDone && job != groupNew:
 		return job
 	case n.Health.Status == lifecycle.NotMember, job == groupNew && !n.Health.Member:

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
 func statusOf(node string, h web.NodeHealth) web.NodeStatus {
@@ -43,6 +44,21 @@ func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
 	lost.Hint = probe.RestoreHint("prod")
 	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n2", lost)}
 	serve(t, data, nil).says("/", "provision cluster restore prod", "provision bmc power on --cluster prod --node n1 Copy")
+}
+
+func TestNoNodeOfAStoppedRolloutIsInProgress(t *testing.T) {
+	t.Parallel()
+	if said := serve(t, dashboardtest.FailedRollout(moment), nil).says("/", "1 failed", "11 healthy"); strings.Contains(said, "in progress") {
+		t.Errorf("the first page says: %s", said)
+	}
+}
+
+func TestThePageOfADeadNodeDoesNotSayThatItRuns(t *testing.T) {
+	t.Parallel()
+	said := serve(t, dashboardtest.DeadNode(moment), nil).says("/nodes/k8s-prod/node-05", "powered off")
+	if present, _, _ := strings.Cut(said, "What happened"); strings.Contains(present, "Talos is running") {
+		t.Errorf("the page says: %s", present)
+	}
 }
 
 func TestOnlyAProbeMakesANodeGreen(t *testing.T) {

@@ -27,7 +27,7 @@ func Fleet(size Size, now time.Time) Data {
 		},
 	}
 	for i := range size.Nodes {
-		d.add(i, size, now)
+		d.add(i, size, now, situationOf(i))
 	}
 	if size.Nodes > 0 {
 		d.addRuns(size, now)
@@ -71,26 +71,26 @@ var situations = []situation{
 	{"Failed", "", "the BMC refused the account root", "BMC authentication", "check bmc.username and the password in bmc.passwordEnv or bmc.passwordFile; only one attempt was made, so that the account is not locked"},
 }
 
-// situationOf returns the situation of the node with a number, or false if no run has worked on it.
-func situationOf(i int) (situation, bool) {
+// situationOf returns the situation of the node with a number, or the zero one if no run has worked on it.
+func situationOf(i int) situation {
 	switch {
 	case i%41 == 9:
-		return situations[5], true
+		return situations[5]
 	case i%97 == 4:
-		return situations[6], true
+		return situations[6]
 	case i%193 == 7:
-		return situations[7], true
+		return situations[7]
 	case i%11 == 3:
-		return situations[2+i%3], true
+		return situations[2+i%3]
 	case i%13 == 6:
-		return situation{}, false
+		return situation{}
 	case i%7 == 5:
-		return situations[1], true
+		return situations[1]
 	}
-	return situations[0], true
+	return situations[0]
 }
 
-func (d *Data) add(i int, size Size, now time.Time) {
+func (d *Data) add(i int, size Size, now time.Time, l situation) {
 	per := (size.Nodes + size.Clusters - 1) / size.Clusters
 	cluster, name := clusterName(i/per), fmt.Sprintf("node-%02d", i%per+1)
 	if per >= 100 {
@@ -111,8 +111,7 @@ func (d *Data) add(i int, size Size, now time.Time) {
 		KubernetesVersion: "v1.35.2", Facts: identity.Facts{Serial: board},
 	})
 	d.Inventory.Install++
-	l, worked := situationOf(i)
-	if !worked {
+	if l.state == "" {
 		return
 	}
 	run := "20261130T203112Z-" + cluster
