@@ -162,3 +162,19 @@ func TestARolloutStoresItsSnapshotAmongTheBackupsOnceTheyAreConfigured(t *testin
 		s.backup("verify", "prod", "--identity", key.file, "--snapshot", one.Name).says(t, exitDone, "belongs to prod")
 	}
 }
+
+func TestI9APrivateAgeKeyInTheWrongPlaceIsNotQuoted(t *testing.T) {
+	t.Parallel()
+	key, config := newBackupKey(t), filepath.Join(t.TempDir(), "provision.yaml")
+	for _, wrong := range []struct{ recipients, identity, says string }{
+		{key.String(), key.file, "backup.recipients"},
+		{"[" + key.String() + "]", key.file, "backup.recipients[0]"},
+		{"[" + key.Recipient().String() + "]", key.String(), "--identity"},
+	} {
+		writeFile(t, config, "backup: {recipients: "+wrong.recipients+"}\n")
+		r := provision(t, "cluster", "backup", "verify", "prod", "--identity", wrong.identity, "--config", config)
+		if r.says(t, exitUsage, wrong.says); strings.Contains(r.out+r.err, key.String()) {
+			t.Errorf("the error has the key: %s", r.err)
+		}
+	}
+}

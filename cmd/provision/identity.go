@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,9 @@ func addIdentity(c *cobra.Command, file *string) {
 // readIdentities returns the text of the key file that --identity names, or else the keys that sops would use. There may
 // be none, because a plain snapshot needs none. The text must reach no log and no state (I9).
 func (a *app) readIdentities(file string) (string, error) {
+	if strings.Contains(file, "AGE-SECRET-KEY-") { // the error of ReadFile would quote it
+		return "", usageError("--identity takes the name of a file, not the key itself")
+	}
 	named := file != ""
 	keys := ""
 	if !named {

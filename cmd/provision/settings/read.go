@@ -157,6 +157,8 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 	switch err := n.Decode(reflect.New(t).Interface()); {
 	case err != nil && expected[t] == "" && !strings.HasPrefix(err.Error(), "yaml:"): // the type has the best message
 		r.mistake(n, "%s: %v", key, err)
+	case err != nil && strings.Contains(n.Value, "AGE-SECRET-KEY-"): // pasted in place of a recipient (I9)
+		r.mistake(n, "%s is a private age key: write a list of public keys, such as [age1…]", key)
 	case err != nil, t.Kind() == reflect.Int && n.Tag == "!!float": // the library would cut off the fraction
 		r.mistake(n, "%s is %q: write %s", key, n.Value, expects(t))
 	case t.Kind() == reflect.String && isPath(key):

@@ -73,7 +73,7 @@ func Decrypt(from io.Reader, identities string) (io.Reader, error) {
 	}
 	keys := parseIdentities(identities)
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%w: none was given, so name the file with the private key by --identity FILE", ErrWrongKey)
+		return nil, fmt.Errorf("%w: no line with AGE-SECRET-KEY-… was found, so name the file that `age-keygen` wrote by --identity FILE", ErrWrongKey)
 	}
 	plain, err := age.Decrypt(buffered, keys...)
 	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"path"
 	"strings"
 
@@ -117,6 +118,9 @@ func explainS3(err error) error {
 	}
 	if _, is := errors.AsType[*tls.CertificateVerificationError](err); is {
 		return fmt.Errorf("%s; name a private CA in backup.s3.caFile", err.Error())
+	}
+	if failed, is := errors.AsType[*net.OpError](err); is && failed.Op == "dial" {
+		return fmt.Errorf("S3 cannot be reached: %s; check backup.s3.endpoint and the network to it", failed.Error())
 	}
 	return err
 }

@@ -90,6 +90,7 @@ func TestS3(t *testing.T) {
 			secret, want string
 		}{
 			{func(c *S3) { c.Bucket = "missing" }, "", "backup.s3.bucket"},
+			{func(c *S3) { c.Endpoint = strings.Replace(c.Endpoint, ":8333", ":1", 1) }, "", "backup.s3.endpoint"},
 			{func(c *S3) { c.AccessKeyID = "stranger" }, "", "backup.s3.accessKeyID"},
 			{fromEnvironment, "canary-wrong", "SignatureDoesNotMatch"},
 			{fromEnvironment, "", "no credentials"},
