@@ -161,7 +161,7 @@ func TestOneCommandRestoresAClusterWithoutQuorumAndKeepsItsOldData(t *testing.T)
 	if len(remains) != 1 {
 		t.Fatalf("the saved databases are %q", s.files("prod/*"))
 	}
-	s.restore("--yes", "--snapshot", remains[0], "--accept-data-loss").says(t, exitDone)
+	s.restoreDespiteQuorum("--snapshot", remains[0])
 	s.isRestored("newer", 2, threePlanes...)
 }
 
@@ -232,12 +232,11 @@ func TestI16ARestoreWipesOnlyThePartitionWithEtcdAndNamesWhatElseIsOnIt(t *testi
 	before := archive(s.machine("node-01"))
 	s.refuses("volumes", "--accept-data-loss")
 
-	flags := []string{"--accept-data-loss", "--wipe-volumes", "/var/lib/longhorn"}
-	planes := s.plan(flags...).ControlPlanes
+	planes := s.plan("--accept-data-loss", "--wipe-volumes", "/var/lib/longhorn").ControlPlanes
 	if own, shared := planes[0].Destroys[0], planes[2].Destroys[0]; !strings.HasPrefix(own, "ETCD on /dev/vdb") || !strings.HasPrefix(shared, "EPHEMERAL, /var/lib/longhorn") {
 		t.Errorf("the plan destroys %q and %q", own, shared)
 	}
-	s.restore(append(flags, "--yes")...).says(t, exitDone)
+	s.restoreDespiteQuorum("--wipe-volumes", "/var/lib/longhorn")
 	s.isRestored("backed up", 1, threePlanes...)
 	if kept := s.machine("node-01"); archive(kept) != before || !slices.Contains(kept.Disk.State().HostFiles, replica) || s.machine("node-03").Disk.State().HostFiles != nil {
 		t.Error("a node with an ETCD partition must keep everything else, and one without must lose EPHEMERAL")
@@ -296,10 +295,10 @@ func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *tes
 }
 
 // pauseAfterWipe starts a restore, and returns when no disk has data of etcd, and no machine can boot.
-func (s restoreSite) pauseAfterWipe() (p *process, resume func()) {
+func (s restoreSite) pauseAfterWipe(args ...string) (p *process, resume func()) {
 	s.t.Helper()
 	resume = s.PausePOST()
-	p = startCommand(s.t, s.restoreArgs("--accept-data-loss", "--yes", "-o", "json")...)
+	p = startCommand(s.t, s.restoreArgs(append(args, "--accept-data-loss", "--yes", "-o", "json")...)...)
 	p.await("the reboots", func(e store.Event) bool { return strings.HasPrefix(e.Message, "wait until etcd has no data") })
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
@@ -309,6 +308,17 @@ func (s restoreSite) pauseAfterWipe() (p *process, resume func()) {
 		}
 	}
 	return p, resume
+}
+
+// restoreDespiteQuorum lets no machine boot before all are wiped. An emulated one reboots within milliseconds, and could
+// rejoin the old etcd before the others have even got their orders.
+func (s restoreSite) restoreDespiteQuorum(args ...string) {
+	s.t.Helper()
+	p, resume := s.pauseAfterWipe(args...)
+	resume()
+	if status := p.end(); status != exitDone {
+		s.t.Fatalf("the restore ends with status %d", status)
+	}
 }
 
 func TestAControlPlaneThatHasDataAfterItsWipeIsWipedAgain(t *testing.T) {
