@@ -178,3 +178,19 @@ func TestI9APrivateAgeKeyInTheWrongPlaceIsNotQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestI9TheKeysOfSopsAreNotSentToAnotherHostUnasked(t *testing.T) {
+	key, config := newBackupKey(t), filepath.Join(t.TempDir(), "provision.yaml")
+	t.Setenv("SOPS_AGE_KEY_FILE", key.file)
+	writeFile(t, config, "{}\n")
+	for _, c := range []struct {
+		server, identity string
+		sent             bool
+	}{{"", "", true}, {"https://provision.example", "", false}, {"https://provision.example", key.file, true}} {
+		a := &app{errOut: io.Discard}
+		a.flags.config, a.flags.server = config, c.server
+		if keys, err := a.readIdentities(c.identity); err != nil || strings.Contains(keys, key.String()) != c.sent {
+			t.Errorf("%+v: %d bytes of keys, %v", c, len(keys), err)
+		}
+	}
+}

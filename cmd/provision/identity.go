@@ -13,7 +13,7 @@ import (
 
 // addIdentity adds --identity to a command that decrypts a snapshot.
 func addIdentity(c *cobra.Command, file *string) {
-	c.Flags().StringVar(file, "identity", "", "age key `file` that decrypts the snapshot (default: the key that sops uses)")
+	c.Flags().StringVar(file, "identity", "", "age key `file` that decrypts the snapshot (default: the key that sops uses, except with --server)")
 }
 
 // readIdentities returns the text of the key file that --identity names, or else the keys that sops would use. There may
@@ -25,6 +25,10 @@ func (a *app) readIdentities(file string) (string, error) {
 	named := file != ""
 	keys := ""
 	if !named {
+		// The keys of sops may open much more than this snapshot, so they do not leave the host unasked.
+		if config, err := a.loadConfig(); err != nil || config.Client.Server != "" {
+			return "", err
+		}
 		keys = os.Getenv("SOPS_AGE_KEY") + "\n"
 		file, _ = sops.KeyFile() // without a home folder, there is no such file
 	}

@@ -67,6 +67,7 @@ var rules = []rule{
 	{match: re(`provision remove node-03 --cluster k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI13NodesLeaveTheirClusterByOneCommand"},
 	{match: re(`provision remove node-03 --cluster k8s-prod --dead`), way: elsewhere, by: "TestADeadNodeLeavesWithoutBeingAsked"},
 	{match: re(`provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
+	{page: "docs/howto/take-a-node-out.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{match: re(`provision release node-0\d --cluster k8s-prod`), way: executed},
 	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `serial line, by SSH`},
 	{match: re(`provision bmc (info|power status|boot clear|power off) .*`), way: executed},
@@ -114,6 +115,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	// Backups of etcd.
 	{match: re(`age-keygen -o backup-key\.txt`), way: executed, after: `echo "backup: {recipients: [$(age-keygen -y backup-key.txt)]}" >>provision.yaml`},
 	{page: "docs/backups.md", match: re(`provision cluster backup (take|list|verify) k8s-prod.*`), way: executed, says: `etcd-\S+\.snapshot\.age`},
+	{match: re(`provision cluster restore k8s-prod --identity backup-key\.txt( --dry-run)?`), way: elsewhere, by: "TestOneCommandRestoresAClusterWithoutQuorumAndKeepsItsOldData"},
 
 	// Boot files.
 	{match: re(`provision assets (list|pull|verify|prune)( --cluster k8s-prod| --dry-run| --unused-for \w+| --all)*( --urls > urls\.txt)?`), way: executed},
