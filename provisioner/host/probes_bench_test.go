@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	sweptNodes = 1000
+	// The emulator's work on discovery grows with the square of a cluster's size, and would starve the prober.
+	sweptClusters, nodesPerCluster = 10, 100
 	// fleetFolder is set in the process that emulates the fleet, which keeps its CPU out of the prober's figure.
 	fleetFolder = "SWEEP_FLEET"
 )
@@ -103,9 +104,13 @@ func startEmulator(b *testing.B, dir string) {
 
 func emulate(b *testing.B, dir string) {
 	b.Helper()
+	clusters := make([]fleet.Cluster, sweptClusters)
+	for i := range clusters {
+		clusters[i] = fleet.Cluster{Name: fmt.Sprint("prod-", i), ControlPlanes: 3, Workers: nodesPerCluster - 3}
+	}
 	f, err := fleet.Start(b.Context(), fleet.Config{
 		Dir: dir, Installed: true, MachineConfigs: true, SharedBMCs: true, Kubernetes: os.Getenv("SWEEP_KUBERNETES") != "",
-		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: sweptNodes - 3}},
+		Clusters: clusters,
 	})
 	if err != nil {
 		b.Fatal(err)
