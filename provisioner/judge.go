@@ -103,7 +103,12 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, which does nothing more to it", unfinished)
 		return p
 	}
-	switch wipes := p.Reinstall && !reinstalledAlready(m.Record, unfinished); {
+	return c.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
+}
+
+// judgeSystem decides by what runs on a machine that has no interrupted work.
+func (c *Controller) judgeSystem(ctx context.Context, p PlanNode, m *observation.Machine, request Request, wipes bool) PlanNode {
+	switch {
 	case m.System == observation.Maintenance && (!wipes || m.TalosDisk() == ""): // only a wipe replaces an installed Talos
 		return c.judgeMaintenance(p, m, request)
 	case wipes:

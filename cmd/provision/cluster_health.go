@@ -141,7 +141,7 @@ func ailing(nodes []health.Node) []health.Node {
 
 func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
 	if !wide {
-		var rows [][]string
+		rows := make([][]string, 0, len(nodes))
 		for _, n := range ailing(nodes) {
 			rows = append(rows, []string{n.Node + ":", strings.Join(n.Problems, "; ")})
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/e2e/needs"
 )
@@ -66,17 +67,16 @@ func StartAt(t testing.TB, address string) *Server {
 	var output bytes.Buffer
 	server.Dir, server.Env, server.Stdout, server.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, &output, &output
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	ended := make(chan error, 1)
-	go func() {
+	var running errgroup.Group
+	running.Go(func() error {
 		runtime.LockOSThread() // Pdeathsig comes when the thread ends
-		ended <- server.Run()
-		stop()
-		close(ended)
-	}()
-	t.Cleanup(func() { stop(); <-ended })
+		defer stop()
+		return server.Run()
+	})
+	t.Cleanup(func() { stop(); _ = running.Wait() }) // it reports the kill
 	if err := s.await(ctx); err != nil {
 		stop()
-		t.Fatalf("SeaweedFS does not work: %v (%v)\n%s", err, <-ended, &output)
+		t.Fatalf("SeaweedFS does not work: %v (%v)\n%s", err, running.Wait(), &output)
 	}
 	return s
 }

@@ -69,7 +69,7 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 		l.backups.all = next
 		l.backups.mu.Unlock()
 		if clock.Sleep(l.ctx, retryInterval) != nil {
-			return nil //nolint:nilerr // the end of ctx is no failure
+			return nil
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 	d.mu.Lock()
 	comparisons := maps.Clone(d.comparisons)
 	d.mu.Unlock()
-	running, differs, pending, changed := map[string]web.RunningNode{}, map[string][]string{}, map[string][]string{}, map[string]time.Time{}
+	running, differs, pending, changed := map[string]web.RunningNode{}, map[string][]string{}, map[string][]string{}, lastChanges(records)
 	for name, c := range comparisons {
 		for _, n := range c.Running {
 			running[name+"/"+n.Node] = n
@@ -32,11 +32,6 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 			for _, key := range n.Keys {
 				pending[name+"/"+n.Node] = append(pending[name+"/"+n.Node], key.String())
 			}
-		}
-	}
-	for _, r := range records {
-		if state := lifecycle.State(r.State); state != lifecycle.Pending && state != lifecycle.Gated && state != lifecycle.Held {
-			changed[r.Cluster+"/"+r.Name] = r.Since
 		}
 	}
 	return func(n inventory.Node, health web.NodeHealth) web.NodeSync {
@@ -68,4 +63,15 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 		}
 		return s
 	}
+}
+
+// lastChanges returns when a job last changed each node, by its ID.
+func lastChanges(records []store.Node) map[string]time.Time {
+	changed := map[string]time.Time{}
+	for _, r := range records {
+		if state := lifecycle.State(r.State); state != lifecycle.Pending && state != lifecycle.Gated && state != lifecycle.Held {
+			changed[r.Cluster+"/"+r.Name] = r.Since
+		}
+	}
+	return changed
 }

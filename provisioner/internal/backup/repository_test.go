@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
 )
@@ -70,12 +69,13 @@ func (r keyed) read(name string) (string, error) {
 // holds compares the contents of the listed snapshots.
 func (r keyed) holds(want ...string) {
 	r.t.Helper()
-	var got []string
-	for _, s := range must(r.List(r.t.Context())) {
+	listed := must(r.List(r.t.Context()))
+	got := make([]string, 0, len(listed))
+	for _, s := range listed {
 		got = append(got, must(r.read(s.Name)))
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		r.t.Errorf("snapshots (-want +got):\n%s", diff)
+	if !slices.Equal(want, got) {
+		r.t.Errorf("the snapshots are %q, want %q", got, want)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestAClusterThatWasBootstrappedAgainDoesNotDisplaceItsEarlierSnapshots(t *t
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
 	r.save(900, "data 1")
 	r.save(0, "data 2") // an unknown index begins no generation
-	var warnings []int
+	warnings := make([]int, 0, 4)
 	for _, index := range []uint64{5, 700, 2000, 3000} { // it overtakes the old one
 		warnings = append(warnings, len(r.save(index, "empty").Warnings))
 	}
@@ -246,7 +246,8 @@ func TestTheAgeProgramDecryptsASnapshot(t *testing.T) {
 	program := needs.Program(t, "age")
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 1}, Plain{}, "prod")
 	decrypt := exec.CommandContext(t.Context(), program, "-d", "-i", "-", r.save(1, "etcd").Location)
-	decrypt.Stdin = strings.NewReader(r.key[strings.Index(r.key, "AGE-SECRET"):])
+	_, key, _ := strings.Cut(r.key, "AGE-SECRET")
+	decrypt.Stdin = strings.NewReader("AGE-SECRET" + key)
 	if output, err := decrypt.CombinedOutput(); err != nil || string(output) != "etcd" {
 		t.Errorf("age -d: %v: %s", err, output)
 	}

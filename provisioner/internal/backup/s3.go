@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
 )
 
 // partSize is all that an upload holds in memory. S3 allows 10,000 parts, which is far more than any etcd.
@@ -47,19 +48,18 @@ var errAborted = errors.New("the upload was aborted")
 func (b bucket) put(ctx context.Context, name string, write func(io.Writer) error) error {
 	return b.with(ctx, func(client *minio.Client) error {
 		from, to := io.Pipe()
-		uploaded := make(chan error, 1)
-		go func() {
+		var upload errgroup.Group
+		upload.Go(func() error {
 			_, err := client.PutObject(ctx, b.config.Bucket, b.prefix+name, from, -1, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
-			from.CloseWithError(explainS3(err))
-			uploaded <- err
-		}()
+			_ = from.CloseWithError(explainS3(err)) // closing a pipe never fails
+			return err
+		})
 		if err := write(to); err != nil {
-			to.CloseWithError(errAborted)
-			<-uploaded
+			_, _ = to.CloseWithError(errAborted), upload.Wait() // the upload can only report errAborted
 			return err
 		}
-		_ = to.Close() // a pipe's never fails
-		return <-uploaded
+		_ = to.Close()
+		return upload.Wait()
 	})
 }
 

@@ -138,5 +138,5 @@ func (r *Removal) awaitMaintenance(ctx context.Context, s situation) error {
 	if err != nil {
 		return err
 	}
-	return r.tell(upgrade.Drained, "in maintenance mode at "+m.Host+", confirmed by its identity")
+	return r.tell("in maintenance mode at " + m.Host + ", confirmed by its identity")
 }

@@ -146,10 +146,10 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 // switchOff is for a machine that does not switch itself off.
 func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	if r.node.BMC.NeverOff {
-		return r.tell(upgrade.Drained, "it has bmc.neverOff and stays on: make sure yourself that the machine does no work")
+		return r.tell("it has bmc.neverOff and stays on: make sure yourself that the machine does no work")
 	}
 	if s.BMCErr != nil {
-		return r.tell(upgrade.Drained, "no BMC helps: make sure yourself that the machine is off and stays off")
+		return r.tell("no BMC helps: make sure yourself that the machine is off and stays off")
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
 		return r.permit(ctx, s, identify)
@@ -211,6 +211,6 @@ func (r *Removal) event(state upgrade.State, message string) store.Event {
 }
 
 // tell stores an event about the next step, and then publishes it.
-func (r *Removal) tell(state upgrade.State, message string) error {
-	return r.u.announce(r.event(state, message))
+func (r *Removal) tell(message string) error {
+	return r.u.announce(r.event(upgrade.Drained, message))
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/vip"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // lookAtVIPs asks a member of etcd for its VIPs. The lease of a dead one has ended by itself.
@@ -39,5 +38,5 @@ func (r *Removal) moveVIP(ctx context.Context, s situation) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return r.tell(upgrade.Drained, fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause))
+	return r.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause))
 }

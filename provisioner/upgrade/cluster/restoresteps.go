@@ -184,10 +184,11 @@ func (r *Restore) awaitEach(ctx context.Context, limit time.Duration, state life
 		}
 		if waits := strings.Join(all, "; "); waits != told && ctx.Err() == nil {
 			if told = waits; waits != "" {
-				if fatal = r.tell(state, waits); fatal != nil {
-					return "", nil
-				}
+				fatal = r.tell(state, waits)
 			}
+		}
+		if fatal != nil {
+			told = "" // ends the wait
 		}
 		return told, ctx.Err()
 	})
