@@ -69,6 +69,11 @@ func TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes(t *testing.T) 
 	if m.Disk.State().Configured() || m.Disk.State().EtcdMember != 0 || len(s.etcdMembers()) != 2 || len(s.nodeObjects()) != 2 {
 		t.Errorf("etcd has %v, and Kubernetes %v", s.etcdMembers(), s.nodeObjects())
 	}
+	// It is no member now, also for commands that know the state only through a daemon.
+	daemon := startDaemon(t, s.Fleet)
+	provision(t, "cluster", "health", "--config", s.ConfigFile()).says(t, exitDone)
+	provision(t, "config", "diff", "--config", s.ConfigFile()).says(t, exitDone)
+	daemon.stop()
 	s.onNode("install", "node-03", "--yes").says(t, exitRefused, "provision release node-03")
 	s.onNode("release", "node-03").says(t, exitDone)
 	s.onNode("install", "node-03", "--yes").says(t, exitDone)

@@ -21,7 +21,9 @@ func Told(records []store.Node, holds []store.Hold) *Known {
 			i = len(all)
 			all = append(all, store.Machine{ID: h.MachineID(), Cluster: h.Cluster, Node: h.Node})
 		}
-		all[i].BMC = h.BMC
+		if all[i].BMC = h.BMC; h.Removed { // a removal deletes the node's record
+			all[i].Removed = h.Since
+		}
 	}
 	return know(all, holds)
 }
