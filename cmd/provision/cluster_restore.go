@@ -205,7 +205,7 @@ func (s *session) tellRestored(plan web.RestorePlan) {
 	for _, p := range plan.ControlPlanes {
 		switch p.State {
 		case "powered-off", "lost":
-			say(s.errOut, "  provision release %[1]s --cluster %[2]s && provision install --cluster %[2]s --reinstall %[1]s\n", p.Node, plan.Cluster)
+			say(s.errOut, "  provision release %[1]s --cluster %[2]s && provision install --cluster %[2]s --node %[1]s --reinstall %[1]s\n", p.Node, plan.Cluster)
 		case "maintenance":
 			say(s.errOut, "  provision install --cluster %s --node %s\n", plan.Cluster, p.Node)
 		}

@@ -61,7 +61,7 @@ func (r *Restore) steps(ctx context.Context) (steps []restoreStep) {
 // holdAbsent keeps this program from powering on a machine that could form the old cluster again.
 func (r *Restore) holdAbsent(context.Context) error {
 	for _, p := range planesThat(r.planes, func(p plane) bool { return p.absent() && p.Known.Hold == nil }) {
-		reason := fmt.Sprintf("it may have etcd data from before the restore %s: keep it off until `provision install --cluster %s --reinstall %s`", r.id, p.Node.Cluster, p.Node.Name)
+		reason := fmt.Sprintf("it may have etcd data from before the restore %s: keep it off until `provision install --cluster %s --node %[3]s --reinstall %[3]s`", r.id, p.Node.Cluster, p.Node.Name)
 		if err := machines.Hold(r.u.State, p.Node, store.Hold{By: r.by, Since: time.Now().UTC(), Reason: reason}); err != nil {
 			return err
 		}
