@@ -49,7 +49,7 @@ func TestServeConfigKeepsTheSettingsAndAllowsWhatIsNeeded(t *testing.T) {
 	r.says(t, exitDone, "# ours")
 	want := settings.Default()
 	want.Inventory, want.State, want.Admin.TokenFile, want.Power.Parallel = s.path("site/nodes"), "etcd://127.0.0.1:1/a", s.path("site/token"), 3
-	want.Serve = settings.Serve{AutoInstall: true, AutoUpgrade: true, Git: settings.Git{
+	want.Serve = settings.Serve{AutoInstall: true, AutoUpgrade: true, ProbeInterval: want.Serve.ProbeInterval, Git: settings.Git{
 		URL: "file://" + remote, Branch: "live", Path: "site/nodes", Poll: 5e9, Allow: map[string][]string{"bmc.address": {"192.0.2.0/24"}, "bmc.passwordEnv": {"RACK_1"}},
 	}}
 	got := printedConfig(t, r)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
@@ -128,11 +129,16 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 	if got := value[string](p, `document.activeElement.textContent.trim()`); got != "node-01" {
 		t.Errorf("the row was changed under who stands on it, and the focus is on %.60q", got)
 	}
-	// The page that was updated step by step must look like a page that is loaded now.
-	followed := p.text("#node-rows")
-	p.open(d.url + "/clusters/demo")
-	if loaded := p.text("#node-rows"); withoutAges(loaded) != withoutAges(followed) {
-		t.Errorf("followed:\n%s\nloaded:\n%s", followed, loaded)
+	// The page that was updated step by step must look like a page that is loaded now. The probes after the run raise no
+	// event, so their results arrive with a heartbeat.
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		overview.open(d.url + "/clusters/demo")
+		followed, loaded := p.text("#node-rows"), overview.text("#node-rows")
+		if withoutAges(loaded) == withoutAges(followed) {
+			break
+		} else if time.Since(began) > patience {
+			t.Fatalf("followed:\n%s\nloaded:\n%s", followed, loaded)
+		}
 	}
 	p.open(d.url + "/runs/" + run.ID)
 	if said := p.text("main"); !strings.Contains(said, "✕ ended, 1 of 6 failed") || !strings.Contains(said, "5 in maintenance") {
