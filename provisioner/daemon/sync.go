@@ -38,13 +38,12 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 		c, found := comparisons[n.Cluster]
 		ran, answered := running[n.ID()]
 		s := web.NodeSync{Status: web.SyncUnknown, Checked: c.Time}
-		otherVersion := health.Checked.After(c.Time) && health.TalosVersion != "" && ran.TalosVersion != "" && health.TalosVersion != ran.TalosVersion
 		switch {
 		case d.own:
 			return web.Unprobed(n.Cluster, n.Name).Sync
 		case l == nil || !found:
 			return web.NodeSync{Status: web.SyncUnknown, Message: "this controller has not compared its cluster"}
-		case changed[n.ID()].After(c.Time), otherVersion:
+		case changed[n.ID()].After(c.Time), health.Checked.After(c.Time) && knownToDiffer(health.TalosVersion, ran.TalosVersion):
 			s.Message, s.Changed = "it has changed since the last comparison", true
 		case c.Time.Before(g.Loaded):
 			s.Message = "the inventory has changed since the last comparison"
@@ -75,3 +74,5 @@ func lastChanges(records []store.Node) map[string]time.Time {
 	}
 	return changed
 }
+
+func knownToDiffer(a, b string) bool { return a != "" && b != "" && a != b }
