@@ -163,10 +163,10 @@ func checkKubeconfig(t *testing.T, vip string) {
 func checkCommandsWithoutSudo(t *testing.T, l *lab.Lab) {
 	t.Helper()
 	for command, want := range map[string]string{
-		"provision status":                  `node-04 +Ready`,
-		"provision plan --cluster k8s-prod": `node-04 .*Ready`,
-		"provision describe node-01":        `(?s)nvme0n1.*eno1|eno1.*nvme0n1`,
-		"provision cluster health k8s-prod": `node-04`,
+		"provision status":                          `node-04 +Ready`,
+		"provision plan --cluster k8s-prod":         `node-04 .*Ready`,
+		"provision describe node-01":                `(?s)nvme0n1.*eno1|eno1.*nvme0n1`,
+		"provision cluster health k8s-prod -o wide": `node-04`,
 	} {
 		if shown := l.Type(command, commandTime, newUser); !regexp.MustCompile(want).MatchString(shown) {
 			t.Errorf("%s does not show %q", command, want)
