@@ -2,6 +2,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -21,6 +22,8 @@ type Kind struct {
 	Software, Heading string
 	// Noun names it in the history, and Title in a command's output. Verb and Done are its action on a node.
 	Noun, Title, Verb, Done string
+	// Upgrading and Upgraded are its labels for the stored node states of these names. See Label.
+	Upgrading, Upgraded string
 	// Question describes it when a person is asked to confirm. Effect replaces Done where nobody can be asked.
 	Question, Effect string
 	// Cordon is written to the Node object, and Finished is the last message of a node.
@@ -55,13 +58,15 @@ var Kinds = []Kind{{
 	Question: "given a NEW MACHINE CONFIG, with {reboots} REBOOTS, in this order", Cordon: "rebooting for a new machine config", Finished: "has its new machine config",
 	InContainer: "take the change back; or send the output of `provision config render` with `talosctl apply-config --mode staged`, " +
 		"and restart the container with its runtime, such as `docker restart`",
-	Columns: []string{"REBOOT"},
+	Upgrading: "Applying", Upgraded: "Applied", Columns: []string{"REBOOT"},
 }, {
 	Stored: "reboot", Name: "reboot", Command: "reboot", Software: "reboot", Noun: "reboot", Title: "reboot of {cluster}", Verb: "reboot", Done: "rebooted",
 	Question: "REBOOTED, in this order", Cordon: "rebooting", Finished: "rebooted", Columns: []string{"TALOS"},
+	Upgrading: "Preparing", Upgraded: "Rebooted",
 }, {
 	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
 	Verb: "remove", Done: "removed", Cordon: "it leaves the cluster", Finished: "has left the cluster",
+	Upgrading: "Removing", Upgraded: "Removed",
 }}
 
 // Find returns the kind with a stored value or a name. A newer program may have stored one that this one does not know.
@@ -76,6 +81,17 @@ func Find(name string) (kind Kind, known bool) {
 func Of[S ~string](name S) Kind {
 	kind, _ := Find(string(name))
 	return kind
+}
+
+// Label returns the word that people see for a stored node state. Every kind stores the states of an upgrade.
+func (k Kind) Label(state string) string {
+	switch state {
+	case "Upgrading":
+		return cmp.Or(k.Upgrading, state)
+	case "Upgraded":
+		return cmp.Or(k.Upgraded, state)
+	}
+	return state
 }
 
 // Versioned reports whether it takes all nodes to one version.
