@@ -1,15 +1,15 @@
-name: A BMC
-description: A BMC that works, or that behaves differently
+name: BMC compatibility report
+description: Report a BMC that works or misbehaves
 labels: [bmc]
 body:
 - type: markdown
   attributes:
     value: |
-      The program was developed with emulated BMCs only. Please report a BMC that works, too.
+      `provision` was developed against emulated BMCs only, so reports of working BMCs are welcome too.
 - type: input
   id: model
   attributes:
-    label: Maker, model, BMC and its firmware version
+    label: Vendor, model, BMC and firmware version
     placeholder: Supermicro SYS-821GE, AST2600, 01.03.18
   validations:
     required: true
@@ -21,9 +21,9 @@ body:
     - works, from plan to maintenance
     - shows wrong or missing serials
     - does not keep the boot override
-    - does not switch the power correctly
-    - refuses virtual media or UEFI HTTP boot
-    - does something else
+    - power control does not work
+    - rejects virtual media or UEFI HTTP boot
+    - other
   validations:
     required: true
 - type: textarea
@@ -37,16 +37,16 @@ body:
   id: info
   attributes:
     label: provision bmc info --node NAME
-    description: Replace serial numbers and MACs by invented ones of the same format.
+    description: Replace serial numbers and MACs with fake values in the same format.
     render: text
   validations:
     required: true
 - type: textarea
   id: trace
   attributes:
-    label: The trace
+    label: Trace
     description: >-
-      Repeat the command that failed with `--trace trace.json`, for example `provision bmc info`,
+      Rerun the failed command with `--trace trace.json`, for example `provision bmc info`,
       `provision bmc boot pxe` or `provision bmc power cycle`, and paste the file. It contains no passwords,
       user names or tokens, but it identifies the machine. Attach the file if it is long.
     render: json
@@ -54,4 +54,4 @@ body:
   id: label
   attributes:
     label: Labels on the machine
-    description: If serials are wrong, give those on the labels of board and chassis, changed in the same way.
+    description: If serials are wrong, provide those printed on the board and chassis, anonymized the same way.

@@ -1,16 +1,16 @@
 name: Bug
-description: The program does not do what it should
+description: Report unexpected behaviour in provision
 labels: [bug]
 body:
 - type: markdown
   attributes:
     value: |
-      Serial numbers, MACs and addresses identify your machines. Replace those that must stay private,
-      and always replace the same value in the same way. Never paste a password or a machine config.
+      Serial numbers, MACs and addresses identify your machines. Anonymize them if needed,
+      using consistent replacements. Never paste a password or a machine config.
 - type: textarea
   id: what
   attributes:
-    label: What happened, and what should have happened
+    label: Actual and expected behaviour
     description: The command, its exit status, and the node's state in `provision status`.
   validations:
     required: true
@@ -31,25 +31,25 @@ body:
 - type: textarea
   id: inventory
   attributes:
-    label: The node in the inventory
+    label: Node inventory
     description: Output of `provision inventory show --node NAME`. It contains no password.
     render: text
 - type: textarea
   id: events
   attributes:
-    label: The run's events
-    description: Output of `provision events --cluster NAME -o json`, beginning with the node's state `Pending`.
+    label: Run events
+    description: Output of `provision events --cluster NAME -o json`, starting from the node's `Pending` state.
     render: json
 - type: textarea
   id: trace
   attributes:
-    label: Trace of the BMC
+    label: BMC trace
     description: >-
       If a BMC is involved, paste the file that `provision bmc info --node NAME --trace trace.json` writes.
-      Passwords and tokens are removed, but please check the file.
+      Passwords and tokens are redacted, but please check the file.
     render: json
 - type: textarea
   id: screen
   attributes:
-    label: What the server's screen showed
-    description: If the server stopped during the boot. A photo is fine.
+    label: Server console output
+    description: If the server stalled during boot. A photo is fine.

@@ -11,7 +11,7 @@ body:
 - type: textarea
   id: read
   attributes:
-    label: Which page did you look for it on?
+    label: Where in the documentation did you look?
     description: This tells us where to add the answer.
 - type: textarea
   id: version

@@ -1,18 +1,17 @@
-# This file runs provision with a container engine on one host; docs/install.md has the steps.
+# Runs provision in a container on a single host. See docs/install.md.
 # config/ holds provision.yaml and nodes/. secrets.env holds the BMC passwords.
 name: provision
 services:
   provision:
     image: ${PROVISION_IMAGE:-talos-provision:latest}
     command: [serve, --log-level, info]
-    # Machines without an address are answered by broadcast, which needs the host's network
-    # interface.
+    # DHCP broadcasts require host networking.
     network_mode: host
     user: "65532:65532"
     read_only: true
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE, NET_RAW]
-    # Do not set no-new-privileges: a non-root program would lose these two capabilities. The image
+    # Do not set no-new-privileges: a non-root process would lose these two capabilities. The image
     # contains nothing else that could gain privileges.
     env_file: [secrets.env]
     volumes:
@@ -26,7 +25,7 @@ services:
       timeout: 10s
       retries: 3
       start_period: 30s
-    # Before the daemon stops, it switches on the machines that it has switched off.
+    # On shutdown, the daemon first completes any power cycles in progress.
     stop_grace_period: 15m
     restart: unless-stopped
     ulimits:

@@ -1,15 +1,15 @@
-# Everything here has a default; flags win over the environment (PROVISION_*),
-# which wins over this file.
+# Every key has a default. Flags override environment variables (PROVISION_*),
+# which override this file.
 inventory: nodes
-state: /var/lib/provision           # a folder: node states, events, DHCP leases
+state: /var/lib/provision           # directory for node states, events, DHCP leases
 
 network:
-  interface: eth1                   # the port in the servers' provisioning network
-  # address: 192.168.42.10          # needed when that port has several addresses
+  interface: eth1                   # the NIC on the provisioning network
+  # address: 192.168.42.10          # required if that NIC has multiple addresses
 
 dhcp:
   mode: server                      # server, proxy (if another DHCP server assigns the addresses) or off
-  unknown: boot                     # for machines not in the inventory: boot (iPXE, then their own disk), lease or silent
+  unknown: boot                     # for machines not in the inventory: boot (iPXE, then local disk), lease or silent
   subnets:
   - cidr: 192.168.42.0/24
     range: 192.168.42.100-192.168.42.200

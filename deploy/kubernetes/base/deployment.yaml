@@ -13,8 +13,8 @@ spec:
       serviceAccountName: provision
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Machines without an address are answered by broadcast, which needs the node's network
-      # interface. A NetworkPolicy does not apply to such a pod, but the node's firewall does.
+      # DHCP broadcasts require host networking.
+      # NetworkPolicies do not apply to this pod, but the node's firewall does.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       # Label the nodes that are connected to the provisioning network, except those that provision
@@ -22,7 +22,7 @@ spec:
       nodeSelector: {talos-provision.org/boot-plane: "true"}
       tolerations:
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
-      # Before the daemon stops, it switches on the machines that it has switched off.
+      # On shutdown, the daemon first completes any power cycles in progress.
       terminationGracePeriodSeconds: 900
       securityContext:
         runAsNonRoot: true
@@ -35,7 +35,7 @@ spec:
         - name: provision
           image: talos-provision
           args: [serve, --log-level, info]
-          # The Secret holds the BMC passwords, under the names in the inventory's bmc.passwordEnv.
+          # BMC passwords. The Secret's keys must match the inventory's bmc.passwordEnv.
           envFrom:
             - secretRef: {name: provision-bmc}
           ports:
@@ -44,7 +44,7 @@ spec:
             - {name: http, containerPort: 8080, hostPort: 8080, protocol: TCP}
           securityContext:
             readOnlyRootFilesystem: true
-            # The two capabilities are file capabilities, which a non-root program gets only with
+            # The two capabilities are file capabilities, which a non-root process gets only with
             # this setting. The image contains nothing else that could gain privileges.
             allowPrivilegeEscalation: true
             capabilities:

@@ -1,4 +1,4 @@
-# This base runs one controller with its state in a volume. docs/install.md has the steps.
+# This base runs one controller with its state in a volume. See docs/install.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: provision
@@ -7,7 +7,7 @@ labels:
     includeSelectors: true
 resources: [namespace.yaml, serviceaccount.yaml, volumes.yaml, deployment.yaml]
 configMapGenerator:
-  # The ConfigMap's name depends on its content, so a new configuration starts a new pod.
+  # The ConfigMap name includes a content hash, so a config change recreates the pod.
   - name: provision-config
     files: [provision.yaml]
 images:

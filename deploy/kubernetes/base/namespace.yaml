@@ -3,6 +3,6 @@ kind: Namespace
 metadata:
   name: provision
   labels:
-    # A boot service needs the host's network, and only this level allows that.
+    # The boot services need hostNetwork, which only this Pod Security level allows.
     pod-security.kubernetes.io/enforce: privileged
     pod-security.kubernetes.io/warn: privileged

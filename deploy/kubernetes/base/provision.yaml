@@ -1,4 +1,4 @@
-# docs/configuration.md has every key. The inventory comes from git.
+# Syncs the inventory from git. See docs/configuration.md for all settings.
 network: {interface: eth1}
 dhcp:
   subnets:
@@ -11,6 +11,6 @@ serve:
     branch: main
     path: nodes
     tokenFile: /run/secrets/git/token
-    # Without verifyKeys, commits may name only these secrets of the pod.
+    # Without verifyKeys, commits can reference only these secrets in the pod.
     allow:
       bmc.passwordEnv: [BMC_PASSWORD]

@@ -1,9 +1,9 @@
-# .github/workflows/provision.yml of a repository that holds nodes/ and provision.yaml:
-# what is wrong is told beside the changed lines, the plan of a pull request is a comment
-# in it, and the branch main is deployed. docs/gitops.md walks through this file.
+# .github/workflows/provision.yml for a repository containing nodes/ and provision.yaml.
+# Annotates changed lines with validation findings, posts the plan as a pull request
+# comment, and deploys main. See docs/gitops.md.
 #
 # Secrets (Settings > Environments):
-#   plan:     BMC_PASSWORD, as passwordEnv names it in the inventory
+#   plan:     BMC_PASSWORD, matching passwordEnv in the inventory
 #   k8s-prod: PROVISION_TOKEN, the daemon's token
 # Variables: PROVISION_SERVER, URL of the daemon, such as https://provision.example:9090
 ---
@@ -23,7 +23,7 @@ defaults:
 
 jobs:
   validate:
-    # A group of runners in the network of the BMCs, with provision, curl and jq.
+    # A runner group with access to the BMC network, with provision, curl and jq.
     runs-on:
       group: provision
     timeout-minutes: 15
@@ -37,7 +37,7 @@ jobs:
 
   plan:
     needs: validate
-    # Not for forks: a plan logs in to the BMCs that the request's own files name.
+    # Skip forks: a plan logs in to whichever BMCs the pull request specifies.
     if: github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name == github.repository
     runs-on:
       group: provision
@@ -50,7 +50,7 @@ jobs:
       fail-fast: false
       matrix:
         cluster: [k8s-prod]
-    # A BMC takes one session at a time.
+    # Open only one session per BMC at a time.
     concurrency:
       group: plan-${{ matrix.cluster }}
     env:
@@ -62,7 +62,7 @@ jobs:
       - name: Plan
         env:
           BMC_PASSWORD: ${{ secrets.BMC_PASSWORD }}
-        # Statuses 1 and 3 are plans that say that a node cannot be done, or is held.
+        # Exit statuses 1 and 3 still produce a plan, with failed or held nodes.
         run: |
           status=0
           provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
@@ -82,7 +82,7 @@ jobs:
           issues="$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/issues"
           mark="<!-- provision plan $CLUSTER -->"
           jq --null-input --arg mark "$mark" --rawfile plan plan.md '{body: ($mark + "\n" + $plan)}' > comment.json
-          # The comment of an earlier push, which is replaced.
+          # Find the comment from an earlier push, to update it.
           comment="" page=1
           while [ -z "$comment" ] && [ "$page" -gt 0 ]; do
             ask "$issues/$PULL_REQUEST/comments?per_page=100&page=$page" > comments.json
@@ -106,7 +106,7 @@ jobs:
       fail-fast: false
       matrix:
         cluster: [k8s-prod]
-    # Who must approve: Settings > Environments > Required reviewers.
+    # Configure approvers: Settings > Environments > Required reviewers.
     environment: ${{ matrix.cluster }}
     concurrency:
       group: deploy-${{ matrix.cluster }}
@@ -120,7 +120,7 @@ jobs:
       - name: Deploy
         env:
           PROVISION_TOKEN: ${{ secrets.PROVISION_TOKEN }}
-        # The daemon follows this branch by itself: wait until it uses this commit.
+        # The daemon syncs this branch automatically: wait until it has loaded this commit.
         run: |
           umask 077
           PROVISION_TOKEN_FILE=$RUNNER_TEMP/provision-token

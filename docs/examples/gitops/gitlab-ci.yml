@@ -1,10 +1,10 @@
-# .gitlab-ci.yml of a repository that holds nodes/ and provision.yaml: what is wrong
-# is told beside the changed lines, the plan of a merge request is a note in it, and
-# the default branch is deployed. docs/gitops.md walks through this file.
+# .gitlab-ci.yml for a repository containing nodes/ and provision.yaml.
+# Annotates changed lines with validation findings, posts the plan as a merge request
+# comment, and deploys the default branch. See docs/gitops.md.
 #
-# Variables of the project (Settings > CI/CD > Variables):
+# Project variables (Settings > CI/CD > Variables):
 #   PLAN_COMMENT_TOKEN    masked: a project access token, role Reporter, scope api
-#   BMC_PASSWORD          masked, for the environment plan: as passwordEnv names it in the inventory
+#   BMC_PASSWORD          masked, for the environment plan: matching passwordEnv in the inventory
 #   PROVISION_SERVER      URL of the daemon, such as https://provision.example:9090
 #   PROVISION_TOKEN_FILE  of type File, protected, for the environments k8s-*: the daemon's token
 ---
@@ -16,7 +16,7 @@ workflow:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
 
 default:
-  # A runner with the shell executor in the network of the BMCs: provision, curl, jq and bash.
+  # A shell executor with access to the BMC network, and with provision, curl, jq and bash.
   tags: [provision]
   interruptible: true
   timeout: 15 minutes
@@ -24,7 +24,7 @@ default:
 validate:
   stage: validate
   script:
-    # The report first, then the same for whoever reads the log; it fails on errors.
+    # Write the report, then print the findings to the job log and fail on errors.
     # --no-exec: the files may come from a fork.
     - provision inventory validate --no-exec -o gitlab > gl-code-quality-report.json || true
     - provision inventory validate --no-exec
@@ -37,7 +37,7 @@ validate:
 plan:
   stage: plan
   rules:
-    # Not for forks: a plan logs in to the BMCs that the request's own files name.
+    # Skip forks: a plan logs in to whichever BMCs the merge request specifies.
     - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_PROJECT_ID
   environment:
     name: plan
@@ -45,15 +45,15 @@ plan:
   parallel:
     matrix:
       - CLUSTER: [k8s-prod]
-  # A BMC takes one session at a time.
+  # Open only one session per BMC at a time.
   resource_group: plan-$CLUSTER
   interruptible: false
-  # Statuses 1 and 3 are plans that say that a node cannot be done, or is held.
+  # Exit statuses 1 and 3 still produce a plan, with failed or held nodes.
   allow_failure:
     exit_codes: [1, 3]
   script:
     - |
-      # By this runner: a daemon would plan the inventory that it uses, and not this one.
+      # Plan locally: a daemon would use its own inventory instead of this checkout.
       unset PROVISION_SERVER
       status=0
       provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
@@ -67,7 +67,7 @@ plan:
       mark="<!-- provision plan $CLUSTER -->"
       jq --null-input --arg mark "$mark" --rawfile plan plan.md '{body: ($mark + "\n" + $plan)}' > note.json
       me=$(ask "$CI_API_V4_URL/user" | jq .id)
-      # The note of an earlier push, which is replaced.
+      # Find the comment from an earlier push, to update it.
       note="" page=1
       while [ -z "$note" ] && [ "$page" -gt 0 ]; do
         ask "$notes?per_page=100&page=$page" > notes.json
@@ -93,13 +93,13 @@ deploy:
   parallel:
     matrix:
       - CLUSTER: [k8s-prod]
-  # Who may deploy, and who must approve: Settings > CI/CD > Protected environments.
+  # Configure deployers and approvers: Settings > CI/CD > Protected environments.
   environment:
     name: $CLUSTER
   resource_group: deploy-$CLUSTER
   interruptible: false
   timeout: 3 hours
   script:
-    # The daemon follows this branch by itself: wait until it uses this commit.
+    # The daemon syncs this branch automatically: wait until it has loaded this commit.
     - provision reload --commit "$CI_COMMIT_SHA" --timeout 5m
     - provision install --cluster "$CLUSTER" --yes

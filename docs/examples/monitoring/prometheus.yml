@@ -1,4 +1,4 @@
-# This part of a prometheus.yml scrapes the provision daemons with the read-only token
+# This prometheus.yml fragment scrapes the provision daemons with the read-only token
 # (admin.readTokenFile in provision.yaml).
 global:
   scrape_interval: 30s
@@ -13,7 +13,7 @@ scrape_configs:
     type: Bearer
     credentials_file: /etc/prometheus/provision-read.token
   tls_config:
-    # This is the CA that signed admin.certFile. Leave it out if the host already trusts it.
+    # The CA that signed admin.certFile. Omit it if the host already trusts it.
     ca_file: /etc/prometheus/provision-ca.pem
   static_configs:
   # List every controller, including the standbys.

@@ -1,4 +1,4 @@
-// This receiver of webhooks checks their signatures, and ignores repeated messages. It needs no library.
+// A dependency-free webhook receiver that verifies signatures and ignores duplicate messages.
 // Start it with: SECRET=whsec_… PORT=9100 node receiver.mjs
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { createServer } from "node:http";

@@ -13,13 +13,13 @@ const alertsPage = `# Alerts
 
 <!-- Made from docs/examples/monitoring/alerts.yaml: UPDATE=1 go test ./docs/site/reference -->
 
-These are the rules of [alerts.yaml](../examples/monitoring/alerts.yaml). Each alert links to its section here.
+These rules are defined in [alerts.yaml](../examples/monitoring/alerts.yaml). Each alert links to its section here.
 {{ range .Groups }}{{ range .Rules }}
 ## {{ .Alert }}
 
 {{ .Annotations.Description }}
 
-The alert has the severity ` + "`{{ .Labels.Severity }}`" + `. It fires {{ if eq .For "0m" }}as soon as this holds{{ else }}when this has held for {{ .For }}{{ end }}:
+Severity: ` + "`{{ .Labels.Severity }}`" + `. Fires {{ if eq .For "0m" }}as soon as this expression is true{{ else }}when this expression has been true for {{ .For }}{{ end }}:
 
 ` + "```promql\n{{ .Expr }}\n```" + `
 {{ end }}{{ end }}`

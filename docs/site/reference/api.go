@@ -54,16 +54,16 @@ type schema struct {
 	AdditionalProperties json.RawMessage   `json:"additionalProperties"`
 }
 
-const apiHead = `# The admin API
+const apiHead = `# Admin API
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-` + "`provision serve`" + ` serves the admin API at ` + "`/api/v1`" + `, on the socket ` + "`run.sock`" + ` in its state folder and at
-` + "`admin.listen`" + ` ([provision.yaml](../configuration.md)). Local users who may open the socket may do everything.
+` + "`provision serve`" + ` serves the admin API at ` + "`/api/v1`" + `, on the socket ` + "`run.sock`" + ` in its state directory and at
+` + "`admin.listen`" + ` ([provision.yaml](../configuration.md)). Local users with access to the socket have full permissions.
 At ` + "`admin.listen`" + `, clients need a token or a client certificate. A read-only token allows ` + "`GET`" + ` only. The
 commands and the dashboard use the same API. ` + "`/api/v1/openapi.json`" + ` is the machine-readable description.
 
-An error is JSON with ` + "`error`, `hint` and `code`" + `, see [Error](#error).
+Errors are JSON objects with ` + "`error`, `hint` and `code`" + `, see [Error](#error).
 
 `
 
@@ -94,7 +94,7 @@ func API(string) ([]byte, error) {
 func writeOperation(b *strings.Builder, method, path string, o operation) {
 	fmt.Fprintf(b, "## %s %s\n\n%s\n", method, path, sentence(o.Summary))
 	if o.Security != nil && len(o.Security) == 0 {
-		b.WriteString("It needs no token.\n")
+		b.WriteString("No authentication required.\n")
 	}
 	if o.Description != "" {
 		fmt.Fprintf(b, "\n%s\n", sentence(o.Description))
@@ -108,7 +108,7 @@ func writeOperation(b *strings.Builder, method, path string, o operation) {
 	if o.RequestBody != nil {
 		fmt.Fprintf(b, "\nBody: %s.\n", o.RequestBody.shape())
 	}
-	b.WriteString("\n| status | answer |\n| --- | --- |\n")
+	b.WriteString("\n| status | response |\n| --- | --- |\n")
 	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
 		r := o.Responses[status]
 		if status == "default" {
@@ -151,7 +151,7 @@ func (s schema) words() string {
 	case s.Type == "string":
 		return "text"
 	case s.Type == "boolean":
-		return "true or false"
+		return "boolean"
 	case s.Type == "integer", s.Type == "number":
 		return "number"
 	case s.Type == "":
@@ -167,16 +167,16 @@ func writeSchema(b *strings.Builder, name string, s schema) {
 	}
 	for _, part := range s.AllOf {
 		if part.Ref != "" {
-			fmt.Fprintf(b, "\nAll that %s has, and:\n", part.words())
+			fmt.Fprintf(b, "\nAll fields of %s, plus:\n", part.words())
 		}
 	}
 	if len(s.Properties) == 0 {
 		if words := s.words(); words != "object" {
-			fmt.Fprintf(b, "\nIt is %s.\n", words)
+			fmt.Fprintf(b, "\nType: %s.\n", words)
 		}
 		return
 	}
-	b.WriteString("\n| key | what it is | meaning |\n| --- | --- | --- |\n")
+	b.WriteString("\n| key | type | meaning |\n| --- | --- | --- |\n")
 	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
 		property := s.Properties[key]
 		kind := property.words()

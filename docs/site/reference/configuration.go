@@ -12,15 +12,15 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 )
 
-const configurationPage = `# Keys of provision.yaml
+const configurationPage = `# provision.yaml reference
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-[provision.yaml](../configuration.md) says where the file is found, and how values are written.
+[provision.yaml](../configuration.md) describes the file's location, precedence and value formats.
 {{ range . }}
 ## {{ .Title }}
 
-The manual explains these keys in [{{ .Page }}](../{{ .Page }}).
+For usage, see [{{ .Page }}](../{{ .Page }}).
 
 | key | default | meaning |
 | --- | --- | --- |
@@ -42,13 +42,13 @@ var sections = []struct {
 	{"Network and DHCP", "network.md", []string{"network", "dhcp"}},
 	{"TFTP and HTTP", "network.md", []string{"tftp", "http"}},
 	{"Boot files", "assets.md", []string{"ipxeDir", "assets"}},
-	{"Power and time limits of a run", "troubleshooting.md", []string{"power", "budgets"}},
-	{"Delivery of machine configs", "clusters.md", []string{"talos"}},
+	{"Power limits and timeouts", "troubleshooting.md", []string{"power", "budgets"}},
+	{"Machine config delivery", "clusters.md", []string{"talos"}},
 	{"Rollouts", "upgrades.md", []string{"upgrade"}},
 	{"Windows, checks and hooks", "upgrades.md", []string{"upgrade.windows", "upgrade.checks", "upgrade.hooks"}},
 	{"etcd backups", "backups.md", []string{"backup"}},
-	{"The service", "operations.md", []string{"serve"}},
-	{"The inventory from git", "operations.md", []string{"serve.git"}},
+	{"Daemon", "operations.md", []string{"serve"}},
+	{"Git sync", "operations.md", []string{"serve.git"}},
 	{"Admin API and its clients", "operations.md", []string{"admin", "client"}},
 	{"Webhooks", "webhooks.md", []string{"webhooks"}},
 }
@@ -78,7 +78,7 @@ func Configuration(root string) ([]byte, error) {
 	}
 	written := keysIn(first)
 	page := make([]section, 0, len(sections)+1)
-	page = append(page, section{Title: "The keys that init writes", Page: "first-rack.md"})
+	page = append(page, section{Title: "Keys written by init", Page: "first-rack.md"})
 	for _, s := range sections {
 		page = append(page, section{Title: s.title, Page: s.page})
 	}

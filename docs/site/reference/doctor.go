@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-const doctorPage = `# Checks of the doctor
+const doctorPage = `# Doctor checks
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-` + "`provision doctor`" + ` makes these checks, and changes nothing. Their names are the stable interface for scripts. The
+` + "`provision doctor`" + ` runs these read-only checks. Their names are a stable interface for scripts. The
 result ` + "`fail`" + ` means that a run would fail, and ` + "`warn`" + ` that it may work. Both come with a hint.
 
-| check | it asks whether |
+| check | verifies that |
 | --- | --- |
 {{ range $name, $question := . }}| ` + "`{{ $name }}`" + ` | {{ $question }} |
 {{ end }}`
@@ -24,22 +24,22 @@ result ` + "`fail`" + ` means that a run would fail, and ` + "`warn`" + ` that i
 // questions explains the checks. They have no common table in the code, because the command adds some to those of the package.
 func questions() map[string]string {
 	return map[string]string{
-		"address":         "this host has the address that machines are told, and whether it lies in a subnet of DHCP",
-		"bmc":             "every BMC answers",
-		"cache":           "the folder of the boot files can be written and has room",
-		"clock":           "this host's clock agrees with those of the Image Factory and the BMCs",
-		"configuration":   "a run and the daemon accept provision.yaml",
-		"dhcp":            "another DHCP server answers, and whether that fits `dhcp.mode`",
-		"factory":         "the Image Factory answers and has the images of the nodes",
+		"address":         "the advertised address is assigned to this host, and is in a DHCP subnet",
+		"bmc":             "every BMC responds",
+		"cache":           "the boot file cache is writable and has free space",
+		"clock":           "this host's clock is in sync with the Image Factory and the BMCs",
+		"configuration":   "provision.yaml is valid for both a run and the daemon",
+		"dhcp":            "the presence or absence of other DHCP servers matches `dhcp.mode`",
+		"factory":         "the Image Factory is reachable and has the nodes' images",
 		"interface":       "the network interface is up, has a link, and has an MTU that firmware can use",
-		"inventory":       "the inventory can be read and has no errors",
-		"ipxe":            "the iPXE binaries for the nodes are there and usable",
-		"machine configs": "the machine configs of the nodes can be made, as a run checks first",
-		"ports":           "another program has a UDP or TCP port of the boot services",
-		"range":           "the ranges of DHCP have enough free addresses for the nodes",
-		"rights":          "a run needs more rights than this user has",
-		"secrets":         "others can read a file with a secret",
-		"state":           "the folder of the state can be written and has room",
+		"inventory":       "the inventory is readable and valid",
+		"ipxe":            "the required iPXE binaries are present and usable",
+		"machine configs": "the nodes' machine configs can be generated, as at the start of a run",
+		"ports":           "no other process is using the boot services' UDP or TCP ports",
+		"range":           "the DHCP ranges have enough free addresses for the nodes",
+		"rights":          "the current user has the privileges that a run needs",
+		"secrets":         "secret files are not readable by other users",
+		"state":           "the state directory is writable and has free space",
 	}
 }
 

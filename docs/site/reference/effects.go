@@ -10,16 +10,17 @@ const effectsPage = `# Effects of config changes
 
 | effect | the change takes effect |
 | --- | --- |
-| ` + "`now`" + ` | when the node gets the config |
-| ` + "`reboot`" + ` | after the reboot that the rollout makes |
+| ` + "`now`" + ` | as soon as the config is applied |
+| ` + "`reboot`" + ` | after the rollout reboots the node |
 | ` + "`manifests`" + ` | with the manifest step, which needs all control planes and no ` + "`--no-drain`" + `; a worker only stores the key |
 | ` + "`upgrade`" + ` | at the next Talos upgrade, so apply the config first |
-| ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped; only a new STATE partition ends the pending key |
-| ` + "`breaking`" + ` | as its other row says, and breaks something in the running cluster |
+| ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped; only a new STATE partition clears the pending key |
+| ` + "`breaking`" + ` | as listed in the key's other row, but disrupts the running cluster |
 
-A row covers everything below its keys, and the most specific row wins. A document that is added or removed has the last
-of its keys' effects in this list. Breaking changes are found by value: moving a setting into another document, or
-spelling out its default, breaks nothing. A document or section that only a newer Talos knows is staged with a reboot.
+- A row covers all keys nested under it, and the most specific row wins.
+- Adding or removing a document has the effect of whichever of its keys comes last in the table above.
+- Breaking changes are detected by value. Moving a setting to another document, or setting its default explicitly, is not breaking.
+- A document or section known only to a newer Talos version is staged and applied with a reboot.
 `
 
 // effects returns the page about the effect of each key of a machine config.

@@ -14,8 +14,8 @@ const eventsPage = `# Events, states and causes
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-Every step of a node is an event. The state keeps the events in order. The output of commands,
-` + "`provision events`" + `, the dashboard, webhooks and metrics are all made from them.
+Each step on a node is recorded, in order, as an event in the state store. Command output,
+` + "`provision events`" + `, the dashboard, webhooks and metrics are all derived from these events.
 
 ` + "```sh" + `
 provision events
@@ -23,46 +23,46 @@ provision events --cluster k8s-prod -o json
 provision install --cluster k8s-prod --yes -o json
 ` + "```" + `
 
-The second and the third command print one event a line. The keys and the words below are the
-stable interface for scripts. The texts of ` + "`message`, `error` and `hint`" + ` are for people and may
+With JSON output, each line is one event. The field names and values below are a
+stable interface for scripts. The fields ` + "`message`, `error` and `hint`" + ` are human-readable and may
 change. No event contains a password, a token or a machine config.
 
-## The keys of an event
+## Event fields
 
 | key | type | meaning |
 | --- | --- | --- |
-{{ range .Event }}| ` + "`{{ .Key }}`" + ` | {{ .Type }}{{ if .Optional }}, may be absent{{ end }} | {{ .Comment }} |
+{{ range .Event }}| ` + "`{{ .Key }}`" + ` | {{ .Type }}{{ if .Optional }}, optional{{ end }} | {{ .Comment }} |
 {{ end }}
-Times are in UTC, as in RFC 3339. ` + "`progress`" + ` has these keys:
+Timestamps are RFC 3339, in UTC. ` + "`progress`" + ` has these keys:
 
 | key | type | meaning |
 | --- | --- | --- |
 {{ range .Progress }}| ` + "`{{ .Key }}`" + ` | {{ .Type }} | {{ .Comment }} |
 {{ end }}
-The admin API adds ` + "`seq`" + `, the number of the event. Use it to [resume a stream](api.md#get-apiv1events).
+The admin API adds ` + "`seq`" + `, the event's sequence number. Use it to [resume a stream](api.md#get-apiv1events).
 
-## States of an installation
+## Installation states
 
-The states are in the order of a node's life. ` + "`Failed`, `Held`" + ` and the goal of the run are final.
-[The table of moves](moves.md) shows what leads from one state to the next.
+States are listed in lifecycle order. ` + "`Failed`, `Held`" + ` and the run's target state are terminal.
+See also the [state transitions](moves.md).
 
-| state | the node |
+| state | meaning |
 | --- | --- |
 {{ range .States }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
-## States of an upgrade
+## Rollout states
 
-| state | the node |
+| state | meaning |
 | --- | --- |
 {{ range .Upgrade }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
-A node whose upgrade has failed has a [verdict](rollouts.md#verdicts).
+A node that fails during a rollout has a [verdict](rollouts.md#verdicts).
 
-## Events of etcd backups
+## etcd backup events
 
 These events have no ` + "`node`" + `.
 
-| state | it means |
+| state | meaning |
 | --- | --- |
 {{ range .Backups }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
@@ -71,15 +71,15 @@ These events have no ` + "`node`" + `.
 A node that is ` + "`Failed` or `Held`" + ` has a ` + "`cause`" + `. The table shows the usual hint for each cause. Some errors
 have a more precise one.
 
-| cause | it means | hint |
+| cause | meaning | hint |
 | --- | --- | --- |
 {{ range .Causes }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ index .Cells 0 }} |
 {{ end }}
-## Problems of DHCP
+## DHCP problems
 
-The log has these words after ` + "`kind=`" + `. A problem of a machine that is being booted is also an event of its node.
+These values are logged as ` + "`kind=`" + `. Problems affecting a node that is booting are also recorded as node events.
 
-| kind | it means |
+| kind | meaning |
 | --- | --- |
 {{ range .DHCP }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} |
 {{ end }}`
@@ -87,22 +87,22 @@ The log has these words after ` + "`kind=`" + `. A problem of a machine that is 
 // meanings explains the keys of an event and of a download, because the code has no comments about them.
 func meanings() map[string]string {
 	return map[string]string{
-		"time":        "when it happened",
-		"run":         "the run that it belongs to",
+		"time":        "when the event occurred",
+		"run":         "the run that produced the event",
 		"cluster":     "the node's cluster",
-		"node":        "its name in the inventory",
-		"state":       "the state after it",
-		"previous":    "the state before it; the same state if there is only a new message",
-		"message":     "what was done or seen",
+		"node":        "the node's name in the inventory",
+		"state":       "the new state",
+		"previous":    "the previous state; same as the new state if only the message changed",
+		"message":     "the action or observation",
 		"error":       "what went wrong; otherwise empty",
-		"hint":        "what a person can do next; empty without an error",
-		"cause":       "the class of the error, one of the causes below",
-		"health":      "the new [health](../health.md), if the event reports that and no step of a job; `run` is then empty, and `state` unchanged",
-		"needsPerson": "the node has no BMC, and waits until a person switches it on",
-		"progress":    "the progress of a download",
-		"file":        "its name",
-		"bytes":       "handed to the network so far, in bytes",
-		"total":       "its size, in bytes",
+		"hint":        "the suggested fix; empty without an error",
+		"cause":       "the error class, one of the causes below",
+		"health":      "the new [health](../health.md), for health changes rather than job steps; `run` is then empty, and `state` unchanged",
+		"needsPerson": "the node has no BMC, and is waiting for an operator to power it on",
+		"progress":    "download progress",
+		"file":        "file name",
+		"bytes":       "bytes sent so far",
+		"total":       "file size in bytes",
 	}
 }
 

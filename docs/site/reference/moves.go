@@ -6,11 +6,11 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 )
 
-const movesPage = `# Moves between states
+const movesPage = `# State transitions
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-An installation takes a node from [state](events.md#states-of-an-installation) to state by these moves only.
+These are the only allowed transitions between [installation states](events.md#installation-states).
 
 `
 

@@ -14,46 +14,46 @@ const patchesPage = `# Patches
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-Talos 1.14 moved most settings from the ´v1alpha1´ document into documents of their own, and refuses a config that has
-one in both forms. The cluster's ´versionContract´ decides which form its patches need, and an upgrade does not change it.
+Talos 1.14 moved most settings from the ´v1alpha1´ document into dedicated documents, and rejects a config that has
+the same setting in both forms. The cluster's ´versionContract´ determines which form its patches need, and an upgrade does not change it.
 ´provision inventory validate´ reports a patch in the wrong form at its line, and prints the replacement.
 
-Paths begin in ´configs/CLUSTER/´. A patch in ´all/´ is for [every node](../configs.md), one in ´controlplane/´ or ´worker/´
-for a role, and one in ´node/NAME/´ for a single node.
+Paths are relative to ´configs/CLUSTER/´. A patch in ´all/´ applies to [every node](../configs.md), one in ´controlplane/´ or ´worker/´
+to a role, and one in ´node/NAME/´ to a single node.
 `
 
 const conflictsSection = `
 ## Keys and their documents
 
-Talos refuses each key beside its document. A document marked CP belongs into ´controlplane/´.
+Talos rejects a config that has both a key and its replacement document. Documents marked CP belong in ´controlplane/´.
 
-| v1alpha1 key | document | where the values go |
+| v1alpha1 key | document | field mapping |
 | --- | --- | --- |
 `
 
 // recipeSections has the name of the files of each recipe, its heading, and what to know.
 var recipeSections = [][3]string{
 	{"cni", "Your own CNI", "´cluster init --cni none´ writes this patch. [Install the CNI](../bootstrap.md) afterwards."},
-	{"kube-proxy", "No kube-proxy", "´cluster init --kube-proxy=false´ writes this patch. Deleting the document would leave kube-proxy on."},
-	{"labels", "Node labels", "A worker may not set most labels below ´kubernetes.io´ or ´k8s.io´, such as ´node-role.kubernetes.io/worker´. Validation warns of those; set them with ´kubectl label node´."},
+	{"kube-proxy", "No kube-proxy", "´cluster init --kube-proxy=false´ writes this patch. Deleting the document would leave kube-proxy enabled."},
+	{"labels", "Node labels", "A worker cannot set most labels under ´kubernetes.io´ or ´k8s.io´, such as ´node-role.kubernetes.io/worker´. Validation warns about these; set them with ´kubectl label node´."},
 	{"taints", "Node taints", "A worker can only set taints when it joins. Afterwards, change them with ´kubectl taint node´."},
-	{"kubelet", "Kubelet arguments", "Most flags of the kubelet are deprecated, so prefer the fields of its configuration."},
+	{"kubelet", "Kubelet arguments", "Most kubelet flags are deprecated, so prefer kubelet configuration fields."},
 	{"mounts", "Kubelet mounts", "´KubeletConfig´ has no ´extraMounts´. The kubelet sees every user volume in ´/var/mnt/NAME´, so point the workload there."},
 	{"sans", "Certificate SANs", "The Talos API and the Kubernetes API have separate certificates."},
 	{"scheduling", "Pods on control planes", "This removes the taint ´node-role.kubernetes.io/control-plane´."},
 	{"registry", "Registry mirrors", "The upstream registry remains the fallback, unless you add ´skipFallback: true´."},
-	{"schematic", "System extensions", "Extensions are part of the image, and no patch. Name this file in the cluster's ´_defaults.yaml´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},
-	{"volume", "A user volume", "It needs Talos 1.10, and is mounted at ´/var/mnt/data´."},
-	{"encryption", "Disk encryption", "It takes effect at the installation. A ´nodeID´ key protects a disk that leaves its machine; ´tpm´ and ´kms´ keys protect more."},
-	{"mirror", "A mirrored system disk", `It needs the contract v1.14. Replace the ´installDisk´ of each node that reads the patch with the array's link,
+	{"schematic", "System extensions", "Extensions are part of the image, so this is a schematic rather than a patch. Reference this file in the cluster's ´_defaults.yaml´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},
+	{"volume", "A user volume", "Requires Talos 1.10. The volume is mounted at ´/var/mnt/data´."},
+	{"encryption", "Disk encryption", "Takes effect at installation. A ´nodeID´ key protects a disk removed from its machine; ´tpm´ and ´kms´ keys are stronger."},
+	{"mirror", "A mirrored system disk", `Requires version contract v1.14. On each node that uses the patch, set ´installDisk´ to the array's symlink,
 ´/dev/disk/by-id/md-name-talos:boot´. ´cluster init --install-disk´ with that link does so for all nodes that are not installed.
 Before a node gets its config, the selector is checked against its disks:
 
-- It must match exactly two disks, or name each of more by its serial or WWID.
+- It must match exactly two disks, unless it lists each disk by serial or WWID.
 - It may only use ´disk´, and must not match partitions, which have an empty ´disk´.
-- Talos takes no disk with partitions into an array. Empty it with ´talosctl wipe disk´.
+- Talos does not add partitioned disks to an array. Wipe them with ´talosctl wipe disk´.
 
-A reinstallation wipes the array, keeps it, and names its disks. ´talosctl wipe md´ removes an array in maintenance mode.`},
+A reinstall wipes the array's contents, keeps the array, and lists its member disks. ´talosctl wipe md´ removes an array in maintenance mode.`},
 }
 
 // patchRecipes returns the page with everyday patches in both forms.

@@ -5,27 +5,27 @@ import (
 	"path/filepath"
 )
 
-const rolloutsPage = `# Reasons and verdicts of rollouts
+const rolloutsPage = `# Rollout reasons and verdicts
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-The words in the first column of both tables are the stable interface for scripts. [Upgrades](../upgrades.md) describes
+The codes in the first column of both tables are a stable interface for scripts. [Upgrades](../upgrades.md) describes
 how a rollout works.
 
 ## Reasons
 
-The plan of a rollout has a code for each problem. If it blocks the run, nothing begins. If it blocks a node, the other
-nodes go on, and the exit status is 3. A [removal](../howto/take-a-node-out.md) has further reasons, and its plan explains them.
+A rollout plan reports a code for each problem. If it blocks the run, nothing starts. If it blocks a node, the other
+nodes continue, and the exit status is 3. A [removal](../howto/take-a-node-out.md) has additional reasons, explained in its plan.
 
-| reason | blocks | it means | what to do |
+| reason | blocks | meaning | fix |
 | --- | --- | --- | --- |
 {{ range .Reasons }}| ` + "`{{ .Value }}`" + ` | {{ index $.Scopes (index .Cells 0) }} | {{ .Meaning }} | {{ index .Cells 1 }} |
 {{ end }}
 ## Verdicts
 
-A verdict says how the turn of a node ended. Every verdict except the first stops the rollout.
+A verdict is the rollout's outcome for one node. Every verdict except the first stops the rollout.
 
-| verdict | it means | what to do |
+| verdict | meaning | fix |
 | --- | --- | --- |
 {{ range .Verdicts }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ with .Cells }}{{ index . 0 }}{{ else }}nothing{{ end }} |
 {{ end }}`

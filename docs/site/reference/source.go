@@ -176,7 +176,7 @@ func jsonType(expr ast.Expr) string {
 		case "string":
 			return "text"
 		case "bool":
-			return "true or false"
+			return "boolean"
 		case "int", "int64", "uint64":
 			return "number"
 		}

@@ -1,4 +1,4 @@
-# To use a Prometheus operator, add `components: [../../components/monitoring]`. Prometheus needs
+# To use the Prometheus Operator, add `components: [../../components/monitoring]`. Prometheus needs
 # the admin listener, with TLS and a read-only token:
 #
 #   admin: {listen: ":9090", certFile: /run/secrets/admin/tls.crt, keyFile: /run/secrets/admin/tls.key,

@@ -1,4 +1,4 @@
-# docs/operations.md says how several controllers work together.
+# See docs/operations.md for running multiple controllers.
 state: etcd+tls://etcd-1.example.com:2379,etcd-2.example.com:2379,etcd-3.example.com:2379
 local: /var/lib/provision
 etcd:
@@ -18,6 +18,6 @@ serve:
     branch: main
     path: nodes
     tokenFile: /run/secrets/git/token
-    # Without verifyKeys, commits may name only these secrets of the pod.
+    # Without verifyKeys, commits can reference only these secrets in the pod.
     allow:
       bmc.passwordEnv: [BMC_PASSWORD]

@@ -1,4 +1,4 @@
-# This node is not marked for installation. Its power is never switched, and it boots from its own
+# This node is not marked for installation. A run never power cycles it, and it boots from
 # disk.
 serial: S123456X0000001
 boardSerial: ZM123S000004
