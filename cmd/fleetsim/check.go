@@ -16,23 +16,23 @@ import (
 )
 
 // errBroken means that check has already printed the violations.
-var errBroken = errors.New("the controller broke rules: see the list above")
+var errBroken = errors.New("the controller violated invariants: see the list above")
 
 // check compares the status that a controller reports with the truth about the emulated fleet, and
 // prints the violations.
 func check(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("fleetsim check", flag.ContinueOnError)
-	truth := flags.String("truth", "", "`file or URL` of the truth: the file of --oracle, or the URL that fleetsim prints; read the status before the truth")
+	truth := flags.String("truth", "", "`file or URL` of the ground truth: the --oracle file, or the URL that fleetsim prints; capture the status first")
 	status := flags.String("status", "-", "`file` with the output of \"provision status -o json\", - for standard input")
 	plan := flags.String("plan", "", "`nodes` of the run, as cluster/name,... (default every node with install: true)")
 	since := flags.String("since", "", "`time` when the last controller was started, as 2026-01-02T15:04:05Z; older BMC sessions may be open, because a killed controller left them")
 	reinstalled := flags.String("reinstall", "", "`nodes` that a run reinstalled with --reinstall, as cluster/name,...; no run may touch any other node that has had a machine config")
-	safety := flags.Bool("safety", false, "check only the rules that always apply, also before the end of a run")
+	safety := flags.Bool("safety", false, "check only the invariants that also hold while a run is in progress")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if *truth == "" {
-		return errors.New("check: name the truth with --truth FILE or --truth URL")
+		return errors.New("check: pass the ground truth with --truth FILE or --truth URL")
 	}
 	seen, err := readStatus(*status, in)
 	if err != nil {
@@ -67,7 +67,7 @@ func check(ctx context.Context, args []string, in io.Reader, out io.Writer) erro
 	if len(violations) > 0 {
 		return errBroken
 	}
-	_, err = fmt.Fprintf(out, "%d machines, no rule broken\n", len(oracle.Machines))
+	_, err = fmt.Fprintf(out, "%d machines, no violations\n", len(oracle.Machines))
 	return err
 }
 
@@ -87,11 +87,11 @@ func readStatus(name string, in io.Reader) (map[string]fleet.Seen, error) {
 func readTruth(ctx context.Context, from string) (oracle fleet.Oracle, err error) {
 	source, err := openTruth(ctx, from)
 	if err != nil {
-		return oracle, fmt.Errorf("check: read the truth: %w", err)
+		return oracle, fmt.Errorf("check: read the ground truth: %w", err)
 	}
 	defer func() { _ = source.Close() }()
 	if err := json.NewDecoder(source).Decode(&oracle); err != nil {
-		return oracle, fmt.Errorf("check: read the truth from %s, which must be a file of --oracle or the URL of a running fleetsim: %w", from, err)
+		return oracle, fmt.Errorf("check: read the ground truth from %s, which must be an --oracle file or the URL of a running fleetsim: %w", from, err)
 	}
 	return oracle, nil
 }
@@ -110,7 +110,7 @@ func openTruth(ctx context.Context, from string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	if response.StatusCode != http.StatusOK {
-		return nil, errors.Join(fmt.Errorf("%s answers %s", from, response.Status), response.Body.Close())
+		return nil, errors.Join(fmt.Errorf("%s returned %s", from, response.Status), response.Body.Close())
 	}
 	return response.Body, nil
 }
@@ -122,10 +122,10 @@ func writeTruth(name string, oracle fleet.Oracle) error {
 	}
 	text, err := json.MarshalIndent(oracle, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write the truth about the fleet: %w", err)
+		return fmt.Errorf("write the ground truth: %w", err)
 	}
 	if err := os.WriteFile(name, append(text, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write the truth about the fleet: %w", err)
+		return fmt.Errorf("write the ground truth: %w", err)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ type demo struct {
 // a story, and flags.
 func runDemo(ctx context.Context, args []string) (err error) {
 	if len(args) < 2 || stories()[args[1]].tell == nil {
-		return errors.New("a demo is started by `provision demo`")
+		return errors.New("start a demo with `provision demo`")
 	}
 	s := stories()[args[1]]
 	d := &demo{program: args[0]}
@@ -41,12 +41,12 @@ func runDemo(ctx context.Context, args []string) (err error) {
 	}
 	if d.config.Dir == "" {
 		if d.config.Dir, err = os.MkdirTemp("", "provision-demo-"); err != nil {
-			return fmt.Errorf("make a folder for the demo: %w", err)
+			return fmt.Errorf("create the demo directory: %w", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(d.config.Dir)) }()
 	}
 	if files, _ := os.ReadDir(d.config.Dir); len(files) > 0 {
-		return fmt.Errorf("the folder %s is not empty: give --dir a new one", d.config.Dir)
+		return fmt.Errorf("the directory %s is not empty: pass a new one with --dir", d.config.Dir)
 	}
 	// The machines outlive an interrupt, so that provision can end its work on them.
 	if err := dotted("the emulated servers", func() (err error) {
@@ -121,7 +121,7 @@ func (d *demo) serving(ctx context.Context, during func(context.Context) error) 
 	go func() {
 		defer close(ended)
 		_ = daemon.Run()
-		stop(fmt.Errorf("the daemon ended (%v): %s", daemon.ProcessState, strings.TrimSpace(log.String())))
+		stop(fmt.Errorf("the daemon exited (%v): %s", daemon.ProcessState, strings.TrimSpace(log.String())))
 	}()
 	defer func() { stop(nil); <-ended }()
 	err := dotted("the daemon", func() error {

@@ -25,7 +25,7 @@ func parse(args []string) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("fleetsim", flag.ExitOnError)
 	flags.TextVar(&o.level, "log-level", slog.LevelError, "debug, info, warn or error")
-	flags.StringVar(&o.oracle, "oracle", "", "`file` for the truth about every machine at the end, for \"fleetsim check\"")
+	flags.StringVar(&o.oracle, "oracle", "", "`file` to write every machine's ground truth to on exit, for \"fleetsim check\"")
 	vendor := flags.String("vendor", "supermicro", "vendor whose BMCs are emulated")
 	network := flags.String("network", "127.80.0.0/16", "a /16 of 127.0.0.0/8 for all addresses of the fleet")
 	fleetFlags(flags, &o.config)
@@ -38,11 +38,11 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("--network: %w", err)
 	}
 	if !o.config.Network.Addr().IsLoopback() || o.config.Network.Bits() != 16 {
-		return o, fmt.Errorf("--network %s: it must be a /16 of 127.0.0.0/8", *network)
+		return o, fmt.Errorf("--network %s: must be a /16 of 127.0.0.0/8", *network)
 	}
 	profile, found := redfishtest.ProfileNamed(*vendor)
 	if !found {
-		return o, fmt.Errorf("--vendor %s is not known", *vendor)
+		return o, fmt.Errorf("--vendor %s: unknown vendor", *vendor)
 	}
 	o.config.Profile = profile
 	return o, checkFlags(o.config)
@@ -61,25 +61,25 @@ func checkFlags(config fleet.Config) error {
 
 // fleetFlags adds the flags for the machines of the fleet and their faults.
 func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
-	flags.StringVar(&config.Dir, "dir", ".demo", "folder for inventory, configuration, state and cache; a demo uses a temporary one unless this is given")
+	flags.StringVar(&config.Dir, "dir", ".demo", "directory for inventory, configuration, state and cache; a demo uses a temporary one unless this is given")
 	flags.StringVar(&config.Cluster, "cluster", "demo", "name of the cluster")
 	flags.IntVar(&config.Nodes, "nodes", 12, "number of machines")
-	flags.Func("clusters", "clusters in place of --cluster and --nodes, as `name:control-planes:workers,...`", func(text string) (err error) {
+	flags.Func("clusters", "clusters instead of --cluster and --nodes, as `name:control-planes:workers,...`", func(text string) (err error) {
 		config.Clusters, err = parseClusters(text)
 		return err
 	})
 	flags.BoolVar(&config.MachineConfigs, "machine-configs", false, "write a machine config for every node of --clusters, and talosconfigs")
 	flags.BoolVar(&config.DeliverByURL, "deliver-by-url", false, "have provision.yaml deliver machine configs by URL")
-	flags.BoolVar(&config.Installed, "installed", false, "start with the machines of --clusters installed and on; needs --machine-configs")
+	flags.BoolVar(&config.Installed, "installed", false, "start with the machines of --clusters installed and powered on; needs --machine-configs")
 	flags.BoolVar(&config.Kubernetes, "kubernetes", false, "run a real Kubernetes API for each cluster, from e2e/deps.sh; needs --machine-configs")
-	flags.Func("releases", "versions of Talos that have an installer, as `v1.12.12,...` (default all)", func(text string) error {
+	flags.Func("releases", "Talos versions that have an installer, as `v1.12.12,...` (default all)", func(text string) error {
 		config.Releases = strings.Split(text, ",")
 		return nil
 	})
-	flags.IntVar(&config.PerChassis, "per-chassis", 4, "boards in one chassis, which share its serial")
-	flags.StringVar(&config.TalosVersion, "talos-version", "v1.14.1", "Talos version that the inventory asks for")
-	flags.Uint64Var(&config.Seed, "seed", 0, "decides vendors, faults and times of each machine")
-	flags.Func("vendors", "mix of vendors in place of --vendor, by weight, as `supermicro:4,dell:3,...`", func(text string) (err error) {
+	flags.IntVar(&config.PerChassis, "per-chassis", 4, "boards per chassis, which share its serial")
+	flags.StringVar(&config.TalosVersion, "talos-version", "v1.14.1", "Talos version in the inventory")
+	flags.Uint64Var(&config.Seed, "seed", 0, "random seed for each machine's vendor, faults and timing")
+	flags.Func("vendors", "mix of vendors instead of --vendor, by weight, as `supermicro:4,dell:3,...`", func(text string) (err error) {
 		config.Vendors, err = fleet.ParseVendors(text)
 		return err
 	})
@@ -88,16 +88,16 @@ func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
 		return err
 	})
 	flags.BoolVar(&config.SharedBMCs, "shared-bmcs", false, "use one listener for the BMCs of all machines; automatic if the process cannot open one for each")
-	flags.IntVar(&config.ImageSize, "image-size", 1<<20, "bytes of kernel and of initramfs")
+	flags.IntVar(&config.ImageSize, "image-size", 1<<20, "size of the kernel and of the initramfs, in bytes")
 }
 
 // timeFlags adds the flags for the speed of the machines, and for the timeouts of the controller.
 func timeFlags(flags *flag.FlagSet, config *fleet.Config) {
-	flags.TextVar(&config.Delays.PowerLag, "power-lag", fleet.Fixed(500*time.Millisecond), "time that a BMC takes to switch, as 500ms, uniform:1s-3s or normal:2s,500ms")
+	flags.TextVar(&config.Delays.PowerLag, "power-lag", fleet.Fixed(500*time.Millisecond), "time that a BMC takes to power on or off, as 500ms, uniform:1s-3s or normal:2s,500ms")
 	flags.TextVar(&config.Delays.POST, "post", fleet.Fixed(2*time.Second), "time from power-on to the first DHCP packet, in the same form")
 	flags.TextVar(&config.Delays.KernelTime, "kernel-time", fleet.Fixed(2*time.Second), "time from the kernel's start to the Talos API, in the same form")
-	flags.IntVar(&config.Attempts, "attempts", 2, "largest number of power cycles of a node, for provision.yaml")
-	flags.DurationVar(&config.BootTimeout, "boot-timeout", 2*time.Minute, "longest time from power-on to maintenance, for provision.yaml")
+	flags.IntVar(&config.Attempts, "attempts", 2, "maximum power cycles per node, for provision.yaml")
+	flags.DurationVar(&config.BootTimeout, "boot-timeout", 2*time.Minute, "timeout from power-on to maintenance mode, for provision.yaml")
 	flags.DurationVar(&config.InstallTime, "install-time", 3*time.Second, "time that Talos takes to install itself")
 	flags.DurationVar(&config.ReadyTime, "ready-time", time.Second, "time of each late step of an installed node's boot: etcd, kubelet, ready")
 }
@@ -108,15 +108,15 @@ func parseClusters(text string) ([]fleet.Cluster, error) {
 	for part := range strings.SplitSeq(text, ",") {
 		fields := strings.Split(part, ":")
 		if len(fields) != 3 || fields[0] == "" {
-			return nil, fmt.Errorf("%q: want the form k8s-prod:3:1", part)
+			return nil, fmt.Errorf("%q: expected the form k8s-prod:3:1", part)
 		}
 		controlPlanes, err := strconv.ParseUint(fields[1], 10, 16)
 		if err != nil || controlPlanes == 0 {
-			return nil, fmt.Errorf("%q: a cluster needs one control plane or more", part)
+			return nil, fmt.Errorf("%q: a cluster needs at least one control plane", part)
 		}
 		workers, err := strconv.ParseUint(fields[2], 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("%q: %q is no number of workers", part, fields[2])
+			return nil, fmt.Errorf("%q: %q is not a valid number of workers", part, fields[2])
 		}
 		all = append(all, fleet.Cluster{Name: fields[0], ControlPlanes: int(controlPlanes), Workers: int(workers)})
 	}

@@ -74,20 +74,20 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	state := "all off"
+	state := "all powered off"
 	if config.Installed {
-		state = "all on and ready"
+		state = "all powered on and ready"
 	}
 	// Scripts wait for this file.
 	if err := os.WriteFile(filepath.Join(config.Dir, "ready"), nil, 0o644); err != nil {
 		return err
 	}
-	fmt.Printf("%d machines are there, %s. Run in another terminal:\n\n", len(f.Machines()), state)
+	fmt.Printf("Emulating %d machines, %s. Run in another terminal:\n\n", len(f.Machines()), state)
 	for _, name := range names(config) {
 		fmt.Printf("  provision --config %s install --cluster %s\n", f.ConfigFile(), name)
 	}
-	fmt.Printf("\nThe truth about every machine, for `fleetsim check`: %s\n", f.TruthURL())
-	fmt.Print("\nCtrl-C ends the fleet.\n")
+	fmt.Printf("\nGround truth for `fleetsim check`: %s\n", f.TruthURL())
+	fmt.Print("\nCtrl-C stops the fleet.\n")
 	<-ctx.Done()
 	fmt.Println()
 	if err := writeTruth(o.oracle, f.Oracle()); err != nil {

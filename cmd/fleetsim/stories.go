@@ -57,7 +57,7 @@ func (d *demo) ready(ctx context.Context) error {
 
 // conclude shows the nodes as the emulator knows them. It fails unless all are Ready with a version.
 func (d *demo) conclude(version string) error {
-	fmt.Println("The nodes, as the emulated clusters show them:")
+	fmt.Println("Nodes, as reported by the emulated clusters:")
 	clusters := d.fleet.Clusters()
 	if err := printNodes(os.Stdout, clusters); err != nil {
 		return err
@@ -82,14 +82,14 @@ func (d *demo) dashboard(ctx context.Context) error {
 			return err
 		}
 		if term.IsTerminal(int(os.Stdin.Fd())) {
-			fmt.Printf("Open the link, then press Enter: %d machines are power cycled and installed. ", len(d.fleet.Machines()))
+			fmt.Printf("Open the link, then press Enter: %d machines will be power cycled and installed. ", len(d.fleet.Machines()))
 			awaitEnter(ctx)
 		}
 		// The dashboard stays after a failed run, because that is when it has most to show.
 		if err := d.installAll(ctx); ctx.Err() != nil || errors.Is(err, context.Canceled) {
 			return err
 		}
-		fmt.Printf(`The daemon runs until Ctrl-C. You can run in another terminal:
+		fmt.Printf(`The daemon runs until Ctrl-C. In another terminal, you can run:
 
   %[1]s dashboard --config %[2]s   # another link
   %[1]s watch --config %[2]s       # the live board

@@ -37,7 +37,7 @@ func (d *demo) upgrade(ctx context.Context) error {
 	if d.config.Kubernetes {
 		err = d.upgradeByCommit(ctx)
 	} else {
-		fmt.Println("There is no kube-apiserver here (`make deps` in a clone installs it), so the upgrade goes without Kubernetes.")
+		fmt.Println("kube-apiserver was not found (`make deps` in a clone installs it), so the upgrade runs without Kubernetes.")
 		err = d.show(ctx, "upgrade", "--cluster", "k8s-prod", "--to", talosTo, "--stops", "--no-drain", "--running-kubernetes", kubernetesFrom, "--yes")
 	}
 	if err != nil {
@@ -52,7 +52,7 @@ const followingGit = `  windows:
   checks:
   - name: storage
     timeout: 5m
-    program: [sh, -c, 'test "$PROVISION_NODE" != node-05 || test -e "%[1]s/storage-is-healthy" || { echo "the storage copies data"; exit 1; }']
+    program: [sh, -c, 'test "$PROVISION_NODE" != node-05 || test -e "%[1]s/storage-is-healthy" || { echo "storage is rebalancing"; exit 1; }']
 serve:
   autoUpgrade: true
   git:
@@ -74,19 +74,19 @@ func (d *demo) upgradeByCommit(ctx context.Context) error {
 	if err := errors.Join(
 		os.CopyFS(filepath.Join(repository, "nodes"), os.DirFS(filepath.Join(dir, "nodes"))),
 		os.CopyFS(filepath.Join(repository, "configs"), os.DirFS(filepath.Join(dir, "configs"))),
-		commit(ctx, repository, "The cluster as it runs"),
+		commit(ctx, repository, "Describe the running cluster"),
 		edit(d.fleet.ConfigFile(), func(text string) string { return text + fmt.Sprintf(followingGit, dir, opens.Minute(), opens.Hour()) }),
 	); err != nil {
 		return err
 	}
-	fmt.Printf("A daemon follows the git repository %s.\n", repository)
+	fmt.Printf("A daemon is following the git repository %s.\n", repository)
 	return d.serving(ctx, func(ctx context.Context) error {
-		fmt.Printf("Somebody merges a change: talosVersion is %s, and kubernetesVersion %s.\n", talosTo, kubernetesTo)
+		fmt.Printf("A change is merged: talosVersion is %s, and kubernetesVersion %s.\n", talosTo, kubernetesTo)
 		if err := errors.Join(raiseVersions(ctx, repository), d.command(ctx, "reload").Run()); err != nil {
 			return fmt.Errorf("merge the change: %w", err)
 		}
 		return d.followUpgrade(ctx, func() error {
-			fmt.Println("\nThe storage is healthy again, and node-05 may go.")
+			fmt.Println("\nStorage is healthy again, so node-05 can be upgraded.")
 			return os.WriteFile(filepath.Join(dir, "storage-is-healthy"), nil, 0o600)
 		})
 	})
@@ -138,8 +138,8 @@ func (d *demo) followUpgrade(ctx context.Context, repair func() error) error {
 			fmt.Println(line)
 			switch {
 			case !more:
-				err = errors.Join(errors.New("the events ended before the upgrade was complete"), ctx.Err())
-			case strings.Contains(line, "the storage copies data"):
+				err = errors.Join(errors.New("the event stream closed before the upgrade was complete"), ctx.Err())
+			case strings.Contains(line, "storage is rebalancing"):
 				err = repair()
 			case strings.Contains(line, "every node runs Kubernetes "+kubernetesTo):
 				fmt.Println()

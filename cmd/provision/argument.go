@@ -40,7 +40,7 @@ func (a *app) addArgument(c *cobra.Command, r rule) {
 		_, own := cut(args)
 		err := checkOwn(c, own)
 		if err != nil && len(args) > 1 {
-			return fmt.Errorf("accepts one name or one list with commas, received %d arg(s)", len(args))
+			return fmt.Errorf("accepts one name or one comma-separated list, received %d arg(s)", len(args))
 		}
 		return err
 	}
@@ -69,12 +69,12 @@ func (a *app) takeName(c *cobra.Command, r rule, name string) (err error) {
 			return err
 		}
 		if a.growsWithout(r, flag) {
-			return usageError("write `--%s %s`: this command asks nobody, and the other flags would select more machines if a script left the argument out", flag, shellWord(name))
+			return usageError("use `--%s %s`: this command does not ask for confirmation, and the other flags would select more machines if a script omitted the argument", flag, shellWord(name))
 		}
 	default:
 	}
 	if err := c.Flags().Lookup(flag).Value.Set(name); err != nil {
-		return usageError("%q stands for --%s: %v", name, flag, err)
+		return usageError("%q is short for --%s: %v", name, flag, err)
 	}
 	c.Flags().Lookup(flag).Changed = true
 	return nil
@@ -107,14 +107,14 @@ func (a *app) flagFor(ctx context.Context, name string) (string, error) {
 	_, errNodes := known.Select(inventory.Selection{Nodes: []string{name}})
 	switch isCluster := slices.Contains(clusters, name); {
 	case isCluster && errNodes == nil:
-		return "", usageError("%s is a cluster and a node: write --cluster %s or --node %s", name, name, name)
+		return "", usageError("%s is both a cluster and a node: use --cluster %s or --node %s", name, name, name)
 	case isCluster:
 		return "cluster", nil
 	case errNodes == nil:
 		return "node", nil
 	}
 	if near := inventory.Nearest(name, clusters); near != "" {
-		return "", usageError("no cluster and no node is called %s: did you mean %s?", name, near)
+		return "", usageError("no cluster or node is named %s: did you mean %s?", name, near)
 	}
 	return "", usageError("%v", errNodes)
 }
@@ -181,7 +181,7 @@ func (a *app) knownNames(ctx context.Context) (*inventory.Tree, error) {
 	}
 	names, err := inventory.Names(c.Inventory)
 	if err != nil {
-		return nil, usageError("look for clusters and nodes in the inventory: %v; name the cluster with --cluster, or the folder with --inventory", err)
+		return nil, usageError("look for clusters and nodes in the inventory: %v; name the cluster with --cluster, or the directory with --inventory", err)
 	}
 	for _, n := range names {
 		known.Nodes = append(known.Nodes, inventory.Node{Cluster: n.Cluster, Name: n.Node})

@@ -33,7 +33,7 @@ func (s *session) withDaemon(ctx context.Context, n need, command func(context.C
 	}
 	defer remote.Close()
 	if n.kubeconfig != "" {
-		return usageError("--kubeconfig is a file of this host, and the daemon does the work: leave it out (a control plane node gives one), or stop the daemon until this command has ended")
+		return usageError("--kubeconfig is a local file, but the daemon does the work: omit it (a control plane node provides one), or stop the daemon until this command has finished")
 	}
 	return webStatus(command(ctx, client{remote, remote}))
 }
@@ -57,16 +57,16 @@ func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
 }
 
 func errNoDaemon() error {
-	return &statusError{exitFailed, "no daemon answers: see `systemctl status provision`, or name one with --server URL"}
+	return &statusError{exitFailed, "no daemon responds: see `systemctl status provision`, or name one with --server URL"}
 }
 
 // tellLooking says who looks at machines, because a plan takes a while.
 func (s *session) tellLooking(d client, at string) {
-	who := "the daemon looks"
+	who := "the daemon is checking"
 	if d.own() {
-		who = "looking"
+		who = "checking"
 	}
-	say(s.errOut, "%s at %s ...\n", who, at)
+	say(s.errOut, "%s %s ...\n", who, at)
 }
 
 // webStatus returns an error of the daemon with its exit status.
@@ -102,7 +102,7 @@ func decode[T any](answer any) (value T, err error) {
 		err = json.Unmarshal(raw, &value)
 	}
 	if err != nil {
-		return value, fmt.Errorf("read the daemon's answer: %w; command and daemon may be of different versions", err)
+		return value, fmt.Errorf("read the daemon's response: %w; the CLI and the daemon may have different versions", err)
 	}
 	return value, nil
 }

@@ -12,9 +12,9 @@ import (
 func clusterCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "cluster",
-		Short: "Make the configs of a cluster, get its kubeconfig, check its health",
-		Long: `The nodes of a cluster are installed with machine configs. init makes them, or you bring
-your own (docs/clusters.md). adopt takes them from a cluster that runs already.`,
+		Short: "Generate a cluster's configs, get its kubeconfig, check its health",
+		Long: `Nodes are installed with machine configs. init generates them, or you can bring
+your own (docs/clusters.md). adopt imports them from a running cluster.`,
 		Example: `  provision cluster init k8s-prod`,
 	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
 }

@@ -32,20 +32,20 @@ func clusterAdoptCommand(a *app) *cobra.Command {
 	var f adoptFlags
 	c := &cobra.Command{
 		Use:   "adopt --talosconfig FILE",
-		Short: "Write the inventory, the secrets and the patches of a cluster that runs already",
-		Long: `adopt reads every member of a running cluster, and changes nothing on it. It writes a
-node file for each, and into configs/CLUSTER the secrets and the differences from Talos'
-defaults as patches. First it checks that these files give each node the config that
-it runs. CLUSTER is by default the name in the machine configs.
+		Short: "Import the inventory, secrets and patches of a running cluster",
+		Long: `adopt reads every member of a running cluster without changing it. It writes a node
+file for each, and writes the secrets and the differences from the Talos defaults (as
+patches) to configs/CLUSTER. It first verifies that these files reproduce each node's
+running config. CLUSTER defaults to the name in the machine configs.
 
 Files with secrets are encrypted where a .sops.yaml has a rule for them. Otherwise git
-ignores them. With --secrets and --patches, your own files stay in use, and only what is
-left over is written. The nodes get install: false. With --bmc, each node also gets the
-BMC that has its machine. See docs/migration.md.
+ignores them. With --secrets and --patches, your own files stay in use, and only the
+remainder is written. The nodes get install: false. With --bmc, each node also gets the
+BMC of its machine. See docs/migration.md.
 
 Exit status: 0 done; 1 no control plane can be read, or a file cannot be written;
 2 usage, configuration or inventory error; 3 a member cannot be read or described, or
-files are in the way. It writes all files or none.`,
+files already exist. It writes all files or none.`,
 		Example: `  provision cluster adopt --talosconfig ~/.talos/config --dry-run
   provision cluster adopt k8s-prod --talosconfig talosconfig --bmc 10.99.0.0/28`,
 		Args: cobra.NoArgs,
@@ -60,12 +60,12 @@ files are in the way. It writes all files or none.`,
 	}
 	p := c.Flags()
 	p.StringVar(&f.talosconfig, "talosconfig", "", "talosconfig whose current context has the role os:admin in the cluster")
-	p.StringVar(&f.out, "out", "", "folder for the secrets and patches (default: configs/CLUSTER beside the inventory)")
+	p.StringVar(&f.out, "out", "", "directory for the secrets and patches (default: configs/CLUSTER beside the inventory)")
 	p.StringSliceVar(&f.members, "members", nil, "IP addresses of members that neither the talosconfig nor the cluster lists")
-	p.StringSliceVar(&f.skip, "skip", nil, "names of members to leave out, such as one that is dead")
-	p.StringVar(&f.given.Secrets, "secrets", "", "the cluster's secrets bundle, which stays where it is; sops may have encrypted it")
-	p.StringVar(&f.given.VersionContract, "version-contract", "", "version of Talos whose defaults the configs have, like v1.13 (default: the one that leaves the fewest differences)")
-	p.StringSliceVar(&f.given.Patches, "patches", nil, "your patches, which stay where they are: files, folders, or a folder with all/, controlplane/, worker/ and node/")
+	p.StringSliceVar(&f.skip, "skip", nil, "names of members to skip, such as a dead one")
+	p.StringVar(&f.given.Secrets, "secrets", "", "the cluster's secrets bundle, used in place; may be sops-encrypted")
+	p.StringVar(&f.given.VersionContract, "version-contract", "", "Talos version whose defaults the configs use, such as v1.13 (default: the one with the fewest differences)")
+	p.StringSliceVar(&f.given.Patches, "patches", nil, "existing patches, used in place: files, directories, or a directory with all/, controlplane/, worker/ and node/")
 	p.StringSliceVar(&f.given.Secret, "secret-key", nil, "keys of the machine config to treat as secret, as config diff names them")
 	p.StringSliceVar(&f.given.Plain, "plain-key", nil, "keys of the machine config to write in plain text")
 	p.BoolVar(&f.dryRun, "dry-run", false, "show what would be written, and write nothing")
@@ -78,11 +78,11 @@ files are in the way. It writes all files or none.`,
 func (f adoptFlags) reader(ctx context.Context, progress io.Writer) (adopt.Reader, error) {
 	r := adopt.Reader{More: f.members, Skip: f.skip, Progress: func(line string) { say(progress, "%s\n", line) }}
 	if f.talosconfig == "" {
-		return r, usageError("give the cluster's credentials: --talosconfig FILE")
+		return r, usageError("pass the cluster's credentials: --talosconfig FILE")
 	}
 	for _, address := range f.members {
 		if _, err := netip.ParseAddr(address); err != nil {
-			return r, usageError("--members: %q is no IP address", address)
+			return r, usageError("--members: %q is not a valid IP address", address)
 		}
 	}
 	data, err := os.ReadFile(f.talosconfig)
@@ -121,7 +121,7 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 		return err
 	}
 	var plan *adopt.Plan
-	s.meanwhile(func() string { return "making and trying the patches of " + o.Name }, func() { plan, err = running.Plan(ctx, o) })
+	s.meanwhile(func() string { return "generating and verifying the patches of " + o.Name }, func() { plan, err = running.Plan(ctx, o) })
 	if s.printFindings(plan.Findings); err == nil && !f.dryRun {
 		if err = plan.Write(); err == nil {
 			s.recordAdoption(ctx, plan)
@@ -147,7 +147,7 @@ func (s *session) recordAdoption(ctx context.Context, plan *adopt.Plan) {
 	}
 	if err != nil {
 		s.log.DebugContext(ctx, "cannot record the adopted nodes", "error", err)
-		plan.Notes = append(plan.Notes, "The state is in use or cannot be written, so it does not know yet that the nodes are installed. A daemon records that when it has read the new files.")
+		plan.Notes = append(plan.Notes, "The state is in use or not writable, so the nodes are not yet recorded as installed. A daemon records them once it has read the new files.")
 	}
 }
 
@@ -159,7 +159,7 @@ func (s *session) adoptOptions(ctx context.Context, name string, f adoptFlags) (
 		return o, usageError("%v", err)
 	}
 	if !clusterName.MatchString(name) {
-		return o, usageError("%q cannot be a folder of the inventory: give a name without spaces and slashes", name)
+		return o, usageError("%q is not a valid cluster name: use one without spaces or slashes", name)
 	}
 	o.Configs = o.FolderIn(cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(o.Inventory)), "configs", name)))
 	if err := checkOutside(o.Inventory, o.Configs); err != nil || f.bmc.bmcs == "" {
@@ -186,14 +186,14 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 		say(w, "%s %s%s\n", verb, f.Path, map[string]string{adopt.Encrypted: " (encrypted with sops)", adopt.Ignored: " (secret, ignored by git)"}[f.Protection])
 	}
 	if slices.ContainsFunc(p.Files, func(f adopt.File) bool { return len(f.Review) > 0 }) {
-		say(w, "\nThese URLs, domains and texts are in plain text. Read them before you commit; --secret-key KEY protects one.\n")
+		say(w, "\nThese URLs, domains and values are in plain text. Review them before you commit; --secret-key KEY protects one.\n")
 	}
 	for _, f := range p.Files {
 		for _, key := range f.Review {
 			say(w, "  %s: %s\n", f.Path, key)
 		}
 	}
-	say(w, "\nThe files give each node the machine config that it runs, with the version contract %s.\n", p.VersionContract)
+	say(w, "\nThe files reproduce each node's running machine config, with version contract %s.\n", p.VersionContract)
 	for _, note := range p.Notes {
 		say(w, "%s\n", note)
 	}

@@ -18,8 +18,8 @@ func clusterBackupCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "backup",
 		Short: "Take, list and verify etcd snapshots",
-		Long: `Snapshots are encrypted with age, and go to the folder or the S3 bucket in the section
-backup of provision.yaml. The daemon also takes them on a schedule (docs/backups.md).`,
+		Long: `Snapshots are encrypted with age, and stored in the directory or S3 bucket set under
+backup in provision.yaml. The daemon also takes them on a schedule (docs/backups.md).`,
 		Example: `  provision cluster backup take k8s-prod`,
 	}, backupTakeCommand(a), backupListCommand(a), backupVerifyCommand(a))
 }
@@ -57,8 +57,8 @@ func backupListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the stored etcd snapshots, newest first",
-		Long: `list shows the complete snapshots of a cluster, also those in upgrade.snapshots. The
-generation rises when etcd was bootstrapped again or restored. It needs no node to answer.
+		Long: `list shows the complete snapshots of a cluster, including those in upgrade.snapshots. The
+generation increases when etcd is bootstrapped again or restored. No node has to be reachable.
 
 Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inventory error.`,
 		Example: `  provision cluster backup list k8s-prod
@@ -99,8 +99,9 @@ func backupVerifyCommand(a *app) *cobra.Command {
 it with that of the control planes. The daemon gets the age key for this request, and
 neither stores nor logs it.
 
-Exit status: 0 intact, and the cluster's unless no control plane answers; 1 damaged, wrong
-key, or another cluster's; 2 usage, configuration or inventory error; 130 interrupted.`,
+Exit status: 0 intact, and from this cluster (checked if a control plane responds);
+1 corrupt, wrong key, or from another cluster; 2 usage, configuration or inventory error;
+130 interrupted.`,
 		Example: `  provision cluster backup verify k8s-prod --identity backup-key.txt`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -116,7 +117,7 @@ key, or another cluster's; 2 usage, configuration or inventory error; 130 interr
 				case a.printsData():
 					return a.printJSON(verified)
 				case !verified.OwnerChecked:
-					return tell(a.out, "%s is intact; whether it belongs to %s was not checked, because no control plane answers\n", verified.Location, a.flags.cluster)
+					return tell(a.out, "%s is intact; whether it belongs to %s was not checked, because no control plane responds\n", verified.Location, a.flags.cluster)
 				}
 				return tell(a.out, "%s is intact, and belongs to %s\n", verified.Location, a.flags.cluster)
 			})

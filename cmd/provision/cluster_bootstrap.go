@@ -20,9 +20,9 @@ func clusterBootstrapCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bootstrap",
 		Short: "Show the bootstrap steps of a running cluster, and run them",
-		Long: `bootstrap shows the status of the steps in the cluster's _defaults.yaml, asks, and runs
-those that are not done. It touches neither machines nor etcd. A new cluster does not
-need it, because install runs the steps (docs/bootstrap.md).
+		Long: `bootstrap shows the status of the steps in the cluster's _defaults.yaml and, after
+confirmation, runs those that are not done. It touches neither machines nor etcd. A new
+cluster does not need it, because install runs the steps (docs/bootstrap.md).
 
 Exit status: 0 done; 1 a step failed, or cannot run; 2 usage, configuration or inventory
 error; 3 not confirmed; 130 interrupted.`,
@@ -31,7 +31,7 @@ error; 3 not confirmed; 130 interrupted.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterBootstrap(cmd.Context(), steps) },
 	}
-	a.addYes(c, "run the steps without asking")
+	a.addYes(c, "run the steps without confirmation")
 	c.Flags().StringSliceVar(&steps, "step", nil, "run only these steps, even if they are done: cni,flux")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the steps")
 	return c
@@ -113,7 +113,7 @@ func stepLines(p provisioner.Plan, actions ...provisioner.StepAction) (lines []s
 // stepRisks are the parts of a plan about its bootstrap steps.
 func stepRisks(p provisioner.Plan) []risk {
 	return []risk{
-		{"These bootstrap steps RUN in this order, as cluster-admin", stepLines(p, provisioner.StepRun)},
+		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, provisioner.StepRun)},
 		{"These bootstrap steps CANNOT RUN", stepLines(p, provisioner.StepFail)},
 		{"These bootstrap steps are left to `provision cluster bootstrap " + p.Cluster + "`", stepLines(p, provisioner.StepSkip)},
 	}

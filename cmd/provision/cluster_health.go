@@ -21,12 +21,12 @@ func clusterHealthCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check the health of a cluster, and compare its nodes with the inventory",
-		Long: `health asks a control plane node to check its cluster. It also asks each node for its
+		Long: `health runs the cluster health check on a control plane node, and queries each node's
 version, schematic, hostname, role and machine config. A node that differs from the
 inventory has drifted. health prints what fails, and a summary. -o wide lists every node
 and every check.
 
-Exit status: 0 healthy, and as the inventory says; 1 unhealthy or drifted; 2 usage,
+Exit status: 0 healthy and in sync; 1 unhealthy or drifted; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision cluster health k8s-prod
   provision cluster health k8s-prod -o wide
@@ -42,7 +42,7 @@ configuration or inventory error.`,
 		},
 	}
 	const patience = time.Minute
-	c.Flags().DurationVar(&timeout, "timeout", patience, "how long the cluster may take to become healthy")
+	c.Flags().DurationVar(&timeout, "timeout", patience, "how long to wait for the cluster to become healthy")
 	return c
 }
 
@@ -64,7 +64,7 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 		return recallPending(ctx, d, r)
 	})
 	if err != nil {
-		s.log.Info("the state does not tell which nodes were removed, or which config keys are pending", "error", err)
+		s.log.Info("cannot read removed nodes and pending config keys from the state", "error", err)
 	}
 }
 
@@ -76,7 +76,7 @@ func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time
 		doing atomic.Value // the check that is waited for
 	)
 	wide := a.flags.output == "wide"
-	doing.Store("asking the nodes")
+	doing.Store("querying the nodes")
 	progress := func(line string) {
 		if doing.Store(line); wide {
 			a.note("%s", line)
@@ -113,12 +113,12 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
 	}
-	verdict := "healthy, and as the inventory says"
+	verdict := "healthy and in sync"
 	switch {
 	case !report.Check.Passed:
 		verdict = "unhealthy: " + report.Check.Error
 	case !report.Healthy:
-		verdict = "healthy by its own check, but not as the inventory says"
+		verdict = "healthy, but out of sync"
 	}
 	var diffs []health.ConfigDiff
 	for _, n := range report.Nodes {
@@ -130,7 +130,7 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		}
 	}
 	if printPending(a.out, diffs) {
-		verdict += "; some config keys have had no effect yet"
+		verdict += "; some config keys have not taken effect yet"
 	}
 	return tell(a.out, "%s is %s (nodes with problems: %d of %d)\n", report.Cluster, verdict, len(ailing(report.Nodes)), len(report.Nodes))
 }

@@ -30,22 +30,22 @@ func clusterInitCommand(a *app) *cobra.Command {
 	var f clusterInitFlags
 	c := &cobra.Command{
 		Use:   "init",
-		Short: "Give the nodes of a cluster their roles, addresses, disks and machine configs",
-		Long: `init asks for the control planes, a range of addresses and a virtual IP, and proposes
-the install disk from what the nodes have reported in maintenance. Each question has
+		Short: "Assign roles, addresses, disks and machine configs to a cluster's nodes",
+		Long: `init asks for the control planes, an address range and a VIP, and proposes
+the install disk from what the nodes reported in maintenance mode. Each question has
 a flag. It writes the answers into the inventory, from which the machine configs are
-generated. The secrets, a talosconfig for talosctl and a folder for your patches go
+generated. The secrets, a talosconfig for talosctl and a directory for your patches go
 into configs/CLUSTER. Git ignores the files with keys. With --sops, or a rule in
-.sops.yaml, the secrets are encrypted instead and belong into git.
+.sops.yaml, the secrets are encrypted instead and belong in git.
 
 It records the range, and each node's NIC and disk model, so a clone needs no state.
 
-Run it again to correct an answer, to add nodes, or after a disk was replaced. It keeps
-the cluster's keys, and changes no config of a node that is installed. It touches no machine.
+Run it again to change an answer, to add nodes, or after a disk was replaced. It keeps
+the cluster's keys, never changes an installed node's config, and touches no machine.
 
-With --endpoint, and no flag for roles or the network, it only writes whole configs and
+With --endpoint, and no flag for roles or the network, it only writes full configs and
 overwrites nothing. That form is for scripts that write the inventory themselves. A
-cluster that has whole configs keeps them.
+cluster that has full configs keeps them.
 
 Exit status: 0 done; 1 the state or the daemon is unavailable; 2 usage, configuration
 or inventory error; 3 it would replace keys, edits or values of an installed node.`,
@@ -67,14 +67,14 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	p := c.Flags()
 	addQuestionFlags(p, clusterQuestions)
 	addSopsFlag(p)
-	p.StringVar(&f.endpoint, "endpoint", "", "URL of the cluster's Kubernetes API, such as that of a load balancer (default: the virtual IP, or else the first control plane)")
-	p.StringVar(&f.talos, "talos-version", "", "version of Talos (default: talosVersion of the cluster's nodes)")
-	p.StringVar(&f.kubernetes, "kubernetes-version", "", "version of Kubernetes (default: one that the version of Talos supports)")
+	p.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL, such as that of a load balancer (default: the VIP, or else the first control plane)")
+	p.StringVar(&f.talos, "talos-version", "", "Talos version (default: talosVersion of the cluster's nodes)")
+	p.StringVar(&f.kubernetes, "kubernetes-version", "", "Kubernetes version (default: one that the Talos version supports)")
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
-	p.StringVar(&f.pods, "pod-subnet", "", "subnet of the pods, which must not contain a machine (default: 10.244.0.0/16)")
-	p.StringVar(&f.services, "service-subnet", "", "subnet of the services, which must not contain a machine (default: 10.96.0.0/12)")
-	p.StringVar(&f.out, "out", "", "folder to write to (default: configs/CLUSTER beside the inventory)")
-	p.StringVar(&f.secrets, "secrets", "", "use the secrets in this file or pipe instead of new ones; sops may have encrypted them")
+	p.StringVar(&f.pods, "pod-subnet", "", "pod subnet, which must not contain a node address (default: 10.244.0.0/16)")
+	p.StringVar(&f.services, "service-subnet", "", "service subnet, which must not contain a node address (default: 10.96.0.0/12)")
+	p.StringVar(&f.out, "out", "", "directory to write to (default: configs/CLUSTER beside the inventory)")
+	p.StringVar(&f.secrets, "secrets", "", "use the secrets in this file or pipe instead of new ones; may be sops-encrypted")
 	addSwitchFlags(c)
 	_ = c.MarkFlagDirname("out") // it fails only for an unknown flag
 	return c
@@ -129,7 +129,7 @@ func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.C
 		return err
 	}
 	if err := configs.Create(cluster, files); errors.Is(err, machineconfig.ErrExists) {
-		return fmt.Errorf("%w; to change this cluster and keep its keys, leave out --endpoint or add --control-planes", err)
+		return fmt.Errorf("%w; to change this cluster and keep its keys, omit --endpoint or add --control-planes", err)
 	} else if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	for _, q := range clusterQuestions {
 		// It usually is a variable that a script has not set, and would remove a value or choose another disk.
 		if flag := given.Lookup(q.flag); flag.Changed && strings.TrimSpace(flag.Value.String()) == "" {
-			return nil, usageError("--%s is empty: give a value, or leave the flag out", q.flag)
+			return nil, usageError("--%s is empty: pass a value, or omit the flag", q.flag)
 		}
 	}
 	if _, err := s.tree.Select(inventory.Selection{Cluster: name}); err != nil {
@@ -234,7 +234,7 @@ func (s *session) reviewConfigs(c *clusterAnswers) error {
 }
 
 func (s *session) generate(cluster machineconfig.Cluster) (files machineconfig.Files, err error) {
-	s.meanwhile(func() string { return "making the keys and configs of " + cluster.Name }, func() { files, err = cluster.Generate() })
+	s.meanwhile(func() string { return "generating the keys and configs of " + cluster.Name }, func() { files, err = cluster.Generate() })
 	return files, err
 }
 
@@ -251,7 +251,7 @@ func (f clusterInitFlags) cluster(l *layout.Layout, registry string) (machinecon
 			return c, err
 		}
 		if c.TalosVersion == "" {
-			return c, usageError("give the version of Talos: --talos-version v1.14.1, or talosVersion in the inventory")
+			return c, usageError("set the Talos version: --talos-version v1.14.1, or talosVersion in the inventory")
 		}
 	}
 	if c.Schematic == "" {
@@ -281,7 +281,7 @@ func commonValue[T comparable](nodes []*layout.Node, field, hint string, of func
 		case i == 0:
 			value = v
 		case v != value:
-			return value, usageError("%s has another %s than %s: give %s", n.ID(), field, nodes[0].ID(), hint)
+			return value, usageError("%s has a different %s than %s: specify %s", n.ID(), field, nodes[0].ID(), hint)
 		}
 	}
 	return value, nil
@@ -298,5 +298,5 @@ func checkOutside(inventoryDir, dir string) error {
 			return nil
 		}
 	}
-	return usageError("--out %s is in the inventory, which would read the configs as nodes: write to another folder, or to one whose name begins with _", dir)
+	return usageError("--out %s is inside the inventory, which would read the configs as nodes: write to another directory, or to one whose name starts with _", dir)
 }

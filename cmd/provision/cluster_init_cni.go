@@ -23,7 +23,7 @@ func switchesOf(given *pflag.FlagSet) (s layout.Switches, err error) {
 	if given.Changed(cniFlag) {
 		cni := given.Lookup(cniFlag).Value.String()
 		if cni != "flannel" && cni != "none" {
-			return s, usageError("Talos installs no CNI %q: give --cni flannel, or --cni none and install yours with a bootstrap step", cni)
+			return s, usageError("Talos cannot install the CNI %q: pass --cni flannel, or --cni none and install yours with a bootstrap step", cni)
 		}
 		s.NoCNI = new(cni == "none")
 	}
@@ -38,6 +38,6 @@ func (f clusterInitFlags) refuseSwitches() error {
 	if f.switches == (layout.Switches{}) {
 		return nil
 	}
-	return usageError("--cni and --kube-proxy write patches for generated configs, and this cluster gets whole ones: " +
+	return usageError("--cni and --kube-proxy write patches for generated configs, but this cluster uses full ones: " +
 		"add --control-planes for a new cluster, or add the patch of docs/reference/patches.md to configPatches")
 }

@@ -41,7 +41,7 @@ var clusterQuestions = []question[clusterAnswers]{
 		set:     func(c *clusterAnswers, answer string) error { return c.SetControlPlanes(answer) },
 	},
 	{
-		flag: "addresses", help: "free addresses for the nodes: FIRST-LAST, or FIRST-LAST/BITS in another network than that of the boot",
+		flag: "addresses", help: "free addresses for the nodes: FIRST-LAST, or FIRST-LAST/BITS outside the provisioning network",
 		ask: "Which addresses are free for the nodes? (FIRST-LAST)", required: true,
 		known: func(c *clusterAnswers) bool {
 			_, hasRoom := c.PoolWithRoom(c.site)
@@ -54,7 +54,7 @@ var clusterQuestions = []question[clusterAnswers]{
 		},
 	},
 	{
-		flag: "gateway", help: "gateway of those addresses, or none (default: that of the inventory)",
+		flag: "gateway", help: "gateway of those addresses, or none (default: from the inventory)",
 		ask: "What is the gateway of those addresses? (none for a network without one)", required: true,
 		known: func(c *clusterAnswers) bool { return !c.NeedsGateway(c.pool) },
 		set: func(c *clusterAnswers, answer string) error {
@@ -65,8 +65,8 @@ var clusterQuestions = []question[clusterAnswers]{
 		},
 	},
 	{
-		flag: "vip", help: "virtual IP that the control planes share for the Kubernetes API, or none",
-		ask: "Which free address do the control planes share for the Kubernetes API? (with none, it depends on the first of them)",
+		flag: "vip", help: "VIP that the control planes share for the Kubernetes API, or none",
+		ask: "Which free address is the VIP for the Kubernetes API? (with none, the API depends on the first control plane)",
 		known: func(c *clusterAnswers) bool {
 			planes := c.Where((*layout.Node).IsControlPlane)
 			return c.hasEndpoint || len(planes) < 2 || planes[0].VIP != ""
@@ -77,24 +77,24 @@ var clusterQuestions = []question[clusterAnswers]{
 	{flag: "vlan", help: "tagged VLAN of the nodes' addresses, or none", set: setPending(func(n *layout.Node) *string { return &n.VLAN })},
 	{flag: "mtu", help: "MTU of the nodes' network, or none", set: setPending(func(n *layout.Node) *string { return &n.MTU })},
 	{
-		flag: "bond-members", help: "cards of the bond, such as ens1f0,ens1f1 (default: the two cards with a cable)",
+		flag: "bond-members", help: "bond members, such as ens1f0,ens1f1 (default: the two NICs with a link)",
 		set: func(c *clusterAnswers, answer string) error {
 			if answer == noneAnswer {
-				return errors.New("a bond needs cards: to remove it, give --bond none")
+				return errors.New("a bond needs NICs: to remove it, pass --bond none")
 			}
 			c.bondMembers = strings.Fields(strings.ReplaceAll(answer, ",", " "))
 			return c.bond((*layout.Node).IsPending, cmp.Or(c.Bond().Mode, "802.3ad"))
 		},
 	},
 	{
-		flag: "bond", help: "bond the cards in this mode, such as 802.3ad or active-backup, or none",
+		flag: "bond", help: "bond the NICs in this mode, such as 802.3ad or active-backup, or none",
 		set: func(c *clusterAnswers, answer string) error {
 			return c.bond((*layout.Node).IsPending, unlessNone(answer))
 		},
 	},
 	{
 		flag: diskFlag, help: "disk to install on: a path such as /dev/sda or /dev/disk/by-id/…, or auto for the smallest disk that each node has reported (default auto)",
-		ask:     "Which disk does Talos OVERWRITE? (a path, or auto for the proposed ones)",
+		ask:     "Which disk should Talos OVERWRITE? (a path, or auto for the proposed ones)",
 		known:   func(c *clusterAnswers) bool { return len(c.needingDisk()) == 0 },
 		explain: (*clusterAnswers).proposedDisks,
 		propose: func(*clusterAnswers) string { return autoDisk },
@@ -107,7 +107,7 @@ var clusterQuestions = []question[clusterAnswers]{
 func setPending(field func(*layout.Node) *string) func(*clusterAnswers, string) error {
 	return func(c *clusterAnswers, answer string) error {
 		if len(strings.Fields(answer)) != 1 {
-			return fmt.Errorf("%q is not one value", answer)
+			return fmt.Errorf("%q is not a single value", answer)
 		}
 		for _, n := range c.Where((*layout.Node).IsPending) {
 			*field(n) = unlessNone(answer)
@@ -181,7 +181,7 @@ func (c *clusterAnswers) setDisks(answer string) error {
 		n.InstallDisk = disks[i]
 	}
 	if open := len(c.withoutDisk()); open > 0 && open == len(c.Where((*layout.Node).IsPending)) {
-		return errors.New("no node has reported a suitable disk: give a path such as /dev/sda, or let a run with --until maintenance boot the nodes first")
+		return errors.New("no node has reported a suitable disk: specify a path such as /dev/sda, or boot the nodes first with `provision install --until maintenance`")
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (r initResult) printFiles(w io.Writer) {
 		say(w, "wrote %s\n", filepath.Join(r.Dir, name))
 	}
 	if len(r.InventoryFiles) > 0 {
-		say(w, "wrote %d files of the inventory\n", len(r.InventoryFiles))
+		say(w, "wrote %d inventory files\n", len(r.InventoryFiles))
 	} else if len(r.Files) == 0 {
 		say(w, "All files are up to date.\n")
 	}
@@ -55,11 +55,11 @@ func (r initResult) printFiles(w io.Writer) {
 // printInstructions says what the inventory needs, if the command has left it alone.
 func (r initResult) printInstructions(w io.Writer) {
 	d := r.Inventory
-	say(w, "\nPut this into %s:\n\n", r.defaults)
+	say(w, "\nAdd this to %s:\n\n", r.defaults)
 	say(w, "machineConfig: %s\nconfigPatches:\n- %s\ntalosconfig: %s\n", d.MachineConfig, d.ConfigPatches[0], d.Talosconfig)
-	say(w, "\nand the role of each node into its file, controlplane or worker:\n\nlabels: {%s: controlplane}\n\n", layout.RoleLabel)
+	say(w, "\nand the role of each node to its file, controlplane or worker:\n\nlabels: {%s: controlplane}\n\n", layout.RoleLabel)
 	if r.from.InstallDisk == "" {
-		say(w, "No disk is named yet: set installDisk in the inventory.\n")
+		say(w, "No install disk is set yet: set installDisk in the inventory.\n")
 	}
 	if len(r.from.Endpoints) == 0 {
 		say(w, "The talosconfig has no endpoints yet: no node of the inventory has an ip and the label role: controlplane.\n")
@@ -85,11 +85,11 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
 	next.cluster, next.sudo = r.Cluster, next.server == ""
 	if open := c.withoutDisk(); len(open) > 0 {
-		say(w, "No disk is known for %s. The next run takes them to maintenance; then run this command again.\n", foldNames(layout.Names(open)))
+		say(w, "No disk is known for %s. The next run takes them to maintenance mode; then run this command again.\n", foldNames(layout.Names(open)))
 	}
 	lost := c.Where((*layout.Node).LostDisk)
 	for _, n := range lost {
-		say(w, "%s: %s. To take it, run this command with --install-disk auto; or write installDisk into %s.\n", n.Name, diskProposal(n), n.File)
+		say(w, "%s: %s. To accept it, run this command with --install-disk auto; or set installDisk in %s.\n", n.Name, diskProposal(n), n.File)
 	}
 	next.exclude = foldNames(layout.Names(lost))
 	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))

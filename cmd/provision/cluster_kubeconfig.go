@@ -25,14 +25,16 @@ func clusterKubeconfigCommand(a *app) *cobra.Command {
 	var f kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig",
-		Short: "Get an administrator's kubeconfig from a control plane node",
-		Long: `kubeconfig asks a control plane node of the cluster for an administrator's
-kubeconfig, and writes it to a file that only you can read.
+		Short: "Get an admin kubeconfig from a control plane node",
+		Long: `kubeconfig gets an admin kubeconfig from a control plane node, and writes it to a file
+that only you can read. With --merge and no --out, it merges into the kubeconfig that
+kubectl uses: the first existing file in $KUBECONFIG, or ~/.kube/config if that variable
+is not set. The cluster becomes the current context.
 
 Exit status: 0 done; 1 no control plane node returned one; 2 usage, configuration or
 inventory error; 3 the file exists.`,
 		Example: `  provision cluster kubeconfig k8s-prod
-  provision cluster kubeconfig k8s-prod --out ~/.kube/config --merge`,
+  provision cluster kubeconfig k8s-prod --merge`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := a.openCluster(cmd.Context())
@@ -43,9 +45,9 @@ inventory error; 3 the file exists.`,
 		},
 	}
 	p := c.Flags()
-	p.StringVar(&f.out, "out", "", "file to write, - for standard output (default: CLUSTER.kubeconfig)")
-	p.BoolVar(&f.merge, "merge", false, "add the cluster to the file, and replace entries with the same names")
-	p.BoolVar(&f.force, "force", false, "replace the file")
+	p.StringVar(&f.out, "out", "", "file to write, - for standard output (default: CLUSTER.kubeconfig; with --merge, $KUBECONFIG or ~/.kube/config)")
+	p.BoolVar(&f.merge, "merge", false, "merge the cluster into the file, replacing entries with the same names")
+	p.BoolVar(&f.force, "force", false, "overwrite the file")
 	return c
 }
 
@@ -54,7 +56,7 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 		f.out = r.Name + ".kubeconfig"
 	}
 	if f.merge && (f.force || f.out == "-") {
-		return usageError("--merge needs a file to add to: leave out --force and --out -")
+		return usageError("--merge needs a file to merge into: omit --force and --out -")
 	}
 	existing, err := os.ReadFile(f.out)
 	switch {

@@ -32,13 +32,13 @@ func clusterRestoreCommand(a *app) *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
 		Use:   "restore",
-		Short: "Restore etcd from a snapshot, after it has lost its quorum",
-		Long: `restore verifies that a snapshot is intact and belongs to this cluster, shows a plan, and asks.
-Then it saves the old database of each control plane, wipes etcd's data, recovers one control
-plane from the snapshot, and waits until the others have joined. Everything that Kubernetes
+		Short: "Restore etcd from a snapshot after quorum loss",
+		Long: `restore verifies that a snapshot is intact and belongs to this cluster, shows a plan, and asks
+for confirmation. Then it saves each control plane's old database, wipes the etcd data, recovers
+one control plane from the snapshot, and waits for the others to join. Everything that Kubernetes
 stored after the snapshot is lost. Workers are not touched.
 
-A control plane that does not answer must be powered off, or named with --lost. If the restore
+An unreachable control plane must be powered off, or named with --lost. If the restore
 is interrupted, run it again to continue. The daemon never starts or continues one.
 
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
@@ -53,18 +53,18 @@ safety; 130 interrupted.`,
 	p.StringVar(&f.Snapshot, "snapshot", "", "`name` of a backup, or a snapshot file on the controller (default: the newest backup)")
 	addIdentity(c, &f.identity)
 	p.StringSliceVar(&f.Lost, "lost", nil, "unreachable control planes that will not come back with their data")
-	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "restore although etcd has a quorum")
+	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "restore even if etcd has quorum")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", "user volumes and hostPath directories on EPHEMERAL that may be lost, comma-separated")
 	p.BoolVar(&f.NoSave, "no-save", false, "wipe the old databases without saving them")
-	p.BoolVar(&f.abandon, "abandon", false, "forget the unfinished restore; no node is touched")
-	a.addYes(c, "do not ask before etcd's data is wiped")
+	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished restore; no node is touched")
+	a.addYes(c, "wipe the etcd data without confirmation")
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only verify the snapshot and show the plan")
 	return c
 }
 
 func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	if f.abandon && a.flags.dryRun {
-		return usageError("--abandon has no dry run: leave out one of the two")
+		return usageError("--abandon cannot be combined with --dry-run")
 	}
 	s, err := a.openForCluster(ctx)
 	if err != nil {
@@ -92,7 +92,7 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 		}
 		info, err := r.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
-			say(s.errOut, "the restore %s of %s is abandoned; its control planes stay as they are\n", info.ID, info.Cluster)
+			say(s.errOut, "the restore %s of %s is abandoned; its control planes are left unchanged\n", info.ID, info.Cluster)
 		}
 		return err
 	})
@@ -194,9 +194,9 @@ func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) erro
 		return nil
 	}
 	if !s.terminal {
-		return &statusError{exitRefused, "etcd of " + plan.Cluster + " would be replaced by the snapshot, and nobody is here to ask: give --yes"}
+		return &statusError{exitRefused, "etcd of " + plan.Cluster + " would be replaced by the snapshot, and there is no terminal to confirm: pass --yes"}
 	}
-	say(s.errOut, "\nEverything that %s has stored since this snapshot will be LOST.\nGo on? Type yes: ", plan.Cluster)
+	say(s.errOut, "\nEverything that %s has stored since this snapshot will be LOST.\nContinue? Type yes: ", plan.Cluster)
 	return s.askYes(ctx)
 }
 

@@ -12,20 +12,20 @@ func dashboardCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dashboard",
 		Short: "Print a link that opens the dashboard and signs you in",
-		Long: `dashboard asks the daemon of this host, or of --server, for a link that signs a
-browser in. The link works once, within a minute, and is a secret until then. The
-browser may do what this command may. With --read-only, it may only look.
+		Long: `dashboard gets a sign-in link from the daemon on this host, or the one at --server.
+The link works once, expires after a minute, and is a secret until then. The browser
+gets the same permissions as this command, or read-only access with --read-only.
 
 The dashboard is served at admin.listen, which is 127.0.0.1:9090 by default. To use
 another computer, forward that port first: ssh -L 9090:127.0.0.1:9090 HOST
 
-Exit status: 0 done; 1 no daemon answers, or it refuses; 2 usage or configuration error.`,
+Exit status: 0 done; 1 no daemon responds, or access is denied; 2 usage or configuration error.`,
 		Example: `  provision dashboard
   provision dashboard --read-only`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.dashboard(cmd.Context(), readOnly) },
 	}
-	c.Flags().BoolVar(&readOnly, "read-only", false, "let the browser look, but change nothing")
+	c.Flags().BoolVar(&readOnly, "read-only", false, "give the browser read-only access")
 	return c
 }
 
@@ -39,7 +39,7 @@ func (a *app) dashboard(ctx context.Context, readOnly bool) error {
 		return err
 	}
 	if client == nil {
-		return &statusError{exitFailed, "no daemon answers at " + c.Socket() + ": start `provision serve`, or name one with --server URL"}
+		return &statusError{exitFailed, "no daemon responds at " + c.Socket() + ": start `provision serve`, or name one with --server URL"}
 	}
 	defer client.Close()
 	role := "admin"

@@ -44,7 +44,7 @@ const (
 func startGuard(ctx context.Context, terminal *os.File, log *slog.Logger) *guard {
 	g, err := newGuard(ctx, terminal)
 	if err != nil {
-		log.Debug("the terminal is not guarded: type `reset` if it is not in order after a crash", "error", err)
+		log.Debug("the terminal cannot be restored automatically: run `reset` if it is garbled after a crash", "error", err)
 		return nil
 	}
 	return g
@@ -101,7 +101,7 @@ func (g *guard) end(message string) {
 func guardCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:    guardCommandName,
-		Short:  "Restore the terminal when a run with a board is killed (used by the program itself)",
+		Short:  "Restore the terminal when a run with a board is killed (internal)",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

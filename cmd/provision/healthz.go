@@ -18,12 +18,12 @@ func healthzCommand(a *app) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "healthz",
-		Short: "Ask the daemon for its health, for example in a container's health check",
-		Long: `healthz asks the daemon of this host through its socket, or the daemon of --server,
-for its /healthz: whether the process works or should be restarted. With --ready, it
-asks for /readyz: whether the daemon leads its site and works.
+		Short: "Check the daemon's health, for example in a container health check",
+		Long: `healthz queries /healthz of the daemon on this host (through its socket) or at --server:
+whether the process is working or should be restarted. With --ready, it queries
+/readyz: whether the daemon is working and is the leader of its site.
 
-Exit status: 0 healthy; 1 not healthy, or no answer; 2 usage or configuration error.`,
+Exit status: 0 healthy; 1 unhealthy or unreachable; 2 usage or configuration error.`,
 		Example: `  provision healthz
   provision healthz --ready --config /etc/provision/provision.yaml`,
 		Args: cobra.NoArgs,
@@ -33,8 +33,8 @@ Exit status: 0 healthy; 1 not healthy, or no answer; 2 usage or configuration er
 			return a.healthz(ctx, ready)
 		},
 	}
-	c.Flags().BoolVar(&ready, "ready", false, "ask whether the daemon leads its site and works")
-	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the answer")
+	c.Flags().BoolVar(&ready, "ready", false, "check that the daemon is working and is the leader of its site")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
 	return c
 }
 

@@ -22,7 +22,7 @@ var topics = []topic{
 	{"status", "Status", []string{"status", "describe", "watch", "events", "history", "dashboard"}},
 	{"machines", "Machines", []string{"bmc", "console", "hold", "release"}},
 	{"service", "The service", []string{"serve", "reload", "healthz", "state"}},
-	{"program", "This program", []string{"version", "completion", "help"}},
+	{"program", "Other", []string{"version", "completion", "help"}},
 }
 
 // commands returns those commands of the topic that root has.

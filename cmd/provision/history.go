@@ -15,10 +15,10 @@ import (
 func historyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
-		Short: "Show the newest runs and upgrades of each cluster",
-		Long: `history shows when installations, upgrades, reboots and removals began, who asked for
-them, how they ended and how long they took. COMMIT is the git commit of the inventory, with
--dirty for uncommitted changes. The state keeps the newest fifty of each cluster.` + exitOfState,
+		Short: "Show the latest runs and upgrades of each cluster",
+		Long: `history shows when installations, upgrades, reboots and removals started, who requested
+them, their outcome and their duration. COMMIT is the git commit of the inventory, with
+-dirty for uncommitted changes. The state keeps the latest 50 per cluster.` + exitOfState,
 		Example: `  provision history --cluster k8s-prod
   provision history -o json`,
 		Args: cobra.NoArgs,

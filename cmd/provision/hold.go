@@ -20,10 +20,10 @@ func holdCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hold --reason TEXT",
 		Short: "Put a node on hold until it is released; without a node, list all holds",
-		Long: `hold keeps the program off the machine behind a node, even if the node is renamed.
-The plan shows the node as held. A run that is under way stops before it touches the
-machine's power again. An upgrade leaves the node out. ` + "`provision bmc`" + ` changes it only
-after a person has confirmed it. The machine itself continues to run.` + exitOfState,
+		Long: `hold keeps provision from touching a node's machine, even if the node is renamed.
+The plan shows the node as held. A run in progress stops before it touches the
+machine's power again. An upgrade skips the node. ` + "`provision bmc`" + ` changes it only
+after confirmation. The machine itself continues to run.` + exitOfState,
 		Example: `  provision hold node-02 --cluster k8s-prod --reason "the disk is being replaced"
   provision hold --cluster k8s-prod`,
 		Args: cobra.NoArgs,
@@ -35,7 +35,7 @@ after a person has confirmed it. The machine itself continues to run.` + exitOfS
 				return a.listHolds(cmd.Context())
 			}
 			if reason == "" {
-				return usageError("say why, for whoever finds the node held: --reason TEXT")
+				return usageError("a hold needs a reason: --reason TEXT")
 			}
 			return a.changeHolds(cmd.Context(), "is held", func(d client, node string) error {
 				_, err := d.Hold(cmd.Context(), a.flags.cluster, node, reason)
@@ -43,15 +43,15 @@ after a person has confirmed it. The machine itself continues to run.` + exitOfS
 			})
 		},
 	}
-	c.Flags().StringVar(&reason, "reason", "", "the reason, for people who find the node on hold")
+	c.Flags().StringVar(&reason, "reason", "", "why the node is on hold, shown to other operators")
 	return c
 }
 
 func releaseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:     "release",
-		Short:   "End the hold of a node",
-		Long:    `release ends a hold. Runs may work on the node again. Nothing else happens to the node.` + exitOfState,
+		Short:   "Release a node from its hold",
+		Long:    `release removes a hold, so that runs can work on the node again. It changes nothing else.` + exitOfState,
 		Example: `  provision release node-02 --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -13,14 +13,14 @@ import (
 
 // addIdentity adds --identity to a command that decrypts a snapshot.
 func addIdentity(c *cobra.Command, file *string) {
-	c.Flags().StringVar(file, "identity", "", "age key `file` that decrypts the snapshot (default: the key that sops uses, except with --server)")
+	c.Flags().StringVar(file, "identity", "", "age key `file` that decrypts the snapshot (default: the key that sops uses, unless --server, client.server or PROVISION_SERVER is set)")
 }
 
 // readIdentities returns the text of the key file that --identity names, or else the keys that sops would use. There may
 // be none, because a plain snapshot needs none. The text must reach no log and no state (I9).
 func (a *app) readIdentities(file string) (string, error) {
 	if strings.Contains(file, "AGE-SECRET-KEY-") { // the error of ReadFile would quote it
-		return "", usageError("--identity takes the name of a file, not the key itself")
+		return "", usageError("--identity takes a file name, not the key itself")
 	}
 	named := file != ""
 	keys := ""

@@ -34,11 +34,11 @@ type limitingValue struct {
 func (v *limitingValue) Set(text string) error {
 	switch {
 	case !v.optional && strings.Trim(text, ", \t\r\n") == "":
-		return errors.New("the value is empty: give one, or leave the flag out")
+		return errors.New("the value is empty: pass one, or omit the flag")
 	case slices.Contains(v.given, text):
 		return nil
 	case len(v.given) > 0 && !v.list:
-		return fmt.Errorf("the flag is also given as %q: give it once", v.given[0])
+		return fmt.Errorf("the flag is already set to %q: pass it only once", v.given[0])
 	}
 	v.given = append(v.given, text)
 	return v.Value.Set(strings.Join(v.given, ","))
@@ -62,7 +62,7 @@ func guardLimits(root *cobra.Command) {
 // select all of them.
 func refuseEmptyArguments(c *cobra.Command, args []string) error {
 	if !c.Hidden && slices.ContainsFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }) {
-		return usageError("an argument of `%s` is empty; write it like: %s", c.CommandPath(), c.UseLine())
+		return usageError("an argument of `%s` is empty; usage: %s", c.CommandPath(), c.UseLine())
 	}
 	return nil
 }

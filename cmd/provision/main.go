@@ -167,11 +167,11 @@ func rootCommand(a *app) *cobra.Command {
 		Use:   "provision",
 		Short: "Install Talos Linux on a fleet of bare-metal servers through their BMCs",
 		Long: `provision installs Talos Linux on the servers of a YAML inventory, and keeps their
-clusters as the inventory says. Its main job is provision install. With --cluster NAME
-and no command, it does the same.
+clusters in sync with it. The main command is provision install, which also runs if
+you pass --cluster NAME without a command.
 
-Name a cluster or nodes as the argument of a command, or with --cluster and --node. The
-only cluster needs no name, unless you give --yes.
+Name a cluster or nodes as the argument of a command, or with --cluster and --node. If
+there is only one cluster, you can omit its name, unless you pass --yes.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (run the same command again to continue).`,
@@ -197,17 +197,17 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	root.SetVersionTemplate("provision {{.Version}}\n")
 	p := root.PersistentFlags()
 	p.StringVar(&a.flags.config, "config", "", "configuration file (default ./provision.yaml, then /etc/provision/provision.yaml)")
-	p.StringVar(&a.flags.inventory, "inventory", "", "folder of the inventory (default ./nodes)")
-	p.StringVar(&a.flags.state, "state", "", "folder of the state, or etcd://host:2379,… (default /var/lib/provision)")
-	p.StringVar(&a.flags.server, "server", "", "use the daemon at this URL, such as https://provision.example:9090 (default the one on this host, if it runs)")
+	p.StringVar(&a.flags.inventory, "inventory", "", "inventory directory (default ./nodes)")
+	p.StringVar(&a.flags.state, "state", "", "state directory, or etcd://host:2379,… (default /var/lib/provision)")
+	p.StringVar(&a.flags.server, "server", "", "use the daemon at this URL, such as https://provision.example:9090 (default the one on this host, if it is running)")
 	p.StringVar(&a.flags.tokenFile, "token-file", "", "file with the token for --server")
 	p.StringVar(&a.flags.cluster, "cluster", "", "cluster to work on")
 	p.StringVarP(&a.flags.nodes, "node", "n", "", "only these nodes: node-01, node-[01-06,09], node-0*")
 	p.StringVarP(&a.flags.selector, "selector", "l", "", "only nodes with these labels: role=worker, zone!=b, rack in (r1,r2)")
-	p.StringVar(&a.flags.exclude, "exclude", "", "all but these nodes, written as for --node")
+	p.StringVar(&a.flags.exclude, "exclude", "", "exclude these nodes, in the same syntax as --node")
 	p.StringVarP(&a.flags.output, "output", "o", "table", "output: "+alternatives(sharedFormats))
 	p.StringVar(&a.flags.logLevel, "log-level", "warn", "lowest level to log to standard error: debug, info, warn or error")
-	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, also on a terminal")
+	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, even on a terminal")
 	a.runFlags(root)
 	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), suspendCommand(a), resumeCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
 	root.InitDefaultCompletionCmd()
@@ -231,7 +231,7 @@ func versionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Long: `version prints the version of this program. With -o json, it prints {"version": …}.
+		Long: `version prints the version of provision. With -o json, it prints {"version": …}.
 
 Exit status: 0 done.`,
 		Example: `  provision version`,

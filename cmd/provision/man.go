@@ -17,16 +17,16 @@ import (
 // environment lists the variables that the program reads, in Markdown.
 const environment = `
 - **PROVISION_CONFIG**: the configuration file, as --config
-- **PROVISION_INVENTORY**: the folder of the inventory, as --inventory
+- **PROVISION_INVENTORY**: the inventory directory, as --inventory
 - **PROVISION_STATE**: the state, as --state
 - **PROVISION_SERVER**: the URL of a daemon, as --server
 - **PROVISION_TOKEN_FILE**: the file with the token for that daemon, as --token-file
-- **PROVISION_ADMIN_LISTEN**: the address of the admin API of the service, as admin.listen
-- **PROVISION_IPXE_DIR**: the folder of the iPXE binaries
+- **PROVISION_ADMIN_LISTEN**: the listen address of the daemon's admin API, as admin.listen
+- **PROVISION_IPXE_DIR**: the directory with the iPXE binaries
 - **PROVISION_IPXE_FROM**: the source of the iPXE binaries, as --from of assets ipxe
 - **PROVISION_FACTORY**: the URL of the Image Factory
-- **PROVISION_CACHE**: the folder for the boot files of the Image Factory
-- **PROVISION_ETCD_USERNAME**: the user for an etcd with the state
+- **PROVISION_CACHE**: the cache directory for Image Factory boot files
+- **PROVISION_ETCD_USERNAME**: the username for the etcd that stores the state
 - **PROVISION_ETCD_PASSWORD**: the password of that user
 `
 
@@ -34,22 +34,22 @@ const environment = `
 const files = `
 - **./provision.yaml**: the configuration, if the file exists
 - **./nodes/**: the inventory
-- **/var/lib/provision/**: the state: nodes, events, DHCP leases, the socket of a daemon
-- **/var/cache/provision/**: the boot files of the Image Factory
+- **/var/lib/provision/**: the state: nodes, events, DHCP leases, the daemon's socket
+- **/var/cache/provision/**: boot files from the Image Factory
 - **./ipxe/**: the iPXE binaries; without them, those in /usr/lib/ipxe/ are served
 `
 
 func manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "man DIR",
-		Short:             "Write the manual pages of all commands into a folder, for packages",
+		Short:             "Write the man pages of all commands to a directory, for packaging",
 		Hidden:            true,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := args[0]
 			if err := os.MkdirAll(dir, 0o755); err != nil {
-				return fmt.Errorf("make the folder of the manual: %w", err)
+				return fmt.Errorf("create the man page directory: %w", err)
 			}
 			for _, c := range documented(cmd.Root()) {
 				page, err := manualPage(c)

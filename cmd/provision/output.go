@@ -30,7 +30,7 @@ func (a *app) checkOutput() error {
 		formats = sharedFormats
 	}
 	if !slices.Contains(formats, a.flags.output) {
-		return usageError("-o %s: it can be %s", a.flags.output, alternatives(formats))
+		return usageError("-o %s: must be %s", a.flags.output, alternatives(formats))
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func bareTable(w io.Writer, rows [][]string) error {
 func (a *app) logger() (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(a.flags.logLevel)); err != nil {
-		return nil, usageError("--log-level %s: it can be debug, info, warn or error", a.flags.logLevel)
+		return nil, usageError("--log-level %s: must be debug, info, warn or error", a.flags.logLevel)
 	}
 	return slog.New(slog.NewTextHandler(logLines{a}, &slog.HandlerOptions{Level: level})), nil
 }

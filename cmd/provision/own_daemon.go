@@ -85,7 +85,7 @@ func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
 
 // inUse returns the message for a state that another process uses.
 func inUse(err error) string {
-	return err.Error() + "; if it is `provision serve`, stop the daemon until this command has ended"
+	return err.Error() + "; if it is `provision serve`, stop the daemon until this command has finished"
 }
 
 func (s *session) newOwnDaemon(state *store.Store, n need) (*daemon.Own, error) {

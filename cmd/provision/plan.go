@@ -17,15 +17,15 @@ import (
 func planCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plan",
-		Short: "Show how a cluster differs from its inventory, and what would be done; touches nothing",
-		Long: `plan finds each node through its BMC, and checks whether a configured Talos answers at
+		Short: "Show a cluster's drift from its inventory and what would be done; changes nothing",
+		Long: `plan finds each node through its BMC, and checks whether a configured Talos responds at
 its address. A run does the same before it touches a machine. plan shows what the run
-would do to each node, and why: install it, continue with it, or leave it alone. For the
-nodes that run, it shows the rollouts that they need, with their reboots and obstacles.
-It switches no machine on or off, and writes nothing. With -o markdown, it prints a comment
+would do to each node, and why: install, resume or skip it. For running
+nodes, it shows the rollouts that they need, with their reboots and blockers.
+It powers no machine on or off, and writes nothing. With -o markdown, it prints a comment
 for a merge request (docs/gitops.md).
 
-Exit status: 0 every node can be done; 1 a node cannot be done; 2 usage, configuration or
+Exit status: 0 no node is blocked; 1 a node is blocked; 2 usage, configuration or
 inventory error; 3 a node is held for safety. Rollouts do not change the status.`,
 		Example: `  provision plan --cluster k8s-prod
   provision plan --cluster k8s-prod --node node-01 -o json
@@ -64,7 +64,7 @@ func (s *session) printPlan(p wholePlan) error {
 
 func (a *app) planTable(p provisioner.Plan) error {
 	if p.Resumes != "" {
-		say(a.out, "Run %s of %s was not finished; it goes on.\n\n", p.Resumes, p.Cluster)
+		say(a.out, "Run %s of %s is unfinished and will be resumed.\n\n", p.Resumes, p.Cluster)
 	}
 	rows := make([][]string, 0, len(p.Nodes))
 	for _, n := range p.Nodes {
@@ -76,7 +76,7 @@ func (a *app) planTable(p provisioner.Plan) error {
 	printNetworks(a.out, p)
 	printRisks(a.out, p)
 	printTroubles(a.out, troublesOf(p.Nodes))
-	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d that cannot be done\n",
+	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d blocked\n",
 		p.Count(provisioner.ActionInstall), p.Count(provisioner.ActionResume, provisioner.ActionConfigure, provisioner.ActionFollow), p.Count(provisioner.ActionDone),
 		p.Count(provisioner.ActionSkip), p.Count(provisioner.ActionHold), p.Count(provisioner.ActionFail))
 	return err
@@ -91,7 +91,7 @@ func networkOf(n provisioner.PlanNode) (is network) {
 	for arg := range strings.FieldsSeq(n.KernelArgs) {
 		// ip=ADDRESS:SERVER:GATEWAY:NETMASK:HOSTNAME:PORT:AUTOCONF:DNS0:DNS1:NTP
 		if fields := strings.Split(arg, ":"); strings.HasPrefix(arg, "ip=") && len(fields) > 5 && !strings.Contains(arg, "[") { // IPv6 addresses contain colons, so the fields cannot be told apart
-			is.port = strings.Replace(fields[5], "BOOTIF.", "the port that boots, in VLAN ", 1)
+			is.port = strings.Replace(fields[5], "BOOTIF.", "the boot NIC, in VLAN ", 1)
 			if len(fields) > 9 {
 				is.timeServer = fields[9]
 			}
@@ -109,7 +109,7 @@ func printNetworks(w io.Writer, p provisioner.Plan) {
 		if i == 0 {
 			say(w, "\n")
 		}
-		say(w, "%s: Talos has its address on %s, and its time from %s\n", foldNames(g.names), cmp.Or(g.key.port, "the port that boots"), cmp.Or(g.key.timeServer, "its own time servers"))
+		say(w, "%s: Talos configures its address on %s, and syncs time from %s\n", foldNames(g.names), cmp.Or(g.key.port, "the boot NIC"), cmp.Or(g.key.timeServer, "its default time servers"))
 	}
 }
 

@@ -21,7 +21,7 @@ var markdownActions = []struct {
 	count  string
 	urgent bool
 }{
-	{provisioner.ActionFail, "that cannot be done", true},
+	{provisioner.ActionFail, "blocked", true},
 	{provisioner.ActionHold, "held for safety", true},
 	{provisioner.ActionInstall, "to install", true},
 	{provisioner.ActionConfigure, "to configure", false},
@@ -42,7 +42,7 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 		say(&text, "\nInventory: %s.\n", escapeMarkdown(read))
 	}
 	if p.Resumes != "" {
-		say(&text, "\nRun %s was not finished; it goes on.\n", escapeMarkdown(p.Resumes))
+		say(&text, "\nRun %s is unfinished and will be resumed.\n", escapeMarkdown(p.Resumes))
 	}
 	nodes := inMarkdownOrder(p.Nodes)
 	troubles := troublesOf(nodes)
@@ -70,7 +70,7 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 		}
 		writeBounded(&text, "\n**"+escapeMarkdown(r.heading)+"**\n\n", lines, maxMarkdown*7/8)
 	}
-	writeBounded(&text, "\n**What stands in the way, and what to do**\n\n", notes, maxMarkdown)
+	writeBounded(&text, "\n**Problems and how to fix them**\n\n", notes, maxMarkdown)
 	writeDiffBlock(&text, whole.diffs, maxMarkdown)
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -18,13 +18,13 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 		return nil
 	}
 	if !s.terminal && machines == 0 {
-		return &statusError{exitRefused, "bootstrap steps would run, and nobody is here to ask: give --yes"}
+		return &statusError{exitRefused, "bootstrap steps would run, and there is no terminal to confirm: pass --yes"}
 	}
 	if !s.terminal && len(cycled)+len(installed) == 0 {
-		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and nobody is here to ask: give --yes"}
+		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and there is no terminal to confirm: pass --yes"}
 	}
 	if !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled, and Talos be installed on the disks of %d, and nobody is here to ask: give --yes", len(cycled), len(installed))}
+		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled and %d would have Talos installed on disk, and there is no terminal to confirm: pass --yes", len(cycled), len(installed))}
 	}
 	printRisks(s.errOut, plan)
 	say(s.errOut, "\n")
@@ -44,7 +44,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if len(installed) > 0 {
 		say(s.errOut, "Talos will be INSTALLED on a disk of these %d, by their machine configs:\n  %s\n", len(installed), strings.Join(installed, ", "))
 	}
-	say(s.errOut, "Go on? Type yes: ")
+	say(s.errOut, "Continue? Type yes: ")
 	return s.askYes(ctx)
 }
 
@@ -78,9 +78,9 @@ func onByAddressOnly(plan provisioner.Plan) []provisioner.PlanNode {
 
 func checkThatTheyAreYours(machines int) string {
 	if machines == 1 {
-		return "This machine is switched on, and only the address of its BMC says that it is this node. See that it is yours"
+		return "This machine is powered on, and is identified only by its BMC address. Make sure that it is yours"
 	}
-	return fmt.Sprintf("These %d machines are switched on, and only the address of their BMC says that they are these nodes. See that they are yours", machines)
+	return fmt.Sprintf("These %d machines are powered on, and are identified only by their BMC addresses. Make sure that they are yours", machines)
 }
 
 // describeMachine returns the facts by which a person can recognise the machine of a node.

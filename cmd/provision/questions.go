@@ -66,7 +66,7 @@ func askQuestions[T any](ctx context.Context, a *app, questions []question[T], a
 			}
 			continue
 		case q.required:
-			return usageError("nobody is here to ask, so give --%s: %s", q.flag, q.help)
+			return usageError("there is no terminal to prompt on, so pass --%s: %s", q.flag, q.help)
 		}
 		if err := q.set(answers, answer); err != nil {
 			return usageError("--%s: %v", q.flag, err)

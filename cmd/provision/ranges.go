@@ -75,7 +75,7 @@ func (r occupiedRange) message() string {
 
 func (r occupiedRange) hint() string {
 	if len(r.free) == 0 {
-		return "no address of this range is free: give dhcp.subnets another range"
+		return "this range has no free address: set another range in dhcp.subnets"
 	}
 	var free []string
 	for _, f := range r.free[:min(len(r.free), 3)] {
@@ -118,7 +118,7 @@ func (s *session) examineRanges(all, chosen []inventory.Node) []doctor.Finding {
 	options.Reservations, options.Taken = host.Reservations(options.Subnets, all, s.log), host.Taken(all)
 	pools, err := dhcp.PoolsOf(*options)
 	if err != nil {
-		return append(found, doctor.Finding{Check: "range", Result: doctor.Warn, Message: "cannot count the free addresses: " + err.Error(), Hint: "run provision doctor as root, or as the user of the daemon"})
+		return append(found, doctor.Finding{Check: "range", Result: doctor.Warn, Message: "cannot count the free addresses: " + err.Error(), Hint: "run provision doctor as root, or as the daemon's user"})
 	}
 	needed := neededAddresses(options, chosen)
 	for i, p := range pools {

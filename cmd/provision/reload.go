@@ -20,13 +20,13 @@ func reloadCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "reload [--commit HASH]",
-		Short: "Make the daemon read its inventory now, and show which one it uses",
-		Long: `reload makes a daemon read the folder or the branch of its inventory at once, and
+		Short: "Reload the daemon's inventory, and show which one is in use",
+		Long: `reload makes a daemon read its inventory directory or branch immediately, and
 waits until this is done. With --commit, it waits until the daemon uses that commit.
-Commands that follow then work with that inventory.
+Subsequent commands use that inventory.
 
-Exit status: 0 done; 1 no daemon answers, it refuses the inventory, or it does not use
-the commit in time; 2 usage or configuration error.`,
+Exit status: 0 done; 1 no daemon responds, it rejects the inventory, or the wait for
+the commit timed out; 2 usage or configuration error.`,
 		Example: `  provision reload
   provision reload --commit 4f2a9c1e8b7d6a5f4e3d2c1b0a9f8e7d6c5b4a39 --timeout 2m`,
 		Args: cobra.NoArgs,
@@ -57,7 +57,7 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 	if s.asJSON {
 		return a.printJSON(info)
 	}
-	say(a.out, "%s: %d nodes in %d clusters, %d of them to install, from %s\n", info.Generation, info.Nodes, info.Clusters, info.Install, info.Source)
+	say(a.out, "%s: %d nodes in %d clusters, %d marked install: true, from %s\n", info.Generation, info.Nodes, info.Clusters, info.Install, info.Source)
 	return nil
 }
 
@@ -74,10 +74,10 @@ func awaitReload(ctx context.Context, remote *web.Client, commit string, timeout
 		case info.Generation == commit:
 			return info, nil
 		case commit != "" && info.Commit == nil:
-			return info, usageError("the daemon's inventory is %s, which is not a branch of git: leave out --commit", info.Source)
+			return info, usageError("the daemon's inventory is %s, which is not a git branch: omit --commit", info.Source)
 		case info.Looking:
 		case info.Refused != nil && (commit == "" || info.Refused.Generation == commit):
-			return info, &statusError{exitFailed, fmt.Sprintf("the daemon refuses %s, and continues with %s: %s", cmp.Or(info.Refused.Generation, "the newest inventory"), info.Generation, refusalReason(*info.Refused))}
+			return info, &statusError{exitFailed, fmt.Sprintf("the daemon rejected %s, and continues with %s: %s", cmp.Or(info.Refused.Generation, "the latest inventory"), info.Generation, refusalReason(*info.Refused))}
 		case commit == "":
 			return info, nil
 		}
@@ -86,9 +86,9 @@ func awaitReload(ctx context.Context, remote *web.Client, commit string, timeout
 			return info, ctx.Err()
 		case <-late:
 			if commit == "" {
-				return info, &statusError{exitFailed, fmt.Sprintf("after %s, the daemon is still reading %s: its log says what it waits for", timeout, info.Source)}
+				return info, &statusError{exitFailed, fmt.Sprintf("timed out after %s: the daemon is still reading %s; its log shows what it is waiting for", timeout, info.Source)}
 			}
-			return info, &statusError{exitFailed, fmt.Sprintf("after %s, the daemon uses %s, not %s: check that this commit is the newest one on the branch that the daemon follows", timeout, info.Generation, commit)}
+			return info, &statusError{exitFailed, fmt.Sprintf("timed out after %s: the daemon uses %s, not %s; check that this commit is the head of the branch that the daemon follows", timeout, info.Generation, commit)}
 		case <-tick.C:
 		}
 	}

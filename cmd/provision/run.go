@@ -20,7 +20,7 @@ func installCommand(a *app) *cobra.Command {
 		Use:   "install",
 		Short: "Install Talos on the nodes of a cluster that are marked install: true",
 		Long: `install finds each node that is marked install: true through its BMC, shows the plan,
-and asks. Then it boots each machine once from the network, and confirms over the
+and asks for confirmation. Then it network boots each machine once, and verifies over the
 Talos API that the right machine is up in maintenance mode. A node with a machine
 config continues until it is installed and Ready. --until stops it earlier.
 
@@ -36,24 +36,24 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	return c
 }
 
-const wipeVolumesUsage = "volumes of the user that may be LOST, by the names that the plan shows: archive,scratch"
+const wipeVolumesUsage = "user volumes that may be LOST, by the names that the plan shows: archive,scratch"
 
 // runFlags adds the flags that only a run has.
 func (a *app) runFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	a.addYes(cmd, "power cycle machines without asking")
+	a.addYes(cmd, "power cycle machines without confirmation")
 	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
-	f.StringVar(&a.flags.maxFailures, "max-failures", "", "power on no further node when this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
+	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
-	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and installed again although they run a configured Talos")
-	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the data of their cluster (etcd) may be LOST for good")
+	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
+	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall working nodes although no maintenance window is open")
-	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall working nodes without evicting their pods, and without the Kubernetes API")
-	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
-	f.Var(timeFlag{&a.flags.drainTimeout}, "drain-timeout", "how long a working node may take to be drained (default that of provision.yaml)")
-	f.StringVar(&a.flags.kubeconfig, "kubeconfig", "", "kubeconfig for the drain (default one that a control plane node gives)")
-	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are on and silent without trying one of them first")
+	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
+	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")
+	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
+	f.Var(timeFlag{&a.flags.drainTimeout}, "drain-timeout", "timeout for draining a running node (default from provision.yaml)")
+	f.StringVar(&a.flags.kubeconfig, "kubeconfig", "", "kubeconfig for the drain (default from a control plane node)")
+	f.BoolVar(&a.flags.allAtOnce, "all-at-once", false, "power cycle machines that are powered on but unreachable without trying a canary first")
 }
 
 // provision plans a run and, unless --dry-run is given, carries it out.
@@ -108,14 +108,14 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 	var records []store.Node
 	if answer.Plan.Resumes != "" {
 		if records, err = d.Nodes(ctx, request.Cluster); err != nil {
-			s.log.Warn("the nodes are shown without what the interrupted run has done", "error", err)
+			s.log.Warn("the nodes are shown without the progress of the interrupted run", "error", err)
 		}
 	}
 	request.Digest = answer.Digest
 	var info web.RunInfo
 	s.meanwhile(func() string { return cmp.Or(s.planning(ctx, d), s.pulls.text()) }, func() { info, err = d.Start(ctx, request) })
 	if failed, is := errors.AsType[*web.Error](err); is && failed.Plan != nil && !s.flags.yes {
-		say(s.errOut, "\nThe plan has changed meanwhile. It is now:\n\n")
+		say(s.errOut, "\nThe plan has changed. It is now:\n\n")
 		return s.runPlan(ctx, d, request, *failed.Plan)
 	}
 	if err != nil {
@@ -160,7 +160,7 @@ func (s *session) conclude(ended web.RunInfo) error {
 func runStatus(ended web.RunInfo) error {
 	switch summary := cmp.Or(ended.Summary, &web.RunSummary{}); {
 	case ended.Stopped:
-		return &statusError{exitInterrupted, "interrupted: run the same command again to go on where it stopped"}
+		return &statusError{exitInterrupted, "interrupted: run the same command again to continue"}
 	case ended.Error != "":
 		return &statusError{exitFailed, ended.Error}
 	case len(summary.Failed) > 0:

@@ -218,7 +218,7 @@ func (d *display) run(ctx context.Context) {
 		d.lines = d.startHeartbeat(ctx, h)
 	}
 	if err != nil {
-		d.log.Warn("the board ended, and the work goes on", "error", err)
+		d.log.Warn("the board exited, but the work continues", "error", err)
 	}
 }
 
@@ -248,7 +248,7 @@ func (d *display) removeBoard(h *heartbeat) {
 	}
 	lines, older := d.board.Lines()
 	if older > 0 {
-		say(d.errOut, "(%d older lines of the log are left out: 2>FILE keeps all)\n", older)
+		say(d.errOut, "(%d older log lines omitted: 2>FILE keeps all)\n", older)
 	}
 	for _, l := range lines {
 		say(d.errOut, "%s\n", l)

@@ -32,7 +32,7 @@ func checkSecretFile(file string) (problem, fix string) {
 	if may == "" {
 		return "", ""
 	}
-	return fmt.Sprintf("every user of this host may %s this file with a secret: its mode is %04o", may, info.Mode().Perm()), "chmod o-rwx " + shellWord(file)
+	return fmt.Sprintf("every user on this host can %s this secret file: its mode is %04o", may, info.Mode().Perm()), "chmod o-rwx " + shellWord(file)
 }
 
 // warnOfMode logs a warning, once for each file, if every user of this host may read or change the secret in it.

@@ -20,9 +20,9 @@ func refuseIdle(c *cobra.Command) error {
 		switch {
 		case !c.Flags().Changed(name) || slices.Contains(effective, name):
 		case strings.HasPrefix(path, "inventory "):
-			say(c.ErrOrStderr(), "--%s has no effect on `%s`, which looks at the whole inventory\n", name, c.CommandPath())
+			say(c.ErrOrStderr(), "--%s has no effect on `%s`, which reads the whole inventory\n", name, c.CommandPath())
 		default:
-			return usageError("`%s` takes no --%s: it would have no effect; leave it out", c.CommandPath(), name)
+			return usageError("`%s` does not take --%s: it would have no effect; omit it", c.CommandPath(), name)
 		}
 	}
 	return nil

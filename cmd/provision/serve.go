@@ -30,14 +30,14 @@ func serveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",
 		Short: "Run as a service: boot services, controller and admin API",
-		Long: `serve leads its site. It answers machines that boot, and follows the inventory in a
-folder or in a branch of a git remote. It carries out the runs that people start with
-provision install, on this host or with --server URL, and continues interrupted
-runs. With serve.autoInstall, it installs a node when a change of the inventory marks
+		Long: `serve runs the daemon of a site. It serves booting machines, and follows the inventory in
+a directory or a git branch. It executes the runs that operators start with
+provision install, on this host or with --server URL, and resumes interrupted
+runs. With serve.autoInstall, it installs a node when an inventory change marks
 it install: true.
 
-SIGHUP reloads provision.yaml and reads the inventory at once. SIGTERM stops the
-service in good order. The service supports systemd's notification and watchdog.
+SIGHUP reloads provision.yaml and reads the inventory immediately. SIGTERM stops the
+service gracefully. The service supports systemd notifications and the watchdog.
 
 Exit status: 0 stopped; 1 the state, the inventory or a port is unavailable;
 2 usage or configuration error.`,
@@ -111,7 +111,7 @@ func (s *session) tellService(admin net.Addr) {
 	}
 	say(s.errOut, "serving %s, with the state in %s\n", from, c.State)
 	if address, err := c.ServerAddress(); err == nil {
-		say(s.errOut, "machines are answered at %s: DHCP (%s), TFTP %s, HTTP %s\n", address, c.DHCP.Mode, c.TFTP.Listen, c.HTTP.Listen)
+		say(s.errOut, "boot services at %s: DHCP (%s), TFTP %s, HTTP %s\n", address, c.DHCP.Mode, c.TFTP.Listen, c.HTTP.Listen)
 	}
 	if admin != nil {
 		scheme := "http"
@@ -172,7 +172,7 @@ func (s *session) reload(d *daemon.Daemon, admin *web.Server) error {
 		return err
 	}
 	if fixed := fixedDiffers(s.config, next); fixed != "" {
-		return fmt.Errorf("%s cannot change while the daemon runs: restart it", fixed)
+		return fmt.Errorf("%s cannot change while the daemon is running: restart it", fixed)
 	}
 	changeable, err := reloadable(&next)
 	if err != nil {

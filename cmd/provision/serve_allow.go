@@ -48,13 +48,13 @@ func (s *session) inherited(ctx context.Context, src *source.Source) reach.Allow
 		return reach.Needed(repositoryOf(g, folder), folder, workdir, tree.Nodes)
 	})
 	if err != nil {
-		s.log.Warn("the permissions from before serve.git.allow cannot be kept", "error", err)
+		s.log.Warn("cannot keep the permissions that predate serve.git.allow", "error", err)
 	}
 	if len(inherited) == 0 || len(g.VerifyKeys) > 0 {
 		return nil
 	}
 	list, _ := yaml.Marshal(map[string]*yaml.Node{"allow": inherited.With(g.Allow).YAML()}) // it has only strings
-	say(s.errOut, "warning: serve.git.allow lacks what this daemon has accepted before. That stays allowed until you delete %s. Write this below serve.git:\n", kept.File())
+	say(s.errOut, "warning: serve.git.allow is missing entries that this daemon accepted before. They stay allowed until you delete %s. Add this under serve.git:\n", kept.File())
 	_, _ = s.errOut.Write(list)
 	return inherited
 }
@@ -67,7 +67,7 @@ func (f *followed) password(ctx context.Context, b inventory.BMC) (string, error
 	}
 	// The node of a job may be from an older commit, in which the path meant another file.
 	if refused := checkReach(f.git, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
-		return "", fmt.Errorf("%w: the commit in use does not have the password file %s any more: start the job again", bmc.ErrNoAccount, b.PasswordFile)
+		return "", fmt.Errorf("%w: the commit in use no longer has the password file %s: start the job again", bmc.ErrNoAccount, b.PasswordFile)
 	}
 	if file := reach.Allowed(f.git.Allow).CommittedPassword(repositoryOf(f.git, folder), folder, b.PasswordFile); file != "" {
 		b.PasswordFile = file

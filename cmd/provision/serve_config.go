@@ -41,13 +41,13 @@ func serveConfigCommand(a *app) *cobra.Command {
 		Long: `config prints your provision.yaml with absolute paths, and with serve.git for the remote
 and the branch that this clone tracks. serve.git.allow gets exactly what the inventory
 needs; its limits for BMCs and servers stay. Run it again when the inventory names
-another program or file of the host.
+another program or file on the host.
 
-It checks the last commit as the daemon will, and says what is missing, such as a secret
-that git ignores or an SSH key. It contacts no server, and leaves out the credentials of a URL.
+It checks the last commit as the daemon will, and reports what is missing, such as a secret
+that git ignores or an SSH key. It contacts no server, and strips credentials from URLs.
 
 Exit status: 0 done; 1 printed or written, but the daemon cannot start from it yet;
-2 usage, configuration or inventory error; 3 the file of --out is not from this command.`,
+2 usage, configuration or inventory error; 3 the --out file was not written by this command.`,
 		Example: `  provision serve config
   provision serve config --auto install,configure,upgrade --out daemon.yaml
   provision serve config --git-token-file /etc/provision/git-token`,
@@ -55,12 +55,12 @@ Exit status: 0 done; 1 printed or written, but the daemon cannot start from it y
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.serveConfig(cmd.Context(), f) },
 	}
 	p := c.Flags()
-	p.StringSliceVar(&f.auto, "auto", nil, "what the daemon does without asking: install, configure, upgrade")
+	p.StringSliceVar(&f.auto, "auto", nil, "what the daemon does without confirmation: install, configure, upgrade")
 	p.StringVar(&f.out, "out", "", "write to this file")
 	p.BoolVar(&f.force, "force", false, "replace a file that this command has not written")
 	p.StringVar(&f.git.URL, "url", "", "remote to follow (default: that of the clone, or else the clone itself)")
 	p.StringVar(&f.git.Branch, "branch", "", "branch to follow (default: the one that the clone tracks)")
-	p.StringVar(&f.git.Path, "path", "", "folder of the inventory in the repository (default: as in the clone)")
+	p.StringVar(&f.git.Path, "path", "", "inventory directory in the repository (default: as in the clone)")
 	p.StringVar(&f.git.TokenFile, "git-token-file", "", "file with the token for an https remote")
 	p.StringVar(&f.git.KeyFile, "ssh-key", "", "private key for an ssh remote, without a passphrase")
 	p.StringVar(&f.git.KnownHosts, "known-hosts", "", "file with the host key of an ssh remote")
@@ -69,7 +69,7 @@ Exit status: 0 done; 1 printed or written, but the daemon cannot start from it y
 
 func (a *app) serveConfig(ctx context.Context, f serveConfigFlags) error {
 	if i := slices.IndexFunc(f.auto, func(what string) bool { return autoKeys[what] == "" }); i >= 0 {
-		return usageError("--auto has %q: write install, configure or upgrade, with commas", f.auto[i])
+		return usageError("--auto has %q: use install, configure or upgrade, comma-separated", f.auto[i])
 	}
 	if err := f.checkOut(); err != nil {
 		return err

@@ -25,9 +25,9 @@ func (d *daemonSetup) findBranch() error {
 	g.TokenFile, g.KeyFile, g.KnownHosts = cmp.Or(given.TokenFile, g.TokenFile), cmp.Or(given.KeyFile, g.KeyFile), cmp.Or(given.KnownHosts, g.KnownHosts)
 	switch {
 	case d.top == "" && g.URL == "" && (given.URL == "" || g.Path == "" || g.Branch == ""):
-		return usageError("%s is in no git repository: run `git init`, commit the folder and push it, or give --url, --branch and --path", d.config.Inventory)
+		return usageError("%s is not in a git repository: run `git init`, commit the directory and push it, or pass --url, --branch and --path", d.config.Inventory)
 	case g.Branch == "":
-		return usageError("no branch is checked out in %s: give --branch", d.top)
+		return usageError("no branch is checked out in %s: pass --branch", d.top)
 	case given.URL != "":
 		g.URL, d.hadLogin = daemonURL(given.URL, ".")
 	default:

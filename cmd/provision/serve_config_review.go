@@ -34,9 +34,9 @@ func (d *daemonSetup) review(ctx context.Context) error {
 		}
 		switch {
 		case refusal.Reason != source.Invalid:
-			errs = append(errs, fmt.Sprintf("the daemon would refuse the branch: %v; it sees only what is committed", refusal))
+			errs = append(errs, fmt.Sprintf("the daemon would reject the branch: %v; it sees only what is committed", refusal))
 		case slices.ContainsFunc(refusal.Findings, isCertain):
-			errs = append(errs, "the daemon would refuse the last commit of "+d.git.Branch+" for the errors above; it sees only what is committed")
+			errs = append(errs, "the daemon would reject the last commit of "+d.git.Branch+" because of the errors above; it sees only what is committed")
 		default:
 			warnings = append(warnings, "the daemon needs the secrets above")
 		}
@@ -57,20 +57,20 @@ func (d *daemonSetup) review(ctx context.Context) error {
 }
 
 func (d *daemonSetup) remoteProblems() (errs, warnings []string) {
-	const token = "write a token that may read it to a file, and give --git-token-file FILE"
+	const token = "write a token with read access to a file, and pass --git-token-file FILE"
 	g := d.git
 	lacksToken := strings.HasPrefix(g.URL, "https://") && g.TokenFile == "" && g.TokenEnv == ""
 	switch {
 	case isSSH(g.URL) && (g.KeyFile == "" || g.KnownHosts == ""):
 		errs = append(errs, "the daemon uses neither your SSH agent nor ~/.ssh: create a key with `ssh-keygen -t ed25519 -N '' -f FILE`, "+
-			"add FILE.pub to the repository as a deploy key, and give --ssh-key FILE and --known-hosts FILE with the line of the host")
+			"add FILE.pub to the repository as a deploy key, and pass --ssh-key FILE and --known-hosts FILE with the host key")
 	case lacksToken && d.hadLogin:
-		errs = append(errs, "the credentials in the URL of "+g.URL+" were left out: "+token)
+		errs = append(errs, "the credentials in the URL of "+g.URL+" were omitted: "+token)
 	case lacksToken:
 		warnings = append(warnings, "the daemon uses no credential helper; if "+g.URL+" is private, "+token)
 	}
 	if tracked, _ := daemonURL(d.upstream.URL, d.top); d.upstream.Unpushed && tracked == g.URL && d.upstream.Branch == g.Branch {
-		warnings = append(warnings, "this clone differs from the branch "+g.Branch+" of its remote: push or pull, because the daemon sees only that")
+		warnings = append(warnings, "this clone differs from the branch "+g.Branch+" of its remote: push or pull, because the daemon sees only the remote")
 	}
 	return errs, warnings
 }
@@ -82,7 +82,7 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	c.Serve.Git = settings.Git{URL: d.git.URL, Branch: d.git.Branch, Path: d.git.Path, VerifyKeys: d.git.VerifyKeys}
 	onServer := !strings.HasPrefix(d.git.URL, "file:")
 	if onServer && (d.upstream.Local == "" || d.git.Branch != d.upstream.Branch) || slices.ContainsFunc(d.git.VerifyKeys, func(file string) bool { return !exists(file) }) {
-		say(d.errOut, "warning: the branch %s was not checked, because it is not checked out here, or a file of verifyKeys is missing\n", d.git.Branch)
+		say(d.errOut, "warning: the branch %s was not checked, because it is not checked out here, or a verifyKeys file is missing\n", d.git.Branch)
 		return nil, nil //nolint:nilnil // nothing is refused
 	}
 	if onServer {
@@ -137,7 +137,7 @@ func (d *daemonSetup) hostProblems() (problems []string) {
 		local, _ := strings.CutPrefix(d.git.URL, "file://")
 		for _, path := range append(files, local, c.IPXEDir, c.State) {
 			if whole := checkout.Resolved(path); path != "" && notLocal.FindString(path) == "" && (strings.HasPrefix(whole, "/home/") || strings.HasPrefix(whole, "/root/")) {
-				problems = append(problems, "provision.service cannot read "+whole+" in a home folder: move it, for example to /etc/provision")
+				problems = append(problems, "provision.service cannot read "+whole+" in a home directory: move it, for example to /etc/provision")
 			}
 		}
 	}

@@ -48,18 +48,18 @@ func initCommand(a *app) *cobra.Command {
 	var noDoctor bool
 	c := &cobra.Command{
 		Use:   "init",
-		Short: "Ask some questions, and write provision.yaml and the first defaults",
-		Long: `init asks for the port to the servers, for their network, and for the account of their
-BMCs. It proposes answers from what it finds on this host. Then it writes
-provision.yaml and the inventory's _defaults.yaml, keeps the password out of git,
-offers to fetch iPXE, runs the doctor, and shows the next command. Each question has a
+		Short: "Create provision.yaml and the inventory defaults interactively",
+		Long: `init asks for the provisioning interface, its network and the BMC credentials, and
+proposes answers from what it finds on this host. Then it writes provision.yaml, the
+inventory's _defaults.yaml and editor schemas for both, keeps the password out of git,
+offers to fetch iPXE, runs doctor, and shows the next command. Each question has a
 flag. Without a terminal, init uses the flags and its proposals. It overwrites no file.
 
-With --sops, the password is encrypted and belongs into git. It comes from the question,
---bmc-password-file or BMC_PASSWORD. In a folder that has a provision.yaml, --sops only
-replaces the plain BMC passwords and secrets bundles by encrypted ones with the same values.
+With --sops, the password is encrypted and belongs in git. It comes from the prompt,
+--bmc-password-file or BMC_PASSWORD. In a directory that has a provision.yaml, --sops only
+replaces the plain BMC passwords and secrets bundles with encrypted files of the same values.
 
-Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.`,
+Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
 		Example: `  provision init
   provision init --sops
   provision init --interface eth1 --range 10.20.0.100-10.20.0.199 --bmc 10.99.0.0/28 --bmc-password-file bmc-password`,
@@ -87,7 +87,7 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 				if err := a.installIPXE(cmd.Context(), "", ""); errors.Is(err, context.Canceled) {
 					return err
 				} else if err != nil { // the files are good without it
-					say(a.errOut, "%v\nTry it again with: %s\n", err, a.flags.propose("assets ipxe"))
+					say(a.errOut, "%v\nRetry with: %s\n", err, a.flags.propose("assets ipxe"))
 				}
 			}
 			if !noDoctor {
@@ -106,7 +106,7 @@ Exit status: 0 written; 2 an answer is missing or not possible; 3 a file exists.
 	addQuestionFlags(c.Flags(), questions)
 	addSopsFlag(c.Flags())
 	acceptAs(c, "name", "cluster")
-	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "do not check the host and the network afterwards")
+	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "skip the host and network checks")
 	return c
 }
 
@@ -122,7 +122,7 @@ func (a *app) askSetup(ctx context.Context, s *setup, e *encryption, flags *pfla
 }
 
 // configTemplate is the text of provision.yaml.
-const configTemplate = `# What this host does. Everything that is not here has a default: see the configuration's reference.
+const configTemplate = `# Settings for this host. Omitted keys have defaults: see the configuration reference.
 inventory: {{yaml .Inventory}}
 network:
   interface: {{yaml .Interface}}
@@ -131,7 +131,7 @@ network:
 {{- end}}
 dhcp:
 {{- if .Proxy}}
-  mode: proxy # another server gives the addresses
+  mode: proxy # another DHCP server leases the addresses
 {{- else}}
   mode: server
   subnets:
@@ -150,13 +150,13 @@ dhcp:
 `
 
 // defaultsTemplate is the text of the inventory's _defaults.yaml.
-const defaultsTemplate = `# These values are for every node, unless a file further down has another one.
+const defaultsTemplate = `# Defaults for every node. Node files and subdirectories can override them.
 talosVersion: {{.TalosVersion}}
 schematicID: {{.Schematic}} # the image without extensions
 kernelArgs: >-
   talos.platform=metal console=tty0 init_on_alloc=1 slab_nomerge pti=on consoleblank=0 nvme_core.io_timeout=4294967295
   printk.devkmsg=on selinux=1 module.sig_enforce=1 proc_mem.force_override=never
-# The network of nodes that have an ip.
+# Network settings for nodes that have an ip.
 netmask: {{.Netmask}}
 {{- if .Gateway}}
 gateway: {{.Gateway}}
@@ -171,7 +171,7 @@ bmc:
 {{- else}}
   passwordEnv: BMC_PASSWORD
 {{- end}}
-  insecure: true # accepts any certificate; better is the fingerprint of each BMC
+  insecure: true # accepts any certificate; prefer pinning each BMC's fingerprint
 `
 
 // render fills in a template of a YAML file.
@@ -194,7 +194,7 @@ func yamlScalar(text string) (string, error) {
 // checkNewConfig returns an error if the configuration cannot be written into its folder.
 func checkNewConfig(file string) error {
 	if folder := filepath.Dir(file); !exists(folder) {
-		return usageError("the folder %s for %s does not exist: make it first", folder, filepath.Base(file))
+		return usageError("the directory %s for %s does not exist: create it first", folder, filepath.Base(file))
 	}
 	return checkNew(file)
 }
@@ -204,7 +204,7 @@ func checkNew(file string) error {
 	if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return &statusError{exitRefused, file + " exists already, and nothing was written: edit it, or start in an empty folder"}
+	return &statusError{exitRefused, file + " already exists, and nothing was written: edit it, or start in an empty directory"}
 }
 
 // writeSetup writes all files or none.
@@ -253,7 +253,7 @@ func (a *app) writeSetup(s *setup) error {
 		say(a.out, "wrote %s\n", f.path)
 	}
 	if isRegular(s.plainCopy) {
-		say(a.out, "%s is not needed any more.\n", s.plainCopy)
+		say(a.out, "%s is no longer needed.\n", s.plainCopy)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func setPort(s *setup, answer string) error {
 			known = append(known, fmt.Sprintf("%s (%s)", name, prefixes[0]))
 		}
 		slices.Sort(known)
-		return fmt.Errorf("%q is not a port with an IPv4 address; this host has %s", answer, strings.Join(known, ", "))
+		return fmt.Errorf("%q is not an interface with an IPv4 address; this host has %s", answer, strings.Join(known, ", "))
 	}
 	s.Interface, s.host, s.Subnet = answer, prefixes[0], prefixes[0].Masked().String()
 	s.Netmask = layout.Netmask(s.host)
@@ -98,7 +98,7 @@ func setRange(s *setup, answer string) error {
 		return err
 	}
 	if network := s.host.Masked(); !network.Contains(r.First) || !network.Contains(r.Last) || r.Last.Less(r.First) {
-		return fmt.Errorf("%s is not a range of addresses in %s", answer, network)
+		return fmt.Errorf("%s is not an address range in %s", answer, network)
 	}
 	s.Range = r.First.String() + "-" + r.Last.String()
 	return nil

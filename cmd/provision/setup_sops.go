@@ -19,7 +19,7 @@ import (
 const sopsFlag = "sops"
 
 func addSopsFlag(flags *pflag.FlagSet) {
-	flags.Bool(sopsFlag, false, "encrypt the secrets for git with sops, also existing ones; creates an age key and a rule if needed (default: new secrets follow .sops.yaml)")
+	flags.Bool(sopsFlag, false, "encrypt the secrets for git with sops, including existing ones; creates an age key and a rule if needed (default: new secrets follow .sops.yaml)")
 }
 
 // encryption says whether a command encrypts the secret that it writes.
@@ -52,7 +52,7 @@ func withSopsQuestion[T any](a *app, e *encryption, questions []question[T]) []q
 		return questions
 	}
 	if sops.Installed() != nil {
-		say(a.errOut, "Git will ignore the secrets. To commit them encrypted, install sops and give --sops, now or later.\n")
+		say(a.errOut, "Git will ignore the secrets. To commit them encrypted, install sops and pass --sops, now or later.\n")
 		return questions
 	}
 	return append(slices.Clip(questions), question[T]{
@@ -118,9 +118,9 @@ func (a *app) convertFolder(ctx context.Context, e *encryption) error {
 		return err
 	}
 	if whole := slices.IndexFunc(s.tree.Nodes, func(n inventory.Node) bool { return n.MachineConfig != "" }); whole >= 0 {
-		say(a.errOut, "Whole machine configs, such as that of %s, stay as they are: `sops encrypt -i` encrypts them.\n", s.tree.Nodes[whole].ID())
+		say(a.errOut, "Full machine configs, such as that of %s, are left unchanged: `sops encrypt -i` encrypts them.\n", s.tree.Nodes[whole].ID())
 	}
-	return tell(a.out, "Next: commit the folder. New secrets are encrypted from now on.\n")
+	return tell(a.out, "Next: commit the directory. New secrets are encrypted from now on.\n")
 }
 
 // convert encrypts the plain secrets of a cluster, or of all, and reads the inventory that names the new files.
@@ -143,7 +143,7 @@ func (s *session) clusterEncryption(ctx context.Context, name string, configs *l
 	whole = whole || layout.OpenInputs(&probe, l, s.config.Inventory) == nil
 	switch {
 	case whole && e.chosen:
-		return nil, usageError("--sops needs generated configs, and %s has whole ones, which contain the keys: leave out --sops, or give a new cluster --control-planes", name)
+		return nil, usageError("--sops needs generated configs, and %s has full ones, which contain the keys: omit --sops, or give a new cluster --control-planes", name)
 	case e.chosen && len(l.Nodes) > 0:
 		return e, s.convert(ctx, e, name, plain)
 	case whole || exists(plain) || exists(sops.Name(plain)) || len(l.Where((*layout.Node).GeneratesConfig)) > 0:

@@ -23,10 +23,10 @@ func stateCommand(a *app) *cobra.Command {
 		Use:   "state",
 		Short: "Back up, restore and check the state",
 		Long: `The state contains what must survive a restart: the state of each node, holds, runs and
-events. It is a folder, or a prefix in etcd (docs/operations.md).`,
+events. It is a directory, or a prefix in etcd (docs/operations.md).`,
 		Example: `  provision state check`,
 		Args:    cobra.NoArgs,
-		RunE:    func(*cobra.Command, []string) error { return usageError("say what to do: backup, restore or check") },
+		RunE:    func(*cobra.Command, []string) error { return usageError("specify a command: backup, restore or check") },
 	}
 	c.AddCommand(
 		&cobra.Command{
@@ -41,15 +41,15 @@ for a state in a file and in etcd. An existing FILE is not overwritten.` + exitO
 		},
 		&cobra.Command{
 			Use:   "restore FILE",
-			Short: "Make a new state from a backup",
-			Long: `The state that --state names must not exist. Move an existing file aside first. A
-prefix of etcd must be empty. You can restore a backup of a file into etcd, and the
+			Short: "Create a new state from a backup",
+			Long: `The state given by --state must not exist. Move an existing file aside first. An
+etcd prefix must be empty. You can restore a backup of a file into etcd, and the
 other way round. restore lists the work that was unfinished when the backup was made. No
-daemon continues it until you give its command again. Every cluster is suspended until
+daemon resumes it until you run its command again. Every cluster is suspended until
 ` + "`provision resume`" + `.
 
 Exit status: 0 done; 1 the backup or the state cannot be read or written; 2 usage or
-configuration error; 3 a state exists already.`,
+configuration error; 3 a state already exists.`,
 			Example:           `  provision state restore provision-state.backup`,
 			Args:              cobra.ExactArgs(1),
 			ValidArgsFunction: anyFile,
@@ -60,7 +60,7 @@ configuration error; 3 a state exists already.`,
 			Short: "Read the whole state and check it",
 			Long: `check reads every record of the state, even while a daemon uses it, and repairs nothing.
 
-Exit status: 0 sound; 1 damaged or unavailable; 2 usage or configuration error.`,
+Exit status: 0 intact; 1 damaged or unavailable; 2 usage or configuration error.`,
 			Example: `  provision state check
   provision state check -o json`,
 			Args: cobra.NoArgs,
@@ -96,7 +96,7 @@ func (a *app) backup(ctx context.Context, file string) error {
 func writeBackup(ctx context.Context, c settings.File, file string) (bytes int64, err error) {
 	fresh, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".new-*")
 	if err != nil {
-		return 0, fmt.Errorf("write the backup: %w; give another FILE", err)
+		return 0, fmt.Errorf("write the backup: %w; choose another FILE", err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(fresh.Name())) }()
 	if err := copyState(ctx, c, fresh); err != nil {
@@ -116,7 +116,7 @@ func writeBackup(ctx context.Context, c settings.File, file string) (bytes int64
 		return 0, err
 	}
 	if err := os.Link(fresh.Name(), file); err != nil { // unlike a rename, it replaces no existing file
-		return 0, fmt.Errorf("write the backup: %w; give another FILE", err)
+		return 0, fmt.Errorf("write the backup: %w; choose another FILE", err)
 	}
 	return info.Size(), nil
 }
@@ -143,11 +143,11 @@ func requestBackup(ctx context.Context, c settings.File, w io.Writer) error {
 	defer cancel()
 	client := c.LocalDaemon(ctx)
 	if client == nil {
-		return errors.New("the process that uses the state does not answer: try again when it has ended")
+		return errors.New("the process that uses the state does not respond: retry after it has exited")
 	}
 	defer client.Close()
 	if err := client.Backup(ctx, w); err != nil {
-		return fmt.Errorf("ask for a backup: %w", err)
+		return fmt.Errorf("request a backup: %w", err)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (a *app) restore(ctx context.Context, file string) error {
 	}
 	say(a.out, "%s is restored from %s\n", target, file)
 	if len(unfinished) > 0 {
-		say(a.out, "\nThis work was unfinished when the backup was made. None of it continues by itself:\n")
+		say(a.out, "\nThis work was unfinished when the backup was made. None of it resumes automatically:\n")
 	}
 	for _, w := range unfinished {
 		say(a.out, "  %s of %s", strings.TrimSpace(w.Kind+" "+w.ID), w.Cluster)

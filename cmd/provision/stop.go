@@ -14,13 +14,13 @@ import (
 func stopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
-		Short: "Stop a run, an upgrade or a removal at a point where it can be continued",
-		Long: `stop ends the work on a cluster, whether a service or a command in another terminal carries
-it out. Each machine is first brought to a state from which the same command can continue
+		Short: "Stop a run, an upgrade or a removal at a point where it can be resumed",
+		Long: `stop halts the work on a cluster, whether the daemon or a command in another terminal is
+running it. Each machine is first brought to a state from which the same command can continue
 later. It also suspends the cluster until ` + "`provision resume`" + `, even if nothing runs. After a
-stopped rollout, a commit that changes its target ends the suspension too.
+stopped rollout, a commit that changes its target lifts the suspension too.
 
-Exit status: 0 stopped; 1 no daemon answers, or the state is unavailable; 2 nothing was
+Exit status: 0 stopped; 1 no daemon responds, or the state is unavailable; 2 nothing was
 active, or a usage or configuration error.`,
 		Example: `  provision stop --cluster k8s-prod`,
 		Args:    cobra.NoArgs,

@@ -31,7 +31,7 @@ func (a *app) suggest(root *cobra.Command) {
 			case len(args) > 0 && check(c, nil) == nil && check(c, args[:1]) != nil:
 				return usageError("%q takes no arguments, but was given %q: see `%s --help`", c.CommandPath(), args[0], c.CommandPath())
 			}
-			return usageError("%s %v; write it like: %s", pathBelow(c), err, c.UseLine())
+			return usageError("%s %v; usage: %s", pathBelow(c), err, c.UseLine())
 		}
 	})
 }

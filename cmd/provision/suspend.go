@@ -18,11 +18,11 @@ func suspendCommand(a *app) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
 		Use:   "suspend",
-		Short: "Stop and forbid all automatic work on a cluster",
-		Long: `suspend keeps the daemon from installing, upgrading and configuring a cluster by itself,
-until ` + "`provision resume`" + `. Automatic work under way is interrupted, and continues then.
+		Short: "Suspend all automatic work on a cluster",
+		Long: `suspend keeps the daemon from installing, upgrading and configuring a cluster automatically,
+until ` + "`provision resume`" + `. Automatic work in progress is paused until then.
 The suspension follows the machines through renames. Commands still work, and neither
-they nor a commit end it. ` + "`provision status`" + ` shows it.` + exitOfState,
+they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState,
 		Example: `  provision suspend --cluster k8s-prod --reason "the storage is being migrated"`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,18 +39,18 @@ they nor a commit end it. ` + "`provision status`" + ` shows it.` + exitOfState,
 			})
 		},
 	}
-	c.Flags().StringVar(&reason, "reason", "", "the reason, for people who find the cluster suspended")
+	c.Flags().StringVar(&reason, "reason", "", "why the cluster is suspended, shown to other operators")
 	return c
 }
 
 func resumeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume",
-		Short: "Allow automatic work on a cluster again",
-		Long: `resume ends every suspension of a cluster: by suspend, stop, an abandoned rollout, a failed
-node, a downgrade or a restore. The daemon then takes the cluster to its inventory, so
-look at ` + "`provision plan`" + ` first. Work that was stopped or has failed still needs its own
-command. It is no error if the cluster is not suspended.` + exitOfState,
+		Short: "Resume automatic work on a cluster",
+		Long: `resume lifts every suspension of a cluster: by suspend, stop, an abandoned rollout, a failed
+node, a downgrade or a restore. The daemon then reconciles the cluster with its inventory, so
+check ` + "`provision plan`" + ` first. Work that was stopped or has failed still needs its own
+command. It is not an error if the cluster is not suspended.` + exitOfState,
 		Example: `  provision resume --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,7 +23,7 @@ func notifySystemd(ctx context.Context, d *daemon.Daemon, log *slog.Logger) erro
 	interval, err := systemd.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
 		if err != nil {
-			log.Warn("the watchdog of systemd is not used, because its interval cannot be read", "error", err)
+			log.Warn("the systemd watchdog is disabled, because its interval is invalid", "error", err)
 		}
 		<-ctx.Done()
 		return nil

@@ -44,7 +44,7 @@ func Words(written string) ([]string, error) {
 	}
 	switch {
 	case quote != 0:
-		return nil, errors.New("the command has a quote that is not closed")
+		return nil, errors.New("the command has an unclosed quote")
 	case len(words) == 0 || words[0] == "":
 		return nil, errors.New("the command names no program")
 	}
@@ -65,7 +65,7 @@ type Command struct {
 const maxOutput = 5 << 20
 
 // ErrTooLong means that a program was ended, because its output exceeded the limit.
-var ErrTooLong = errors.New("it printed more than 5 MiB, and was ended")
+var ErrTooLong = errors.New("it printed more than 5 MiB, and was killed")
 
 // exitError is the end of a program with another status than 0.
 type exitError struct {
@@ -74,7 +74,7 @@ type exitError struct {
 }
 
 func (e exitError) Error() string {
-	return fmt.Sprintf("%s: it failed with status %d: run it by hand to see why", e.program, e.status)
+	return fmt.Sprintf("%s: exited with status %d: run it manually to see why", e.program, e.status)
 }
 
 // Run returns the standard output. Standard error is discarded, and errors do not contain the arguments,
@@ -94,15 +94,15 @@ func (c Command) Run(ctx context.Context) ([]byte, error) {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", c.Words[0], ctx.Err())
 	case output.exceeded:
-		return nil, fmt.Errorf("%s: %w: run it by hand to see why", c.Words[0], ErrTooLong)
+		return nil, fmt.Errorf("%s: %w: run it manually to see why", c.Words[0], ErrTooLong)
 	case timed.Err() != nil:
-		return nil, fmt.Errorf("%s gave no answer within %v: run it by hand to see why", c.Words[0], c.Timeout)
+		return nil, fmt.Errorf("%s timed out after %v: run it manually to see why", c.Words[0], c.Timeout)
 	case errors.As(err, &exit):
 		return nil, exitError{c.Words[0], exit.ExitCode()}
 	case errors.Is(err, exec.ErrWaitDelay):
-		return nil, fmt.Errorf("%s left a process behind that keeps its output open, so the output may be incomplete: redirect that of the process to /dev/null", c.Words[0])
+		return nil, fmt.Errorf("%s left a process behind that keeps its output open, so the output may be incomplete: redirect that process's output to /dev/null", c.Words[0])
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w: give a program that is installed here", c.Words[0], err)
+		return nil, fmt.Errorf("%s: %w: use a program that is installed here", c.Words[0], err)
 	}
 	return output.kept.Bytes(), nil
 }

@@ -84,9 +84,9 @@ func explain(name string, err error) error {
 	exit, _ := errors.AsType[exitError](err)
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
-		err = errors.New("the program sops is not installed: install it")
+		err = errors.New("sops is not installed: install it")
 	case exit.status == noKey:
-		err = errors.New("sops has no key for it: give this user one, such as by SOPS_AGE_KEY_FILE")
+		err = errors.New("sops has no key for it: give this user one, for example with SOPS_AGE_KEY_FILE")
 	case exit.status == macMismatch, exit.status == errorDecryptingMAC, exit.status == errorDecryptingTree:
 		return fmt.Errorf("%s is encrypted with sops, and was changed without it: restore it, and edit it with `sops edit`", name)
 	}

@@ -57,7 +57,7 @@ func (c *File) DHCPOptions() (*dhcp.Options, error) {
 		return nil, nil //nolint:nilnil // nil options leave the service out
 	}
 	if config.Mode == ModeServer && len(config.Subnets) == 0 {
-		return nil, fmt.Errorf("dhcp.subnets is empty: give the provisioning network's cidr and range, or dhcp.mode: off where another server gives leases and boot files, or dhcp.mode: proxy where it gives leases only")
+		return nil, fmt.Errorf("dhcp.subnets is empty: set the provisioning network's cidr and range, or dhcp.mode: off if another server provides leases and boot files, or dhcp.mode: proxy if it provides only leases")
 	}
 	options := &dhcp.Options{
 		Listen: config.Listen, BootListen: config.BootListen, RelayPort: config.RelayPort,

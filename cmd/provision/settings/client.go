@@ -8,12 +8,12 @@ import (
 
 // Client says how the command line reaches a daemon on another host.
 type Client struct {
-	// Server is the URL of the daemon that commands use. Empty means the one on this host, if one runs. `--server` and
-	// `PROVISION_SERVER` replace it.
+	// Server is the URL of the daemon that commands use. Empty means the one on this host, if one is running. `--server` and
+	// `PROVISION_SERVER` override it.
 	Server string `yaml:"server"`
-	// TokenFile is the file with the token for that daemon. `--token-file` and `PROVISION_TOKEN_FILE` replace it.
+	// TokenFile is the file with the token for that daemon. `--token-file` and `PROVISION_TOKEN_FILE` override it.
 	TokenFile string `yaml:"tokenFile"`
-	// CAFile is the authority of the daemon's certificate.
+	// CAFile is the CA of the daemon's certificate.
 	CAFile string `yaml:"caFile"`
 	// CertFile is the client certificate.
 	CertFile string `yaml:"certFile"`

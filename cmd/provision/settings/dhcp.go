@@ -26,43 +26,43 @@ func (d *DHCP) Admission() dhcp.Admission { return admissions[d.Unknown] }
 
 // DHCP has the settings of the DHCP server.
 type DHCP struct {
-	// Mode is `server`, `proxy` (beside another DHCP server) or `off`.
+	// Mode is `server`, `proxy` (alongside another DHCP server) or `off`.
 	Mode string `yaml:"mode"`
-	// Listen is the address for DHCP. Machines broadcast, so a real network needs all addresses.
+	// Listen is the DHCP listen address. Machines broadcast, so a real network needs all addresses.
 	Listen  string   `yaml:"listen"`
 	Subnets []Subnet `yaml:"subnets"`
 	// Assertive marks offers so that they win against a second DHCP server. In mode `proxy`, it lets UEFI boot without
-	// asking at UDP port 4011.
+	// querying UDP port 4011.
 	Assertive bool `yaml:"assertive"`
-	// Unknown is how machines are answered whose MAC belongs to no node. With `boot` they get iPXE, report their
-	// identity and boot their own disk. With `lease` they get only an address, and with `silent` no answer. For these
+	// Unknown is how DHCP responds to machines whose MAC belongs to no node. With `boot` they get iPXE, report their
+	// identity and boot their own disk. With `lease` they get only an address, and with `silent` no response. For these
 	// two, the MAC of every node must be known, from the inventory or its BMC.
 	Unknown string `yaml:"unknown"`
-	// Authoritative refuses machines that ask for an unknown address. Leave it off if another server may know that
+	// Authoritative rejects requests for an unknown address. Leave it off if another server may know that
 	// address.
 	Authoritative bool `yaml:"authoritative"`
-	// Unicast answers a machine that has no address by a frame to its own MAC, unless it asks for a broadcast. It
+	// Unicast replies directly to the MAC of a machine that has no address, unless it requests a broadcast. It
 	// needs root or CAP_NET_RAW.
 	Unicast bool `yaml:"unicast"`
-	// ReplyDelay delays answers to boot ROMs that miss an instant one, by the first three bytes of their MAC:
-	// `{"00:25:90": 1s}`. The most is 3 seconds.
+	// ReplyDelay delays replies to boot ROMs that miss an instant one, by the first three bytes of their MAC:
+	// `{"00:25:90": 1s}`. The maximum is 3 seconds.
 	ReplyDelay map[string]time.Duration `yaml:"replyDelay"`
 	// RelayPort is the UDP port at which relays receive replies. Other values are for tests without root.
 	RelayPort int `yaml:"relayPort"`
-	// BootListen is the address for ProxyDHCP. Empty means UDP port 4011 at the address of `dhcp.listen` if that has
+	// BootListen is the ProxyDHCP listen address. Empty means UDP port 4011 at the address of `dhcp.listen` if that has
 	// port 67, and none otherwise.
 	BootListen string `yaml:"bootListen"`
 }
 
 // TFTP has the settings of the TFTP server.
 type TFTP struct {
-	// Listen is the address for TFTP.
+	// Listen is the TFTP listen address.
 	Listen string `yaml:"listen"`
-	// MaxTransfers limits the transfers at the same time. 0 means 1,000.
+	// MaxTransfers limits concurrent transfers. 0 means 1,000.
 	MaxTransfers int `yaml:"maxTransfers"`
-	// MaxPerClient limits the transfers of one address. 0 means 8. Raise it if many machines share an address.
+	// MaxPerClient limits concurrent transfers per client address. 0 means 8. Raise it if many machines share an address.
 	MaxPerClient int `yaml:"maxPerClient"`
-	// SinglePort answers from the UDP port of `tftp.listen`, which passes firewalls and NAT.
+	// SinglePort replies from the UDP port of `tftp.listen`, which passes firewalls and NAT.
 	SinglePort bool `yaml:"singlePort"`
 	// BlockSize is the largest block, from 512 to 1468 bytes, for a path with a small MTU. 0 means what fits into a
 	// frame of the interface.
@@ -71,7 +71,7 @@ type TFTP struct {
 
 func (t TFTP) check() error {
 	if t.BlockSize != 0 && (t.BlockSize < 512 || t.BlockSize > 1468) {
-		return fmt.Errorf("tftp.blockSize is %d: it can be 512 to 1468; take the smallest MTU on the way to the machines, less 32", t.BlockSize)
+		return fmt.Errorf("tftp.blockSize is %d: must be 512 to 1468; use the smallest MTU on the path to the machines, minus 32", t.BlockSize)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ type Subnet struct {
 	Gateway netip.Addr `yaml:"gateway"`
 	// DNS is a list of DNS servers for the machines.
 	DNS []netip.Addr `yaml:"dns"`
-	// Lease is how long a lease lasts, one minute or more. Without it, a lease lasts an hour.
+	// Lease is the lease time, at least one minute. The default is one hour.
 	Lease time.Duration `yaml:"lease"`
 }
 
@@ -114,24 +114,24 @@ func (c *File) checkDHCP() error {
 	switch c.DHCP.Mode {
 	case ModeServer:
 		if len(c.DHCP.Subnets) > 0 && !placed {
-			return fmt.Errorf("network: give interface or address, so that nodes can be told where this host is in their network")
+			return fmt.Errorf("network: set interface or address, so that nodes can reach this host")
 		}
 	case ModeProxy:
 		if !placed {
-			return fmt.Errorf("network: give interface or address, so that nodes can be told where this host is in their network")
+			return fmt.Errorf("network: set interface or address, so that nodes can reach this host")
 		}
 		if len(c.DHCP.Subnets) > 0 {
-			return fmt.Errorf("dhcp.subnets: in mode proxy another server gives the addresses: remove subnets, or use mode server")
+			return fmt.Errorf("dhcp.subnets: in proxy mode another server leases the addresses: remove subnets, or use mode server")
 		}
 	case ModeOff:
 	default:
-		return fmt.Errorf("dhcp.mode is %q: it can be server, proxy or off", c.DHCP.Mode)
+		return fmt.Errorf("dhcp.mode is %q: must be server, proxy or off", c.DHCP.Mode)
 	}
 	if _, known := admissions[c.DHCP.Unknown]; !known {
-		return fmt.Errorf("dhcp.unknown is %q: it can be boot, lease or silent", c.DHCP.Unknown)
+		return fmt.Errorf("dhcp.unknown is %q: must be boot, lease or silent", c.DHCP.Unknown)
 	}
 	if c.Network.Interface != "" && len(c.Network.Interfaces) > 0 {
-		return fmt.Errorf("network: give interface or interfaces, not both")
+		return fmt.Errorf("network: set interface or interfaces, not both")
 	}
 	return nil
 }
@@ -143,17 +143,17 @@ func (c *File) ServerAddress() (netip.Addr, error) {
 		return c.Network.Address, listensAt("http.listen", c.HTTP.Listen, c.Network.Address)
 	}
 	if len(c.Network.Interfaces) > 0 {
-		return netip.Addr{}, fmt.Errorf("network.interfaces names several: say with network.address by which of them BMCs reach this host")
+		return netip.Addr{}, fmt.Errorf("network.interfaces has several entries: set network.address to the address at which BMCs reach this host")
 	}
 	if c.Network.Interface == "" {
-		return netip.Addr{}, fmt.Errorf("network: give interface or address in provision.yaml, so that nodes can be told where this host is in their network")
+		return netip.Addr{}, fmt.Errorf("network: set interface or address in provision.yaml, so that nodes can reach this host")
 	}
 	found, err := addressesOf(c.Network.Interface)
 	if err != nil {
 		return netip.Addr{}, err
 	}
 	if len(found) > 1 {
-		return netip.Addr{}, fmt.Errorf("network.interface %s has %d IPv4 addresses: say which with network.address", c.Network.Interface, len(found))
+		return netip.Addr{}, fmt.Errorf("network.interface %s has %d IPv4 addresses: choose one with network.address", c.Network.Interface, len(found))
 	}
 	return found[0], listensAt("http.listen", c.HTTP.Listen, found[0])
 }
@@ -165,7 +165,7 @@ func listensAt(key, value string, told ...netip.Addr) error {
 	if err != nil || listen.Addr().IsUnspecified() || len(told) == 0 || slices.Contains(told, listen.Addr()) {
 		return nil //nolint:nilerr // what is wrong with the value itself is told where it is bound
 	}
-	return fmt.Errorf("%[1]s is %[2]s, and machines are told to load their files from %[3]s, where nothing would listen: write %[1]s: \":%[4]d\", or let network.address be that of %[1]s", key, listen, told[0], listen.Port())
+	return fmt.Errorf("%[1]s is %[2]s, but machines would load their files from %[3]s, where nothing would listen: set %[1]s: \":%[4]d\", or set network.address to the address of %[1]s", key, listen, told[0], listen.Port())
 }
 
 // BootListen returns the address at which firmware asks for a boot file after it got an offer (PXE 2.1).
@@ -183,7 +183,7 @@ func ParseListen(text string) (netip.AddrPort, error) {
 	}
 	listen, err := netip.ParseAddrPort(text)
 	if err != nil {
-		return listen, fmt.Errorf("%w; write it as ADDRESS:PORT, or :PORT for every address", err)
+		return listen, fmt.Errorf("%w; use ADDRESS:PORT, or :PORT for every address", err)
 	}
 	return listen, nil
 }

@@ -24,13 +24,13 @@ const (
 // (PROVISION_*), which wins over the file. The comments of its fields, and of the fields below them, are
 // the meanings in docs/reference/configuration.md.
 type File struct {
-	// Inventory is the folder of the inventory. `--inventory` and `PROVISION_INVENTORY` replace it.
+	// Inventory is the inventory directory. `--inventory` and `PROVISION_INVENTORY` override it.
 	Inventory string `yaml:"inventory"`
-	// State is the folder of the state, the DHCP leases and the socket. For several controllers it is
-	// `etcd://host:2379,host:2379/prefix`, or `etcd+tls://…` with TLS. `--state` and `PROVISION_STATE` replace it.
+	// State is the directory for the state, the DHCP leases and the socket. For several controllers it is
+	// `etcd://host:2379,host:2379/prefix`, or `etcd+tls://…` with TLS. `--state` and `PROVISION_STATE` override it.
 	State string `yaml:"state"`
 	Etcd  Etcd   `yaml:"etcd"`
-	// Local is the folder for the leases, the socket and the checkouts of this host if the state is in etcd.
+	// Local is the directory for the leases, the socket and the checkouts of this host if the state is in etcd.
 	Local string `yaml:"local"`
 	// Site limits the controller to the nodes with this value of the label `site`. Empty means all nodes.
 	Site    string  `yaml:"site"`
@@ -38,8 +38,8 @@ type File struct {
 	DHCP    DHCP    `yaml:"dhcp"`
 	TFTP    TFTP    `yaml:"tftp"`
 	HTTP    HTTP    `yaml:"http"`
-	// IPXEDir is the folder of the iPXE binaries. If it is not set, those in `ipxe` beside this file come first.
-	// `PROVISION_IPXE_DIR` replaces it.
+	// IPXEDir is the directory with the iPXE binaries. If it is not set, those in `ipxe` next to this file are preferred.
+	// `PROVISION_IPXE_DIR` overrides it.
 	IPXEDir string               `yaml:"ipxeDir"`
 	Assets  Assets               `yaml:"assets"`
 	Power   Power                `yaml:"power"`
@@ -56,20 +56,20 @@ type File struct {
 
 // Network says where this host is in the provisioning network.
 type Network struct {
-	// Interface is this host's interface in the provisioning network. DHCP listens only there, and machines are told
+	// Interface is this host's interface in the provisioning network. DHCP listens only there, and advertises
 	// its IPv4 address.
 	Interface string `yaml:"interface"`
-	// Interfaces are several interfaces, each in its own provisioning network, instead of `interface`. Machines are
-	// told the address of the one in their network.
+	// Interfaces are several interfaces, each in its own provisioning network, instead of `interface`. Machines
+	// get the address of the one in their network.
 	Interfaces []string `yaml:"interfaces"`
-	// Address is this host's address, or a virtual one that several controllers share. It is needed if the interface
-	// has several addresses, and with `interfaces` if BMCs are told a URI (`bmc.boot`).
+	// Address is this host's address, or a VIP that several controllers share. It is needed if the interface
+	// has several addresses, and with `interfaces` if BMCs are given a URI (`bmc.boot`).
 	Address netip.Addr `yaml:"address"`
 }
 
 // Power limits how many machines are powered on at the same time.
 type Power struct {
-	// Parallel is the number of machines that are switched on in one window.
+	// Parallel is the number of machines that are powered on in one window.
 	Parallel int `yaml:"parallel"`
 	// Window is the length of a window.
 	Window time.Duration `yaml:"window"`
@@ -93,32 +93,32 @@ func (p Power) Limits() provisioner.Power {
 func (p Power) check() error {
 	switch {
 	case p.Parallel < 1:
-		return fmt.Errorf("power.parallel is %d: at least 1 is needed", p.Parallel)
+		return fmt.Errorf("power.parallel is %d: must be at least 1", p.Parallel)
 	case p.PerChassis < 0 || p.PerRack < 0:
-		return fmt.Errorf("power.perChassis is %d and power.perRack %d: give a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
+		return fmt.Errorf("power.perChassis is %d and power.perRack %d: use a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
 	case p.Window < 0 || p.Jitter < 0:
-		return fmt.Errorf("power.window is %s and power.jitter %s: a time cannot be negative", p.Window, p.Jitter)
+		return fmt.Errorf("power.window is %s and power.jitter %s: a duration cannot be negative", p.Window, p.Jitter)
 	}
 	return nil
 }
 
 // Budgets limit what a run does to one node.
 type Budgets struct {
-	// Attempts is the most power cycles that one node gets in a run.
+	// Attempts is the maximum number of power cycles per node in a run.
 	Attempts int `yaml:"attempts"`
-	// MinRebootInterval is the least time between two power cycles of a node, over all runs.
+	// MinRebootInterval is the minimum time between two power cycles of a node, across all runs.
 	MinRebootInterval time.Duration `yaml:"minRebootInterval"`
 	// RebootsPerDay is how often the daemon's automatic rollouts may reboot a machine in 24 hours. One that needs more
 	// waits, unless the machine had none. Commands neither count nor wait.
 	RebootsPerDay int `yaml:"rebootsPerDay"`
-	// BootTimeout is how long each stage of a boot may take. `bootTimeout` in the inventory replaces it for a node.
+	// BootTimeout is the timeout for each boot stage. `bootTimeout` in the inventory overrides it for a node.
 	BootTimeout time.Duration `yaml:"bootTimeout"`
-	// InstallTimeout is how long a node may take from its machine config to an answer from its own disk.
+	// InstallTimeout is the timeout from applying a machine config until the node responds after booting from disk.
 	InstallTimeout time.Duration `yaml:"installTimeout"`
-	// ReadyTimeout is how long an installed node may take to be Ready.
+	// ReadyTimeout is the timeout for an installed node to become Ready.
 	ReadyTimeout time.Duration `yaml:"readyTimeout"`
-	// MaxFailures is the number of failed nodes, such as `3` or `10%`, at which a run powers on no further node. Empty
-	// means no limit. `--max-failures` replaces it.
+	// MaxFailures is the number of failed nodes, such as `3` or `10%`, at which a run stops powering on nodes. Empty
+	// means no limit. `--max-failures` overrides it.
 	MaxFailures string `yaml:"maxFailures"`
 }
 
@@ -215,7 +215,7 @@ func (c *File) check() error {
 		return fmt.Errorf("budgets.maxFailures: %w", err)
 	}
 	if c.Budgets.RebootsPerDay < 1 {
-		return fmt.Errorf("budgets.rebootsPerDay: %d is less than 1; `provision suspend` forbids all automatic work", c.Budgets.RebootsPerDay)
+		return fmt.Errorf("budgets.rebootsPerDay: %d is less than 1; `provision suspend` blocks all automatic work", c.Budgets.RebootsPerDay)
 	}
 	if err := c.Admin.check(); err != nil {
 		return err

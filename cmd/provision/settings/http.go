@@ -15,35 +15,35 @@ const defaultMaxTransfers = 256
 
 // HTTP has the settings of the HTTP server for boot files.
 type HTTP struct {
-	// Listen is the address for HTTP.
+	// Listen is the HTTP listen address.
 	Listen string `yaml:"listen"`
 	// MaxTransfers limits how many kernels and initramfs files are sent at the same time. Further machines are told to
-	// ask again after some seconds. 0 means no limit.
+	// retry after a few seconds. 0 means no limit.
 	MaxTransfers int `yaml:"maxTransfers"`
 }
 
 func (c HTTP) check() error {
 	if c.MaxTransfers < 0 {
-		return fmt.Errorf("http.maxTransfers is %d: it is a number of downloads at one time, or 0 for no bound", c.MaxTransfers)
+		return fmt.Errorf("http.maxTransfers is %d: use a number of concurrent downloads, or 0 for no limit", c.MaxTransfers)
 	}
 	return nil
 }
 
 // Assets describes the Image Factory, and the cache of its files.
 type Assets struct {
-	// Factory is the URL of the Image Factory. `PROVISION_FACTORY` replaces it.
+	// Factory is the URL of the Image Factory. `PROVISION_FACTORY` overrides it.
 	Factory string `yaml:"factory"`
-	// Cache is the folder for the files of the factory. `PROVISION_CACHE` replaces it.
+	// Cache is the cache directory for Image Factory files. `PROVISION_CACHE` overrides it.
 	Cache string `yaml:"cache"`
 	// Quota limits the size of the cache, such as `50GiB` or `800MB`. 0 means the whole disk.
 	Quota byteSize `yaml:"quota"`
-	// CAFile is the authority of a private factory, which is trusted beside those of the system.
+	// CAFile is the CA of a private factory, which is trusted in addition to the system CAs.
 	CAFile string `yaml:"caFile"`
-	// Username is the account at that factory, for Basic authentication.
+	// Username is the username for that factory, for Basic authentication.
 	Username string `yaml:"username"`
-	// PasswordFile is the file with the password of that account.
+	// PasswordFile is the file with that user's password.
 	PasswordFile string `yaml:"passwordFile"`
-	// TokenFile is the file with a bearer token, instead of an account.
+	// TokenFile is the file with a bearer token, instead of a username and password.
 	TokenFile string `yaml:"tokenFile"`
 }
 

@@ -36,7 +36,7 @@ func (c *File) readFile(file string) (places, error) {
 	case errors.Is(err, io.EOF): // an empty file means that everything has its default
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("%s; correct this line or the one above it, and indent with spaces, not tabs", placed(file, err))
+		return nil, fmt.Errorf("%s; fix this line or the one above it, and indent with spaces, not tabs", placed(file, err))
 	}
 	r := configReader{file: file, places: places{}}
 	r.read(document.Content[0], reflect.TypeFor[File](), "")
@@ -82,10 +82,10 @@ type configReader struct {
 
 // expected describes the values of a type by an example. For other types, their kind says enough.
 var expected = map[reflect.Type]string{
-	reflect.TypeFor[time.Duration](): "a time with its unit, such as 15m or 10s",
+	reflect.TypeFor[time.Duration](): "a duration with a unit, such as 15m or 10s",
 	reflect.TypeFor[netip.Addr]():    "an address, such as 10.20.0.2",
 	reflect.TypeFor[netip.Prefix]():  "a network, such as 10.20.0.0/24",
-	reflect.TypeFor[Range]():         "two whole addresses, such as 10.20.0.100-10.20.0.199",
+	reflect.TypeFor[Range]():         "two full addresses, such as 10.20.0.100-10.20.0.199",
 	reflect.TypeFor[[]netip.Addr]():  "a list of addresses, such as [10.20.0.1, 10.20.0.2]",
 	reflect.TypeFor[[]Subnet]():      "a list, such as [{cidr: 10.20.0.0/24, range: 10.20.0.100-10.20.0.199}]",
 }
@@ -102,7 +102,7 @@ func expects(t reflect.Type) string {
 	case reflect.String:
 		return "text"
 	case reflect.Map, reflect.Struct:
-		return "settings of its own"
+		return "a mapping"
 	}
 	return "a whole number"
 }
@@ -146,7 +146,7 @@ func (r *configReader) parts(n *yaml.Node, t reflect.Type, key string) {
 			r.read(n.Content[i], t.Elem(), key+"."+n.Content[i-1].Value)
 		}
 	case kind == reflect.Struct && !isText:
-		r.mistake(n, "%s takes settings of its own: %s", cmp.Or(key, "the file"), strings.Join(keysOf(t), ", "))
+		r.mistake(n, "%s must be a mapping with these keys: %s", cmp.Or(key, "the file"), strings.Join(keysOf(t), ", "))
 	default:
 		r.value(n, t, key)
 	}
@@ -158,9 +158,9 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 	case err != nil && expected[t] == "" && !strings.HasPrefix(err.Error(), "yaml:"): // the type has the best message
 		r.mistake(n, "%s: %v", key, err)
 	case err != nil && strings.Contains(n.Value, "AGE-SECRET-KEY-"): // pasted in place of a recipient (I9)
-		r.mistake(n, "%s is a private age key: write a list of public keys, such as [age1…]", key)
+		r.mistake(n, "%s is a private age key: use a list of public keys, such as [age1…]", key)
 	case err != nil, t.Kind() == reflect.Int && n.Tag == "!!float": // the library would cut off the fraction
-		r.mistake(n, "%s is %q: write %s", key, n.Value, expects(t))
+		r.mistake(n, "%s is %q: expected %s", key, n.Value, expects(t))
 	case t.Kind() == reflect.String && isPath(key):
 		if n.Value = r.beside(n.Value); r.absolute {
 			n.Value, n.Tag = Absolute(n.Value), "!!str"

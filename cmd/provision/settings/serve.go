@@ -15,24 +15,24 @@ import (
 
 // Admin describes the admin API of a daemon.
 type Admin struct {
-	// Listen is the address for the dashboard and the admin API of `provision serve`, beside its socket. Without it,
-	// `127.0.0.1:9090` is used if it is free. `none` means only the socket. Other addresses than loopback need a
-	// certificate, and a token or client certificates. `PROVISION_ADMIN_LISTEN` replaces it.
+	// Listen is the address for the dashboard and the admin API of `provision serve`, in addition to its socket. By default,
+	// `127.0.0.1:9090` is used if it is free. `none` means only the socket. Non-loopback addresses need a
+	// certificate, and a token or client certificates. `PROVISION_ADMIN_LISTEN` overrides it.
 	Listen string `yaml:"listen"`
-	// TokenFile is the file with the token that may do everything.
+	// TokenFile is the file with the token for full access.
 	TokenFile string `yaml:"tokenFile"`
-	// ReadTokenFile is the file with the token that may only read.
+	// ReadTokenFile is the file with the token for read-only access.
 	ReadTokenFile string `yaml:"readTokenFile"`
-	// CertFile is the certificate with which the admin API uses HTTPS.
+	// CertFile is the TLS certificate of the admin API.
 	CertFile string `yaml:"certFile"`
 	// KeyFile is the key of that certificate.
 	KeyFile string `yaml:"keyFile"`
-	// ClientCAFile is the authority whose client certificates are accepted.
+	// ClientCAFile is the CA whose client certificates are accepted.
 	ClientCAFile string `yaml:"clientCAFile"`
-	// Admins is a list of the client certificates that may do everything: common names, or `OU=` and a unit. Without
-	// it, every certificate may that is not in `admin.readers`.
+	// Admins is a list of the client certificates with full access: common names, or `OU=` and a unit. Without
+	// it, every certificate that is not in `admin.readers` has full access.
 	Admins []string `yaml:"admins"`
-	// Readers is a list of the client certificates that may only read. A certificate in both lists may only read.
+	// Readers is a list of the client certificates with read-only access. A certificate in both lists is read-only.
 	Readers []string `yaml:"readers"`
 }
 
@@ -55,7 +55,7 @@ func (c *Admin) Address() (listen string, optional bool) {
 
 // Etcd describes the connection to an etcd with the state.
 type Etcd struct {
-	// CAFile is the authority that signed etcd's certificate. The user and the password come from
+	// CAFile is the CA that signed etcd's certificate. The credentials come from
 	// `PROVISION_ETCD_USERNAME` and `PROVISION_ETCD_PASSWORD`.
 	CAFile string `yaml:"caFile"`
 	// CertFile is the client certificate for etcd.
@@ -66,18 +66,18 @@ type Etcd struct {
 
 // Serve has the settings of `provision serve`.
 type Serve struct {
-	// AutoInstall starts a run for a node when a change of the inventory marks it `install: true`.
+	// AutoInstall starts a run for a node when an inventory change marks it `install: true`.
 	AutoInstall bool `yaml:"autoInstall"`
-	// InstallPoweredOn lets such a run also power cycle machines that are on, silent and unknown, one of them first.
+	// InstallPoweredOn lets such a run also power cycle machines that are powered on, unreachable and unknown, starting with a canary.
 	InstallPoweredOn bool `yaml:"installPoweredOn"`
-	// AutoUpgrade upgrades a cluster when its nodes run another `talosVersion`, schematic or `kubernetesVersion` than
-	// the inventory names.
+	// AutoUpgrade upgrades a cluster when its nodes run a different `talosVersion`, schematic or `kubernetesVersion` than
+	// the inventory specifies.
 	AutoUpgrade bool `yaml:"autoUpgrade"`
-	// AutoConfigure changes the machine configs of running nodes when they differ from the inventory's.
+	// AutoConfigure applies machine configs to running nodes that have drifted from the inventory.
 	AutoConfigure bool `yaml:"autoConfigure"`
 	// ProbeInterval is how often the daemon probes the health of each cluster member. `0s` disables the probes.
 	ProbeInterval time.Duration `yaml:"probeInterval"`
-	// Git is used instead of the inventory's folder if it has a URL.
+	// Git is used instead of the inventory directory if it has a URL.
 	Git Git `yaml:"git"`
 	// KeepEvents is how many of the newest events are kept. 0 means 200,000.
 	KeepEvents int `yaml:"keepEvents"`
@@ -85,41 +85,41 @@ type Serve struct {
 
 // Webhook describes a receiver of events.
 type Webhook struct {
-	// Name is the receiver's name in the log and in the state. Without it, the host of the URL is the name.
+	// Name is the receiver's name in the log and in the state. The default is the host of the URL.
 	Name string `yaml:"name"`
 	// URL is where messages are sent: `https://…`, or `http://…` on loopback.
 	URL string `yaml:"url"`
-	// URLFile is a file with the URL, instead of `url`, because the URL of a chat is a secret.
+	// URLFile is a file with the URL, instead of `url`, because a chat webhook URL is a secret.
 	URLFile string `yaml:"urlFile"`
 	// Format is `events` (the default) for a signed JSON document for each event, or `slack` for text to a chat.
 	Format string `yaml:"format"`
-	// SecretFile is the file with the key for the signatures, `whsec_…`. The format `events` needs it, or `secretEnv`.
+	// SecretFile is the file with the signing key, `whsec_…`. The format `events` needs it, or `secretEnv`.
 	SecretFile string `yaml:"secretFile"`
 	// SecretEnv is the environment variable with that key.
 	SecretEnv string `yaml:"secretEnv"`
-	// Clusters limits the messages to these clusters. Without it, all count.
+	// Clusters limits the messages to these clusters. By default, all are sent.
 	Clusters []string `yaml:"clusters"`
-	// States limits the messages to these states, among which may be `RunFinished`, the health values `Down`,
-	// `Degraded`, `Healthy` and `Unknown`, and the [events of backups](events.md#events-of-etcd-backups). Without it, these
+	// States limits the messages to these states, which may include `RunFinished`, the health values `Down`,
+	// `Degraded`, `Healthy` and `Unknown`, and the [backup events](events.md#events-of-etcd-backups). Without it, these
 	// are sent, except `BackupTaken`, and also `Failed`, `Held`, `Maintenance`, `Ready` and `Upgraded`.
 	States []string `yaml:"states"`
-	// Causes limits the failures that are sent to those with these causes. Without it, all count.
+	// Causes limits the failures that are sent to those with these causes. By default, all are sent.
 	Causes []string `yaml:"causes"`
-	// CAFile is the authority of the receiver's certificate. Without it, those of this host count.
+	// CAFile is the CA of the receiver's certificate. The default is the system CAs.
 	CAFile string `yaml:"caFile"`
-	// Timeout is how long one attempt may take. Without it, the limit is 10 seconds.
+	// Timeout is the timeout for each attempt. The default is 10 seconds.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
 // Git describes a branch of a git remote with the inventory.
 type Git struct {
-	// URL is a git remote whose inventory is used instead of a folder: `https://…`, `ssh://…` or `file:///…`.
+	// URL is a git remote whose inventory is used instead of a directory: `https://…`, `ssh://…` or `file:///…`.
 	URL string `yaml:"url"`
 	// Branch is the branch that is followed. Empty means `main`.
 	Branch string `yaml:"branch"`
-	// Path is the inventory's folder in the repository. Empty means its root.
+	// Path is the inventory directory in the repository. Empty means its root.
 	Path string `yaml:"path"`
-	// Poll is how often the remote is asked. Without it, it is asked every minute.
+	// Poll is how often the remote is polled. The default is every minute.
 	Poll time.Duration `yaml:"poll"`
 	// TokenEnv is the environment variable with the token for https.
 	TokenEnv string `yaml:"tokenEnv"`
@@ -127,13 +127,13 @@ type Git struct {
 	TokenFile string `yaml:"tokenFile"`
 	// KeyFile is the private key for ssh.
 	KeyFile string `yaml:"keyFile"`
-	// KnownHosts is the file with the keys of ssh hosts. A remote with ssh needs it.
+	// KnownHosts is the file with the SSH host keys. An SSH remote needs it.
 	KnownHosts string `yaml:"knownHosts"`
-	// CAFile is a file with certificates that are trusted for https beside those of the system.
+	// CAFile is a file with certificates that are trusted for https in addition to the system CAs.
 	CAFile string `yaml:"caFile"`
 	// VerifyKeys are files with OpenPGP keys or SSH allowed signers. One of them must have signed the commit.
 	VerifyKeys []string `yaml:"verifyKeys"`
-	// Allow lists, by field of the inventory, the programs, Jobs, variables and files of this host that commits may
+	// Allow lists, by inventory field, the programs, Jobs, variables and files of this host that commits may
 	// name without `verifyKeys`. Its entries for `bmc.address` and the `url` of a check limit every commit.
 	Allow map[string][]string `yaml:"allow"`
 	// AllowRewind accepts a branch whose history was rewritten.
@@ -176,7 +176,7 @@ func (c *File) LeaseFile() string { return filepath.Join(c.folder(), "leases") }
 
 func (c *Admin) check() error {
 	if (len(c.Admins) > 0 || len(c.Readers) > 0) && c.ClientCAFile == "" {
-		return fmt.Errorf("admin.admins and admin.readers are of client certificates: give admin.clientCAFile")
+		return fmt.Errorf("admin.admins and admin.readers refer to client certificates: set admin.clientCAFile")
 	}
 	if c.Listen == "" || c.Listen == adminOff {
 		return nil
@@ -186,22 +186,22 @@ func (c *Admin) check() error {
 		return fmt.Errorf("admin.listen %s: %w", c.Listen, err)
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return fmt.Errorf("admin.certFile and admin.keyFile belong together")
+		return fmt.Errorf("admin.certFile and admin.keyFile must be set together")
 	}
 	address, err := netip.ParseAddr(host)
 	local := host == "localhost" || err == nil && address.IsLoopback()
 	if !local && (c.CertFile == "" || c.TokenFile == "" && c.ClientCAFile == "") {
-		return fmt.Errorf("admin.listen %s is reached from other hosts: give admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
+		return fmt.Errorf("admin.listen %s is reachable from other hosts: set admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
 	}
 	return nil
 }
 
 func (c *Serve) check() error {
 	if c.KeepEvents < 0 {
-		return fmt.Errorf("serve.keepEvents is %d: give a number of events, or 0 for the default", c.KeepEvents)
+		return fmt.Errorf("serve.keepEvents is %d: use a number of events, or 0 for the default", c.KeepEvents)
 	}
 	if c.ProbeInterval < 0 {
-		return fmt.Errorf("serve.probeInterval is %s: give a time such as 30s, or 0s for no probes", c.ProbeInterval)
+		return fmt.Errorf("serve.probeInterval is %s: use a duration such as 30s, or 0s for no probes", c.ProbeInterval)
 	}
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
 		return fmt.Errorf("serve.git has no url")

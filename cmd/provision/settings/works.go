@@ -80,7 +80,7 @@ func (c *File) hasInterfaces() error {
 	}
 	for _, name := range c.interfaces() {
 		if _, err := net.InterfaceByName(name); err != nil {
-			return fmt.Errorf("network.interface %s: this host has no such interface; `ip -br address` lists those that it has", name)
+			return fmt.Errorf("network.interface %s: this host has no such interface; `ip -br address` lists the interfaces", name)
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func (c *File) HasLink() error {
 // Checks returns the health checks of a process that answers machines. A missing address is only a warning,
 // because the process must count as healthy to be chosen for a virtual address.
 func (c *File) Checks() []web.Check {
-	check := web.Check{Name: "address", OK: true, What: "this host has the address that machines are told"}
+	check := web.Check{Name: "address", OK: true, What: "this host has the address that is advertised to machines"}
 	if err := c.HasAddress(); err != nil {
 		check.Warns, check.What = true, err.Error()
 	}

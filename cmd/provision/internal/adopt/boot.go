@@ -92,7 +92,7 @@ func (p *Plan) withRegistry(n inventory.Node, m *member) inventory.Node {
 	case theirs != upgrade.DefaultRegistry:
 		n.InstallerRegistry = theirs
 	case theirs != ours:
-		p.note("%s has its installer from %s. Installations and upgrades take it from %s, as installerRegistry or upgrade.registry says.", m.Hostname, theirs, ours)
+		p.note("%s uses an installer from %s. Installations and upgrades pull it from %s, as set by installerRegistry or upgrade.registry.", m.Hostname, theirs, ours)
 	}
 	return n
 }

@@ -16,10 +16,10 @@ var contractPattern = regexp.MustCompile(`^v1\.\d{1,3}$`)
 // Check returns an error for a bundle, a patch or a contract that the inventory could not name.
 func (o Options) Check() error {
 	if o.VersionContract != "" && !contractPattern.MatchString(o.VersionContract) {
-		return fmt.Errorf("--version-contract %s: write a minor version of Talos, like v1.13", o.VersionContract)
+		return fmt.Errorf("--version-contract %s: expected a minor Talos version, such as v1.13", o.VersionContract)
 	}
 	if info, err := os.Stat(o.Secrets); o.Secrets != "" && (err != nil || !info.Mode().IsRegular()) {
-		return fmt.Errorf("--secrets %s: give a file, which the inventory is going to name", o.Secrets)
+		return fmt.Errorf("--secrets %s: must be a file, because the inventory will refer to it", o.Secrets)
 	}
 	for _, path := range o.Patches {
 		if _, err := os.Stat(path); err != nil {

@@ -39,7 +39,7 @@ func (e *editor) prepare(members []*member) ([]machineconfig.RunningNode, error)
 		}
 		e.setIdentity(e.has[i], m, members)
 		if e.has[i].Install && e.has[i].Origin("install").File == e.has[i].File {
-			e.note("%s gets install: false, so that no run installs it while it is silent.", m.Hostname)
+			e.note("%s gets install: false, so that no run installs it while it is unreachable.", m.Hostname)
 		}
 		e.set(e.has[i].File, "install", "false")
 	}
@@ -110,7 +110,7 @@ func (e *editor) findFiles(members []*member) error {
 			on, same, why := identity.Compare([]identity.Facts{other.Facts()}, m.Facts)
 			switch named := other.Cluster == name && other.Name == m.Hostname; {
 			case named && on != "" && !same:
-				return refuse("%s describes another machine than the running %s: %s; correct or remove the file", other.File, m.Hostname, why)
+				return refuse("%s describes a different machine than the running %s: %s; fix or remove the file", other.File, m.Hostname, why)
 			case named:
 				n = other
 			case same && (on == identity.KeyUUID || on == identity.KeyMAC || on == identity.KeyNodeID):
@@ -134,7 +134,7 @@ func (e *editor) findFiles(members []*member) error {
 	}
 	for _, n := range tree.Nodes {
 		if strings.HasPrefix(n.File, name+"/") != e.isMember(n.File) {
-			e.note("The folder %s does not have the members alone (%s), so each member has all of its values in its own file.", name, n.File)
+			e.note("The directory %s contains more than the members (%s), so each member has all of its values in its own file.", name, n.File)
 			e.defaults = ""
 			break
 		}
@@ -166,7 +166,7 @@ func (e *editor) set(file, name string, values ...string) {
 func (e *editor) fileFor(n inventory.Node, name string, common bool) (string, error) {
 	switch from := n.Origin(name); {
 	case from.File == n.File:
-		return "", refuse("%s gives %s a value for %s that does not fit the running node: remove that line", from, n.Name, name)
+		return "", refuse("%s gives %s a value for %s that does not match the running node: remove that line", from, n.Name, name)
 	case common && e.defaults != "" && path.Dir(from.File) == ".":
 		return e.defaults, nil
 	}
@@ -211,7 +211,7 @@ func (e *editor) setAddress(n inventory.Node, m *member) error {
 	if bits, ok := inventory.MaskBits(n.Netmask); !known && ok && bits <= address.Bits() {
 		address = netip.PrefixFrom(address.Addr(), bits)
 	} else if !known {
-		e.note("%s does not report %s as an address of its own, so its network is not known. Correct the prefix length of its ip.", m.Hostname, m.Host)
+		e.note("%s does not report %s as one of its addresses, so its subnet is unknown. Fix the prefix length of its ip.", m.Hostname, m.Host)
 	}
 	if w, err := n.Network(); err == nil && w.Address.Addr() == address.Addr() {
 		return nil
@@ -265,7 +265,7 @@ func (e *editor) joinBMCs(tree *inventory.Tree) {
 		case p.Status == discovery.Refused, p.Status == discovery.Failed:
 			e.note("The BMC %s cannot be read: %v", p.Where(), p.Err)
 		case p.Action == discovery.Conflict:
-			e.note("The BMC %s is left out: %s", p.Where(), p.Reason)
+			e.note("The BMC %s is skipped: %s", p.Where(), p.Reason)
 		case p.Action != "" && e.isMember(p.File):
 			joined[p.File] = true
 			for _, f := range p.Fields {

@@ -96,7 +96,7 @@ func (r Reader) Read(ctx context.Context) (*Cluster, error) {
 		}
 	}
 	if err := errors.Join(unread...); err != nil {
-		return nil, refuse("%w\nBring each member back, or leave it out with --skip NAME", err)
+		return nil, refuse("%w\nBring each member back, or skip it with --skip NAME", err)
 	}
 	slices.SortFunc(c.members, func(a, b *member) int { return cmp.Compare(a.Hostname, b.Hostname) })
 	return c, nil
@@ -111,11 +111,11 @@ func (c *Cluster) add(m *member, skip []string) error {
 	switch {
 	case slices.Contains(skip, m.Hostname):
 	case !hostname.MatchString(m.Hostname):
-		return fmt.Errorf("the node at %s has the hostname %q, which cannot be the name of a file", m.Host, m.Hostname)
+		return fmt.Errorf("the node at %s has the hostname %q, which is not a valid file name", m.Host, m.Hostname)
 	case i < 0:
 		c.members = append(c.members, m)
 	case c.members[i].BootID != m.BootID:
-		return fmt.Errorf("the nodes at %s and %s are both called %s, and a cluster's files need different names", c.members[i].Host, m.Host, m.Hostname)
+		return fmt.Errorf("the nodes at %s and %s are both named %s, but a cluster's node files need unique names", c.members[i].Host, m.Host, m.Hostname)
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (r Reader) list(ctx context.Context, c *Cluster) ([]candidate, error) {
 	nodes, err := r.kubernetesNodes(ctx, first.Host)
 	switch {
 	case err != nil && !first.Discovery && len(r.More) == 0:
-		return nil, refuse("the workers cannot be listed, because discovery is off and Kubernetes does not answer: %w; give the addresses of the nodes with --members", err)
+		return nil, refuse("the workers cannot be listed, because discovery is disabled and Kubernetes does not respond: %w; pass the node addresses with --members", err)
 	case err != nil:
 		c.notes = append(c.notes, fmt.Sprintf("Kubernetes did not list its nodes, so check that none is missing: %v", err))
 	}
@@ -165,7 +165,7 @@ func (r Reader) candidates(members []talos.ClusterMember, c *Cluster) (all []can
 		}
 		m.Addresses = own
 		if short, _, _ := strings.Cut(m.Hostname, "."); slices.Contains(r.Skip, short) || slices.Contains(r.Skip, m.Hostname) {
-			c.notes = append(c.notes, m.Hostname+" is left out.")
+			c.notes = append(c.notes, m.Hostname+" is skipped.")
 		} else {
 			all = append(all, candidate{m, true})
 		}
@@ -183,11 +183,11 @@ func (r Reader) candidates(members []talos.ClusterMember, c *Cluster) (all []can
 func (r Reader) firstControlPlane(ctx context.Context) (*member, []talos.ClusterMember, error) {
 	hosts := slices.Concat(r.Admin.Endpoints(), r.More)
 	if len(hosts) == 0 {
-		return nil, nil, refuse("the talosconfig has no endpoints: give the address of a control plane with --members")
+		return nil, nil, refuse("the talosconfig has no endpoints: pass a control plane address with --members")
 	}
 	var failures []error
 	for i := 0; i < len(hosts) && ctx.Err() == nil; i++ {
-		r.Progress("asking " + hosts[i] + " for the cluster's members")
+		r.Progress("querying " + hosts[i] + " for the cluster's members")
 		members, err := r.Admin.Members(ctx, hosts[i])
 		var m *member
 		if err == nil {
@@ -203,11 +203,11 @@ func (r Reader) firstControlPlane(ctx context.Context) (*member, []talos.Cluster
 			}
 		}
 	}
-	return nil, nil, fmt.Errorf("no control plane can be read with the talosconfig: %w\nIts endpoints are asked at port 50000. If they are forwarded ports, as for Docker, give the address of a control plane with --members", cmp.Or(ctx.Err(), errors.Join(failures...)))
+	return nil, nil, fmt.Errorf("no control plane can be read with the talosconfig: %w\nIts endpoints are contacted on port 50000. If they are forwarded ports, as for Docker, pass a control plane address with --members", cmp.Or(ctx.Err(), errors.Join(failures...)))
 }
 
 func (r Reader) kubernetesNodes(ctx context.Context, host string) ([]kubernetes.Node, error) {
-	r.Progress("asking Kubernetes for its nodes")
+	r.Progress("listing the Kubernetes nodes")
 	kubeconfig, err := r.Admin.Kubeconfig(ctx, host)
 	if err != nil {
 		return nil, err
@@ -240,12 +240,12 @@ func (r Reader) readAll(ctx context.Context, listed []candidate) ([]*member, []e
 	return members, failures
 }
 
-var errVirtual = errors.New("it is a virtual IP, which moves between nodes")
+var errVirtual = errors.New("it is a VIP, which moves between nodes")
 
 // readAny reads a member at the first address that is its own.
 func (r Reader) readAny(ctx context.Context, listed talos.ClusterMember) (*member, error) {
 	if len(listed.Addresses) == 0 {
-		return nil, errors.New("the cluster knows no address of it")
+		return nil, errors.New("the cluster has no address for it")
 	}
 	short, _, _ := strings.Cut(listed.Hostname, ".")
 	var failures []error
@@ -260,7 +260,7 @@ func (r Reader) readAny(ctx context.Context, listed talos.ClusterMember) (*membe
 		case slices.Contains(m.VIPs, address):
 			err = fmt.Errorf("%s: %w", host, errVirtual)
 		case short != "" && !strings.EqualFold(short, m.Hostname) && listed.Hostname != m.Kubernetes.Name:
-			err = fmt.Errorf("%s answers at its address %s", m.Hostname, host)
+			err = fmt.Errorf("%s responds at its address %s", m.Hostname, host)
 		default:
 			return m, nil
 		}

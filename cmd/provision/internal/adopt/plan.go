@@ -125,16 +125,16 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 
 func (p *Plan) noteOddities(m *member) {
 	if m.pending {
-		p.note("%s has stored another config for its next boot. The files describe the one that it runs.", m.Hostname)
+		p.note("%s has a different config staged for its next boot. The files describe the running one.", m.Hostname)
 	}
 	if m.config.MachineType() == "init" {
-		p.note("%s has the machine type init, with which an installation would begin a new cluster. The files install it as a controlplane, and leave its running type alone.", m.Hostname)
+		p.note("%s has the machine type init, with which an installation would bootstrap a new cluster. The files install it as a controlplane, and keep its running type.", m.Hostname)
 	}
 	if m.Facts.NodeID != "" {
 		p.note("%s has no serial, UUID or physical MAC, so its Talos node ID identifies it. It is never installed or booted from the network.", m.Hostname)
 	}
 	if m.Schematic == "" && !m.Container {
-		p.note("%s runs an image that no Image Factory has made. An installer of your own stays in its patches, for reinstallations. Give it a schematic with its extensions before you upgrade it.", m.Hostname)
+		p.note("%s runs an image that is not from an Image Factory. A custom installer stays in its patches, for reinstallations. Give it a schematic with its extensions before you upgrade it.", m.Hostname)
 	}
 }
 
@@ -165,7 +165,7 @@ func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) 
 		p.Nodes = append(p.Nodes, Node{n.Name, n.MachineType(), w.Address.String(), n.TalosVersion, n.KubernetesVersion, n.SchematicID, n.BMC.Address})
 	}
 	if p.Findings.HasErrors() {
-		return refuse("the running configs have the errors above, with which no node could be installed again: correct them with talosctl")
+		return refuse("the running configs have the errors above, which would prevent reinstalling the nodes: fix them with talosctl")
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func checkUnused(o Options) error {
 	}
 	for _, name := range names {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return refuse("%s exists: move it away, keep it with --secrets or --patches, or name another folder with --out", filepath.Join(dir, name))
+			return refuse("%s exists: move it away, keep it with --secrets or --patches, or choose another directory with --out", filepath.Join(dir, name))
 		}
 	}
 	return nil
@@ -43,10 +43,10 @@ func (p *Plan) Write() error {
 	var left error
 	for _, undo := range slices.Backward(j) {
 		if left = undo(); left != nil { // the remaining steps would take a secret's line out of .gitignore
-			return fmt.Errorf("%w; the files that were written before cannot be removed: %w", err, left)
+			return fmt.Errorf("%w; the files already written cannot be removed: %w", err, left)
 		}
 	}
-	return fmt.Errorf("%w; the files that were written before are removed", err)
+	return fmt.Errorf("%w; the files already written were removed", err)
 }
 
 func (p *Plan) write(j *journal) error {

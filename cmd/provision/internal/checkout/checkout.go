@@ -62,7 +62,7 @@ func HeadCommit(folder string) (_ Commit, found bool) {
 func Differing(folder, commit string, more []string) ([]string, error) {
 	repository, err := open(folder)
 	if err != nil {
-		return nil, errors.New("it is in no git repository that can be read")
+		return nil, errors.New("it is not in a readable git repository")
 	}
 	work, err := repository.Worktree()
 	if err != nil {

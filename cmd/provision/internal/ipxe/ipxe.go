@@ -67,7 +67,7 @@ func (r Release) Install(ctx context.Context, from, dir string) error {
 		}
 		failures = append(failures, fmt.Errorf("fetch iPXE from %s: %w", redacted(source), err))
 	}
-	return fmt.Errorf("%w\nget Debian's ipxe_%s_all.deb in another way, and run `provision assets ipxe --from URL|FILE`", errors.Join(failures...), r.Version)
+	return fmt.Errorf("%w\nget Debian's ipxe_%s_all.deb another way, and run `provision assets ipxe --from URL|FILE`", errors.Join(failures...), r.Version)
 }
 
 func (r Release) fetch(ctx context.Context, source string) (map[string][]byte, error) {
@@ -125,7 +125,7 @@ func write(dir string, files map[string][]byte) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("write iPXE to %s: %w; use sudo, or run `provision assets ipxe --out DIR` with another folder", dir, err)
+		return fmt.Errorf("write iPXE to %s: %w; use sudo, or run `provision assets ipxe --out DIR` with another directory", dir, err)
 	}
 	return nil
 }

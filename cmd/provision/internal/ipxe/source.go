@@ -72,7 +72,7 @@ func open(ctx context.Context, source string) (io.ReadCloser, error) {
 	}
 	if response.StatusCode != http.StatusOK {
 		_ = response.Body.Close()
-		return nil, fmt.Errorf("the server answers %s", response.Status)
+		return nil, fmt.Errorf("the server returned %s", response.Status)
 	}
 	return response.Body, nil
 }

@@ -81,14 +81,14 @@ func (l *Layout) ParsePool(text string, site Site) (Pool, error) {
 	case i >= 0:
 		p.Network = known[i]
 	default:
-		return p, fmt.Errorf("the network of %s is not known: add its prefix length, as in %s/24", p.First, span)
+		return p, fmt.Errorf("the network of %s is unknown: add its prefix length, as in %s/24", p.First, span)
 	}
 	if !p.Network.Contains(p.Last) || p.Last.Less(p.First) {
-		return p, fmt.Errorf("%s is not a range in one network: write it like 10.40.0.11-10.40.0.60/24", text)
+		return p, fmt.Errorf("%s is not a range within one network: use the form 10.40.0.11-10.40.0.60/24", text)
 	}
 	for _, s := range site.Subnets {
 		if contains(s.Range, p.First) || contains(p.Range, s.Range.First) {
-			return p, fmt.Errorf("DHCP gives %s-%s to any machine: choose addresses outside of that range", s.Range.First, s.Range.Last)
+			return p, fmt.Errorf("%s-%s is the DHCP range: choose addresses outside it", s.Range.First, s.Range.Last)
 		}
 	}
 	return p, nil
@@ -189,7 +189,7 @@ func (l *Layout) assign(p Pool, site Site, nodes []*Node) error {
 	nodes = slices.Concat(slices.DeleteFunc(slices.Clone(nodes), isWorker), slices.DeleteFunc(slices.Clone(nodes), (*Node).IsControlPlane))
 	free := l.free(p, site, len(nodes))
 	if len(free) < len(nodes) {
-		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: give a larger range with --addresses", p.First, p.Last, len(free), len(nodes))
+		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: pass a larger range with --addresses", p.First, p.Last, len(free), len(nodes))
 	}
 	for i, n := range nodes {
 		n.IP = free[i].String()
@@ -230,7 +230,7 @@ func (l *Layout) SetVIP(text string, p Pool, site Site) error {
 			return err
 		}
 		if site.uses(address(text)) || slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.Gateway == text || n.DNS0 == text }) {
-			return fmt.Errorf("%s belongs to this host, its DHCP range, the gateway or the DNS server: give a free address", text)
+			return fmt.Errorf("%s belongs to this host, its DHCP range, the gateway or the DNS server: choose a free address", text)
 		}
 	}
 	for _, n := range l.Nodes {
@@ -245,7 +245,7 @@ func (l *Layout) CheckVIP() error {
 	for _, n := range l.Where((*Node).IsControlPlane) {
 		network := networkAround(n.IP, n.Netmask)
 		if n.IsPending() && n.VIP != "" && network.IsValid() && !network.IsSingleIP() && !network.Contains(address(n.VIP)) {
-			return fmt.Errorf("the virtual IP %s is not in the network %s of %s: give --vip with a free address there, or with none", n.VIP, network, n.Name)
+			return fmt.Errorf("the VIP %s is not in the network %s of %s: pass --vip with a free address there, or with none", n.VIP, network, n.Name)
 		}
 	}
 	return nil

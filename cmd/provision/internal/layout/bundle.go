@@ -56,12 +56,12 @@ func (in *Inputs) findBundle(given string) (bundle, error) {
 			continue
 		}
 		if l, err := in.locate(n); err == nil && l.Command == nil && samePath(l.Path, b.path) {
-			return b, fmt.Errorf("%w: %s has the keys of the cluster %s: name another folder with --out, or other --secrets", ErrRefused, b.path, n.Cluster)
+			return b, fmt.Errorf("%w: %s has the keys of the cluster %s: choose another directory with --out, or other --secrets", ErrRefused, b.path, n.Cluster)
 		}
 	}
 	if config := in.talosconfig(); config != nil {
 		if c := config.Contexts[in.layout.Name]; c != nil && !b.secrets.HasAuthority(c.CA) {
-			return b, fmt.Errorf("%w: %s was made from other keys: give those with --secrets, or move the file away", ErrRefused, in.path(machineconfig.TalosconfigFile))
+			return b, fmt.Errorf("%w: %s was generated from different keys: pass those with --secrets, or move the file away", ErrRefused, in.path(machineconfig.TalosconfigFile))
 		}
 	}
 	return b, nil
@@ -147,11 +147,11 @@ func readSecrets(file string) (*machineconfig.Secrets, error) {
 }
 
 func errNoKeys(file string) error {
-	return fmt.Errorf("%w: the cluster has keys already, and %s is missing: put it there, or name it with --secrets", ErrRefused, file)
+	return fmt.Errorf("%w: the cluster already has keys, but %s is missing: put it there, or name it with --secrets", ErrRefused, file)
 }
 
 func errOtherKeys(has, given string) error {
-	return fmt.Errorf("%w: the cluster has the keys in %s, and %s differs: leave out --secrets", ErrRefused, has, given)
+	return fmt.Errorf("%w: the cluster has the keys in %s, and %s differs: omit --secrets", ErrRefused, has, given)
 }
 
 func errRuns(was machineconfig.Cluster) error {

@@ -155,7 +155,7 @@ func (e *editor) setKey(k key) error {
 		switch {
 		case before == after:
 		case n.Installed && !slices.Contains(records, k.name):
-			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not follow: keep that value", ErrRefused, n.Name, k.name, before, after)
+			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not pick up: keep that value", ErrRefused, n.Name, k.name, before, after)
 		case common:
 			e.set(e.fileFor(n, k.name), k.name, values...)
 		default:
@@ -209,7 +209,7 @@ func (e *editor) useConfigs(configs string) error {
 	for _, n := range e.Nodes {
 		if from := n.Origin("machineConfig"); n.MachineConfig != "" {
 			if n.MachineConfig != in(from.File).MachineConfig {
-				return fmt.Errorf("%w: %s gives %s another machineConfig than those in %s: name its folder with --out if this command wrote it, or remove that line", ErrRefused, from, n.Name, configs)
+				return fmt.Errorf("%w: %s gives %s a different machineConfig than those in %s: name its directory with --out if this command wrote it, or remove that line", ErrRefused, from, n.Name, configs)
 			}
 			continue
 		}

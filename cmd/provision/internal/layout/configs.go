@@ -82,7 +82,7 @@ func (c *Configs) Complete(want machineconfig.Cluster, runs bool) (machineconfig
 	want.Secrets = cmp.Or(want.Secrets, was.Secrets)
 	switch known := was.Name != ""; {
 	case known && was.Name != want.Name:
-		return want, fmt.Errorf("%w: %s has the configs of the cluster %s: name another folder with --out", ErrRefused, c.Dir, was.Name)
+		return want, fmt.Errorf("%w: %s has the configs of the cluster %s: choose another directory with --out", ErrRefused, c.Dir, was.Name)
 	case want.Secrets == "" && (known || runs || slices.ContainsFunc(secretFiles, c.has)):
 		return want, errNoKeys(c.path(machineconfig.SecretsFile))
 	case known && runs && (want.Endpoint != was.Endpoint || want.PodSubnet != was.PodSubnet || want.ServiceSubnet != was.ServiceSubnet):
@@ -103,7 +103,7 @@ func (c *Configs) Complete(want machineconfig.Cluster, runs bool) (machineconfig
 // protect makes the folder, and keeps its secrets out of git.
 func (c *Configs) protect() error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return fmt.Errorf("make the folder of the configs: %w", err)
+		return fmt.Errorf("create the configs directory: %w", err)
 	}
 	return gitignore.Add(c.Dir, slices.Concat(secretFiles, []string{stagingDir})...)
 }
@@ -143,7 +143,7 @@ func (c *Configs) Update(from machineconfig.Cluster, files machineconfig.Files) 
 		case now != "" && now == c.Sums[name]:
 			written = append(written, name)
 		case name != machineconfig.TalosconfigFile: // talosctl edits this one, and its keys stay valid
-			return nil, fmt.Errorf("%w: %s must be generated again, and may have changes of yours: put them into a patch, and move the file away", ErrRefused, c.path(name))
+			return nil, fmt.Errorf("%w: %s must be regenerated, but may contain your edits: put them into a patch, and move the file away", ErrRefused, c.path(name))
 		}
 	}
 	// The secrets go first, because all other files can be made from them again.

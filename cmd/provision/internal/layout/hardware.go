@@ -61,12 +61,12 @@ func (n *Node) SetDisk(path string) error {
 	}
 	switch {
 	case found && disk.ReadOnly:
-		return fmt.Errorf("%s of %s cannot be written: `provision describe %[2]s` shows its disks", path, n.Name)
+		return fmt.Errorf("%s of %s is not writable: `provision describe %[2]s` shows its disks", path, n.Name)
 	case found:
 		n.InstallDisk = n.Hardware.PathOf(disk)
 	case path == "":
 	case !strings.HasPrefix(path, "/dev/"):
-		return fmt.Errorf("%q is not a disk: write its path, like /dev/sda", path)
+		return fmt.Errorf("%q is not a disk: use its path, such as /dev/sda", path)
 	case n.Hardware == nil || len(n.Hardware.Disks) == 0 || strings.HasPrefix(path, "/dev/disk/"):
 		n.InstallDisk = path // the run compares it with the machine
 	default:
@@ -95,7 +95,7 @@ func (n *Node) SetBond(mode string, members []string) error {
 	}
 	if len(members) == 0 {
 		if n.Hardware == nil {
-			return fmt.Errorf("the cards of %s are not known: take it to maintenance first, or name them with --bond-members", n.Name)
+			return fmt.Errorf("the NICs of %s are unknown: boot it into maintenance mode first, or name them with --bond-members", n.Name)
 		}
 		var names []string
 		for _, c := range n.Hardware.Cards {
@@ -104,7 +104,7 @@ func (n *Node) SetBond(mode string, members []string) error {
 			}
 		}
 		if len(members) != 2 {
-			return fmt.Errorf("the cards of %s with a cable are %q, which is not a pair: check the cables, or name the cards with --bond-members", n.Name, names)
+			return fmt.Errorf("the NICs of %s with a link are %q, which is not a pair: check the cables, or name the NICs with --bond-members", n.Name, names)
 		}
 	}
 	n.Bond = inventory.Bond{Mode: mode, Members: members}
@@ -120,7 +120,7 @@ func (n *Node) hasCards(wanted []string) error {
 	for _, card := range wanted {
 		mac := identity.NormalizeMAC(strings.TrimPrefix(card, "enx"))
 		if !slices.ContainsFunc(n.Hardware.Cards, func(c store.Card) bool { return c.Name == card || mac != "" && c.MAC == mac }) {
-			return fmt.Errorf("%s has no card %s: `provision describe %[1]s` shows its cards", n.Name, card)
+			return fmt.Errorf("%s has no NIC %s: `provision describe %[1]s` shows its NICs", n.Name, card)
 		}
 	}
 	return nil

@@ -24,8 +24,8 @@ const (
 	subnetsFile   = commonPatches + "subnets.yaml"
 
 	// commonText keeps the folder in git, which has no empty ones.
-	commonText = `# The files of this folder patch the machine config of every node, in the order of their names.
-# Those of ../controlplane/ or ../worker/ follow, and then those of ../node/NAME/.
+	commonText = `# The files in this directory patch every node's machine config, in file name order.
+# Patches in ../controlplane/ or ../worker/ are applied next, then those in ../node/NAME/.
 `
 )
 
@@ -84,7 +84,7 @@ func (in *Inputs) Complete(want machineconfig.Cluster) (machineconfig.Cluster, e
 	if moved || contract != in.contract && in.has(subnetsFile) {
 		text, err := os.ReadFile(in.path(subnetsFile))
 		if in.model != nil && (!in.has(commonPatches) || err == nil && string(text) != was.SubnetPatch(contract)) {
-			return want, fmt.Errorf("%w: %s must be written again, and you have edited or moved it: change the subnets in your patches, or name their folder with --out", ErrRefused, in.path(subnetsFile))
+			return want, fmt.Errorf("%w: %s must be rewritten, but you have edited or moved it: change the subnets in your patches, or name their directory with --out", ErrRefused, in.path(subnetsFile))
 		}
 		in.subnets = want.SubnetPatch(in.contract)
 	}
@@ -146,7 +146,7 @@ func (in *Inputs) Write(from machineconfig.Cluster, files machineconfig.Files) (
 		return nil, err
 	}
 	if err := os.MkdirAll(in.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder of the configs: %w", err)
+		return nil, fmt.Errorf("create the configs directory: %w", err)
 	}
 	if err := gitignore.Add(in.Dir, machineconfig.SecretsFile, machineconfig.TalosconfigFile); err != nil {
 		return nil, err

@@ -130,12 +130,12 @@ func (l *Layout) SetControlPlanes(hostlist string) error {
 	}
 	for _, n := range l.Nodes {
 		if role := n.Role(); role != "" && role != ControlPlane && role != Worker {
-			return fmt.Errorf("%s: the label role chooses the machine config, and is %q: give that label another name", n.Origin("labels."+RoleLabel), role)
+			return fmt.Errorf("%s: the role label selects the machine config, but is %q: rename that label", n.Origin("labels."+RoleLabel), role)
 		}
 		n.setRole(Worker)
 		if slices.ContainsFunc(chosen, func(c inventory.Node) bool { return c.Name == n.Name }) {
 			if n.isSpare() && n.before.Labels[RoleLabel] != ControlPlane {
-				return fmt.Errorf("%s cannot be a control plane, because no run would install it: write `install: true` into %s, or choose another node", n.Name, n.File)
+				return fmt.Errorf("%s cannot be a control plane, because no run would install it: set `install: true` in %s, or choose another node", n.Name, n.File)
 			}
 			n.setRole(ControlPlane)
 		}

@@ -33,7 +33,7 @@ func (in *Inputs) planRecipe(name string, wanted *bool, was string) error {
 	case in.layout.Runs():
 		return fmt.Errorf("%w: nodes are installed, so --%s cannot change the cluster: edit your patches as docs/reference/patches.md shows, and see `provision config diff`", ErrRefused, name)
 	case edited || in.model != nil && !in.has(commonPatches):
-		return fmt.Errorf("%w: --%s must change %s, and you have edited or moved it: change your patches, or name their folder with --out", ErrRefused, name, in.path(file.Path))
+		return fmt.Errorf("%w: --%s must change %s, but you have edited or moved it: change your patches, or name their directory with --out", ErrRefused, name, in.path(file.Path))
 	case !*wanted:
 		file.Text = ""
 	}

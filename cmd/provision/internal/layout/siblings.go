@@ -51,11 +51,11 @@ func (c Completion) Complete(dir, cluster string, changes []discovery.Change, ne
 			siblings := n.siblings(members, c.Pool.Network)
 			if err := n.takeNetwork(siblings, one); err != nil {
 				n.Node = n.before
-				one.Notes = []string{fmt.Sprintf("not completed: %v; a run takes it to maintenance, and then `provision cluster init %s` completes it", err, cluster)}
+				one.Notes = []string{fmt.Sprintf("not completed: %v; a run takes it to maintenance mode, and then `provision cluster init %s` completes it", err, cluster)}
 				continue
 			}
 			if err := c.takeDisk(n, siblings, one.Drives); err != nil {
-				one.Notes = append(one.Notes, fmt.Sprintf("no install disk: %v; unless a patch selects one, a run takes it to maintenance, and then `provision cluster init %s` proposes one", err, cluster))
+				one.Notes = append(one.Notes, fmt.Sprintf("no install disk: %v; unless a patch selects one, a run takes it to maintenance mode, and then `provision cluster init %s` proposes one", err, cluster))
 			}
 			nodes, told = append(nodes, n), append(told, one)
 		}
@@ -137,13 +137,13 @@ func (n *Node) takeNetwork(siblings []*Node, told *Newcomer) error {
 	case found:
 		n.Bond.Members = members
 	case !slices.ContainsFunc(siblings, func(o *Node) bool { return slices.Equal(o.Bond.Members, n.Bond.Members) }):
-		return errors.New("the NICs of its bond cannot be told from those of its siblings")
+		return errors.New("its bond members cannot be inferred from its siblings")
 	}
 	if nic, found := n.counterparts(siblings, func(o *Node) []string { return strings.Fields(o.Interface) }); found {
 		n.Interface = strings.Join(nic, "")
 	}
 	if n.Interface == "" && len(n.Bond.Members) == 0 && len(n.MACs) != 1 {
-		told.Notes = append(told.Notes, "the NIC that boots gets its address; `provision cluster init` records which one that is")
+		told.Notes = append(told.Notes, "the boot NIC gets its address; `provision cluster init` records which one that is")
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func Restore(folder string, patterns ...string) error {
 		return nil
 	}
 	if err := to.takeMatches(dir, patterns...); err != nil {
-		return fmt.Errorf("give the files in %s to the owner of that folder: %w", folder, err)
+		return fmt.Errorf("give the files in %s to the owner of that directory: %w", folder, err)
 	}
 	return nil
 }

@@ -60,18 +60,18 @@ func (a Allowed) Check() error {
 			for _, f := range fields {
 				paths = append(paths, f.path)
 			}
-			return fmt.Errorf("%s is no field that needs to be allowed: write one of %s", path, strings.Join(paths, ", "))
+			return fmt.Errorf("%s is not a field that needs to be allowed: use one of %s", path, strings.Join(paths, ", "))
 		}
 		for n, entry := range a[path] {
 			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) && !fields[i].kind.takesDigest(entry) {
-				return fmt.Errorf("%s has %q: write the absolute path of a file or a folder", path, entry)
+				return fmt.Errorf("%s has %q: use the absolute path of a file or a directory", path, entry)
 			}
 			if fields[i].kind == host && !isHostOrNetwork(entry) {
-				return fmt.Errorf("%s has %q: write a network such as 10.0.9.0/24, an IP address or a host name", path, entry)
+				return fmt.Errorf("%s has %q: use a network such as 10.0.9.0/24, an IP address or a host name", path, entry)
 			}
 			if fields[i].kind == server && entry != anything && new(maintenance.Address).UnmarshalText([]byte(entry)) != nil {
 				// The entry is not quoted, because it may have a password (I9).
-				return fmt.Errorf("%s has an invalid entry %d: write a URL without a user, as the check has it, such as https://prometheus.example.com", path, n+1)
+				return fmt.Errorf("%s has an invalid entry %d: use the check's URL without credentials, such as https://prometheus.example.com", path, n+1)
 			}
 		}
 	}
@@ -187,22 +187,22 @@ func (f field) refusal(n node, v value) inventory.Finding {
 	refusal := inventory.Finding{
 		Severity: inventory.Error, Rule: inventory.RuleNotAllowed, File: o.File, Line: o.Line, Column: o.Column, Field: f.path,
 		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
-		Hint: fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or write `%s: [%s]` below serve.git.allow if everybody who may push may use it",
+		Hint: fmt.Sprintf("set serve.git.verifyKeys in provision.yaml, or add `%s: [%s]` under serve.git.allow if everyone with push access may use it",
 			f.path, f.kind.example),
 	}
 	switch entry := f.kind.entry(v, n.repository, ""); {
 	case f.kind.takesDigest(entry):
-		refusal.Hint = fmt.Sprintf("give serve.git.verifyKeys in provision.yaml, or add %s to `%s` below serve.git.allow to allow this content", entry, f.path)
+		refusal.Hint = fmt.Sprintf("set serve.git.verifyKeys in provision.yaml, or add %s to `%s` under serve.git.allow to allow this content", entry, f.path)
 	case f.kind.path && v.relative && !within(n.repository, v.words[0]):
-		refusal.Hint = "move it into the repository, or name it by its absolute path and add that to `" + f.path + "` below serve.git.allow"
+		refusal.Hint = "move it into the repository, or name it by its absolute path and add that to `" + f.path + "` under serve.git.allow"
 	}
 	if f.kind == program && code(v.words, v.dir, n.repository) != "" {
-		refusal.Message = fmt.Sprintf("%s names the program %q, which would run a file of the commit, and the commit is not verified", f.path, v.written)
-		refusal.Hint = "give serve.git.verifyKeys in provision.yaml, or install the script on this host and allow it by its absolute path"
+		refusal.Message = fmt.Sprintf("%s names the program %q, which would run a file from the commit, and the commit is not verified", f.path, v.written)
+		refusal.Hint = "set serve.git.verifyKeys in provision.yaml, or install the script on this host and allow it by its absolute path"
 	}
 	if f.kind.destination {
 		refusal.Message = fmt.Sprintf("%s names %s %q, which serve.git.allow does not list", f.path, f.kind.name, v.written)
-		refusal.Hint = fmt.Sprintf("correct it, or add %s to `%s` below serve.git.allow in provision.yaml", f.kind.example, f.path)
+		refusal.Hint = fmt.Sprintf("fix it, or add %s to `%s` under serve.git.allow in provision.yaml", f.kind.example, f.path)
 	}
 	return refusal
 }

@@ -96,7 +96,7 @@ func (r Repository) convertible(uses []use, cluster string) (lines map[line]bool
 			continue
 		}
 		if !r.contains(u.path) {
-			r.Tell("%s is outside of the repository, and stays as it is\n", u.path)
+			r.Tell("%s is outside the repository, and is left unchanged\n", u.path)
 			delete(lines, u.line)
 		} else if data, err := os.ReadFile(u.path); err != nil {
 			return nil, nil, fmt.Errorf("encrypt %s: %w: copy it from the host that has it", u.field, err)
@@ -160,7 +160,7 @@ func (r Repository) encryptCopy(ctx context.Context, file, field string) error {
 	case same:
 		return nil
 	case err == nil:
-		return fmt.Errorf("%w: %s has other values than %s: move the wrong one away", machineconfig.ErrExists, Name(file), file)
+		return fmt.Errorf("%w: %s has different values than %s: move the wrong one away", machineconfig.ErrExists, Name(file), file)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}

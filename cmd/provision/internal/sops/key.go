@@ -113,7 +113,7 @@ func (r Repository) recipient() (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("read the age key: %w", err)
 	case recipient == "":
-		return "", fmt.Errorf("%s has no X25519 key of age: write a rule for %s with your recipient into %s", file, pathRegex, rulesFile)
+		return "", fmt.Errorf("%s has no X25519 age key: add a rule for %s with your recipient to %s", file, pathRegex, rulesFile)
 	default:
 		return recipient, nil
 	}
@@ -121,7 +121,7 @@ func (r Repository) recipient() (string, error) {
 
 func (r Repository) createKey(file string) (recipient string, err error) {
 	if r.contains(file) {
-		return "", fmt.Errorf("the age key %s would be inside the repository %s: set %s to a file outside of it", file, r.top(), keyFileEnv)
+		return "", fmt.Errorf("the age key %s would be inside the repository %s: set %s to a file outside it", file, r.top(), keyFileEnv)
 	}
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -142,7 +142,7 @@ func (r Repository) createKey(file string) (recipient string, err error) {
 	}
 	r.Tell("created the age key %s. Back it up: without it, nobody can decrypt the secrets.\n", file)
 	if home, _ := os.UserHomeDir(); file != keyFileIn(home) && file != callersKeyFile() {
-		r.Tell("sudo does not find a key there. Run `sudo %s=%s provision install`.\n", keyFileEnv, file)
+		r.Tell("sudo will not find a key there. Run `sudo %s=%s provision install`.\n", keyFileEnv, file)
 	}
 	return recipient, nil
 }

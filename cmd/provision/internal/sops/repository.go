@@ -93,7 +93,7 @@ func (r Repository) EnsureRule(plain string) error {
 			file = filepath.Join(r.top(), rulesFile)
 		}
 	default:
-		return fmt.Errorf("%s is outside of the repository %s, and no %s has a rule for it: add one for %s", Name(plain), r.top(), rulesFile, pathRegex)
+		return fmt.Errorf("%s is outside the repository %s, and no %s has a rule for it: add one for %s", Name(plain), r.top(), rulesFile, pathRegex)
 	}
 	before, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -151,7 +151,7 @@ func withRule(text []byte, recipient string) ([]byte, error) {
 	after := []byte(strings.Join(slices.Insert(lines, at, added), ""))
 	var was, is Rules
 	if errors.Join(yaml.Unmarshal(text, &was), yaml.Unmarshal(after, &is)) != nil || len(is.Rules) != len(was.Rules)+1 {
-		return nil, fmt.Errorf("creation_rules is no block list: add `{path_regex: '%s', age: %s}` to it yourself", pathRegex, recipient)
+		return nil, fmt.Errorf("creation_rules is not a block list: add `{path_regex: '%s', age: %s}` to it yourself", pathRegex, recipient)
 	}
 	return after, nil
 }
@@ -175,7 +175,7 @@ func (r Repository) Encrypt(ctx context.Context, plain string, text []byte) ([]b
 	if same, err := holds(ctx, Name(plain), data, text); err != nil {
 		return nil, fmt.Errorf("check the rule in %s: %w", rules.File, err)
 	} else if !same {
-		return nil, fmt.Errorf("sops does not return what it has encrypted for %s: check its version", Name(plain))
+		return nil, fmt.Errorf("sops does not decrypt %s to the original content: check its version", Name(plain))
 	}
 	return data, nil
 }

@@ -45,7 +45,7 @@ func FindRules(dir string) (r Rules, err error) {
 		err = yaml.Unmarshal(content, &r)
 	}
 	if err != nil {
-		return r, fmt.Errorf("read the rules of sops in %s: %w", r.File, err)
+		return r, fmt.Errorf("read the sops rules in %s: %w", r.File, err)
 	}
 	return r, nil
 }
@@ -69,11 +69,11 @@ func (r Rules) Encrypt(ctx context.Context, file string, plain []byte) ([]byte, 
 	}
 	data, err := run()
 	if err != nil {
-		return nil, fmt.Errorf("%s has a rule for %s, and it cannot be encrypted: %w", r.File, file, err)
+		return nil, fmt.Errorf("%s has a rule for %s, but it cannot be encrypted: %w", r.File, file, err)
 	}
 	if readable(data) { // rules for the Secrets of Kubernetes only encrypt data and stringData
 		if data, err = run("--encrypted-regex", ".*"); err != nil || readable(data) {
-			return nil, fmt.Errorf("the rule in %s would leave values of %s readable: give it a rule that encrypts all keys", r.File, file)
+			return nil, fmt.Errorf("the rule in %s would leave values of %s unencrypted: give it a rule that encrypts all keys", r.File, file)
 		}
 	}
 	return data, nil
