@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -41,10 +42,19 @@ func (s *session) withDaemon(ctx context.Context, n need, command func(context.C
 // askDaemon returns a list from the state. The list is never nil, because nil would be null in JSON.
 func askDaemon[T any](ctx context.Context, s *session, ask func(client) ([]T, error)) (list []T, err error) {
 	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(_ context.Context, d client) error {
-		list, err = ask(d)
+		if list, err = ask(d); err == nil && len(list) == 0 && d.own() {
+			s.warnOfMissingInventory()
+		}
 		return err
 	})
 	return append([]T{}, list...), err
+}
+
+// warnOfMissingInventory keeps a command in the wrong directory from looking like an empty fleet.
+func (s *session) warnOfMissingInventory() {
+	if s.config.Serve.Git.URL == "" && !exists(s.config.Inventory) {
+		say(s.errOut, "warning: no inventory found at %s: change to the directory with provision.yaml, or pass --config, --inventory or --server\n", settings.Absolute(s.config.Inventory))
+	}
 }
 
 // runningDaemon returns the daemon for a command that makes no sense with a daemon of its own.

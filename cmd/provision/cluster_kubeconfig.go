@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
@@ -34,7 +36,7 @@ is not set. The cluster becomes the current context.
 Exit status: 0 done; 1 no control plane node returned one; 2 usage, configuration or
 inventory error; 3 the file exists.`,
 		Example: `  provision cluster kubeconfig k8s-prod
-  provision cluster kubeconfig k8s-prod --merge`,
+  provision cluster kubeconfig k8s-prod --out ~/.kube/config --merge`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := a.openCluster(cmd.Context())
@@ -52,11 +54,9 @@ inventory error; 3 the file exists.`,
 }
 
 func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeconfigFlags) error {
-	if f.out == "" {
-		f.out = r.Name + ".kubeconfig"
-	}
-	if f.merge && (f.force || f.out == "-") {
-		return usageError("--merge needs a file to merge into: omit --force and --out -")
+	var err error
+	if f.out, err = f.target(r.Name); err != nil {
+		return err
 	}
 	existing, err := os.ReadFile(f.out)
 	switch {
@@ -95,6 +95,43 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 		return a.printJSON(map[string]string{"cluster": r.Name, "file": f.out})
 	}
 	return tell(a.out, "wrote %s\n", f.out)
+}
+
+// target returns the file to write.
+func (f kubeconfigFlags) target(cluster string) (file string, err error) {
+	switch file = f.out; {
+	case !f.merge:
+		return cmp.Or(file, cluster+".kubeconfig"), nil
+	case f.force || file == "-":
+		return "", usageError("--merge needs a file to merge into: omit --force and --out -")
+	case file == "":
+		if file, err = defaultKubeconfig(); err != nil {
+			return "", err
+		}
+	}
+	if exists(file) && !isRegular(file) { // KUBECONFIG=/dev/null is common, and root could replace that
+		return "", usageError("cannot merge into %s, which is not a regular file: pass --out FILE", file)
+	}
+	if _, err := os.Readlink(file); err == nil && exists(file) { // replacing a link would leave its target stale
+		return filepath.EvalSymlinks(file)
+	}
+	return file, nil
+}
+
+// defaultKubeconfig returns a file that kubectl reads.
+func defaultKubeconfig() (string, error) {
+	files := filepath.SplitList(os.Getenv("KUBECONFIG"))
+	if i := slices.IndexFunc(files, exists); i >= 0 {
+		return files[i], nil
+	}
+	if first := cmp.Or(files...); first != "" {
+		return first, nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", usageError("find ~/.kube/config: %v; set KUBECONFIG, or pass --out FILE", err)
+	}
+	return filepath.Join(home, ".kube", "config"), nil
 }
 
 // replaceFile writes a file that only its owner can read. It replaces an existing one at once.

@@ -77,7 +77,7 @@ func (a *app) planTable(p provisioner.Plan) error {
 	printRisks(a.out, p)
 	printTroubles(a.out, troublesOf(p.Nodes))
 	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d blocked\n",
-		p.Count(provisioner.ActionInstall), p.Count(provisioner.ActionResume, provisioner.ActionConfigure, provisioner.ActionFollow), p.Count(provisioner.ActionDone),
+		p.Count(provisioner.ActionInstall, provisioner.ActionConfigure), p.Count(provisioner.ActionResume, provisioner.ActionFollow), p.Count(provisioner.ActionDone),
 		p.Count(provisioner.ActionSkip), p.Count(provisioner.ActionHold), p.Count(provisioner.ActionFail))
 	return err
 }

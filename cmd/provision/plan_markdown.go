@@ -24,7 +24,7 @@ var markdownActions = []struct {
 	{provisioner.ActionFail, "blocked", true},
 	{provisioner.ActionHold, "held for safety", true},
 	{provisioner.ActionInstall, "to install", true},
-	{provisioner.ActionConfigure, "to configure", false},
+	{provisioner.ActionConfigure, "to install from maintenance mode", true},
 	{provisioner.ActionResume, "to resume", false},
 	{provisioner.ActionFollow, "to wait for", false},
 	{provisioner.ActionDone, "done", false},

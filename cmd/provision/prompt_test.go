@@ -75,3 +75,17 @@ func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
 		t.Errorf("these would be power cycled: %s", got)
 	}
 }
+
+func TestNodesInMaintenanceCountAsInstallations(t *testing.T) {
+	t.Parallel()
+	plan := provisioner.Plan{Nodes: []provisioner.PlanNode{{Action: provisioner.ActionConfigure}, {Action: provisioner.ActionConfigure}, {Action: provisioner.ActionResume}}}
+	var out strings.Builder
+	if err := (&app{out: &out}).planTable(plan); err != nil {
+		t.Fatal(err)
+	}
+	for _, got := range []string{out.String(), markdownOf(t, plan)} {
+		if !strings.Contains(got, "2 to install") || !strings.Contains(got, "1 to resume") {
+			t.Errorf("want 2 to install and 1 to resume:\n%s", got)
+		}
+	}
+}

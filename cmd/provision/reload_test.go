@@ -10,11 +10,11 @@ import (
 func TestReloadSaysWhichInventoryIsUsed(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2})
-	provision(t, "reload", "--config", f.ConfigFile()).says(t, exitFailed, "no daemon answers")
+	provision(t, "reload", "--config", f.ConfigFile()).says(t, exitFailed, "--server")
 	d := startDaemon(t, f)
 	r := provision(t, "reload", "--config", f.ConfigFile())
-	r.says(t, exitDone, d.inventory().Generation, "2 nodes in 1 clusters, 2 of them to install")
-	provision(t, "reload", "--config", f.ConfigFile(), "--commit", "0123").says(t, exitUsage, "not a branch of git")
+	r.says(t, exitDone, d.inventory().Generation, "2 nodes in 1 clusters, 2 marked install: true")
+	provision(t, "reload", "--config", f.ConfigFile(), "--commit", "0123").says(t, exitUsage, "--commit")
 	provision(t, "reload", "--config", f.ConfigFile(), "-o", "json").says(t, exitDone, `"nodes": 2`)
 }
 

@@ -160,6 +160,7 @@ func (d *daemonSetup) text() ([]byte, error) {
 		document.Set(autoKeys[what], &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	}
 	text, err := document.Bytes()
+	text = bytes.Replace(text, []byte(schemaLine(configSchemaFile)), nil, 1) // its path is relative to the original
 	return append([]byte(serveConfigHeader), bytes.TrimPrefix(text, []byte(serveConfigHeader))...), err
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -45,7 +46,7 @@ type setup struct {
 }
 
 func initCommand(a *app) *cobra.Command {
-	var noDoctor bool
+	var noDoctor, schemas bool
 	c := &cobra.Command{
 		Use:   "init",
 		Short: "Create provision.yaml and the inventory defaults interactively",
@@ -68,6 +69,9 @@ Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
 			s := &setup{
 				file:         cmp.Or(a.flags.config, settings.DefaultFile),
 				TalosVersion: gendata.VersionTag, Schematic: schematic.Vanilla, attended: a.terminal,
+			}
+			if schemas {
+				return a.refreshSchemas(filepath.Dir(s.file))
 			}
 			s.Inventory = cmp.Or(a.flags.inventory, filepath.Join(filepath.Dir(s.file), settings.Default().Inventory))
 			e, err := a.newEncryption(cmd.Flags(), filepath.Dir(s.file), filepath.Join(filepath.Dir(s.file), passwordFile))
@@ -107,6 +111,8 @@ Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
 	addSopsFlag(c.Flags())
 	acceptAs(c, "name", "cluster")
 	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "skip the host and network checks")
+	c.Flags().BoolVar(&schemas, "schemas", false, "only write the two editor schemas, replacing existing ones, such as after upgrading provision")
+	c.MarkFlagsMutuallyExclusive("schemas", "sops")
 	return c
 }
 
@@ -207,27 +213,30 @@ func checkNew(file string) error {
 	return &statusError{exitRefused, file + " already exists, and nothing was written: edit it, or start in an empty directory"}
 }
 
+type setupFile struct {
+	path, text string
+	mode       fs.FileMode
+}
+
 // writeSetup writes all files or none.
 func (a *app) writeSetup(s *setup) error {
 	config, errConfig := s.render(configTemplate)
 	defaults, errDefaults := s.render(defaultsTemplate)
-	if err := errors.Join(errConfig, errDefaults); err != nil {
+	schemas, errSchemas := schemaFiles(filepath.Dir(s.file))
+	toSchema, errPath := layout.RelativePath(s.Inventory, filepath.Join(filepath.Dir(s.file), inventorySchemaFile))
+	if err := errors.Join(errConfig, errDefaults, errSchemas, errPath); err != nil {
 		return err
 	}
-	type file struct {
-		path, text string
-		mode       fs.FileMode
-	}
-	files := []file{
-		{filepath.Join(s.Inventory, "_defaults.yaml"), defaults, 0o644},
-		{s.file, config, 0o644}, // the last one, so that the other files exist if it exists
-	}
+	files := append(slices.DeleteFunc(schemas, func(f setupFile) bool { return checkNew(f.path) != nil }),
+		setupFile{filepath.Join(s.Inventory, "_defaults.yaml"), schemaLine(toSchema) + defaults, 0o644},
+		setupFile{s.file, schemaLine(configSchemaFile) + config, 0o644}, // the last one, so that the other files exist if it exists
+	)
 	plain := s.plainCopy
 	if !s.encrypted {
 		plain = s.PasswordFile
 	}
 	if s.password != "" {
-		files = append([]file{{s.PasswordFile, strings.TrimSuffix(s.password, "\n") + "\n", 0o600}}, files...)
+		files = append([]setupFile{{s.PasswordFile, strings.TrimSuffix(s.password, "\n") + "\n", 0o600}}, files...)
 	}
 	for _, f := range files {
 		if err := checkNew(f.path); err != nil {

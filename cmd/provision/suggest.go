@@ -48,8 +48,8 @@ func (a *app) unknownCommand(c *cobra.Command, word string) error {
 	return usageError("%s: `%s --help` lists the commands", message, c.CommandPath())
 }
 
-// nearestCommand returns the command that a word most likely means, or "" if there is none. It is a similar one
-// below c, or one elsewhere that has exactly this name. Cobra suggests commands too, but not the most
+// nearestCommand returns the command that a word most likely means, or "" if there is none. It is the closest one
+// with exactly this name, or else a similar one below c. Cobra suggests commands too, but not the most
 // similar one first: for `provision bmc power onn`, it would begin with "off".
 func nearestCommand(c *cobra.Command, word string) string {
 	var names []string
@@ -58,13 +58,13 @@ func nearestCommand(c *cobra.Command, word string) string {
 			names = append(names, child.Name())
 		}
 	}
-	if near := inventory.Nearest(word, names); near != "" {
-		return c.CommandPath() + " " + near
-	}
-	for _, other := range documented(c.Root()) {
-		if strings.EqualFold(other.Name(), word) {
+	for _, other := range slices.Concat(c.Commands(), documented(c), documented(c.Root())) {
+		if other.IsAvailableCommand() && strings.EqualFold(other.Name(), word) {
 			return other.CommandPath()
 		}
+	}
+	if near := inventory.Nearest(word, names); near != "" {
+		return c.CommandPath() + " " + near
 	}
 	return ""
 }

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"cmp"
-	"encoding"
 	"errors"
 	"fmt"
 	"io"
@@ -132,7 +131,7 @@ func (r *configReader) read(n *yaml.Node, t reflect.Type, key string) {
 
 // parts checks the parts of a value separately.
 func (r *configReader) parts(n *yaml.Node, t reflect.Type, key string) {
-	isText := reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	isText := parsesText(t)
 	switch kind := t.Kind(); {
 	case n.Tag == "!!null":
 	case kind == reflect.Struct && !isText && n.Kind == yaml.MappingNode:
