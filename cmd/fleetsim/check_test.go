@@ -49,15 +49,15 @@ func TestCheckListsWhatTheControllerBroke(t *testing.T) {
 		broken bool
 		want   string
 	}{
-		"nothing":                 {func(*fleet.Oracle) {}, status, nil, false, "2 machines, no rule broken\n"},
+		"nothing":                 {func(*fleet.Oracle) {}, status, nil, false, "2 machines, no violations\n"},
 		"not up":                  {dark, status, nil, true, "demo/node-01: confirmed: it is said to be up in maintenance, and its own system does not run\n"},
 		"not up, in the middle":   {dark, status, []string{"--safety"}, true, "demo/node-01: confirmed:"},
 		"one is missing":          {func(*fleet.Oracle) {}, "[]", []string{"--plan", "demo/node-02"}, true, "demo/node-01: outside the plan: its BMC switched it on 1 and off 0 times\ndemo/node-02: bad node: nothing is said"},
-		"missing, in the middle":  {func(*fleet.Oracle) {}, "[]", []string{"--safety"}, false, "no rule broken"},
+		"missing, in the middle":  {func(*fleet.Oracle) {}, "[]", []string{"--safety"}, false, "no violations"},
 		"a session was left open": {opened, status, nil, true, "demo/node-02: session: 1 sessions"},
 		"installed, and armed":    {armed, status, nil, true, "demo/node-01: installed: it was installed at"},
-		"named for it":            {armed, status, []string{"--reinstall", "demo/node-01"}, false, "no rule broken"},
-		"by one that was killed":  {opened, status, []string{"--since", "2026-01-02T12:00:01Z"}, false, "no rule broken"},
+		"named for it":            {armed, status, []string{"--reinstall", "demo/node-01"}, false, "no violations"},
+		"by one that was killed":  {opened, status, []string{"--since", "2026-01-02T12:00:01Z"}, false, "no violations"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

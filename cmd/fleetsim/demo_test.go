@@ -158,7 +158,7 @@ func TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp(t *testing.T) {
 		}},
 		"by a commit": {"127.97.0.0/16", nil, []string{
 			`Somebody merges a change: talosVersion is v1\.14\.1, and kubernetesVersion v1\.36\.3\.`, `.* k8s-prod +Pending +until .* the upgrade waits for the next maintenance window`,
-			`.* node-04 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-05 +Pending +waits: the check storage does not pass: .*: the storage copies data .until .*`,
+			`.* node-04 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-05 +Pending +waits: the check storage does not pass: .*: storage is rebalancing .until .*`,
 			`The storage is healthy again, and node-05 may go\.`, `.* node-05 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`,
 			`.* k8s-prod +Upgraded +every node runs Talos v1\.14\.1`, `.* k8s-prod +Upgraded +every node runs Kubernetes v1\.36\.3`,
 		}},

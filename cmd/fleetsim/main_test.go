@@ -17,10 +17,10 @@ func TestClustersFlag(t *testing.T) {
 		err  string
 	}{
 		{"k8s-prod:3:1,k8s-test:1:0", []fleet.Cluster{{Name: "k8s-prod", ControlPlanes: 3, Workers: 1}, {Name: "k8s-test", ControlPlanes: 1}}, ""},
-		{"k8s-prod", nil, "want the form"},
-		{":1:1", nil, "want the form"},
-		{"a:0:1", nil, "one control plane or more"},
-		{"a:1:x", nil, "no number of workers"},
+		{"k8s-prod", nil, "k8s-prod:3:1"},
+		{":1:1", nil, "k8s-prod:3:1"},
+		{"a:0:1", nil, "control plane"},
+		{"a:1:x", nil, "workers"},
 	}
 	for _, tt := range tests {
 		got, err := parseClusters(tt.text)

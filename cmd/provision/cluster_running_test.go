@@ -98,7 +98,7 @@ func TestAClusterMadeByInitIsHealthyAndGivesItsKubeconfig(t *testing.T) {
 		t.Errorf("a healthy cluster gets more than its summary:\n%s", r.out)
 	}
 	r = s.run(t, "cluster", "health", "prod", "-o", "wide")
-	if r.status != exitDone || !strings.Contains(r.out, "prod is healthy, and as the inventory says") || !strings.Contains(r.err, "waiting for etcd") {
+	if r.status != exitDone || !strings.Contains(r.out, "prod is healthy and in sync") || !strings.Contains(r.err, "waiting for etcd") {
 		t.Fatalf("health: status %d\n%s%s", r.status, r.out, r.err)
 	}
 	for _, want := range []string{"NODE", "cp-1", "controlplane", "worker-1", "v1.13.9", "37656798…", "running", "Ready"} {

@@ -20,7 +20,7 @@ func TestWhereTheAdminPlaneListens(t *testing.T) {
 		{"off", Admin{Listen: "none"}, "", false, ""},
 		{"on loopback", Admin{Listen: "127.0.0.1:9090"}, "127.0.0.1:9090", false, ""},
 		{"elsewhere", Admin{Listen: ":9090", CertFile: "c", KeyFile: "k", TokenFile: "t"}, ":9090", false, ""},
-		{"elsewhere in clear", Admin{Listen: ":9090", TokenFile: "t"}, ":9090", false, "reached from other hosts"},
+		{"elsewhere in clear", Admin{Listen: ":9090", TokenFile: "t"}, ":9090", false, "admin.certFile and keyFile"},
 		{"no address", Admin{Listen: "off"}, "off", false, "admin.listen off"},
 		{"readers without an authority", Admin{Readers: []string{"alice"}}, "127.0.0.1:9090", true, "admin.clientCAFile"},
 		{"admins without an authority", Admin{Listen: "none", Admins: []string{"alice"}}, "", false, "admin.clientCAFile"},

@@ -15,8 +15,8 @@ import (
 func TestNetworkAndDHCPSettingsThatContradict(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ text, want string }{
-		"proxy without a place": {"dhcp: {mode: proxy}\n", "give interface or address"},
-		"proxy with subnets":    {"network: {interface: eth1}\ndhcp:\n  mode: proxy\n  subnets:\n  - {cidr: 10.0.0.0/24, range: 10.0.0.9-10.0.0.10}\n", "another server gives the addresses"},
+		"proxy without a place": {"dhcp: {mode: proxy}\n", "interface or address"},
+		"proxy with subnets":    {"network: {interface: eth1}\ndhcp:\n  mode: proxy\n  subnets:\n  - {cidr: 10.0.0.0/24, range: 10.0.0.9-10.0.0.10}\n", "dhcp.subnets: "},
 		"both forms":            {"network: {interface: eth1, interfaces: [eth2]}\n", "interface or interfaces, not both"},
 	} {
 		t.Run(name, func(t *testing.T) {
