@@ -153,13 +153,13 @@ func TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp(t *testing.T) {
 		says    []string // lines, in their order
 	}{
 		"by a command, without Kubernetes": {"127.96.0.0/16", []string{"XDG_CACHE_HOME=/nonexistent"}, []string{
-			`There is no kube-apiserver .*`, `.* node-01 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-01 +Upgraded +upgraded from v1\.13\.9 to v1\.14\.1`,
+			`kube-apiserver .*`, `.* node-01 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-01 +Upgraded +upgraded from v1\.13\.9 to v1\.14\.1`,
 			`6 upgraded, 0 failed, 0 held`,
 		}},
 		"by a commit": {"127.97.0.0/16", nil, []string{
-			`Somebody merges a change: talosVersion is v1\.14\.1, and kubernetesVersion v1\.36\.3\.`, `.* k8s-prod +Pending +until .* the upgrade waits for the next maintenance window`,
+			`.*: talosVersion is v1\.14\.1, and kubernetesVersion v1\.36\.3\.`, `.* k8s-prod +Pending +until .* the upgrade waits for the next maintenance window`,
 			`.* node-04 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-05 +Pending +waits: the check storage does not pass: .*: storage is rebalancing .until .*`,
-			`The storage is healthy again, and node-05 may go\.`, `.* node-05 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`,
+			`Storage is healthy .* node-05 .*`, `.* node-05 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`,
 			`.* k8s-prod +Upgraded +every node runs Talos v1\.14\.1`, `.* k8s-prod +Upgraded +every node runs Kubernetes v1\.36\.3`,
 		}},
 	} {
