@@ -20,8 +20,8 @@ func configCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "config",
 		Short: "Compare the machine configs of running nodes with the inventory, and change them",
-		Long: `A node's machine config is made from the inventory, the cluster's secrets and your
-patches (docs/configs.md). diff shows where a running node differs, apply changes it,
+		Long: `A node's machine config is generated from the inventory, the cluster's secrets and your
+patches (docs/configs.md). diff shows the drift of running nodes, apply fixes it,
 and render writes the config for talosctl.`,
 		Example: `  provision config diff --cluster k8s-prod`,
 	}, configDiffCommand(a), configApplyCommand(a), configRenderCommand(a))
@@ -32,11 +32,11 @@ func configDiffCommand(a *app) *cobra.Command {
 		Use:   "diff",
 		Short: "Show how the running nodes differ from the inventory, with values; touches nothing",
 		Long: `diff reads the machine config that each node runs, and compares it with the inventory in
-the local folder. For each key that differs, it shows the old and the new value, when the
+the local directory. For each key that differs, it shows the old and the new value, when the
 change takes effect, and which file sets it. A value that may be secret is (hidden). The
-installer and the versions of Kubernetes are left to upgrades.
+installer and the Kubernetes versions are left to upgrades.
 
-Exit status: 0 nothing differs; 1 a node differs, or cannot be compared; 2 usage,
+Exit status: 0 in sync; 1 a node is out of sync, or cannot be compared; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision config diff --cluster k8s-prod
   provision config diff --cluster k8s-prod --node node-04 -o json`,
@@ -54,7 +54,7 @@ func (a *app) configDiff(ctx context.Context) error {
 		return err
 	}
 	var r *health.Cluster
-	a.meanwhile(func() string { return "making the machine configs" }, func() {
+	a.meanwhile(func() string { return "generating the machine configs" }, func() {
 		r, err = configured(health.Open(a.flags.cluster, s.selected, machineconfig.Source{Inventory: s.config.Inventory}))
 	})
 	if err != nil {
@@ -89,28 +89,28 @@ func configApplyCommand(a *app) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true}}
 	c := &cobra.Command{
 		Use:   "apply",
-		Short: "Give the running nodes the inventory's machine configs, one after the other",
+		Short: "Apply the inventory's machine configs to the running nodes, one at a time",
 		Long: `apply changes each node whose machine config differs from the inventory's. It has the
 plan and the guards of an upgrade, and one node goes first.
 
-What needs no reboot is only tried at first. It is kept if the node still answers on a
+A change that needs no reboot is applied in try mode. It is kept if the node accepts a
 new connection and stays healthy. Otherwise it is rolled back, and the rollout stops.
-What needs a reboot is staged after a drain. If that breaks a node, revert the change
-and run apply again: it repairs the node although the cluster is unhealthy. apply
+A change that needs a reboot is staged after a drain. If it breaks a node, revert it
+and run apply again: it repairs the node even if the cluster is unhealthy. apply
 never changes a node's role, its cluster's secrets or a version. A change that breaks
 something in the running cluster, such as another endpoint, needs --allow-breaking.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (--continue carries the run on).`,
+3 refused for safety; 130 interrupted (--continue resumes the run).`,
 		Example: `  provision config apply --cluster k8s-prod --dry-run
   provision config apply --cluster k8s-prod --canary node-04`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd.Context(), f) },
 	}
 	f.registerRollout(c, a, "change")
-	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "how long a node tries a config before it undoes it (default that of provision.yaml)")
-	c.Flags().StringVar(&f.Manifests, "manifests", "", "what happens to the objects that Talos keeps in the cluster: apply updates them even if no key has changed, prune also deletes the old ones that the plan names, skip leaves them pending (default upgrade.manifests or apply, after a change)")
-	c.Flags().BoolVar(&f.Retry, "retry", false, "send a config again that a node has undone before")
+	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "try mode timeout, after which a node rolls back its config (default from provision.yaml)")
+	c.Flags().StringVar(&f.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: apply updates them even if no key has changed, prune also deletes the obsolete objects listed in the plan, skip leaves them pending (default upgrade.manifests or apply, after a change)")
+	c.Flags().BoolVar(&f.Retry, "retry", false, "retry a config that a node has rolled back")
 	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes")
 	return c
 }
@@ -120,8 +120,8 @@ func configRenderCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "render",
 		Short: "Write the machine config of a node, with its secrets, for talosctl",
-		Long: `render makes the machine config that an installation would send to a node. It contains
-the keys of the cluster. So it goes to a file that only you can read and that git
+		Long: `render generates the machine config that an installation would send to a node. It contains
+the cluster's keys, so it is written to a file that only you can read and that git
 ignores, or into a pipe, and never to a terminal.
 
 Exit status: 0 done; 1 the file cannot be written; 2 usage, configuration or inventory
@@ -143,10 +143,10 @@ func (a *app) configRender(ctx context.Context, out string) error {
 		return err
 	}
 	if len(s.selected) != 1 {
-		return usageError("name one node")
+		return usageError("specify one node")
 	}
 	if out == "" && terminalOf(a.out) != nil {
-		return usageError("a machine config contains the keys of the cluster: write it to a file with --out, or into a pipe")
+		return usageError("a machine config contains the cluster's keys: write it to a file with --out, or into a pipe")
 	}
 	config, err := s.render(ctx, s.selected[0])
 	if err != nil {

@@ -142,7 +142,7 @@ func printDiffs(w io.Writer, diffs []health.ConfigDiff, p palette) {
 			differ++
 		}
 	}
-	say(w, "%d as the inventory says, %d to change, %d of them with a reboot, %d not compared\n", len(diffs)-differ-unknown, differ, reboots, unknown)
+	say(w, "%d in sync, %d to change, %d of them with a reboot, %d not compared\n", len(diffs)-differ-unknown, differ, reboots, unknown)
 }
 
 // refuseInvalid validates the configs that would change, because a diff of one that cannot be applied misleads.
@@ -160,7 +160,7 @@ func (s *session) refuseInvalid(diffs []health.ConfigDiff) error {
 		return err
 	}
 	s.printFindings(findings)
-	return usageError("the machine configs have errors, so no node can get them")
+	return usageError("the machine configs have errors, so they cannot be applied")
 }
 
 // diffsForComment compares the machine configs of a plan in Markdown once more, for their values. The daemon's API has
@@ -178,7 +178,7 @@ func (s *session) diffsForComment(ctx context.Context, d client, p wholePlan) (d
 		s.meanwhile(func() string { return "comparing the machine configs" }, func() { diffs, err = r.Diff(ctx, func() {}) })
 	}
 	if err != nil {
-		say(s.errOut, "warning: the plan has no values of machine configs: %v\n", err)
+		say(s.errOut, "warning: the plan omits machine config values: %v\n", err)
 	}
 	return slices.DeleteFunc(diffs, func(d health.ConfigDiff) bool { return len(d.Changes) == 0 }) // the plan names those that were not compared
 }
@@ -209,7 +209,7 @@ func writeDiffBlock(text *strings.Builder, diffs []health.ConfigDiff, limit int)
 			left++
 		case ofKey > mostPerKey: // one long manifest must not push the other keys out
 			left++
-			block.WriteString("! the rest of this key is left out\n")
+			block.WriteString("! the rest of this key is omitted\n")
 		default:
 			block.WriteString(line + "\n")
 		}
@@ -218,7 +218,7 @@ func writeDiffBlock(text *strings.Builder, diffs []health.ConfigDiff, limit int)
 	for strings.Contains(block.String(), fence) {
 		fence += "`"
 	}
-	text.WriteString("\n**Machine configs** (`-` runs, `+` is in the inventory)\n\n" + fence + "diff\n" + block.String() + fence + "\n")
+	text.WriteString("\n**Machine configs** (`-` running, `+` inventory)\n\n" + fence + "diff\n" + block.String() + fence + "\n")
 	if left > 0 {
 		say(text, "\n… and %d more lines: `provision config diff` shows them all.\n", left)
 	}

@@ -20,19 +20,19 @@ func describeCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "describe",
 		Short: "Show one node: its health, last job, identity, disks, NICs, and what to do",
-		Long: `describe shows what the daemon, the inventory and the state know of one node. It asks no machine.
-Disks and network cards are those that Talos reported when a run last saw the node in
+		Long: `describe shows what the daemon, the inventory and the state know of one node. It contacts no machine.
+Disks and NICs are those that Talos reported when a run last saw the node in
 maintenance. If several clusters have a node of that name, write CLUSTER/NODE. With
 -o json or -o yaml, it also prints the node's events and its last boot script.
 
---hardware also asks the node's BMC for model, firmware versions, memory, disks and
-cards. That takes up to a minute, and shows what the BMC has told by then.` + exitOfState,
+--hardware also queries the node's BMC for model, firmware versions, memory, disks and
+NICs. That takes up to a minute, and shows what the BMC has reported by then.` + exitOfState,
 		Example: `  provision describe node-01
   provision describe k8s-prod/node-01 -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.describeNode(cmd.Context(), a.flags.nodes, parts) },
 	}
-	c.Flags().BoolVar(&parts, "hardware", false, "also ask the BMC for model, firmware versions, memory, disks and cards")
+	c.Flags().BoolVar(&parts, "hardware", false, "also query the BMC for model, firmware versions, memory, disks and NICs")
 	return c
 }
 
@@ -92,7 +92,7 @@ func (s *session) findNode(ctx context.Context, d client, name string) (cluster,
 		cluster, node, _ = strings.Cut(ids[0], "/")
 		return cluster, node, nil
 	}
-	return "", "", usageError("several clusters have a node %q: name one of %s", name, strings.Join(ids, ", "))
+	return "", "", usageError("several clusters have a node %q: specify one of %s", name, strings.Join(ids, ", "))
 }
 
 // knownNodes returns CLUSTER/NODE for each node in the daemon's inventory or state, sorted.
@@ -129,7 +129,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 	}
 	tables := d.HardwareTables()
 	if tables == nil {
-		say(w, "\nDisks and network cards are known once a run has seen the node in maintenance.\n")
+		say(w, "\nDisks and NICs are known once a run has seen the node in maintenance.\n")
 	}
 	for _, t := range tables {
 		if err := printHardware(w, t, "Talos"); err != nil {
@@ -137,7 +137,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 		}
 	}
 	if r := d.Record; r != nil && len(r.LastWords) > 0 {
-		say(w, "\nLast words of the failed boot:\n")
+		say(w, "\nLast console output of the failed boot:\n")
 		for _, line := range r.LastWords {
 			say(w, "  %s\n", line)
 		}
@@ -174,7 +174,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"Serial:", cmp.Or(r.Facts.Serial, listed.Facts.Serial)},
 		{"Board serial:", cmp.Or(r.Facts.BoardSerial, listed.Facts.BoardSerial)},
 		{"UUID:", cmp.Or(r.Facts.UUID, listed.Facts.UUID)},
-		{"GUID of the BMC:", r.Facts.GUID},
+		{"BMC GUID:", r.Facts.GUID},
 		{"MACs:", cmp.Or(strings.Join(r.Facts.MACs, ", "), strings.Join(listed.Facts.MACs, ", "))},
 		{"Node ID:", listed.Facts.NodeID},
 		{"Booted from:", r.BootMAC},
@@ -187,7 +187,7 @@ func reported(value, listed string) string {
 	if value == "" || listed == "" || value == listed {
 		return cmp.Or(value, listed)
 	}
-	return value + " (the inventory says " + listed + ")"
+	return value + " (inventory: " + listed + ")"
 }
 
 func printHardware(w io.Writer, t web.Table, source string) error {

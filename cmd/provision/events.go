@@ -16,13 +16,13 @@ func eventsCommand(a *app) *cobra.Command {
 		Use:   "events [--follow]",
 		Short: "Show the events of the nodes, oldest first",
 		Long: `events shows each change of a node's state or health. Finished runs are read from the state, and
-current runs from the daemon that carries them out. With -o json, each event is a line.` + exitOfState,
+current runs from the daemon that runs them. With -o json, each event is a line.` + exitOfState,
 		Example: `  provision events --cluster k8s-prod
   provision events --cluster k8s-prod --follow -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.events(cmd.Context(), follow) },
 	}
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "continue with new events until Ctrl-C")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events until Ctrl-C")
 	return c
 }
 
@@ -57,7 +57,7 @@ func (a *app) events(ctx context.Context, follow bool) error {
 func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Event)) error {
 	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
 		if follow && d.own() && !s.config.SharesState() {
-			return &statusError{exitFailed, "there is no daemon and no run to follow: leave out --follow to see the events so far"}
+			return &statusError{exitFailed, "there is no daemon and no run to follow: omit --follow to see the events so far"}
 		}
 		err := d.StreamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
 			show(e.Event)

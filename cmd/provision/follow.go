@@ -54,20 +54,20 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 			if clock.Sleep(ctx, workPoll) != nil {
 				return
 			}
-			s.log.Warn("the events cannot be read; they are shown when that works again", "error", err)
+			s.log.Warn("cannot read events; retrying", "error", err)
 		}
 	})
 	err := w.wait(ctx)
 	stop()
 	switch {
 	case streaming.Err() != nil:
-		return &statusError{exitInterrupted, fmt.Sprintf("no longer watched: %s goes on in the daemon. See it by `%s` or `%s`, end it by `%s`",
+		return &statusError{exitInterrupted, fmt.Sprintf("detached: %s continues in the daemon. Follow it with `%s` or `%s`, or stop it with `%s`",
 			w.name, s.flags.propose("watch"), s.flags.propose("events", "--follow"), s.flags.propose("stop"))}
 	case err != nil:
 		return err
 	}
 	if err := stream(streaming, false); err != nil { // the stream may have ended before the last events
-		s.log.Warn("the last events cannot be read; `provision events` shows them when that works again", "error", err)
+		s.log.Warn("cannot read the last events; see `provision events` later", "error", err)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 	whole := wholePlan{Plan: p}
 	var err error
 	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
-		whole.Uncompared = []string{"whether the cluster is suspended is unknown: " + err.Error()}
+		whole.Uncompared = []string{"cannot tell whether the cluster is suspended: " + err.Error()}
 	}
 	comparer, able := d.Client.(web.Comparer)
 	if !able || p.Count(provisioner.ActionInstall, provisioner.ActionFail) == len(p.Nodes) {
@@ -75,7 +75,7 @@ func rolloutLists(p wholePlan) []risk {
 			lines = append(lines, fmt.Sprintf("reboots: %d, in about %s", r.Reboots, minutesText(r.EstimatedMinutes)))
 		}
 		if r.Snapshot != "" {
-			lines = append(lines, "a snapshot of etcd goes to "+r.Snapshot)
+			lines = append(lines, "an etcd snapshot will be saved to "+r.Snapshot)
 		}
 		if !r.Opens.IsZero() {
 			lines = append(lines, "the next maintenance window opens at "+whenOpens(r.Opens))
@@ -84,7 +84,7 @@ func rolloutLists(p wholePlan) []risk {
 			lines = append(lines, "BLOCKED: "+o)
 		}
 		command := strings.TrimSpace(rollout.Of(r.Kind).Command + " " + rollout.Of(r.Kind).FromInventory)
-		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes differ from the inventory (provision %s --cluster %s)", command, p.Cluster), lines: lines})
+		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes are out of sync (provision %s --cluster %s)", command, p.Cluster), lines: lines})
 	}
 	if len(p.Pending) > 0 {
 		lists = append(lists, pendingList(p.Pending))

@@ -16,7 +16,7 @@ func rebootCommand(a *app) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Reboot: true}}
 	c := &cobra.Command{
 		Use:   "reboot",
-		Short: "Reboot the nodes of a running cluster one after the other, without losing quorum",
+		Short: "Reboot the nodes of a running cluster one at a time, without losing quorum",
 		Long: `reboot drains and reboots each selected node once: the workers first, and the etcd
 leader last. It has the plan and the guards of an upgrade: holds, maintenance windows,
 checks, hooks, and the health of etcd and Kubernetes before and after each node.
@@ -24,7 +24,7 @@ checks, hooks, and the health of etcd and Kubernetes before and after each node.
 The first failure stops the run. --continue resumes it, and reboots no node twice.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (--continue carries the run on).`,
+3 refused for safety; 130 interrupted (--continue resumes the run).`,
 		Example: `  provision reboot --cluster k8s-prod --dry-run
   provision reboot --cluster k8s-prod --node node-04 --powercycle`,
 		Args: cobra.NoArgs,
@@ -42,8 +42,8 @@ func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string) {
 		c.Flags().AddFlag(all.Flags().Lookup(name))
 	}
 	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished "+what)
-	c.Flags().BoolVar(&f.abandon, "abandon", false, "end the unfinished "+what+" where it is; cordoned nodes stay cordoned")
-	a.addYes(c, "do not ask before the "+what+" begins")
+	c.Flags().BoolVar(&f.abandon, "abandon", false, "abandon the unfinished "+what+"; cordoned nodes stay cordoned")
+	a.addYes(c, "start the "+what+" without confirmation")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("continue", "abandon")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")

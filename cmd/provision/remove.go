@@ -22,12 +22,12 @@ func removeCommand(a *app) *cobra.Command {
 	var f removeFlags
 	c := &cobra.Command{
 		Use:   "remove",
-		Short: "Take a node out of its cluster for good: drained, out of etcd, wiped and switched off",
-		Long: `remove takes one node out of its cluster. It shows what it will do and every reason
-not to, and asks. Then it cordons and drains the node, and takes it out of etcd if it is a
-control plane. Talos wipes every disk with a system volume, and switches the machine off.
+		Short: "Remove a node from its cluster: drain it, remove its etcd member, wipe it and power it off",
+		Long: `remove permanently removes one node from its cluster. It shows a plan and asks for
+confirmation. Then it cordons and drains the node, and removes it from etcd if it is a
+control plane. Talos wipes every disk with a system volume, and powers the machine off.
 The plan names these disks and their volumes. remove checks the power at the BMC, and
-deletes the Node object. It never takes out a control plane that etcd needs for its quorum.
+deletes the Node object. It never removes a control plane that etcd needs for its quorum.
 The windows, checks and hooks of upgrades also protect a node that still works.
 If it was interrupted, run it again to continue.
 
@@ -35,12 +35,12 @@ With --to-maintenance, Talos wipes only STATE, EPHEMERAL and the partitions ETCD
 CRI and LOG. The node keeps Talos and its user volumes, and reboots into maintenance mode.
 From there it is installed without a BMC or a network boot.
 
-Use --dead for a node that does not come back. remove then checks that the node does not
-answer, and switches its machine off through the BMC. To install a node again under its
+Use --dead for a node that will not come back. remove then checks that the node does not
+respond, and powers its machine off through the BMC. To reinstall a node under its
 own name, use ` + "`provision install --reinstall`" + ` instead.
 
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
-safety; 130 interrupted (run it again to go on).`,
+safety; 130 interrupted (run it again to continue).`,
 		Example: `  provision remove node-03 --cluster k8s-prod --dry-run
   provision remove node-03 --cluster k8s-prod
   provision remove node-03 --cluster k8s-prod --to-maintenance
@@ -51,16 +51,16 @@ safety; 130 interrupted (run it again to go on).`,
 		},
 	}
 	p := c.Flags()
-	p.BoolVar(&f.Dead, "dead", false, "take out a node that does not come back; it must not answer")
+	p.BoolVar(&f.Dead, "dead", false, "remove a node that will not come back; it must be unreachable")
 	p.BoolVar(&f.ToMaintenance, "to-maintenance", false, "wipe only the system volumes, and leave the node running in maintenance mode")
 	p.BoolVar(&f.AcceptDHCP, "accept-dhcp", false, "with --to-maintenance: reset a node that loses its static address, and then depends on DHCP")
-	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "take out one of two control planes, which leaves a single copy of the cluster's data (etcd)")
+	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "remove one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
-	p.BoolVar(&f.OutsideWindow, "outside-window", false, "begin although no maintenance window is open")
-	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "how long the node may take to be drained (default that of provision.yaml)")
-	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
-	a.addYes(c, "do not ask before the node is drained and wiped")
+	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
+	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
+	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "timeout for draining the node (default from provision.yaml)")
+	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
+	a.addYes(c, "drain and wipe the node without confirmation")
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c
 }
@@ -77,7 +77,7 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 			return err
 		}
 		if len(s.selected) != 1 {
-			return usageError("name one node: a cluster can lose one at a time")
+			return usageError("specify one node: nodes are removed one at a time")
 		}
 		f.Node, s.selected = s.selected[0].Name, nil // a removal boots no node
 		return nil
@@ -122,7 +122,7 @@ func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest
 	if err := s.showRemoval(ctx, d, info); err != nil || !r.ToMaintenance {
 		return err
 	}
-	say(s.errOut, "  -> it waits in maintenance mode. To install it again: %s\n", plan.Next)
+	say(s.errOut, "  -> it is waiting in maintenance mode. To reinstall it: %s\n", plan.Next)
 	return nil
 }
 
@@ -139,12 +139,12 @@ func (s *session) showRemoval(ctx context.Context, d client, info web.RemovalInf
 	if ended.Outcome == web.UpgradeFailed {
 		ended.Error = strings.TrimSpace(ended.Error) + "; when that is fixed, run it again to continue"
 	}
-	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to go on"); err != nil {
+	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to continue"); err != nil {
 		return err
 	}
 	say(s.errOut, "%s has left %s\n", info.Node, info.Cluster)
 	if ended.Remains != "" {
-		say(s.errOut, "  -> %s, and commit that. Until then nobody may install it.\n", ended.Remains)
+		say(s.errOut, "  -> %s, and commit that. It cannot be installed until then.\n", ended.Remains)
 	}
 	return nil
 }
@@ -170,8 +170,8 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 			say(out, "  %s\n", line)
 		}
 	}
-	list("This is LOST:", plan.Destroys)
-	list("This stays:", plan.Keeps)
+	list("This will be LOST:", plan.Destroys)
+	list("This will be kept:", plan.Keeps)
 	for _, f := range plan.Findings {
 		say(out, "\n%s\n", f)
 	}
@@ -182,20 +182,20 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 	if s.flags.yes {
 		return nil
 	}
-	fate := ", WIPED and SWITCHED OFF"
+	fate := ", WIPED and POWERED OFF"
 	switch {
 	case plan.ToMaintenance:
 		fate = " and RESET to maintenance mode"
 	case dead:
-		fate = " and SWITCHED OFF"
+		fate = " and POWERED OFF"
 	case plan.Container:
 		fate = " and STOPPED"
 	case len(plan.Destroys) == 0:
-		fate = " and SWITCHED OFF"
+		fate = " and POWERED OFF"
 	}
 	if !s.terminal {
-		return &statusError{exitRefused, plan.Node + " would be taken out of " + plan.Cluster + strings.ToLower(fate) + ", and nobody is here to ask: give --yes"}
+		return &statusError{exitRefused, plan.Node + " would be removed from " + plan.Cluster + strings.ToLower(fate) + ", but there is no terminal to confirm on: use --yes"}
 	}
-	say(s.errOut, "\n%s will be TAKEN OUT of %s%s.\nGo on? Type yes: ", plan.Node, plan.Cluster, fate)
+	say(s.errOut, "\n%s will be REMOVED from %s%s.\nContinue? Type yes: ", plan.Node, plan.Cluster, fate)
 	return s.askYes(ctx)
 }

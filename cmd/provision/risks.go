@@ -17,9 +17,9 @@ type risk struct {
 // risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap steps.
 func risksOf(p provisioner.Plan) []risk {
 	all := append([]risk{
-		{"These machines are switched on, no Talos answers, and they MAY BE IN USE", maybeInUse(p)},
-		{"These machines have NO BMC, so A PERSON MUST SWITCH THEM ON", byHand(p)},
-		{"This is LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
+		{"These machines are powered on, Talos does not respond, and they MAY BE IN USE", maybeInUse(p)},
+		{"These machines have NO BMC, so they must be POWERED ON MANUALLY", byHand(p)},
+		{"This will be LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
 	}, stepRisks(p)...)
 	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
@@ -27,7 +27,7 @@ func risksOf(p provisioner.Plan) []risk {
 
 func maybeInUse(p provisioner.Plan) []string {
 	var names []string
-	order := "All of them are power cycled at once, as --all-at-once says."
+	order := "All of them are power cycled at once (--all-at-once)."
 	for _, n := range p.Nodes {
 		if n.MayBeInUse {
 			names = append(names, n.Node)
@@ -62,8 +62,8 @@ func byHand(p provisioner.Plan) []string {
 	}
 	return []string{
 		foldNames(names),
-		"Nothing shows whether they are in use. Each is installed when it next boots from the network during the run.",
-		"If one has a BMC, give it its bmc.address.",
+		"It is unknown whether they are in use. Each is installed when it next boots from the network during the run.",
+		"If one has a BMC, set its bmc.address.",
 	}
 }
 

@@ -65,7 +65,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 		}
 		kind := rollout.Of(p.Software)
 		if !kind.Versioned() {
-			row.Message = "waits for its " + kind.Verb
+			row.Message = "waiting for its " + kind.Verb
 		}
 		switch n.Action {
 		case upgrade.ActionExclude:
@@ -81,7 +81,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				row.Error, row.Hint = n.Findings[i].Text, n.Findings[i].Hint
 			}
 		case upgrade.ActionResume:
-			row.Message = "an unfinished " + kind.Verb + " has begun with it, so it comes first"
+			row.Message = "an unfinished " + kind.Verb + " was in progress on it, so it goes first"
 		case upgrade.ActionUpgrade:
 		}
 		rows = append(rows, row)

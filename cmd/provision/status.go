@@ -26,13 +26,13 @@ func statusCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health, the sync status and the last job of every node",
-		Long: `status shows three things of every node: its health at the daemon's last probe, whether it
+		Long: `status shows three things for every node: its health at the daemon's last probe, whether it
 is in sync with the inventory, and the state in which its last job left it. Without a
 daemon, health and sync are Unknown. Below the table, it says what to do about each
-failure, and why a cluster is suspended. It asks no machine. With -o wide, it also shows
+failure, and why a cluster is suspended. It contacts no machine. With -o wide, it also shows
 the machine, and how long machines of that model usually stay in the state. -o json omits
 nodes that have had no job; describe -o json has their health. With --unknown, it shows the
-machines that asked for a boot script and are not in the inventory.` + exitOfState,
+machines that requested a boot script and are not in the inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -40,16 +40,16 @@ machines that asked for a boot script and are not in the inventory.` + exitOfSta
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case f.unknown && f.watch:
-				return usageError("--watch shows nodes and --unknown other machines: leave one of them out")
+				return usageError("--watch shows nodes and --unknown other machines: use only one of them")
 			case f.unknown:
 				return a.statusUnknown(cmd.Context())
 			}
 			return a.status(cmd.Context(), f)
 		},
 	}
-	c.Flags().BoolVar(&f.unknown, "unknown", false, "show machines that asked for a boot script but belong to no node, as inventory files")
+	c.Flags().BoolVar(&f.unknown, "unknown", false, "show machines that requested a boot script but belong to no node, as inventory files")
 	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "continue to print each node whose health, sync status or state changes, until Ctrl-C")
-	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "omit the heading of the table")
+	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "omit the table header")
 	return c
 }
 
@@ -67,10 +67,10 @@ func (a *app) statusUnknown(ctx context.Context) error {
 		return a.printJSON(machines)
 	}
 	if len(machines) == 0 {
-		say(a.out, "no unknown machine has asked for a boot script\n")
+		say(a.out, "no unknown machine has requested a boot script\n")
 	}
 	for _, m := range machines {
-		say(a.out, "# asked %d times, last at %s; %s\n%s\n", m.Times, m.Seen.Local().Format(time.DateTime), m.Reason, lines(bootRequest(m).InventoryYAML()))
+		say(a.out, "# requested %d times, last at %s; %s\n%s\n", m.Times, m.Seen.Local().Format(time.DateTime), m.Reason, lines(bootRequest(m).InventoryYAML()))
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	}
 	switch {
 	case s.asJSON && f.watch:
-		return usageError("--watch prints a table: for machines there is `provision events --follow -o json`")
+		return usageError("--watch prints a table: for machine-readable output, use `provision events --follow -o json`")
 	case s.asJSON: // programs rely on each node having a state
 		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
 	}

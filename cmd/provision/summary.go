@@ -47,11 +47,11 @@ func (o outcome) next() string {
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
 	case len(o.Failed) > 0, o.failed:
-		return "When that is fixed, try again: " + o.flags.propose("install")
+		return "When that is fixed, retry: " + o.flags.propose("install")
 	case len(o.Held) > 0:
-		return "What would be done now: " + o.flags.propose("plan")
+		return "Show the current plan: " + o.flags.propose("plan")
 	case len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != ready }):
-		return "See how the cluster is: " + o.flags.propose("cluster health")
+		return "Check cluster health: " + o.flags.propose("cluster health")
 	}
 	return "See the nodes: " + o.flags.propose("status")
 }

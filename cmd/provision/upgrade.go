@@ -50,32 +50,33 @@ func upgradeCommand(a *app) *cobra.Command {
 	var f upgradeFlags
 	c := &cobra.Command{
 		Use:   "upgrade [--to vX.Y.Z | --kubernetes vX.Y.Z]",
-		Short: "Take a running cluster to another version of Talos, node by node, without losing quorum",
-		Long: `upgrade takes the nodes of a cluster to a version of Talos, and to the schematic that
-the inventory names. It takes one node after the other: the workers first, and the etcd
-leader last. It begins with a plan that shows every reason not to start. All nodes pull
+		Short: "Upgrade Talos or Kubernetes on a running cluster, node by node, without losing quorum",
+		Long: `upgrade moves the nodes of a cluster to a Talos version, and to the schematic in
+the inventory. It upgrades one node at a time: the workers first, and the etcd
+leader last. It first shows a plan with everything that blocks it. All nodes pull
 their installers before the first node is touched. Then upgrade cordons and drains a
-node, installs, reboots, and reads back what runs. It checks etcd and Kubernetes before
+node, installs, reboots, and verifies the result. It checks etcd and Kubernetes before
 and after each node.
 
-The first failure stops the run. --continue resumes it, even after this program was
-killed. Give the other flags again with --continue; the target is kept.
+The first failure stops the run. --continue resumes it, even after provision was
+killed. The target is kept, but other flags must be repeated. A flag that cannot take
+effect with --continue or --abandon is refused.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (--continue carries the run on).`,
+3 refused for safety; 130 interrupted (--continue resumes the run).`,
 		Example: `  provision upgrade --cluster k8s-prod --dry-run
   provision upgrade --cluster k8s-prod --to v1.14.1 --canary node-02
   provision upgrade --cluster k8s-prod --continue --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.printsMarkdown() && !a.flags.dryRun {
-				return usageError("-o markdown shows a plan: give --dry-run")
+				return usageError("-o markdown shows a plan: use --dry-run")
 			}
 			return a.upgrade(cmd.Context(), f)
 		},
 	}
 	f.register(c)
-	a.addYes(c, "do not ask before nodes are rebooted")
+	a.addYes(c, "reboot nodes without confirmation")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
 	return c
@@ -83,42 +84,42 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 
 func (f *upgradeFlags) register(c *cobra.Command) {
 	p := c.Flags()
-	p.StringVar(&f.To, "to", "", "version of Talos to upgrade to (default the inventory's talosVersion)")
-	p.StringVar(&f.ToKubernetes, "kubernetes", "", "version of Kubernetes to upgrade to, instead of Talos and without a reboot; inventory takes the kubernetesVersion of the inventory")
-	p.StringVar(&f.Method, "method", cluster.MethodDisk, "disk: the node writes the new version and reboots; pxe: the node boots the new version from the network once, and that writes itself over the installation, for nodes whose old version cannot do it")
-	p.BoolVar(&f.Stops, "stops", false, "take the newest patch of each minor version on the way, one after the other")
-	p.BoolVar(&f.Downgrade, "downgrade", false, "allow a version of Talos that is older than what runs, as far as its installer accepts")
-	p.StringVar(&f.Manifests, "manifests", "", "with --kubernetes, what happens to the objects that Talos keeps in the cluster: prune updates them and deletes old ones, apply deletes none, skip leaves all alone (default prune)")
+	p.StringVar(&f.To, "to", "", "Talos version to upgrade to (default the inventory's talosVersion)")
+	p.StringVar(&f.ToKubernetes, "kubernetes", "", "Kubernetes version to upgrade to, instead of Talos and without a reboot; the value inventory selects the inventory's kubernetesVersion")
+	p.StringVar(&f.Method, "method", cluster.MethodDisk, "disk: the node writes the new version and reboots; pxe: the node boots the new version from the network once, and installs it from there, for nodes whose old version cannot upgrade itself")
+	p.BoolVar(&f.Stops, "stops", false, "upgrade through the intermediate versions: the latest patch of each minor version")
+	p.BoolVar(&f.Downgrade, "downgrade", false, "allow a Talos version that is older than the running version, as far as its installer accepts")
+	p.StringVar(&f.Manifests, "manifests", "", "with --kubernetes, how to sync the Talos bootstrap manifests: prune applies them and deletes obsolete objects, apply deletes nothing, skip changes nothing (default prune)")
 	p.StringVar(&f.MaxUnavailable, "max-unavailable", "", "workers that may be unavailable at the same time: 2 or 25% (default upgrade.maxUnavailable)")
-	p.StringVar(&f.Canary, "canary", "", "nodes that go first, each alone, in this order")
+	p.StringVar(&f.Canary, "canary", "", "nodes that go first, one at a time, in this order")
 	p.StringVar(&f.Order, "order", "", "label whose value decides the order of the nodes")
 	p.BoolVar(&f.NoDrain, "no-drain", false, "do not cordon and drain nodes, and do not use the Kubernetes API")
-	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which nothing creates again")
+	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
 	p.BoolVar(&f.KeepEmptyDir, "keep-emptydir", false, "do not evict pods with emptyDir volumes, because the data in them would be lost")
 	p.BoolVar(&f.NoHealth, "no-health", false, "skip the cluster's own health check")
 	p.BoolVar(&f.SingleNode, "single-node", false, "accept that the cluster is unavailable while its only control plane reboots")
 	p.BoolVar(&f.BMCRescue, "bmc-rescue", false, "power cycle a node once through its BMC if it does not come back")
 	p.BoolVar(&f.PowerCycle, "powercycle", false, "reboot through the firmware instead of by kexec")
 	p.StringVar(&f.API, "api", "", "API to upgrade with: lifecycle or legacy (default the right one for each node)")
-	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default one that a control plane node gives)")
-	p.StringVar(&f.KubernetesVersion, "running-kubernetes", "", "version of Kubernetes that the cluster runs, if no Kubernetes API can tell it")
+	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
+	p.StringVar(&f.KubernetesVersion, "running-kubernetes", "", "Kubernetes version that the cluster runs, if the Kubernetes API cannot be queried")
 	acceptAs(c, "kubernetes-version", "running-kubernetes")
-	p.BoolVar(&f.OutsideWindow, "outside-window", false, "begin although no maintenance window is open")
+	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
 	p.BoolVar(&f.Continue, "continue", false, "continue the unfinished upgrade")
-	p.BoolVar(&f.abandon, "abandon", false, "end the unfinished upgrade where it is; cordoned nodes stay cordoned")
+	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished upgrade; cordoned nodes stay cordoned")
 	for _, d := range []struct {
 		target *string
 		name   string
 		what   string
 	}{
-		{&f.GateTimeout, "gate-timeout", "how long the cluster may take to become healthy before and after each node"},
-		{&f.PullTimeout, "pull-timeout", "how long a node may take to pull one installer"},
-		{&f.DrainTimeout, "drain-timeout", "how long a node may take to be drained"},
-		{&f.InstallTimeout, "install-timeout", "how long an installer may run"},
-		{&f.RebootTimeout, "reboot-timeout", "how long a node may take to reboot"},
-		{&f.VerifyTimeout, "verify-timeout", "how long a node may take after its reboot until it is as it should be"},
+		{&f.GateTimeout, "gate-timeout", "timeout for the cluster to become healthy before and after each node"},
+		{&f.PullTimeout, "pull-timeout", "timeout for pulling one image"},
+		{&f.DrainTimeout, "drain-timeout", "timeout for draining a node"},
+		{&f.InstallTimeout, "install-timeout", "timeout for the installer"},
+		{&f.RebootTimeout, "reboot-timeout", "timeout for a node to reboot"},
+		{&f.VerifyTimeout, "verify-timeout", "timeout for a node to become ready after its change"},
 	} {
-		p.Var(timeFlag{d.target}, d.name, d.what+" (default that of provision.yaml)")
+		p.Var(timeFlag{d.target}, d.name, d.what+" (default from provision.yaml)")
 	}
 	c.MarkFlagsMutuallyExclusive("continue", "abandon")
 	c.MarkFlagsMutuallyExclusive("no-drain", "kubeconfig")
@@ -158,7 +159,7 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 	case err != nil:
 		return err
 	case kind != "" && string(plan.Software) != kind: // an older daemon would upgrade Talos instead
-		return usageError("the daemon of this host does not know the %s: restart it with this version of the program", rollout.Of(kind).Noun)
+		return usageError("the daemon does not support this kind of rollout (%s): restart it with this version of provision", rollout.Of(kind).Noun)
 	case s.flags.dryRun:
 		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
 	case !plan.Opens.IsZero():
@@ -205,5 +206,5 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 	if !s.asJSON {
 		s.tellResult(ended, kind.Done)
 	}
-	return outcomeStatus(ended.Outcome, ended.Error, "carry the "+kind.Verb+" on with --continue")
+	return outcomeStatus(ended.Outcome, ended.Error, "resume the "+kind.Verb+" with --continue")
 }

@@ -22,7 +22,7 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 	ended := counts[upgrade.Upgraded] + counts[upgrade.Failed] + counts[upgrade.Held]
 	say(s.out, "\n%d %s, %d failed, %d held", counts[upgrade.Upgraded], done, counts[upgrade.Failed], counts[upgrade.Held])
 	if open := len(result.Nodes) - ended; open > 0 {
-		say(s.out, ", %d on their way", open)
+		say(s.out, ", %d in progress", open)
 	}
 	say(s.out, "\n")
 	for _, n := range result.Nodes {
@@ -63,13 +63,13 @@ func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeReq
 	if s.asJSON {
 		return s.printJSON(result)
 	}
-	say(s.out, "%s: the %s is ended.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
+	say(s.out, "%s: the %s was abandoned.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
 	for _, n := range result.Nodes {
 		if n.State != upgrade.Upgraded && n.State != upgrade.Held {
-			say(s.out, "%s was left in state %s (%s); look at it\n", n.Node, n.State, n.Message)
+			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, n.State, n.Message)
 		}
 		if n.Cordoned {
-			say(s.out, "%s stays cordoned: uncordon it by `kubectl uncordon %s`\n", n.Node, n.KubernetesName)
+			say(s.out, "%s stays cordoned: uncordon it with `kubectl uncordon %s`\n", n.Node, n.KubernetesName)
 		}
 	}
 	return nil

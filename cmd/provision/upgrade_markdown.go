@@ -57,7 +57,7 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 func upgradeMarkdown(w io.Writer, plan upgrade.Plan) error {
 	var text strings.Builder
 	say(&text, "\n### Upgrade of `%s` to %s %s\n\n", strings.ReplaceAll(plan.Cluster, "`", ""), plan.Software, plan.Target)
-	say(&text, "**%d to upgrade**, %d to resume, %d done, %d held, %d left out\n", count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume),
+	say(&text, "**%d to upgrade**, %d to resume, %d done, %d held, %d excluded\n", count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume),
 		count(plan, upgrade.ActionDone), count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	if !plan.Opens.IsZero() {
 		say(&text, "\nThe next maintenance window opens at %s.\n", whenOpens(plan.Opens))
@@ -82,7 +82,7 @@ func upgradeMarkdown(w io.Writer, plan upgrade.Plan) error {
 		notes = append(notes, "- "+escapeMarkdown(f.String())+"\n")
 	}
 	writeBounded(&text, "\n| order | node | role | action | from | to | reasons |\n| --- | --- | --- | --- | --- | --- | --- |\n", rows, maxMarkdown/2)
-	writeBounded(&text, "\n**What speaks against it, and what to do**\n\n", notes, maxMarkdown)
+	writeBounded(&text, "\n**Findings and remedies**\n\n", notes, maxMarkdown)
 	_, err := io.WriteString(w, text.String())
 	return err
 }

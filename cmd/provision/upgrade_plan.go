@@ -56,7 +56,7 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	if kind.Versioned() {
 		what += " to " + plan.Software.At(plan.Target)
 	}
-	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to resume, %d done, %d held, %d left out\n", what,
+	_, err := fmt.Fprintf(s.out, "\n%s: %d to %s, %d to resume, %d done, %d held, %d excluded\n", what,
 		count(plan, upgrade.ActionUpgrade), kind.Verb, count(plan, upgrade.ActionResume), count(plan, upgrade.ActionDone),
 		count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	return err
@@ -66,7 +66,7 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 func planNotes(plan upgrade.Plan) []string {
 	var notes []string
 	if plan.Withdrawn != "" {
-		notes = append(notes, "No further node begins: "+plan.Withdrawn+".")
+		notes = append(notes, "No further node will start: "+plan.Withdrawn+".")
 	}
 	if plan.Reboots > 0 {
 		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, they take about %s; --max-unavailable lets several workers go at the same time.",
@@ -74,11 +74,11 @@ func planNotes(plan upgrade.Plan) []string {
 	}
 	switch {
 	case plan.Snapshot != "":
-		notes = append(notes, "A snapshot of etcd goes to "+plan.Snapshot+" before the first control plane changes.")
+		notes = append(notes, "An etcd snapshot will be saved to "+plan.Snapshot+" before the first control plane changes.")
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
 	}):
-		notes = append(notes, "No snapshot of etcd is taken; backup.recipients in provision.yaml turns that on.")
+		notes = append(notes, "No etcd snapshot is taken; backup.recipients in provision.yaml enables it.")
 	}
 	return notes
 }
@@ -158,7 +158,7 @@ func shortImage(name string) string {
 func reasonsOf(n upgrade.PlanNode) string {
 	codes := cluster.Codes(n.Findings)
 	if n.Leader {
-		codes = strings.TrimPrefix(codes+", leads etcd", ", ")
+		codes = strings.TrimPrefix(codes+", etcd leader", ", ")
 	}
 	return codes
 }
@@ -190,9 +190,9 @@ func (s *session) confirmUpgrade(ctx context.Context, plan upgrade.Plan, continu
 // confirmOutsideWindow asks the person whether to begin although no maintenance window is open.
 func (s *session) confirmOutsideWindow(ctx context.Context, plan upgrade.Plan) error {
 	if s.flags.yes || !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("no maintenance window of %s is open, and nothing was touched: the next one opens at %s; --outside-window begins at once", plan.Cluster, whenOpens(plan.Opens))}
+		return &statusError{exitRefused, fmt.Sprintf("no maintenance window for %s is open, and nothing was touched: the next one opens at %s; --outside-window starts immediately", plan.Cluster, whenOpens(plan.Opens))}
 	}
-	say(s.errOut, "No maintenance window of %s is open: the next one opens at %s.\nPlan the upgrade for now all the same? Type yes: ", plan.Cluster, whenOpens(plan.Opens))
+	say(s.errOut, "No maintenance window for %s is open: the next one opens at %s.\nPlan the rollout for now anyway? Type yes: ", plan.Cluster, whenOpens(plan.Opens))
 	return s.askYes(ctx)
 }
 
@@ -209,7 +209,7 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	kind := rollout.Of(plan.Software)
 	does, how := cmp.Or(kind.Effect, kind.Done), rollout.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
 	if !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, and nobody is here to ask: give --yes", len(nodes), plan.Cluster, does)}
+		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, but there is no terminal to confirm on: use --yes", len(nodes), plan.Cluster, does)}
 	}
 	say(s.errOut, "\nThese nodes of %s (%d) will be %s:\n", plan.Cluster, len(nodes), how)
 	for i := 0; i < len(nodes); {
@@ -230,6 +230,6 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 		say(s.errOut, "%s%s\n", when, strings.Join(names, " and "))
 		i = end
 	}
-	say(s.errOut, "Go on? Type yes: ")
+	say(s.errOut, "Continue? Type yes: ")
 	return s.askYes(ctx)
 }

@@ -19,8 +19,8 @@ func watchCommand(a *app) *cobra.Command {
 		Use:   "watch",
 		Short: "Watch the nodes on a live board",
 		Long: `watch shows every node on a board. It uses the daemon of this host or of --server, or a
-run that is under way here. Any number of people may watch. q or Ctrl-C ends the
-watching, but not the work. Without a terminal, it prints each new event on a line.` + exitOfState,
+run that is in progress here. Any number of people may watch. q or Ctrl-C stops
+watching; the work continues. Without a terminal, it prints each new event on a line.` + exitOfState,
 		Example: `  provision watch --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.watch(cmd.Context()) },
@@ -116,7 +116,7 @@ func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, e
 }
 
 // errOver is returned when the run that somebody watches has ended.
-var errOver = errors.New("what was watched has ended")
+var errOver = errors.New("the watched process has exited")
 
 // watchAll shows the nodes and their events until the person stops it.
 func (s *session) watchAll(ctx context.Context, w watched) error {
@@ -150,7 +150,7 @@ func (s *session) watchAll(ctx context.Context, w watched) error {
 	})
 	switch {
 	case errors.Is(err, errOver):
-		say(s.errOut, "the run has ended: `provision status` shows the result\n")
+		say(s.errOut, "the run has finished: `provision status` shows the result\n")
 		return nil
 	case errors.Is(err, context.Canceled):
 		return nil // the person has stopped watching

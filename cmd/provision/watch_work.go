@@ -132,7 +132,7 @@ func howEnded(r web.RunInfo) string {
 	case r.Error != "":
 		return r.Error
 	case r.Summary == nil:
-		return "its end is not known"
+		return "result unknown"
 	case len(r.Summary.Failed)+len(r.Summary.Held) == 0:
 		return fmt.Sprintf("%d done", len(r.Summary.Done))
 	}

@@ -45,18 +45,18 @@ var Kinds = []Kind{{
 	Stored: "", Name: "talos", Command: "upgrade", FromInventory: "--stops", Version: TalosVersion, Software: "Talos", Heading: "Talos",
 	Noun: "upgrade", Title: "upgrade of {cluster} to Talos {to}", Verb: "upgrade", Done: "upgraded", Effect: "upgraded and rebooted",
 	Question: "UPGRADED to Talos {to} and REBOOTED, in this order", Cordon: "upgrading to {to}", Finished: "upgraded from {from} to {to}",
-	InContainer: "create the container anew from the image of that version, with the same volumes; until then, leave talosVersion and the schematic as they run",
+	InContainer: "recreate the container from the image of that version, with the same volumes; until then, leave talosVersion and the schematic at their running values",
 	Columns:     []string{"FROM", "TO", "IMAGE", "API"},
 }, {
 	Stored: "kubernetes", Name: "kubernetes", Command: "upgrade", FromInventory: "--stops --kubernetes inventory", Version: KubernetesVersion,
-	Software: "Kubernetes", Heading: "Kubernetes", Noun: "upgrade of Kubernetes", Title: "upgrade of {cluster} to Kubernetes {to}", Verb: "upgrade", Done: "upgraded",
-	Question: "UPGRADED to Kubernetes {to} without a reboot. Each component goes through them in this order",
+	Software: "Kubernetes", Heading: "Kubernetes", Noun: "Kubernetes upgrade", Title: "upgrade of {cluster} to Kubernetes {to}", Verb: "upgrade", Done: "upgraded",
+	Question: "UPGRADED to Kubernetes {to} without a reboot. Each component is upgraded in this order",
 	Cordon:   "upgrading to Kubernetes {to}", Finished: "upgraded from Kubernetes {from} to {to}", Columns: []string{"FROM", "TO", "COMPONENTS"},
 }, {
 	Stored: "config", Name: "config", Command: "config apply", Configures: true, Software: "config", Heading: "Machine config",
-	Noun: "change of configs", Title: "change of the configs of {cluster}", Verb: "change", Done: "changed",
-	Question: "given a NEW MACHINE CONFIG, with {reboots} REBOOTS, in this order", Cordon: "rebooting for a new machine config", Finished: "has its new machine config",
-	InContainer: "take the change back; or send the output of `provision config render` with `talosctl apply-config --mode staged`, " +
+	Noun: "config change", Title: "config change of {cluster}", Verb: "change", Done: "changed",
+	Question: "given a NEW MACHINE CONFIG, with {reboots} REBOOTS, in this order", Cordon: "rebooting for a new machine config", Finished: "machine config applied",
+	InContainer: "revert the change; or apply the output of `provision config render` with `talosctl apply-config --mode staged`, " +
 		"and restart the container with its runtime, such as `docker restart`",
 	Upgrading: "Applying", Upgraded: "Applied", Columns: []string{"REBOOT"},
 }, {
@@ -65,7 +65,7 @@ var Kinds = []Kind{{
 	Upgrading: "Preparing", Upgraded: "Rebooted",
 }, {
 	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
-	Verb: "remove", Done: "removed", Cordon: "it leaves the cluster", Finished: "has left the cluster",
+	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: "has left the cluster",
 	Upgrading: "Removing", Upgraded: "Removed",
 }}
 

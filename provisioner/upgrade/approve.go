@@ -149,7 +149,7 @@ type refusedError struct {
 }
 
 func (e refusedError) Error() string {
-	return fmt.Sprintf("upgrade %s: %v: %s", e.cluster, e.Unwrap(), e.Text)
+	return fmt.Sprintf("cluster %s: %v: %s", e.cluster, e.Unwrap(), e.Text)
 }
 
 // Unwrap returns ErrWithdrawn unless the run can be continued as it is. The next plan then shows what is left.

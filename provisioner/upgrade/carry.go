@@ -21,7 +21,7 @@ func (r *Runner) Fitness(s Survey) []Finding {
 		found = append(append(found, checkPresence(p, m, nil)...), checkKubernetesNode(p, m, &PlanNode{})...)
 	}
 	if s.KubernetesErr != nil {
-		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not answer: %v", s.KubernetesErr))
+		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))
 	}
 	etcd := withoutTwoMembers(EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag))
 	return append(append(found, etcd...), p.strangerFindings()...)
@@ -86,12 +86,12 @@ func (r *Runner) Ended(ctx context.Context, records []Record) error {
 	}
 	for _, n := range records {
 		if n.State == Failed {
-			return fmt.Errorf("upgrade %s: %w: %s: %s: %s", r.o.Cluster, ErrFailed, n.Node, n.Message, n.Error)
+			return fmt.Errorf("cluster %s: %w: %s: %s: %s", r.o.Cluster, ErrFailed, n.Node, n.Message, n.Error)
 		}
 	}
 	return nil
 }
 
 func (r *Runner) interrupted(err error) error {
-	return fmt.Errorf("upgrade %s: interrupted; continue it with --continue: %w", r.o.Cluster, err)
+	return fmt.Errorf("cluster %s: interrupted; continue it with --continue: %w", r.o.Cluster, err)
 }

@@ -105,7 +105,7 @@ func (r *Runner) change() (Change, error) {
 	case r.o.Software == SoftwareConfig && r.o.Configs != nil:
 		return configChange{r, &sync.Map{}}, nil
 	}
-	return nil, fmt.Errorf("this program cannot carry out a rollout of the kind %q: continue it with the program that began it, or end it with --abandon", string(r.o.Software))
+	return nil, fmt.Errorf("this version of provision does not support a rollout of kind %q: continue it with the version that started it, or end it with --abandon", string(r.o.Software))
 }
 
 // GroupOf returns the group of a node's task. Only workers with the same label may share a stage, such as a stop.

@@ -23,11 +23,11 @@ func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
 	r := m.Running
 	switch {
 	case r.State == talos.Maintenance:
-		return []Finding{Find(CodeMaintenance, m.Name, "it is in maintenance mode, so it is no node of the cluster")}
+		return []Finding{Find(CodeMaintenance, m.Name, "it is in maintenance mode, so it is not a node of the cluster")}
 	case r.WrongPKI:
-		return []Finding{Find(CodeWrongCluster, m.Name, "it belongs to another cluster than the talosconfig: %v", r.Err)}
+		return []Finding{Find(CodeWrongCluster, m.Name, "it belongs to a different cluster than the talosconfig: %v", r.Err)}
 	case !r.Reached:
-		return []Finding{Find(CodeUnreachable, m.Name, "we cannot log in: %v", r.Err)}
+		return []Finding{Find(CodeUnreachable, m.Name, "cannot log in: %v", r.Err)}
 	case r.Role != ControlPlane && r.Role != Worker:
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":
@@ -45,7 +45,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	}
 	running, known := m.version()
 	if !known {
-		return []Finding{Find(CodeVersionUnknown, m.Name, "it runs %q, which is no version of Talos", m.Running.Version)}
+		return []Finding{Find(CodeVersionUnknown, m.Name, "it runs %q, which is not a valid Talos version", m.Running.Version)}
 	}
 	stops, err := Path(running, p.Target, p.Releases)
 	var unknown *UnknownStopError
@@ -65,7 +65,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 		return nil
 	case running.Minor+1 == p.Target.Minor:
 		n.Stops = stops[1:]
-		return []Finding{Find(CodePatchFirst, m.Name, "Talos recommends to install the newest patch of the current minor version first: %s", WayOf(running, stops))}
+		return []Finding{Find(CodePatchFirst, m.Name, "Talos recommends installing the latest patch of the current minor version first: %s", WayOf(running, stops))}
 	}
 	return []Finding{Find(CodePath, m.Name, "Talos migrates between adjacent minor versions only: %s", WayOf(running, stops))}
 }
@@ -93,7 +93,7 @@ func checkKubernetesVersion(p planner, m Machine, n *PlanNode) []Finding {
 	}
 	versions = slices.DeleteFunc(versions, func(v string) bool { return v == "" })
 	if len(versions) == 0 {
-		return []Finding{Find(CodeKubernetesUnsure, m.Name, "its version of Kubernetes is unknown")}
+		return []Finding{Find(CodeKubernetesUnsure, m.Name, "its Kubernetes version is unknown")}
 	}
 	for i, stop := range n.Stops {
 		needed := versions
@@ -166,10 +166,10 @@ func checkAPI(p planner, m Machine, n *PlanNode) []Finding {
 	lifecycle, _ := ChooseAPI(n.Version, false)
 	switch {
 	case p.API == Lifecycle && args && lifecycle == Lifecycle:
-		n.API, n.APIReason = Lifecycle, "it was asked for"
+		n.API, n.APIReason = Lifecycle, "requested with --api"
 		return []Finding{Find(CodeKernelArgsDrop, m.Name, "the %s API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", Lifecycle)}
 	case p.API == Legacy && lifecycle == Lifecycle:
-		n.API, n.APIReason = Legacy, "it was asked for"
+		n.API, n.APIReason = Legacy, "requested with --api"
 	case args && lifecycle == Lifecycle:
 		return []Finding{Find(CodeKernelArgs, m.Name, "the %s API is used, because it keeps machine.install.extraKernelArgs, and the %s API drops them (siderolabs/talos#13967)", Legacy, Lifecycle)}
 	}
@@ -209,14 +209,14 @@ func checkKubernetesNode(p planner, m Machine, n *PlanNode) []Finding {
 		return found
 	}
 	if k.Unschedulable && !k.Ours {
-		found = append(found, Find(CodeCordoned, m.Name, "somebody else cordoned its Node object %s", k.Name))
+		found = append(found, Find(CodeCordoned, m.Name, "someone else cordoned its Node object %s", k.Name))
 	}
 	// If the cluster has only one node, its pods are not evicted. Neither are those of a repair that is not Ready.
 	if len(p.Machines) > 1 && (k.Ready || !m.repair) {
 		found = append(found, DrainFindings(m.Name, m.Budgets, m.Unevictable)...)
 	}
 	if m.ServesAPI {
-		found = append(found, Find(CodeServesAPI, m.Name, "we reach the Kubernetes API at this node, so the API is unavailable during its turn"))
+		found = append(found, Find(CodeServesAPI, m.Name, "provision reaches the Kubernetes API at this node, so the API is unavailable during its turn"))
 	}
 	return found
 }
@@ -227,7 +227,7 @@ func DrainFindings(node string, budgets, unevictable []string) []Finding {
 	switch {
 	case len(unevictable) > 0:
 		f := Find(CodeBudget, node, "its pods cannot be evicted: %s", strings.Join(unevictable, ", "))
-		f.Blocks, f.Hint = ScopeNode, "delete these pods; --evict-bare-pods evicts pods that nobody will create again"
+		f.Blocks, f.Hint = ScopeNode, "delete these pods; --evict-bare-pods evicts pods without a controller"
 		return []Finding{f}
 	case len(budgets) > 0:
 		return []Finding{Find(CodeBudget, node, "its pods cannot be evicted now: %s", strings.Join(budgets, ", "))}

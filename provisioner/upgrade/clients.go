@@ -89,7 +89,7 @@ type BMC interface {
 }
 
 // ErrLocked is returned by a Locker if another controller upgrades the cluster.
-var ErrLocked = errors.New("another upgrade of this cluster is running")
+var ErrLocked = errors.New("another rollout of this cluster is running")
 
 // Locker prevents two upgrades of one cluster. A lock ends with the process that holds it, or soon after, also
 // if the process is killed.

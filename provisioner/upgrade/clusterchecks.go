@@ -15,7 +15,7 @@ func (p planner) clusterFindings(plan Plan) []Finding {
 		}
 	}
 	if !p.NoDrain && p.KubernetesErr != nil {
-		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not answer: %v", p.KubernetesErr))
+		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", p.KubernetesErr))
 	}
 	found = append(found, leftCordonedFindings(plan)...)
 	found = append(append(found, p.releaseFindings(plan)...), p.accessFindings(plan)...)
@@ -30,8 +30,8 @@ func leftCordonedFindings(plan Plan) []Finding {
 	var found []Finding
 	for _, n := range slices.Concat(plan.with(ActionExclude), plan.with(ActionHold)) {
 		if k := n.machine.Kubernetes; n.Role == ControlPlane && k != nil && k.Ours && k.Unschedulable {
-			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane and is left out, but it is still cordoned, and a second one would be drained")
-			f.Hint = "look at the node, and then run `kubectl uncordon " + k.Name + "`"
+			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane and is excluded, but it is still cordoned, and a second one would be drained")
+			f.Hint = "check the node, and then run `kubectl uncordon " + k.Name + "`"
 			found = append(found, f)
 		}
 	}
@@ -58,13 +58,13 @@ func (p planner) canaryFindings(plan Plan) []Finding {
 	for _, name := range p.Canary {
 		switch n, planned := plan.node(name); {
 		case !planned:
-			found = append(found, Find(CodeCanaryUnknown, name, "the canary is no node of the cluster"))
+			found = append(found, Find(CodeCanaryUnknown, name, "the canary is not a node of the cluster"))
 		case heldByPods(n):
 			found = append(found, Find(CodeCanaryHeld, name, "the canary has pods that cannot be evicted"))
 		case n.Action == ActionHold:
-			found = append(found, Find(CodeCanaryUnknown, name, "the canary would not be upgraded: %s", textOf(blocking(n.Findings, ScopeNode))))
+			found = append(found, Find(CodeCanaryUnknown, name, "the canary would be skipped: %s", textOf(blocking(n.Findings, ScopeNode))))
 		case n.Action == ActionExclude:
-			found = append(found, Find(CodeCanaryUnknown, name, "the canary would not be upgraded"))
+			found = append(found, Find(CodeCanaryUnknown, name, "the canary would be skipped"))
 		}
 	}
 	return found

@@ -30,7 +30,7 @@ func RunsKubernetes(target Version, kubernetes string) error {
 	}
 	k, err := compatibility.ParseKubernetesVersion(kubernetes)
 	if err != nil {
-		return fmt.Errorf("%q is no version of Kubernetes; write it like v1.36.3: %w", kubernetes, err)
+		return fmt.Errorf("%q is not a valid Kubernetes version; use a value such as v1.36.3: %w", kubernetes, err)
 	}
 	return k.SupportedWith(t)
 }
@@ -38,7 +38,7 @@ func RunsKubernetes(target Version, kubernetes string) error {
 func talosVersion(v Version) (*compatibility.TalosVersion, error) {
 	parsed, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: v.String()})
 	if err != nil {
-		return nil, fmt.Errorf("%q is no version of Talos; write it like v1.14.1: %w", v, err)
+		return nil, fmt.Errorf("%q is not a valid Talos version; use a value such as v1.14.1: %w", v, err)
 	}
 	return parsed, nil
 }

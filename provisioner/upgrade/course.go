@@ -12,7 +12,7 @@ var courses = map[Disruption]map[State]handler{
 	DisruptionReboot: {
 		Gated:      guarded(ifEvictable(cordon, Cordoned)),
 		Cordoned:   guarded(ifEvictable(drain, Drained)),
-		Drained:    whileHealthy(apply(Upgrading, "it is ready for its reboot")),
+		Drained:    whileHealthy(apply(Upgrading, "ready to reboot")),
 		Upgrading:  whileHealthy(orderReboot),
 		Rebooting:  awaitReboot,
 		Verifying:  verifyReboot,
@@ -20,7 +20,7 @@ var courses = map[Disruption]map[State]handler{
 	},
 	DisruptionNone: {
 		Gated:     awaitEtcd,
-		Upgrading: guarded(apply(Verifying, "waits until it reports the change")),
+		Upgrading: guarded(apply(Verifying, "waiting for the node to report the change")),
 		Verifying: verifyInPlace,
 	},
 	DisruptionTrial: {
@@ -63,7 +63,7 @@ func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 		}
 	}
 	return guarded(func(context.Context, *node) (transition, error) {
-		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: "installs " + n.record.part()}, nil
+		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: "installing " + n.record.part()}, nil
 	})(ctx, n)
 }
 

@@ -18,7 +18,7 @@ type Share = lifecycle.Share
 // Deprecated: Use lifecycle.ParseShare, which also accepts an empty text.
 func ParseShare(text string) (Share, error) {
 	if text == "" {
-		return Share{}, errors.New("no number of nodes is given: write 2 or 25%")
+		return Share{}, errors.New("the number of nodes is missing: use a value such as 2 or 25%")
 	}
 	return lifecycle.ParseShare(text)
 }
@@ -51,14 +51,14 @@ func checkNamedImage(m Machine, stops []Version, want Image) []Finding {
 		if wrong {
 			f := Find(code, m.Name, format, args...)
 			if f.Blocks == "" {
-				f.Blocks, f.Hint = ScopeNode, "leave the image out, or name "+want.String()
+				f.Blocks, f.Hint = ScopeNode, "omit the image, or use "+want.String()
 			}
 			found = append(found, f)
 		}
 	}
 	image, err := ParseImage(m.Image)
 	add(err != nil, CodeImageUnreadable, "%v", err)
-	add(len(stops) > 1, CodeImageStops, "%s installs one version, and the upgrade has %d stops", m.Image, len(stops))
+	add(len(stops) > 1, CodeImageStops, "%s installs one version, and the upgrade goes through %d versions", m.Image, len(stops))
 	if len(found) > 0 {
 		return found
 	}
@@ -70,7 +70,7 @@ func checkNamedImage(m Machine, stops []Version, want Image) []Finding {
 	add(!untagged && (err != nil || version != target), CodeImageVersion, "%s is not an image of %s", m.Image, target)
 	add(plain && !published, CodeImageUnpublished, "%s has no schematic, and Talos %s has no such image", m.Image, target)
 	add(plain && published && want.Schematic != schematic.Vanilla, CodeImageSchematic, "%s has no schematic, and the node's is %s", m.Image, want.Schematic)
-	add(!plain && image.Schematic != want.Schematic, CodeImageSchematic, "%s has another schematic than the node's, which is %s", m.Image, want.Schematic)
+	add(!plain && image.Schematic != want.Schematic, CodeImageSchematic, "%s has a different schematic from the node's, which is %s", m.Image, want.Schematic)
 	add(image.SecureBoot != want.SecureBoot, CodeSecureBootSwitch, "%s and the node differ in Secure Boot", m.Image)
 	add(image.Platform != "" && image.Platform != "metal", CodeImagePlatform, "%s is for the platform %s", m.Image, image.Platform)
 	return found

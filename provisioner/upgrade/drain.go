@@ -28,7 +28,7 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 	}
 	message := "cordoned"
 	if !ours {
-		message = "somebody else cordoned it, so it will stay cordoned"
+		message = "someone else cordoned it, so it will stay cordoned"
 	}
 	return transition{State: Cordoned, Message: message, Change: func(r *Record) { r.Cordoned = ours }}, nil
 }

@@ -33,7 +33,7 @@ func checkEndpoint(p planner, m Machine, _ *PlanNode) []Finding {
 	case alone || !m.holdsVIP:
 		return nil
 	case slices.Contains(p.Canary, m.Name):
-		return []Finding{Find(CodeHoldsVIP, m.Name, "it holds the VIP and is a canary: if the new config breaks its API server, the VIP is dead until the rollback")}
+		return []Finding{Find(CodeHoldsVIP, m.Name, "it holds the VIP and is a canary: if the new config breaks its API server, the VIP is unreachable until the rollback")}
 	}
 	return []Finding{Find(CodeHoldsVIP, m.Name, "it holds the VIP, so it goes last: the VIP does not move while its API server restarts")}
 }

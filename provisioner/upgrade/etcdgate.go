@@ -60,7 +60,7 @@ func statusFindings(controlPlanes []string, etcd Etcd, maxLag uint64) []Finding 
 		case !known:
 			found = append(found, Find(CodeEtcdMembers, node, "its etcd is member %x, which the other members do not know", s.MemberID))
 		case s.Leader == 0:
-			found = append(found, Find(CodeEtcdNoLeader, node, "its etcd knows no leader"))
+			found = append(found, Find(CodeEtcdNoLeader, node, "its etcd has no leader"))
 		}
 		if len(s.Errors) > 0 {
 			found = append(found, Find(CodeEtcdErrors, node, "its etcd reports: %s", strings.Join(s.Errors, "; ")))

@@ -72,7 +72,7 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 		}
 		if len(found) > 0 && !announced[found[0].Code] {
 			announced[found[0].Code] = true
-			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waits: " + textOf(found) + until(deadline), Hint: found[0].Hint}); err != nil {
+			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waiting: " + textOf(found) + until(deadline), Hint: found[0].Hint}); err != nil {
 				return nil, err
 			}
 		}
@@ -94,10 +94,10 @@ func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 			return r.tellSkips(ctx)
 		}
 		if time.Now().After(deadline) {
-			return Failure(VerdictUnfit, "it has its change, but the cluster is not healthy: %s", textOf(found))
+			return Failure(VerdictUnfit, "the change was applied, but the cluster is not healthy: %s", textOf(found))
 		}
 		if !told {
-			if err := r.announce(ctx, []Record{r.recordOf(node)}, "waits: "+textOf(found)+until(deadline)); err != nil {
+			if err := r.announce(ctx, []Record{r.recordOf(node)}, "waiting: "+textOf(found)+until(deadline)); err != nil {
 				return err
 			}
 		}
@@ -127,9 +127,9 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case r.o.Software.kind().Removes: // it has checks of its own, and its node may be dead
 		return nil
 	case r.o.NoHealth:
-		return r.skipHealth("skips Talos' health check because of --no-health")
+		return r.skipHealth("skipping Talos' health check because of --no-health")
 	case r.o.NoDrain:
-		return r.skipHealth("skips Talos' health check because of --no-drain")
+		return r.skipHealth("skipping Talos' health check because of --no-drain")
 	}
 	request := talos.HealthRequest{OtherNodes: len(s.Strangers) > 0, Timeout: 4 * r.o.Timeouts.Call}
 	host := ""
@@ -141,9 +141,9 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 		case m.InFlight: // the check follows when its turn ends
 			return nil
 		case k != nil && k.Unschedulable:
-			return r.skipHealth("skips Talos' health check, which cannot pass while " + m.Name + " is cordoned")
+			return r.skipHealth("skipping Talos' health check, which cannot pass while " + m.Name + " is cordoned")
 		default:
-			return r.skipHealth("skips Talos' health check, which cannot pass while " + m.Name + " is not Ready in Kubernetes")
+			return r.skipHealth("skipping Talos' health check, which cannot pass while " + m.Name + " is not Ready in Kubernetes")
 		}
 		if m.Running.Role != ControlPlane {
 			request.Workers = append(request.Workers, m.Host)
@@ -153,15 +153,15 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 		host = m.Host
 	}
 	if host == "" {
-		return r.skipHealth("skips Talos' health check, because the inventory has no control plane to run it")
+		return r.skipHealth("skipping Talos' health check, because the inventory has no control plane to run it")
 	}
 	switch err := r.o.Talos.Health(ctx, host, request, nil); {
 	case errors.Is(err, talos.ErrNotSupported):
-		return r.skipHealth("skips Talos' health check, which " + host + " does not offer")
+		return r.skipHealth("skipping Talos' health check, which " + host + " does not offer")
 	case err != nil:
 		return []Finding{Find(CodeHealth, "", "the cluster is not healthy: %v", err)}
 	case request.OtherNodes:
-		return r.skipHealth("skips the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
+		return r.skipHealth("skipping the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
 	}
 	return nil
 }

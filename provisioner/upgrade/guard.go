@@ -15,7 +15,7 @@ import (
 type heldError struct{ cluster, node, by string }
 
 func (h *heldError) Error() string {
-	return fmt.Sprintf("upgrade %s: %v: the upgrade of %s is unfinished, but %s; release it, or leave it out with --exclude", h.cluster, ErrParked, h.node, h.by)
+	return fmt.Sprintf("cluster %s: %v: the rollout on %s is unfinished, but %s; release it, or skip it with --exclude", h.cluster, ErrParked, h.node, h.by)
 }
 func (h *heldError) Unwrap() error { return ErrParked }
 
@@ -129,7 +129,7 @@ func (n *node) stopFor(ctx context.Context, objection error) (transition, error)
 		return transition{}, objection
 	case n.record.touched() && !n.mayGiveBack(objection):
 		n.over, n.stopped = true, objection
-		return transition{State: n.record.State, Step: lifecycle.Step(n.record.Step), Message: "stops here: " + objection.Error()}, nil
+		return transition{State: n.record.State, Step: lifecycle.Step(n.record.Step), Message: "stopping: " + objection.Error()}, nil
 	}
 	return n.giveBack(ctx, objection)
 }
@@ -159,5 +159,5 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {
 		n.stopped = objection
 	}
-	return transition{State: Pending, Message: "stays as it is: " + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
+	return transition{State: Pending, Message: "unchanged: " + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
 }

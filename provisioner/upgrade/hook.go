@@ -89,7 +89,7 @@ func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Fin
 func (r *Runner) endHooks(ctx context.Context, ended error) ([]Finding, error) {
 	failures, err := r.runAfterHooks(ctx, "")
 	if err == nil && len(failures) > 0 {
-		err = fmt.Errorf("upgrade %s: %w: %s", r.o.Cluster, ErrHook, textOf(failures))
+		err = fmt.Errorf("cluster %s: %w: %s", r.o.Cluster, ErrHook, textOf(failures))
 	}
 	switch {
 	case err == nil:
@@ -130,7 +130,7 @@ func (r *Runner) hold(ctx context.Context, nodes []Record, why Finding) error {
 		}
 		n := node{r: r, record: record}
 		err := n.update(ctx, func(r *Record) {
-			r.State, r.Step, r.Message, r.Error, r.Hint = Held, "", "the upgrade does not continue", why.Text, why.Hint
+			r.State, r.Step, r.Message, r.Error, r.Hint = Held, "", "the rollout cannot continue", why.Text, why.Hint
 		})
 		if err != nil {
 			return err

@@ -50,11 +50,11 @@ func ParseImage(name string) (Image, error) {
 	}
 	last := len(parts) - 1
 	if last < 1 {
-		return Image{}, fmt.Errorf("installer image %q: write it like %s/metal-installer/SCHEMATIC:v1.13.9", name, DefaultRegistry)
+		return Image{}, fmt.Errorf("installer image %q: expected a name such as %s/metal-installer/SCHEMATIC:v1.13.9", name, DefaultRegistry)
 	}
 	m := installerPattern.FindStringSubmatch(parts[last])
 	if m == nil {
-		return Image{}, fmt.Errorf("installer image %q does not have the name of an installer; write it like %s/metal-installer/SCHEMATIC:v1.13.9", name, DefaultRegistry)
+		return Image{}, fmt.Errorf("installer image %q does not have the name of an installer; expected a name such as %s/metal-installer/SCHEMATIC:v1.13.9", name, DefaultRegistry)
 	}
 	image.Platform, image.SecureBoot = m[1], m[2] != ""
 	image.Registry = strings.Join(parts[:last], "/")

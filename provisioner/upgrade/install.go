@@ -32,7 +32,7 @@ func install(ctx context.Context, n *node) (transition, error) {
 		case err != nil:
 			return transition{}, err
 		case n.installing() && booted(n.record, before) && (n.record.API == Legacy || sameVersion(before.Version, n.record.Target)):
-			return transition{State: Verifying, Message: "it has rebooted already"}, nil
+			return transition{State: Verifying, Message: "already rebooted"}, nil
 		}
 		if n.record.API == Legacy {
 			if err := n.readyToGoDown(ctx); err != nil {
@@ -110,10 +110,10 @@ func (n *node) installOnce(ctx context.Context) (transition, error) {
 	}
 	switch {
 	case errors.Is(err, talos.ErrNotSupported) && !legacy:
-		return transition{State: Drained, Message: "it does not have the lifecycle API", Change: func(r *Record) { r.API = Legacy }}, nil
+		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = Legacy }}, nil
 	case legacy && (err == nil || errors.Is(err, talos.ErrOutcomeUnknown) || errors.Is(err, talos.ErrUpgradeInProgress)):
 		// Only its reboot shows whether it accepted the order.
-		return transition{State: Rebooting, Step: stepOrdered, Message: "it installs and reboots by itself"}, nil
+		return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically"}, nil
 	case err != nil:
 		return transition{}, fmt.Errorf("install %s on %s: %w", n.record.Image, n.record.Host, err)
 	}

@@ -18,7 +18,7 @@ type ManifestStep interface {
 type skippedManifests struct{}
 
 func (skippedManifests) Apply(ctx context.Context, w *Work) error {
-	return w.Step(ctx, "skips the manifests")
+	return w.Step(ctx, "skipping the manifests")
 }
 func (skippedManifests) Verify(context.Context, *Work) error { return nil }
 
@@ -60,13 +60,13 @@ func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
 func (k configChange) againstManifests(plan Plan) string {
 	switch {
 	case k.r.o.NoDrain:
-		return "--no-drain does without the Kubernetes API"
+		return "--no-drain does not use the Kubernetes API"
 	case k.r.o.ManifestStep == nil:
-		return "--manifests or upgrade.manifests says skip"
+		return "--manifests or upgrade.manifests is set to skip"
 	}
 	for _, n := range slices.Concat(plan.with(ActionExclude), plan.with(ActionHold)) {
 		if n.Role == ControlPlane {
-			return "the control plane " + n.Node + " is left out or held"
+			return "the control plane " + n.Node + " is excluded or held"
 		}
 	}
 	return ""

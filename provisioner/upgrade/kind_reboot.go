@@ -15,7 +15,7 @@ func checkRebooted(_ planner, m Machine, n *PlanNode) []Finding {
 	switch {
 	case !m.Running.Reached || m.Last.State == Upgraded:
 	case !known:
-		return []Finding{Find(CodeVersionUnknown, m.Name, "it runs %q, which is not a version of Talos", m.Running.Version)}
+		return []Finding{Find(CodeVersionUnknown, m.Name, "it runs %q, which is not a valid Talos version", m.Running.Version)}
 	default:
 		n.Stops = append(n.Stops, running)
 	}

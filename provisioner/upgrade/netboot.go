@@ -84,7 +84,7 @@ func (n *node) netBooted(ctx context.Context) (transition, error) {
 	if api == "" {
 		details, err := n.r.o.Talos.Details(ctx, n.record.Host)
 		if err != nil {
-			return transition{}, Failure(VerdictUnanswered, "ask %s how it was installed: %w", n.record.Host, err)
+			return transition{}, Failure(VerdictUnanswered, "read the installation details of %s: %w", n.record.Host, err)
 		}
 		api, _ = ChooseAPI(n.record.Target, len(details.DroppedArgs()) > 0)
 	}

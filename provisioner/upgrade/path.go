@@ -6,7 +6,7 @@ import (
 )
 
 // ErrDowngrade is returned by Path if the target is older than the version that runs.
-var ErrDowngrade = errors.New("the target is older than what runs")
+var ErrDowngrade = errors.New("the target is older than the running version")
 
 // UnknownStopError is returned by Path if it must pass a minor version of which it knows no release.
 type UnknownStopError struct {
@@ -15,7 +15,7 @@ type UnknownStopError struct {
 
 // Error implements error.
 func (e *UnknownStopError) Error() string {
-	return fmt.Sprintf("no release of Talos %d.%d is known, but the upgrade must pass it", e.Major, e.Minor)
+	return fmt.Sprintf("no release of Talos %d.%d is known, but it is a required intermediate version", e.Major, e.Minor)
 }
 
 // Path returns the stops between two versions, as Talos documents them under "Supported upgrade paths". Before

@@ -45,10 +45,10 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	}
 	_ = group.Wait() // the functions return no error
 	if ctx.Err() != nil {
-		return fmt.Errorf("upgrade %s: interrupted: %w", r.o.Cluster, ctx.Err())
+		return fmt.Errorf("cluster %s: interrupted: %w", r.o.Cluster, ctx.Err())
 	}
 	if len(errs) > 0 {
-		return fmt.Errorf("upgrade %s: %w: %w: %w; check the version, the schematic and the registry", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...))
+		return fmt.Errorf("cluster %s: %w: %w: %w; check the version, the schematic and the registry", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...))
 	}
 	return nil
 }

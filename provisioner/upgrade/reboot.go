@@ -38,7 +38,7 @@ func (n *node) readyToGoDown(ctx context.Context) error {
 			return Failure(VerdictUnfit, "etcd cannot lose this node now: %w", err)
 		}
 		if !told {
-			if err := n.r.announce(ctx, []Record{n.record}, "waits for etcd: "+err.Error()+until(deadline)); err != nil {
+			if err := n.r.announce(ctx, []Record{n.record}, "waiting for etcd: "+err.Error()+until(deadline)); err != nil {
 				return err
 			}
 		}
@@ -63,7 +63,7 @@ func (n *node) forfeit(ctx context.Context) error {
 func orderReboot(ctx context.Context, n *node) (transition, error) {
 	if seen := n.r.inspect(ctx, n.record.Host); booted(n.record, seen) {
 		// The power may have failed, or somebody else rebooted it. What it runs now decides.
-		return transition{State: Verifying, Message: "it has rebooted already"}, nil
+		return transition{State: Verifying, Message: "already rebooted"}, nil
 	}
 	if err := n.readyToGoDown(ctx); err != nil {
 		return transition{}, err
@@ -78,7 +78,7 @@ func awaitReboot(ctx context.Context, n *node) (transition, error) {
 	case stepOrdering:
 		return n.reboot(ctx)
 	case stepPowerCycling:
-		return transition{State: Rebooting, Step: stepOrdered, Message: "waits for the node after the power cycle" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}, n.powerCycle(ctx)
+		return transition{State: Rebooting, Step: stepOrdered, Message: "waiting for the node after the power cycle" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}, n.powerCycle(ctx)
 	default:
 		return n.awaitBoot(ctx)
 	}
@@ -103,7 +103,7 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 // reboot gives the order. An earlier process may have given it already. Then reboot first waits for its effect, because
 // a second order could hit the new boot.
 func (n *node) reboot(ctx context.Context) (transition, error) {
-	ordered := transition{State: Rebooting, Step: stepOrdered, Message: "waits for its reboot" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}
+	ordered := transition{State: Rebooting, Step: stepOrdered, Message: "waiting for its reboot" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}
 	if n.resumed {
 		gone := func(r Record, seen talos.Running) bool { return !seen.Reached || booted(r, seen) }
 		if _, seen, err := n.watch(ctx, n.r.o.Timeouts.Grace, gone); err != nil || gone(n.record, seen) {

@@ -18,9 +18,9 @@ func (p planner) releaseFindings(plan Plan) []Finding {
 	}
 	switch {
 	case p.builtIn:
-		return []Finding{Find(CodeReleasesBuiltIn, "", "the Image Factory could not be asked: the stops are the newest patches that were known on %s, when this program was built", knownSince)}
+		return []Finding{Find(CodeReleasesBuiltIn, "", "the Image Factory could not be queried: the intermediate versions are the latest patches that were known on %s, when provision was built", knownSince)}
 	case !p.ReleasesKept.IsZero():
-		return []Finding{Find(CodeReleasesKept, "", "the Image Factory could not be asked: the stops are the newest patches in the list that it returned on %s", p.ReleasesKept.UTC().Format(time.DateOnly))}
+		return []Finding{Find(CodeReleasesKept, "", "the Image Factory could not be queried: the intermediate versions are the latest patches in the list that it returned on %s", p.ReleasesKept.UTC().Format(time.DateOnly))}
 	}
 	return nil
 }

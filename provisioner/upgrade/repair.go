@@ -206,7 +206,7 @@ func (n *node) endRepair(ctx context.Context) (more bool, err error) {
 		if err := n.uncordon(ctx); err != nil {
 			return false, err
 		}
-		if err := n.enterStep(ctx, stepNone, "it takes pods again", func(r *Record) { r.Cordoned = false }); err != nil {
+		if err := n.enterStep(ctx, stepNone, "it is schedulable again", func(r *Record) { r.Cordoned = false }); err != nil {
 			return false, err
 		}
 	}
@@ -234,5 +234,5 @@ func (r Record) repairHint() string {
 	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded}, r.Verdict) {
 		return ""
 	}
-	return "; if the new config is the cause, revert or correct it, and `provision config apply --cluster " + r.Cluster + "` repairs the node"
+	return "; if the new config is the cause, revert or fix it, and `provision config apply --cluster " + r.Cluster + "` repairs the node"
 }

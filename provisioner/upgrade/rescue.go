@@ -17,7 +17,7 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 	power, err := n.r.o.BMC.PowerState(ctx, n.record.Node)
 	switch {
 	case err != nil:
-		return transition{}, Failure(VerdictGone, "it did not come back, and its BMC does not answer: %w", err)
+		return transition{}, Failure(VerdictGone, "it did not come back, and its BMC does not respond: %w", err)
 	case n.record.Rescued:
 		return transition{}, Failure(VerdictGone, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
 	case !n.r.o.BMCRescue:
@@ -38,7 +38,7 @@ func (n *node) powerCycle(ctx context.Context) error {
 		return nil
 	}
 	if err := n.r.o.BMC.PowerCycle(ctx, n.record.Node); err != nil {
-		return Failure(VerdictGone, "it did not come back, and its BMC does not power cycle it: %w", err)
+		return Failure(VerdictGone, "it did not come back, and its BMC failed to power cycle it: %w", err)
 	}
 	return nil
 }

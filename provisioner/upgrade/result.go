@@ -10,13 +10,13 @@ import (
 // Run returns these errors to callers who act on them.
 var (
 	// ErrUnfinished means that an earlier run is unfinished. Nothing was done.
-	ErrUnfinished = errors.New("an upgrade of this cluster is unfinished")
+	ErrUnfinished = errors.New("a rollout of this cluster is unfinished")
 	// ErrNothingToContinue means that there is no unfinished run. Nothing was done.
-	ErrNothingToContinue = errors.New("there is no unfinished upgrade of this cluster")
+	ErrNothingToContinue = errors.New("there is no unfinished rollout of this cluster")
 	// ErrParked means that the next nodes could not begin, for example because the cluster was not healthy.
-	ErrParked = errors.New("the upgrade does not continue")
+	ErrParked = errors.New("the rollout cannot continue")
 	// ErrFailed means that a node failed. No other node began after that.
-	ErrFailed = errors.New("a node failed to upgrade")
+	ErrFailed = errors.New("a node failed")
 	// ErrHook means that the step "after" of a hook failed. It says nothing about the nodes.
 	ErrHook = errors.New("a hook failed")
 	// ErrWithdrawn means that nobody asks for the change any more. The nodes that were not changed stay as they are.
@@ -47,7 +47,7 @@ type parked struct {
 }
 
 func (p *parked) Error() string {
-	return fmt.Sprintf("upgrade %s: %v: %s", p.cluster, ErrParked, textOf(p.found))
+	return fmt.Sprintf("cluster %s: %v: %s", p.cluster, ErrParked, textOf(p.found))
 }
 func (p *parked) Unwrap() error { return ErrParked }
 
@@ -70,7 +70,7 @@ func (r *Runner) Abandon(ctx context.Context) (Result, error) {
 	result := Result{Cluster: r.o.Cluster}
 	release, err := r.o.Store.Lock(ctx, r.o.Cluster, r.o.Holder)
 	if err != nil {
-		return result, fmt.Errorf("abandon the upgrade of %s: %w", r.o.Cluster, err)
+		return result, fmt.Errorf("abandon the rollout of %s: %w", r.o.Cluster, err)
 	}
 	defer func() { _ = release(context.WithoutCancel(ctx)) }()
 	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
@@ -78,7 +78,7 @@ func (r *Runner) Abandon(ctx context.Context) (Result, error) {
 	case err != nil:
 		return result, err
 	case !found || !run.Finished.IsZero():
-		return result, fmt.Errorf("abandon the upgrade of %s: %w", r.o.Cluster, ErrNothingToContinue)
+		return result, fmt.Errorf("abandon the rollout of %s: %w", r.o.Cluster, ErrNothingToContinue)
 	}
 	result.Run, result.Software, result.Target = run.ID, run.Software, run.Target
 	if result.Nodes, err = r.o.Store.Records(ctx, r.o.Cluster, run.ID); err != nil {

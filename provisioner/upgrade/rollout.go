@@ -177,7 +177,7 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 		}
 		old := e.recordOf(t.Record.Node)
 		if e.finished[keyOf(t.Record)] || old.State == Upgraded && keyOf(old) == keyOf(t.Record) {
-			return fmt.Errorf("upgrade %s: %w: this run upgraded %s to %s, but the node now runs %s; find out who changes it", e.o.Cluster, ErrParked, old.Node, t.Record.Target, t.Record.From)
+			return fmt.Errorf("cluster %s: %w: this run finished %s at %s, but the node needs the change again and runs %s; find out what is changing it", e.o.Cluster, ErrParked, old.Node, t.Record.Target, t.Record.From)
 		}
 	}
 	if err := e.saveRun(ctx, func(run *Run) { run.Approved = approved }); err != nil {
@@ -192,7 +192,7 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 	batch := make([]*node, 0, len(tasks))
 	for _, t := range tasks {
 		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now()}
-		if err := n.enter(ctx, transition{State: Gated, Message: "its turn: " + t.Record.Message}); err != nil {
+		if err := n.enter(ctx, transition{State: Gated, Message: "starting: " + t.Record.Message}); err != nil {
 			return err
 		}
 		batch = append(batch, n)
@@ -287,7 +287,7 @@ func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
 		}
 	}
 	if len(found) > 0 {
-		return found, fmt.Errorf("upgrade %s: %w: %s", e.o.Cluster, ErrHeld, textOf(found))
+		return found, fmt.Errorf("cluster %s: %w: %s", e.o.Cluster, ErrHeld, textOf(found))
 	}
 	return nil, nil
 }

@@ -59,7 +59,7 @@ func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) 
 func (r *Runner) lock(ctx context.Context, locker Locker) error {
 	release, err := locker.Lock(ctx, r.o.Cluster, r.o.Holder)
 	if err != nil {
-		return fmt.Errorf("upgrade %s: %w", r.o.Cluster, err)
+		return fmt.Errorf("cluster %s: %w", r.o.Cluster, err)
 	}
 	r.unlocks = append(r.unlocks, release)
 	return nil
@@ -83,11 +83,11 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 	case err != nil:
 		return nil, err
 	case unfinished && !r.o.Continue:
-		return nil, fmt.Errorf("upgrade %s: %w: run %s to %s stopped (%s); continue it with --continue", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped)
+		return nil, fmt.Errorf("cluster %s: %w: run %s to %s stopped (%s); continue it with --continue", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped)
 	case unfinished && (run.Target != r.o.Target || run.Software != r.o.Software):
-		return nil, fmt.Errorf("upgrade %s: %w: the target of run %s is %s, and not %s; finish it first", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), r.o.Software.At(r.o.Target))
+		return nil, fmt.Errorf("cluster %s: %w: the target of run %s is %s, and not %s; finish it first", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), r.o.Software.At(r.o.Target))
 	case !unfinished && r.o.Continue:
-		return nil, fmt.Errorf("upgrade %s: %w; begin one without --continue", r.o.Cluster, ErrNothingToContinue)
+		return nil, fmt.Errorf("cluster %s: %w; start one without --continue", r.o.Cluster, ErrNothingToContinue)
 	case !unfinished:
 		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
 		r.run.Excluded, r.run.Approved = r.o.Exclude, r.shown

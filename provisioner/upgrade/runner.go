@@ -172,7 +172,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 		m.Last = r.recordOf(m.Name)
 		m.InFlight = m.Last.Node != "" && m.Last.touched() && m.Name != finishing
 		if m.leftOut = leftOut(approved, policy, *m); m.leftOut && !slices.Contains(r.o.Exclude, m.Name) {
-			r.skips.LoadOrStore("leaves out "+m.Name+", which the approved plan does not have, or the inventory has excluded since", false)
+			r.skips.LoadOrStore("skipping "+m.Name+", which the approved plan does not include, or the inventory has excluded since", false)
 			// Nobody has told the run to go on without a node that has only joined or was released.
 			if k := m.Kubernetes; k != nil && !k.Ready && !slices.Contains(policy.Exclude, m.Name) {
 				down = append(down, Find(CodeNotReady, m.Name, "its Node object %s is not Ready", k.Name))

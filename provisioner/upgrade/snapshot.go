@@ -22,7 +22,7 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	if r.o.Snapshots == nil || next.Record.Role != ControlPlane || run.Snapshot != "" {
 		return nil
 	}
-	event := store.Event{Run: run.ID, Cluster: run.Cluster, State: string(Pending), Message: "takes a snapshot of etcd"}
+	event := store.Event{Run: run.ID, Cluster: run.Cluster, State: string(Pending), Message: "taking an etcd snapshot"}
 	if err := r.publish(ctx, event); err != nil {
 		return err
 	}
@@ -31,14 +31,14 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	case ctx.Err() != nil:
 		return r.interrupted(ctx.Err())
 	case err != nil && (next.Dead || next.Record.Repair):
-		event.Message, event.Error = "goes on without a snapshot of etcd", err.Error()
+		event.Message, event.Error = "continuing without an etcd snapshot", err.Error()
 		return r.publish(ctx, event)
 	case err != nil:
-		return Parked(r.o.Cluster, []Finding{Find(CodeSnapshot, "", "the snapshot of etcd failed: %v", err)})
+		return Parked(r.o.Cluster, []Finding{Find(CodeSnapshot, "", "the etcd snapshot failed: %v", err)})
 	}
 	if err := r.saveRun(ctx, func(run *Run) { run.Snapshot = file }); err != nil {
 		return err
 	}
-	event.Message = fmt.Sprintf("the snapshot of etcd is in %s", file)
+	event.Message = fmt.Sprintf("etcd snapshot saved to %s", file)
 	return r.publish(ctx, event)
 }

@@ -30,25 +30,25 @@ func restarting(step handler) handler {
 		if !n.resumed || n.record.Tried.IsZero() {
 			return step(ctx, n)
 		}
-		if err := n.enterStep(ctx, lifecycle.Step(n.record.Step), "waits until Talos has undone the interrupted trial"+until(n.undone()), nil); err != nil {
+		if err := n.enterStep(ctx, lifecycle.Step(n.record.Step), "waiting for Talos to roll back the interrupted try mode change"+until(n.undone()), nil); err != nil {
 			return transition{}, err
 		}
 		host, err := n.awaitUndo(ctx)
-		return transition{State: Gated, Message: "its change is tried again", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
+		return transition{State: Gated, Message: "retrying the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
 	}
 }
 
 // beginTrial stores when the timer begins at the earliest and ends at the latest, and lets the kind change the node.
 func beginTrial(ctx context.Context, n *node) (transition, error) {
 	length := n.trial.length
-	err := n.enterStep(ctx, stepInstalling, fmt.Sprintf("tries the change, which undoes itself after %s unless it is kept", length), func(r *Record) {
+	err := n.enterStep(ctx, stepInstalling, fmt.Sprintf("applying in try mode; Talos rolls back after %s unless the change is confirmed", length), func(r *Record) {
 		r.Tried = time.Now().UTC()
 		r.TryEnds = r.Tried.Add(length + 2*n.r.o.Timeouts.Call) // the node is read, and then gets the config
 	})
 	if err != nil {
 		return transition{}, err
 	}
-	t, err := apply(Verifying, "waits whether it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.record.Tried.Add(length)))(ctx, n)
+	t, err := apply(Verifying, "checking that it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.record.Tried.Add(length)))(ctx, n)
 	if t.State == Verifying {
 		t.Change = func(r *Record) { r.TryEnds = time.Now().UTC().Add(length) }
 	}
@@ -81,9 +81,9 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case lifecycle.IsStoreError(err):
 		return transition{}, err
 	case err == nil && objection == nil:
-		return transition{State: Uncordoned, Message: "it keeps the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
+		return transition{State: Uncordoned, Message: "the change is confirmed", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
 	}
-	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waits until it has undone the change: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
+	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waiting for the rollback: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
 		return transition{}, err
 	}
 	back, errUndo := n.awaitUndo(ctx)
@@ -93,9 +93,9 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case objection != nil:
 		return n.giveBack(ctx, objection)
 	case errors.Is(err, errUnhealthy):
-		return transition{}, Failure(VerdictUndone, "%w; it has gone back to its previous config, and answers at %s", err, back)
+		return transition{}, Failure(VerdictUndone, "%w; it has rolled back to its previous config, and responds at %s", err, back)
 	}
-	return transition{}, Failure(VerdictConfig, "keep its new config: %w", err)
+	return transition{}, Failure(VerdictConfig, "confirm its new config: %w", err)
 }
 
 var errUnhealthy = errors.New("it was not healthy with the new config")
@@ -105,7 +105,7 @@ var errUnhealthy = errors.New("it was not healthy with the new config")
 func (n *node) probation(ctx context.Context, host string) error {
 	limits := n.r.o.Timeouts
 	needed, deadline := min(12*limits.Poll, limits.Try/3), n.record.Tried.Add(n.trial.length)
-	for since, last := time.Now(), "the time of its trial ran out"; ; {
+	for since, last := time.Now(), "try mode timed out"; ; {
 		d := n.ailment(ctx, host)
 		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
 		if problem != "" {
@@ -155,7 +155,7 @@ func (n *node) rollBack(ctx context.Context) error {
 		for _, host := range n.hosts() {
 			n.r.o.Configs.Move(n.record.Node, host)
 			if n.restore(ctx, host) == nil {
-				message := "it runs its previous config; waits until it is healthy" + until(time.Now().Add(n.r.o.Timeouts.Verify))
+				message := "it runs its previous config; waiting until it is healthy" + until(time.Now().Add(n.r.o.Timeouts.Verify))
 				return n.enterStep(ctx, step(n.record.Step), message, func(r *Record) { r.TryEnds = time.Now().UTC() })
 			}
 		}
@@ -182,7 +182,7 @@ func (n *node) awaitUndo(ctx context.Context) (string, error) {
 			return host, nil
 		case problem == "":
 		case time.Now().After(deadline):
-			return "", Failure(VerdictStranded, "it should have gone back to its previous config, but %s", problem)
+			return "", Failure(VerdictStranded, "it should have rolled back to its previous config, but %s", problem)
 		default:
 			since = time.Now()
 		}

@@ -78,7 +78,7 @@ func watching(step handler) handler {
 			return err
 		})
 		if err != nil {
-			return transition{}, cmp.Or(ctx.Err(), Failure(VerdictConfig, "read its state before the trial: %w", err))
+			return transition{}, cmp.Or(ctx.Err(), Failure(VerdictConfig, "read its state before try mode: %w", err))
 		}
 		n.trial, t.serving = t, t.before.Pods[apiServerPod].Containers
 		return step(ctx, n)
@@ -118,9 +118,9 @@ func (n *node) examine(ctx context.Context, host string) diagnosis {
 	seen := n.r.inspect(ctx, host)
 	switch {
 	case !seen.Reached:
-		return diagnosis{problem: "it does not answer at " + host}
+		return diagnosis{problem: "it does not respond at " + host}
 	case n.record.UUID != "" && seen.Facts.UUID != "" && !sameUUID(n.record.UUID, seen.Facts.UUID):
-		return diagnosis{problem: "another machine answers at " + host}
+		return diagnosis{problem: "another machine responds at " + host}
 	}
 	d := diagnosis{answers: true, problem: unready(seen)}
 	if d.problem == "" && seen.Kubernetes.Registered && !seen.Kubernetes.Ready {
@@ -174,7 +174,7 @@ func (t *trial) unsetParams(now talos.Effects) string {
 	if len(unset) == 0 {
 		return ""
 	}
-	return "its kernel lacks " + strings.Join(unset, ", ") + ", or refuses the value"
+	return "its kernel does not have " + strings.Join(unset, ", ") + ", or rejects the value"
 }
 
 // crashingPod names a changed static pod that keeps crashing by its own fault. The API server exits without etcd, and
@@ -212,7 +212,7 @@ func (n *node) memberProblem(ctx context.Context, host string, now talos.Effects
 	i := slices.IndexFunc(etcd.Members, func(m talos.Member) bool { return m.ID == status.MemberID })
 	switch err := cmp.Or(status.Err, etcd.Err); {
 	case err != nil:
-		return fmt.Sprintf("its etcd does not answer: %v", err)
+		return fmt.Sprintf("its etcd does not respond: %v", err)
 	case i < 0 || status.Leader == 0:
 		return "its etcd is not part of the quorum"
 	case len(now.Advertised) > 0 && !etcd.Members[i].Advertises(now.Advertised):

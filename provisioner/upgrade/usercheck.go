@@ -93,7 +93,7 @@ func (n *node) checkAfter(ctx context.Context) error {
 	n.r.rest(n.record.Node)
 	found, _, err := n.r.awaitChecks(ctx, time.Now(), []Record{n.record})
 	if err == nil && len(found) > 0 {
-		err = Failure(VerdictUnfit, "it has its change, but %s", textOf(found))
+		err = Failure(VerdictUnfit, "the change was applied, but %s", textOf(found))
 	}
 	return err
 }

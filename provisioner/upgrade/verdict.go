@@ -16,27 +16,27 @@ type Verdict string
 const (
 	VerdictUpgraded       Verdict = "upgraded"              // it has rebooted, runs the target with its schematic, and was running and ready three times in a row
 	VerdictRolledBack     Verdict = "rolled back"           // it rebooted, but still runs the previous version
-	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the order to reboot, but did not reboot. With the legacy API, `--continue` also installs again
-	VerdictInstaller      Verdict = "installer failed"      // the installer ended with an error; the message has its last lines
-	VerdictUnanswered     Verdict = "installer unanswered"  // the call that installs broke off several times
+	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the reboot request, but did not reboot. With the legacy API, `--continue` also installs again
+	VerdictInstaller      Verdict = "installer failed"      // the installer exited with an error; the message has its last lines
+	VerdictUnanswered     Verdict = "installer unanswered"  // the install call was interrupted several times
 	VerdictMaintenance    Verdict = "maintenance again"     // it booted into maintenance mode, without its config
 	VerdictGone           Verdict = "gone"                  // it did not come back; the message has the power state from its BMC
 	VerdictNotReady       Verdict = "not ready"             // it rebooted, but it or one of its static pods does not become ready
 	VerdictWrongVersion   Verdict = "wrong version"         // it runs neither the previous version nor the target
 	VerdictWrongSchematic Verdict = "wrong schematic"       // it runs the target with another schematic
-	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster answers at its address
-	VerdictOtherMachine   Verdict = "other machine"         // another machine answers at its address, with another SMBIOS UUID
+	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster responds at its address
+	VerdictOtherMachine   Verdict = "other machine"         // another machine responds at its address, with another SMBIOS UUID
 	VerdictCordon         Verdict = "cordon failed"         // Kubernetes did not accept the cordon
-	VerdictDrain          Verdict = "drain failed"          // some pods were not evicted in time, or some volumes were not detached; the message names them. Nothing was installed
+	VerdictDrain          Verdict = "drain failed"          // some pods were not evicted before the timeout, or some volumes were not detached; the message names them. Nothing was installed
 	VerdictUncordon       Verdict = "uncordon failed"       // it runs the target, but could not be uncordoned
 	VerdictNetBoot        Verdict = "network boot failed"   // with `--method pxe`: it did not boot the target from the network
-	VerdictComponent      Verdict = "component not up"      // a part of Kubernetes does not run in its new version in time, or the node refuses the change
-	VerdictManifests      Verdict = "manifests not applied" // the nodes have their new Kubernetes or machine config, but the objects that Talos keeps in it are old
+	VerdictComponent      Verdict = "component not up"      // a Kubernetes component did not start at its new version before the timeout, or the node rejected the change
+	VerdictManifests      Verdict = "manifests not applied" // the nodes have their new Kubernetes or machine config, but the Talos bootstrap manifests are out of date
 	VerdictRemoval        Verdict = "removal failed"        // a step of `provision remove` failed
-	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config that it tried, or refused it; it is as it was
-	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the timer of a tried machine config
-	VerdictConfig         Verdict = "config not applied"    // a machine config could not be kept or staged, or does not run after the reboot
-	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes was not healthy in time, before or after the upgrade of the node
+	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config in try mode, or rejected it; it runs its previous config
+	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the try mode timeout
+	VerdictConfig         Verdict = "config not applied"    // a machine config could not be confirmed or staged, or does not run after the reboot
+	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes did not become healthy within the timeout, before or after the node's change
 )
 
 // remedy says what to do after a failure.
@@ -48,28 +48,28 @@ type remedy struct {
 
 // remedies are for every verdict that is a failure.
 var remedies = map[Verdict]remedy{
-	VerdictRolledBack:     {"the new version failed to boot, and Talos returned to the old one: look at the machine's console while it boots the new version; --continue installs it again", Drained},
-	VerdictNeverRebooted:  {"something prevents the shutdown: look at the machine's console; --continue only reboots, and does not install again", Upgrading},
+	VerdictRolledBack:     {"the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; --continue installs it again", Drained},
+	VerdictNeverRebooted:  {"something prevents the shutdown: check the machine's console; --continue only reboots, and does not install again", Upgrading},
 	VerdictInstaller:      {"the last lines of the installer say why; --continue installs again", Drained},
-	VerdictUnanswered:     {"look at `talosctl logs machined` of the node; --continue installs again", Drained},
-	VerdictMaintenance:    {"its config or its disk is lost: look at the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
-	VerdictGone:           {"look at the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
-	VerdictNotReady:       {"look at `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
-	VerdictWrongVersion:   {"somebody else or an abandoned upgrade installed this version, or the node booted it from the network: look at its boot order; --continue installs again in an upgrade, and otherwise accepts it", Drained},
-	VerdictWrongSchematic: {"the node got another image than the one that was ordered: look at the registry or its mirror; --continue installs again", Drained},
-	VerdictWrongCluster:   {"another machine has taken its address, or somebody reinstalled it with other secrets; --continue looks again", Verifying},
-	VerdictOtherMachine:   {"another machine has taken its address: look at DHCP and the inventory; --continue looks again", Verifying},
-	VerdictCordon:         {"look at the Kubernetes API; --continue tries again", ""},
-	VerdictDrain:          {"the named pods were not evicted in time, or the named volumes were not detached: look at the PodDisruptionBudgets of the pods, or at the driver of the volumes and `kubectl get volumeattachments`; --continue drains again", ""},
-	VerdictUncordon:       {"it runs the new version, but is still cordoned; --continue uncordons it", ""},
-	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: look at the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
-	VerdictComponent:      {"look at `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue tries again", ""},
-	VerdictManifests:      {"the nodes have their change, but the objects that Talos keeps in Kubernetes are old: correct what the error names; `provision upgrade --continue`, or after a change of configs the next `provision config apply`, applies them again", ""},
+	VerdictUnanswered:     {"check `talosctl logs machined` of the node; --continue installs again", Drained},
+	VerdictMaintenance:    {"its config or its disk is lost: check the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
+	VerdictGone:           {"check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
+	VerdictNotReady:       {"check `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
+	VerdictWrongVersion:   {"someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; --continue installs again in an upgrade, and otherwise accepts it", Drained},
+	VerdictWrongSchematic: {"the node got a different image from the one requested: check the registry or its mirror; --continue installs again", Drained},
+	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; --continue checks again", Verifying},
+	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; --continue checks again", Verifying},
+	VerdictCordon:         {"check the Kubernetes API; --continue retries", ""},
+	VerdictDrain:          {"the named pods were not evicted before the timeout, or the named volumes were not detached: check the PodDisruptionBudgets of the pods, or the CSI driver and `kubectl get volumeattachments`; --continue drains again", ""},
+	VerdictUncordon:       {"the change is complete, but it is still cordoned; --continue uncordons it", ""},
+	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
+	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue retries", ""},
+	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; `provision upgrade --continue`, or after a config change the next `provision config apply`, retries them; add --manifests skip to finish without them", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
-	VerdictUndone:         {"the node is as it was, and no further node gets the config: correct the patch, and apply it again", ""},
-	VerdictStranded:       {"look at the machine's console; a power cycle boots the config that it has stored; --continue looks again", ""},
-	VerdictConfig:         {"look at `provision config diff` and at `talosctl logs machined` of the node; --continue tries again", ""},
-	VerdictUnfit:          {"make the cluster healthy first; --continue looks again", ""},
+	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch, and apply it again", ""},
+	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; --continue checks again", ""},
+	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; --continue retries", ""},
+	VerdictUnfit:          {"make the cluster healthy first; --continue checks again", ""},
 }
 
 // failure is the error of a node whose upgrade failed.

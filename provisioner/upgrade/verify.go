@@ -29,7 +29,7 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	}
 	return transition{
-		State: Uncordoned, Message: "it runs " + n.record.Target.String() + " and takes pods again",
+		State: Uncordoned, Message: "it runs " + n.record.Target.String() + " and is schedulable again",
 		Change: func(r *Record) { r.Cordoned = false },
 	}, n.uncordon(ctx)
 }

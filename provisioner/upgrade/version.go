@@ -23,7 +23,7 @@ var versionPattern = regexp.MustCompile(`^v?([1-9]\d{0,5})\.(0|[1-9]\d{0,5})\.(0
 func ParseVersion(s string) (Version, error) {
 	m := versionPattern.FindStringSubmatch(s)
 	if m == nil {
-		return Version{}, fmt.Errorf("%q is no version of Talos; write it like v1.14.1", s)
+		return Version{}, fmt.Errorf("%q is not a valid Talos version; use a value such as v1.14.1", s)
 	}
 	var n [3]int
 	for i := range n {

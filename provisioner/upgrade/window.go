@@ -26,5 +26,5 @@ func (r *Runner) requireWindow() error {
 	if opens.IsZero() {
 		return nil
 	}
-	return fmt.Errorf("upgrade %s: %w: the next one opens at %s", r.o.Cluster, ErrClosed, opens.Format(time.RFC3339))
+	return fmt.Errorf("cluster %s: %w: the next one opens at %s", r.o.Cluster, ErrClosed, opens.Format(time.RFC3339))
 }

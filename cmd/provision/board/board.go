@@ -177,7 +177,7 @@ func (b *Board) Run(ctx context.Context) (End, error) {
 	case ctx.Err() != nil:
 		return Closed, nil
 	case err != nil && !errors.Is(err, tea.ErrInterrupted):
-		return Lost, fmt.Errorf("show the board on the terminal: %w; --no-tui does without it", err)
+		return Lost, fmt.Errorf("show the board on the terminal: %w; use --no-tui for plain output", err)
 	}
 	return b.end, nil
 }
@@ -234,7 +234,7 @@ func (b *Board) perform(w action) tea.Cmd {
 		}
 		b.asked = true
 		b.model.finishing = true
-		b.model.notice = "the run is being ended where it can be carried on; Ctrl-C once more ends it at once"
+		b.model.notice = "stopping at a resumable point; press Ctrl-C again to exit immediately"
 		b.o.Interrupt()
 	case actionRedraw:
 		return tea.ClearScreen
@@ -242,7 +242,7 @@ func (b *Board) perform(w action) tea.Cmd {
 		if b.o.Interrupt == nil {
 			return tea.Suspend
 		}
-		b.model.notice = "not stopped: machines that boot need this process. q leaves the board, and the run goes on"
+		b.model.notice = "not stopped: booting machines need this process. q leaves the board, and the run continues"
 	case actionLookup:
 		return b.lookup(b.model.node())
 	case actionNone:

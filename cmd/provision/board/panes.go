@@ -62,7 +62,7 @@ func times(n int) string {
 // addFacts adds the facts that were looked up to their node.
 func (m *model) addFacts(f lookupResult) {
 	if f.err != nil {
-		m.notice = cut(Clean("no more facts were found: "+f.err.Error()), m.width, m.theme.ellipsis)
+		m.notice = cut(Clean("cannot load more details: "+f.err.Error()), m.width, m.theme.ellipsis)
 	}
 	if r := m.fleet.byID[f.cluster+"/"+f.node]; r != nil && len(f.facts) > 0 {
 		r.lookedUp = f.facts
@@ -121,20 +121,20 @@ func (m *model) logPane() []string {
 }
 
 func (m *model) helpPane() []string {
-	leave, interrupt := "end the watching; the run goes on", "the same"
+	leave, interrupt := "stop watching; the run continues", "the same"
 	if m.owner {
-		leave, interrupt = "leave the board; the run goes on here in plain lines", "end the run where it can be carried on; twice: at once"
+		leave, interrupt = "leave the board; the run continues here in plain lines", "stop the run at a resumable point; twice: immediately"
 	}
 	table := [][2]string{
 		{"up down j k", "move"},
 		{"PgUp PgDn", "a screen up or down"},
 		{"Home End g G", "to the first or the last node"},
 		{"/", "show only nodes that match: name, state, cause or any text"},
-		{"Esc", "show all nodes again; close what is open"},
+		{"Esc", "show all nodes again; close the open pane"},
 		{"s", "sort by name, state, time in state, failed first"},
-		{"Enter", "what is known of the node, and its events"},
+		{"Enter", "node details and events"},
 		{"l", "the log"},
-		{"Ctrl-L", "draw the screen anew"},
+		{"Ctrl-L", "redraw the screen"},
 		{"q", leave},
 		{"Ctrl-C", interrupt},
 	}
@@ -143,6 +143,6 @@ func (m *model) helpPane() []string {
 		lines = append(lines, wrap("  "+fit(entry[0], 13, "")+entry[1], m.width, min(15, m.width/3))...)
 	}
 	lines = append(lines, "", m.theme.paint(styleHead, "Signs"))
-	signs := fmt.Sprintf("  %s failed  %s held  %s done  %s at work  %s pending", m.theme.failed, m.theme.held, m.theme.done, m.theme.work, m.theme.pending)
+	signs := fmt.Sprintf("  %s failed  %s held  %s done  %s in progress  %s pending", m.theme.failed, m.theme.held, m.theme.done, m.theme.work, m.theme.pending)
 	return append(lines, wrap(signs, m.width, 2)...)
 }

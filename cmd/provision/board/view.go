@@ -67,7 +67,7 @@ func (m *model) titleLine(now time.Time) string {
 	elapsed := Span(now.Sub(m.began))
 	switch s := m.source; {
 	case !s.Silent.IsZero():
-		elapsed = "no answer since " + s.Silent.Local().Format(time.TimeOnly)
+		elapsed = "no response since " + s.Silent.Local().Format(time.TimeOnly)
 	case !s.Ended.IsZero():
 		elapsed = "ended after " + elapsed + ", " + Clean(s.How)
 	case m.finishing:

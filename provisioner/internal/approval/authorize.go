@@ -106,7 +106,7 @@ var rules = []struct {
 func withdrawn(q question) string { return q.now.Withdrawn }
 
 func excluded(q question) string {
-	return when(q.now.Excluded, "upgrade.exclude of the inventory names %s", q.step.Node)
+	return when(q.now.Excluded, "upgrade.exclude in the inventory lists %s", q.step.Node)
 }
 
 func otherMachine(q question) string {
@@ -119,17 +119,17 @@ func otherChange(q question) string {
 }
 
 func otherTarget(q question) string {
-	return when(q.step.Target != q.plan.Target || q.step.MachineTarget != q.machine.Target, "the approved plan has another target for %s", q.step.Node)
+	return when(q.step.Target != q.plan.Target || q.step.MachineTarget != q.machine.Target, "the approved plan has a different target for %s", q.step.Node)
 }
 
 func otherLoss(q question) string {
 	lost := unapproved(q.step.Losses, q.machine.Losses)
-	return when(lost != "", "it would destroy %s, which the approved plan does not name", lost)
+	return when(lost != "", "it would destroy %s, which the approved plan does not list", lost)
 }
 
 func otherRisk(q question) string {
 	risk, found := missing(q.step.Risks, q.plan.Accepted, q.plan.Granted)
-	return when(found, "it needs --%s, which the approved plan does not have", risk)
+	return when(found, "it needs --%s, which the approved plan does not include", risk)
 }
 
 func revoked(q question) string {

@@ -19,7 +19,7 @@ type Kubernetes interface {
 }
 
 // ErrVolumesHidden is returned by Attached if the user of the kubeconfig may drain nodes, but not see their volumes.
-var ErrVolumesHidden = errors.New("the kubeconfig does not allow us to see the volumes of the node")
+var ErrVolumesHidden = errors.New("the kubeconfig has no permission to read the node's volumes")
 
 // Node is a Node object, with the limits for calls about it.
 type Node struct {
@@ -94,9 +94,9 @@ func (n Node) awaitDetached(ctx context.Context, deadline time.Time, tell func(s
 		case err == nil && len(volumes) == 0:
 			return "drained", nil
 		case errors.Is(err, ErrVolumesHidden):
-			return "drained; we do not know whether its volumes are detached: " + err.Error(), nil
+			return "drained; it is unknown whether its volumes are detached: " + err.Error(), nil
 		case time.Now().After(deadline) && err != nil:
-			return "", fmt.Errorf("drain %s: its pods are gone, but we do not know whether their volumes are detached: %w", n.Name, err)
+			return "", fmt.Errorf("drain %s: its pods are gone, but it is unknown whether their volumes are detached: %w", n.Name, err)
 		case time.Now().After(deadline):
 			return "", fmt.Errorf("drain %s: its pods are gone, but these volumes are still attached: %s", n.Name, strings.Join(volumes, ", "))
 		case err == nil && message != lastMessage:

@@ -33,7 +33,7 @@ type HookError struct {
 
 // Error implements error.
 func (e *HookError) Error() string {
-	return fmt.Sprintf("the hook %s %s %s failed: %v", e.Hook.Hook, e.step, cmp.Or(e.Node, "the upgrade"), e.err)
+	return fmt.Sprintf("the hook %s %s %s failed: %v", e.Hook.Hook, e.step, cmp.Or(e.Node, "the rollout"), e.err)
 }
 
 // Before runs the step "before" of each hook around a node, until one fails with a *HookError. A hook is stored as owed
@@ -68,7 +68,7 @@ func After(ctx context.Context, steps Steps, ledger Ledger, node string, failed 
 			continue
 		}
 		known := slices.Contains(steps.Around(hook.Node), hook.Hook)
-		failure := errors.New("the configuration no longer has this hook: undo by hand what it did")
+		failure := errors.New("the configuration no longer has this hook: revert its effects manually")
 		if known {
 			failure = steps.After(ctx, hook.Hook, hook.Node)
 		}

@@ -46,7 +46,7 @@ func (w Wait) Await(ctx context.Context) (waited bool, err error) {
 			return waited, nil
 		}
 		if !waited {
-			if err := w.Tell("waits: " + strings.Join(Texts(found), "; ") + Until(w.Since.Add(patience))); err != nil {
+			if err := w.Tell("waiting: " + strings.Join(Texts(found), "; ") + Until(w.Since.Add(patience))); err != nil {
 				return waited, err
 			}
 		}

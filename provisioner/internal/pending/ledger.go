@@ -69,7 +69,7 @@ func (l *Ledger) Add(n Node, keys []machineconfig.Key, run string) error {
 	}
 	installation := Installation(n.Running)
 	if installation == "" {
-		return errors.New("it does not identify its installation, so its pending keys cannot be recorded: look at `talosctl get volumestatus STATE`")
+		return errors.New("it does not identify its installation, so its pending keys cannot be recorded: check `talosctl get volumestatus STATE`")
 	}
 	return l.update([]string{installation}, func([]Entry) []Entry { return l.book.with(n, keys, run) })
 }

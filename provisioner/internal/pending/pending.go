@@ -19,7 +19,7 @@ import (
 // needs has the effects that a stored config alone does not have. A reboot is part of the rollout.
 var needs = map[machineconfig.Effect]string{
 	machineconfig.EffectManifests: "the manifests to be applied (provision config apply)",
-	machineconfig.EffectUpgrade:   "the next upgrade of Talos",
+	machineconfig.EffectUpgrade:   "the next Talos upgrade",
 	machineconfig.EffectReinstall: "a reinstallation",
 }
 

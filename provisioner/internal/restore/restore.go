@@ -61,7 +61,7 @@ func End(s *store.Store, cluster string) error {
 }
 
 // ErrUnfinished is wrapped by the error of Refuse.
-var ErrUnfinished = errors.New("a restore of etcd is unfinished")
+var ErrUnfinished = errors.New("an etcd restore is unfinished")
 
 // Refuse returns an error if a restore of the cluster is unfinished, or if that cannot be read (I14).
 func Refuse(s *store.Store, cluster string) error {

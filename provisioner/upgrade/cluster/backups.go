@@ -63,7 +63,7 @@ func (b *Backups) Take(ctx context.Context) (web.TakenSnapshot, error) {
 		return web.TakenSnapshot{}, err
 	}
 	if !u.anyInstalled() {
-		return web.TakenSnapshot{}, fmt.Errorf("%w, or none of its nodes answers", backup.ErrNoCluster)
+		return web.TakenSnapshot{}, fmt.Errorf("%w, or none of its nodes responds", backup.ErrNoCluster)
 	}
 	saved, err := u.saveSnapshot(ctx, b.repository, func(n inventory.Node) (uint64, error) {
 		if _, err := u.Access(n); err != nil {

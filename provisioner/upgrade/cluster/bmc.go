@@ -97,7 +97,7 @@ func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, check check
 		return err
 	}
 	if err := session.Disarm(ctx); err != nil {
-		return fmt.Errorf("make the next boot an ordinary one: %w", err)
+		return fmt.Errorf("clear the boot override: %w", err)
 	}
 	return do(session, permit)
 }

@@ -62,7 +62,7 @@ func (u *Upgrade) mayBreak(ctx context.Context, r upgrade.Record, found drift.No
 	entry, _ := approved.Find(r.Node, r.UUID)
 	accepted := entry.Breaks(r.Config)
 	if slices.ContainsFunc(breaks, func(name string) bool { return !slices.Contains(accepted, name) }) {
-		return fmt.Errorf("it needs --allow-breaking %s, which the approved plan does not have", strings.Join(breaks, ","))
+		return fmt.Errorf("it needs --allow-breaking %s, which the approved plan does not include", strings.Join(breaks, ","))
 	}
 	return u.checkEndpoint(ctx, found)
 }

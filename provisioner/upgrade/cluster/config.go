@@ -76,11 +76,11 @@ func (c *Config) durations() map[string]time.Duration {
 func (c *Config) Check() error {
 	for key, value := range c.durations() {
 		if value <= 0 {
-			return fmt.Errorf("upgrade.%s is %v: it must be more than zero", key, value)
+			return fmt.Errorf("upgrade.%s is %v: it must be greater than zero", key, value)
 		}
 	}
 	if c.TryTimeout < 0 { // a Config of an older program has none, which means the default
-		return fmt.Errorf("upgrade.tryTimeout is %v: it must be more than zero", c.TryTimeout)
+		return fmt.Errorf("upgrade.tryTimeout is %v: it must be greater than zero", c.TryTimeout)
 	}
 	if c.LeaseDuration < 3*c.LeaseRenew {
 		return fmt.Errorf("upgrade.leaseDuration is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)

@@ -112,9 +112,9 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	case found.Refusal != "":
 		return find(upgrade.CodeConfigForbidden, "%s", found.Refusal)
 	case d.NewHost != "" && !d.Live:
-		return find(upgrade.CodeConfigInvalid, "its new address cannot be tried without the changes that need a reboot: make them one after the other")
+		return find(upgrade.CodeConfigInvalid, "its new address cannot be applied in try mode without the changes that need a reboot: apply them separately")
 	case c.undone[undoneMark(c.u.Request.Cluster, name)] == digest && !c.u.Request.Retry:
-		return find(upgrade.CodeConfigUndone, "it has undone this very config in an earlier rollout")
+		return find(upgrade.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
 		return find(upgrade.CodeEndpointDead, "%v", err)
@@ -135,13 +135,13 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 	case err != nil:
 		return err
 	case digest != r.Config:
-		return errors.New("its config in the inventory has changed since its turn began")
+		return errors.New("its config in the inventory has changed since its turn started")
 	case found.Refusal != "":
 		return errors.New(found.Refusal)
 	case mode == talos.ApplyTry && !pending:
 		return nil
 	case mode != talos.ApplyTry && pending:
-		return errors.New("it does not run the settings that it has tried")
+		return errors.New("it is not running the settings that were applied in try mode")
 	}
 	if err := c.u.mayBreak(ctx, r, found); err != nil {
 		return err
@@ -179,7 +179,7 @@ func (u *Upgrade) noteUndone(result upgrade.Result) error {
 func (u *Upgrade) wantedConfig(folder string, n inventory.Node, r upgrade.Record) error {
 	config, _, err := u.source(folder).Read(n)
 	if err == nil && config.Digest() != r.Config {
-		return fmt.Errorf("the inventory has another machine config for %s by now", r.Node)
+		return fmt.Errorf("the inventory now has a different machine config for %s", r.Node)
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (u *Upgrade) askBMC(ctx context.Context, n inventory.Node) (bmc.Identity, e
 	defer cancel()
 	id, err := u.bmcs().Identify(ctx, n)
 	if err != nil {
-		u.Log.WarnContext(ctx, "the BMC does not report which machine it has", "node", n.ID(), "error", err)
+		u.Log.WarnContext(ctx, "the BMC does not report the identity of its machine", "node", n.ID(), "error", err)
 	}
 	return id, err
 }
@@ -109,9 +109,9 @@ func (u *Upgrade) confirmMachine(n inventory.Node, facts identity.Facts) error {
 	case verdict.Outcome == identity.Conflict:
 		return fmt.Errorf("the machine at %s cannot be distinguished from others: %s", n.IP, verdict.Reason)
 	case facts.NodeID != "":
-		return fmt.Errorf("the Talos at %s has the node ID %s, which belongs to no node in the inventory", n.IP, facts.NodeID)
+		return fmt.Errorf("Talos at %s has the node ID %s, which belongs to no node in the inventory", n.IP, facts.NodeID)
 	case facts.Empty():
-		return fmt.Errorf("the Talos at %s reports no serial, UUID, MAC or node ID, so it is unknown whether it is %s", n.IP, n.ID())
+		return fmt.Errorf("Talos at %s reports no serial, UUID, MAC or node ID, so it is unknown whether it is %s", n.IP, n.ID())
 	}
 	return fmt.Errorf("the machine at %s has serial %q, UUID %q and MACs %v, which belong to no node in the inventory", n.IP, facts.Serial, facts.UUID, facts.MACs)
 }

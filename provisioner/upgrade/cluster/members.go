@@ -75,7 +75,7 @@ func (u *Upgrade) checkAccess() error {
 		case err != nil:
 			return web.Invalid(err, "")
 		case access == nil:
-			return web.Invalid(fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", n.ID()), "")
+			return web.Invalid(fmt.Errorf("the inventory has no Talos API credentials for %s: set talosconfig in the cluster's _defaults.yaml", n.ID()), "")
 		}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (u *Upgrade) unlocated() []inventory.Node {
 // checkAddresses returns an error if it is not known where a member is.
 func (u *Upgrade) checkAddresses() error {
 	if lost := u.unlocated(); len(lost) > 0 {
-		return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or leave the node out with --exclude %s", lost[0].ID(), lost[0].Name), "")
+		return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or skip the node with --exclude %s", lost[0].ID(), lost[0].Name), "")
 	}
 	return nil
 }

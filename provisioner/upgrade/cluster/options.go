@@ -59,7 +59,7 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 		return o, web.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
 	}
 	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
-		return o, web.Invalid(fmt.Errorf("--api %s: it can be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
+		return o, web.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
 	}
 	if u.kind().Configures {
 		if o.Configs, err = u.newConfigs(ctx); err != nil {
@@ -78,7 +78,7 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	case MethodPXE:
 		o.NetBoot = netBooter{u}
 	default:
-		return o, web.Invalid(fmt.Errorf("--method %s: it can be %s or %s", r.Method, MethodDisk, MethodPXE), "")
+		return o, web.Invalid(fmt.Errorf("--method %s: must be %s or %s", r.Method, MethodDisk, MethodPXE), "")
 	}
 	if o.NoDrain {
 		return o, nil
@@ -101,7 +101,7 @@ func (u *Upgrade) timeouts() (upgrade.Timeouts, error) {
 		}
 		d, err := time.ParseDuration(asked.text)
 		if err != nil || d <= 0 {
-			return t, fmt.Errorf("the time %q is not valid: write it like 15m", asked.text)
+			return t, fmt.Errorf("invalid duration %q: use a value such as 15m", asked.text)
 		}
 		*asked.time = d
 	}

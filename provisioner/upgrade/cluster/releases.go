@@ -29,13 +29,13 @@ func (u *Upgrade) releases(ctx context.Context) (releases []upgrade.Version, kep
 	releases, err := fetchReleases(ctx, u.FactoryClient, u.Factory)
 	if err == nil {
 		if err := keepReleases(file, releases); err != nil {
-			u.Log.InfoContext(ctx, "the list of versions from the Image Factory cannot be kept for later", "error", err)
+			u.Log.InfoContext(ctx, "cannot cache the Image Factory's version list", "error", err)
 		}
 		return releases, kept
 	}
 	u.Log.InfoContext(ctx, "the Image Factory does not list its versions", "error", err)
 	if releases, kept, err = readKeptReleases(file); err != nil {
-		u.Log.InfoContext(ctx, "there is no earlier list of versions, so the list in this program is used", "error", err)
+		u.Log.InfoContext(ctx, "no cached version list; using the built-in list", "error", err)
 	}
 	return releases, kept
 }
@@ -74,7 +74,7 @@ func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]
 	address := strings.TrimSuffix(factory, "/") + "/versions"
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
-		return nil, fmt.Errorf("ask the Image Factory for its versions: %w; check assets.factory", err)
+		return nil, fmt.Errorf("query the Image Factory for its versions: %w; check assets.factory", err)
 	}
 	if client == nil {
 		client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
@@ -82,11 +82,11 @@ func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("ask the Image Factory for its versions: %w; check assets.factory, the uplink and HTTPS_PROXY", err)
+		return nil, fmt.Errorf("query the Image Factory for its versions: %w; check assets.factory, the uplink and HTTPS_PROXY", err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("ask the Image Factory for its versions: %s answers %s", address, response.Status)
+		return nil, fmt.Errorf("query the Image Factory for its versions: %s returned %s", address, response.Status)
 	}
 	return readReleases(io.LimitReader(response.Body, maxReleases))
 }

@@ -76,7 +76,7 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), u: newUpgrade(ctx, o)}
 	switch {
 	case request.ToMaintenance && request.Dead:
-		return nil, web.Invalid(errors.New("--to-maintenance needs a node that answers, and --dead says that it does not"), "give only one of them")
+		return nil, web.Invalid(errors.New("--to-maintenance needs a reachable node, and --dead an unreachable one"), "use only one of them")
 	case request.AcceptDHCP && !request.ToMaintenance:
 		return nil, web.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
 	}
@@ -89,7 +89,7 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	case err != nil:
 		return nil, web.Invalid(err, "")
 	case access == nil:
-		return nil, web.Invalid(fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", r.node.ID()), "")
+		return nil, web.Invalid(fmt.Errorf("the inventory has no Talos API credentials for %s: set talosconfig in the cluster's _defaults.yaml", r.node.ID()), "")
 	}
 	r.u.software = upgrade.SoftwareRemoval
 	r.u.applyPolicy()
@@ -168,9 +168,9 @@ func (r *Removal) Remains() string {
 	}
 	origin := r.node.Origin("install")
 	if origin.File != r.node.File {
-		return fmt.Sprintf("%s says install: true for several nodes: write install: false into %s", origin, r.node.File)
+		return fmt.Sprintf("%s sets install: true for several nodes: set install: false in %s", origin, r.node.File)
 	}
-	return fmt.Sprintf("%s still says install: true: change it to false", origin)
+	return fmt.Sprintf("%s still sets install: true: change it to false", origin)
 }
 
 // situation is what we know about the node and its cluster.
@@ -242,7 +242,7 @@ func (r *Removal) permit(ctx context.Context, planned situation, identify observ
 		return permit, refusals[0]
 	}
 	if err := planned.work.MayDestroy(r.lossesOf(m)); err != nil {
-		return preflight.Permit{}, fmt.Errorf("%w; run this again, and look at the new plan", err)
+		return preflight.Permit{}, fmt.Errorf("%w; run this again, and review the new plan", err)
 	}
 	return permit, nil
 }

@@ -40,7 +40,7 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	}
 	s := plan.observed
 	if r.Digest != "" && r.Digest != plan.Digest() {
-		return empty, nil, Refused("the plan is not the confirmed one any more, and nothing was wiped: look at the plan again")
+		return empty, nil, Refused("the plan has changed since it was confirmed, and nothing was wiped: review the plan again")
 	}
 	c.planned = s
 	record := upgrade.Record{

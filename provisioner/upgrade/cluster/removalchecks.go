@@ -27,37 +27,37 @@ var removalChecks = []struct {
 	found  func(r *Removal, s situation) string
 }{
 	{CodeUnfinished, upgrade.ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon", func(_ *Removal, s situation) string {
-		return withPrefix("an upgrade of the cluster is unfinished: ", s.unfinished)
+		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
-	{CodeAlive, upgrade.ScopeRun, "leave out --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s situation) string {
+	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s situation) string {
 		if !r.Dead || s.begun || s.System != observation.Silent || s.object == nil || !s.object.Ready {
 			return ""
 		}
-		return "the node is not dead, we just cannot reach it: Kubernetes hears from its kubelet, and reports it as Ready"
+		return "the node is unreachable, but not dead: Kubernetes receives heartbeats from its kubelet, and reports it as Ready"
 	}},
-	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "give a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s situation) string {
-		return withPrefix("the Kubernetes API does not answer: ", fault.Text(s.kubernetesErr))
+	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "pass a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s situation) string {
+		return withPrefix("the Kubernetes API does not respond: ", fault.Text(s.kubernetesErr))
 	}},
-	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the endpoint of the cluster to another address (cluster.controlPlane.endpoint), or give a --kubeconfig with another address", func(r *Removal, s situation) string {
+	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address", func(r *Removal, s situation) string {
 		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
 			return ""
 		}
-		return "we reach the Kubernetes API at its address, " + r.options.APIHost
+		return "provision reaches the Kubernetes API at its address, " + r.options.APIHost
 	}},
-	{codeNoMaintenance, upgrade.ScopeRun, "leave out --to-maintenance, or use `provision install --reinstall`", func(_ *Removal, s situation) string {
+	{codeNoMaintenance, upgrade.ScopeRun, "omit --to-maintenance, or use `provision install --reinstall`", func(_ *Removal, s situation) string {
 		return s.next.obstacle
 	}},
-	{codeStaticAddress, upgrade.ScopeRun, "give --accept-dhcp if a DHCP server answers on an untagged link of it", func(r *Removal, s situation) string {
+	{codeStaticAddress, upgrade.ScopeRun, "use --accept-dhcp if a DHCP server responds on one of its untagged links", func(r *Removal, s situation) string {
 		return losesAddress(s, !r.AcceptDHCP)
 	}},
-	{codeStaticAddress, upgrade.ScopeNote, "it is looked for at this address, its ip, and the leases of our DHCP server", func(r *Removal, s situation) string {
+	{codeStaticAddress, upgrade.ScopeNote, "provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server", func(r *Removal, s situation) string {
 		return losesAddress(s, r.AcceptDHCP)
 	}},
-	{CodeBMC, upgrade.ScopeNote, "make sure yourself that the machine is off and stays off", func(r *Removal, s situation) string {
+	{CodeBMC, upgrade.ScopeNote, "make sure that the machine is off and stays off", func(r *Removal, s situation) string {
 		if s.container() || r.ToMaintenance {
 			return ""
 		}
-		return withPrefix("we will not know whether the machine is off: ", fault.Text(s.BMCErr))
+		return withPrefix("provision cannot verify that the machine is off: ", fault.Text(s.BMCErr))
 	}},
 }
 
@@ -100,7 +100,7 @@ func (r *Removal) guardFindings(ctx context.Context) ([]upgrade.Finding, error) 
 	if open, opens := r.options.Windows.At(time.Now()); !open && !r.OutsideWindow {
 		found = append(found, upgrade.Finding{
 			Code: CodeWindow, Blocks: upgrade.ScopeRun, Text: "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339),
-			Hint: "--outside-window begins at once",
+			Hint: "--outside-window starts immediately",
 		})
 	}
 	if _, owes, err := (removalStore{runStore: runStore{r.u}}).Run(ctx, r.node.Cluster); err != nil || owes {

@@ -85,7 +85,7 @@ func (r *Removal) nextSteps() string {
 	case r.node.Install:
 		return "provision release " + selection + ", then provision install " + selection
 	}
-	return "write install: true into " + r.node.File + ", then provision install " + selection // install: false ends its hold
+	return "set install: true in " + r.node.File + ", then provision install " + selection // install: false ends its hold
 }
 
 func losesAddress(s situation, applies bool) string {
@@ -131,9 +131,9 @@ func (r *Removal) awaitMaintenance(ctx context.Context, s situation) error {
 		case err != nil, m.System == observation.Maintenance && m.Probe.Up():
 			return "", err
 		case m.RunsConfig():
-			return "it still has a machine config: look at its console", nil
+			return "it still has a machine config: check its console", nil
 		}
-		return fmt.Sprintf("it does not answer in maintenance mode at %s or at a lease of ours: look at its console, and set ip in %s if DHCP gave it another address; to give it up, use --dead in place of --to-maintenance", s.Host, r.node.File), nil
+		return fmt.Sprintf("it does not respond in maintenance mode at %s or at an address leased by provision: check its console, and set ip in %s if DHCP gave it another address; to give it up, use --dead in place of --to-maintenance", s.Host, r.node.File), nil
 	})
 	if err != nil {
 		return err

@@ -42,9 +42,9 @@ func (r *Removal) steps(s situation) []removalStep {
 	for _, loss := range losses {
 		disks = append(disks, loss.Disk)
 	}
-	off, end := "switch the machine off by its BMC", " and switch it off"
+	off, end := "power off the machine through its BMC", " and power it off"
 	if r.node.BMC.NeverOff {
-		off, end = "leave its power alone, because of bmc.neverOff: make sure yourself that it does no work", " and reboot it"
+		off, end = "keep it powered on, because of bmc.neverOff: make sure that it runs no workloads", " and reboot it"
 	}
 	fences, wipesDisks := !s.alive() && !r.ToMaintenance, s.alive() && !r.ToMaintenance
 	wiped := s.wiped() || r.ToMaintenance
@@ -57,18 +57,18 @@ func (r *Removal) steps(s situation) []removalStep {
 		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
 		{fences && !s.Manual(), removalStep{off, r.switchOff}},
-		{fences && s.Manual(), removalStep{"leave it to you that the machine is off, because it has no BMC", r.switchOff}},
+		{fences && s.Manual(), removalStep{"skip the power-off, because it has no BMC: make sure that the machine is off", r.switchOff}},
 		{len(s.vips) > 0 || s.vipErr != nil, removalStep{s.vipStep(), r.moveVIP}},
 		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
 		{wipesDisks && s.Running.Container, removalStep{"let Talos stop the container, which wipes nothing: delete it and its volumes yourself", r.reset}},
 		{wipesDisks && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
 		{r.ToMaintenance && s.alive(), removalStep{s.resetStep(), r.resetVolumes}},
-		{r.ToMaintenance, removalStep{"wait until it answers in maintenance mode", r.awaitMaintenance}},
+		{r.ToMaintenance, removalStep{"wait until it responds in maintenance mode", r.awaitMaintenance}},
 		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
-		{r.ToMaintenance, removalStep{"note that it has no machine config", r.forget}},
-		{wiped && !r.ToMaintenance, removalStep{"note that nothing is installed on it", r.forget}},
-		{!wiped && s.container(), removalStep{"note that it has left the cluster", r.forget}},
-		{!wiped && !s.container(), removalStep{"note that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
+		{r.ToMaintenance, removalStep{"record that it has no machine config", r.forget}},
+		{wiped && !r.ToMaintenance, removalStep{"record that nothing is installed on it", r.forget}},
+		{!wiped && s.container(), removalStep{"record that it has left the cluster", r.forget}},
+		{!wiped && !s.container(), removalStep{"record that its disk was not wiped, so that only --reinstall installs it again", r.forget}},
 	} {
 		if step.due {
 			steps = append(steps, step.removalStep)
@@ -129,7 +129,7 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 		}
 		// A machine that reboots may come up in maintenance.
 		if state := admin.Inspect(ctx, s.Host).State; state != talos.Unreachable && (state != talos.Maintenance || !r.node.BMC.NeverOff) {
-			return "its Talos API still answers", nil
+			return "its Talos API still responds", nil
 		}
 		return "", nil
 	})
@@ -137,7 +137,7 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 		return late
 	}
 	if admin.Inspect(ctx, s.Host).State == talos.Configured {
-		return fmt.Errorf("it accepted the order, but still runs: %w; look at its console, and run this again", late)
+		return fmt.Errorf("it accepted the request, but is still running: %w; check its console, and run this again", late)
 	}
 	s.begun = true
 	return r.switchOff(ctx, s)
@@ -146,10 +146,10 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 // switchOff is for a machine that does not switch itself off.
 func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	if r.node.BMC.NeverOff {
-		return r.tell("it has bmc.neverOff and stays on: make sure yourself that the machine does no work")
+		return r.tell("it has bmc.neverOff and stays on: make sure that the machine runs no workloads")
 	}
 	if s.BMCErr != nil {
-		return r.tell("no BMC helps: make sure yourself that the machine is off and stays off")
+		return r.tell("no usable BMC: make sure that the machine is off and stays off")
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
 		return r.permit(ctx, s, identify)
@@ -167,7 +167,7 @@ var _ nodeDeleter = kubernetes.Upgrader{}
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 	api, ok := r.options.Kubernetes.(nodeDeleter)
 	if !ok {
-		return errors.New("we cannot reach the Kubernetes API")
+		return errors.New("cannot reach the Kubernetes API")
 	}
 	return r.u.await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
 		return "", api.DeleteNode(ctx, s.object.Name)

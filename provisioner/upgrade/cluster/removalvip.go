@@ -25,7 +25,7 @@ func (s situation) vipStep() string {
 	for _, v := range s.vips {
 		addresses = append(addresses, v.Address.String())
 	}
-	step := "move the VIP " + strings.Join(addresses, " and ") + " to another control plane by a restart of its kubelet"
+	step := "move the VIP " + strings.Join(addresses, " and ") + " to another control plane by restarting its kubelet"
 	if !vip.Held(s.vips) {
 		step += ", if it holds it by then"
 	}

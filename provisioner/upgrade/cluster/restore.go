@@ -227,7 +227,7 @@ func (r *Restore) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	event := r.event(lifecycle.Failed, "the restore of etcd has failed")
+	event := r.event(lifecycle.Failed, "the etcd restore failed")
 	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.request.Cluster)
 	return errors.Join(err, r.u.announce(event))
 }

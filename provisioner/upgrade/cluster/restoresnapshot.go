@@ -30,7 +30,7 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	refuse := func(code string, reason error, hint string) (web.RestoreSnapshot, []web.Obstacle, error) {
 		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
 	}
-	another := fmt.Sprintf("choose another one of `provision cluster backup list %s` with --snapshot NAME", r.request.Cluster)
+	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.request.Cluster)
 	contents, err := r.readSnapshot(ctx, snapshot.Location, func(from io.Reader) error {
 		_, err := io.Copy(io.Discard, from)
 		return err
@@ -72,7 +72,7 @@ func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSna
 	case filepath.IsAbs(name):
 		return web.RestoreSnapshot{Location: name}, nil
 	case errors.Is(err, backup.ErrNotFound):
-		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("name a file, or one of `provision cluster backup list %s`, with --snapshot", r.request.Cluster))
+		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.request.Cluster))
 	}
 	return web.RestoreSnapshot{}, err
 }

@@ -89,7 +89,7 @@ func (r *Restore) saveRemains(ctx context.Context) error {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w; nothing was wiped, and --no-save goes on without a copy", name, err)
+			return fmt.Errorf("%s: %w; nothing was wiped, and --no-save continues without a copy", name, err)
 		}
 		r.record.Saved[name] = location
 		if err := errors.Join(r.save(), r.tell(lifecycle.Pending, "the old database of "+name+" is in "+location)); err != nil {
@@ -174,7 +174,7 @@ func (r *Restore) awaitEach(ctx context.Context, limit time.Duration, state life
 	late := r.u.await(ctx, limit, func(ctx context.Context) (string, error) {
 		var all []string
 		for _, p := range r.taking() {
-			waits, running := "does not answer", r.client(p.Node).Inspect(ctx, p.Host)
+			waits, running := "does not respond", r.client(p.Node).Inspect(ctx, p.Host)
 			if running.Reached {
 				waits = look(ctx, p, running)
 			}
@@ -277,7 +277,7 @@ func (r *Restore) permitRecovery(ctx context.Context, name string) (preflight.Pe
 	var first plane
 	for _, p := range planesThat(planes, plane.takesPart) {
 		if empty, err := r.client(p.Node).EtcdEmpty(ctx, p.Host); !empty {
-			return preflight.Permit{}, errors.Join(fmt.Errorf("it is not proven that etcd on %s has no data", p.Node.Name), err)
+			return preflight.Permit{}, errors.Join(fmt.Errorf("cannot verify that etcd on %s has no data", p.Node.Name), err)
 		}
 		if p.Node.Name == name {
 			first = p

@@ -153,7 +153,7 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 		}
 	}
 	if !slices.ContainsFunc(planes, plane.takesPart) {
-		all = append(all, obstacle(preflight.CodeUnreachable, "", "no configured control plane answers",
+		all = append(all, obstacle(preflight.CodeUnreachable, "", "no configured control plane responds",
 			fmt.Sprintf("bring one back; or install them with `provision install --cluster %s`, and then restore with --accept-data-loss --snapshot NAME", r.request.Cluster)))
 	}
 	leaders := planesThat(planes, func(p plane) bool { return p.quorum && r.wipes(p) })
@@ -175,14 +175,14 @@ func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
 	name, action := p.Node.Name, preflight.Adopt
 	switch {
 	case p.state == planeUnreachable && p.RunsConfig():
-		return []web.Obstacle{obstacle(preflight.CodeWrongCluster, name, fmt.Sprintf("the Talos at %s does not prove to be this node: %v", p.Host, cmp.Or(p.Running.Err, errors.New(cmp.Or(p.Conflict, "it reports no known identity")))),
-			"correct its address or identity in the inventory, or the talosconfig of its cluster")}
+		return []web.Obstacle{obstacle(preflight.CodeWrongCluster, name, fmt.Sprintf("Talos at %s cannot be verified as this node: %v", p.Host, cmp.Or(p.Running.Err, errors.New(cmp.Or(p.Conflict, "it reports no known identity")))),
+			"fix its address or identity in the inventory, or the talosconfig of its cluster")}
 	case p.state == planeUnreachable:
-		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not answer, and is not known to be powered off", fmt.Sprintf(splitHint, name))}
+		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, name))}
 	case p.System != observation.Configured:
 		return nil
 	case slices.Contains(r.request.Lost, name):
-		return []web.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API answers at "+p.Host, "leave it out of --lost")}
+		return []web.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API responds at "+p.Host, "remove it from --lost")}
 	case r.wipes(p):
 		action = preflight.Restore
 	}

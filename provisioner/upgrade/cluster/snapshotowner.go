@@ -24,7 +24,7 @@ type caReader interface {
 // because a cluster that was created anew has the same.
 func (u *Upgrade) ownsSnapshot(ctx context.Context, c etcdsnapshot.Contents) error {
 	if len(c.CAs) == 0 {
-		return fmt.Errorf("%w, as far as can be told: it has no readable ConfigMap kube-system/kube-root-ca.crt", errForeignSnapshot)
+		return fmt.Errorf("%w, apparently: it has no readable ConfigMap kube-system/kube-root-ca.crt", errForeignSnapshot)
 	}
 	failures := []error{errOwnerUnchecked}
 	for _, n := range u.likelyControlPlanes() {

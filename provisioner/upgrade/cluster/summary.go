@@ -71,5 +71,5 @@ func Uncompared(plan upgrade.Plan) []string {
 	if len(silent) == 0 {
 		return others
 	}
-	return append(others, shorten(silent)+" did not say which version runs there")
+	return append(others, shorten(silent)+" did not report a version")
 }

@@ -47,7 +47,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 			return err
 		}
 		if !found || !run.Finished.IsZero() {
-			return web.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": begin one without --continue"), "")
+			return web.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": start one without --continue"), "")
 		}
 		u.software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
 		return nil
@@ -83,7 +83,7 @@ func (u *Upgrade) followInventory(flag string) error {
 	for _, v := range versions {
 		groups = append(groups, cmp.Or(v, "none")+": "+shorten(byVersion[v]))
 	}
-	return web.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): name the one to upgrade to with %s, or leave nodes out with --exclude",
+	return web.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): specify the target with %s, or skip nodes with --exclude",
 		strings.Join(groups, "; "), flag), "")
 }
 

@@ -76,7 +76,7 @@ func (c *nodeConfigs) Restore(ctx context.Context, r upgrade.Record, host string
 	}
 	if digestOf(active) != r.Previous {
 		if digestOf(before.active) != r.Previous {
-			return errors.New("it does not show its previous config")
+			return errors.New("it does not report its previous config")
 		}
 		if err := admin.Reconfigure(ctx, host, before.active, talos.ApplyNow, 0); err != nil {
 			return err

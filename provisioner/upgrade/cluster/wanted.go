@@ -65,10 +65,10 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 	}
 	text, schematic := u.versionOf(nodes[i]), rollout.ByVersion(u.kind(), nodes[i].SchematicID, "")
 	if version, err := upgrade.ParseVersion(text); err != nil || version != u.target {
-		return fmt.Errorf("the inventory names %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
+		return fmt.Errorf("the inventory specifies %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
 	}
 	if schematic != "" && schematic != r.Schematic {
-		return fmt.Errorf("the inventory names another schematic for %s", r.Node)
+		return fmt.Errorf("the inventory specifies a different schematic for %s", r.Node)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const maxManifest = 1 << 20
 // read returns the manifest, or an error if it is no Job that can run.
 func (j jobFile) read() (*unstructured.Unstructured, error) {
 	if info, err := os.Stat(string(j)); err == nil && (!info.Mode().IsRegular() || info.Size() > maxManifest) { // a pipe would block
-		return nil, fmt.Errorf("jobFile %s is no regular file of at most 1 MiB: name the manifest of a Job", j)
+		return nil, fmt.Errorf("jobFile %s is not a regular file of at most 1 MiB: specify a Job manifest", j)
 	}
 	text, err := os.ReadFile(string(j))
 	if err != nil {
@@ -37,13 +37,13 @@ func (j jobFile) read() (*unstructured.Unstructured, error) {
 		err = manifest.UnmarshalJSON(text)
 	}
 	if err != nil { // the decoder's error quotes the file, which may be a secret (I9)
-		return nil, fmt.Errorf("jobFile %s is no manifest in YAML or JSON: name a file that begins with apiVersion: batch/v1 and kind: Job", j)
+		return nil, fmt.Errorf("jobFile %s is not a valid YAML or JSON manifest: specify a file with apiVersion: batch/v1 and kind: Job", j)
 	}
 	switch {
 	case manifest.GetAPIVersion() != "batch/v1" || manifest.GetKind() != "Job":
-		return nil, fmt.Errorf("jobFile %s does not contain a Job: begin it with apiVersion: batch/v1 and kind: Job", j)
+		return nil, fmt.Errorf("jobFile %s does not contain a Job: set apiVersion: batch/v1 and kind: Job", j)
 	case manifest.GetName() == "" && manifest.GetGenerateName() == "":
-		return nil, fmt.Errorf("jobFile %s: the Job has no name: give it one in metadata", j)
+		return nil, fmt.Errorf("jobFile %s: the Job has no name: set metadata.name", j)
 	}
 	if _, found, err := unstructured.NestedSlice(manifest.Object, "spec", "template", "spec", "containers"); !found || err != nil {
 		return nil, fmt.Errorf("jobFile %s: the Job has no containers in spec.template.spec", j)

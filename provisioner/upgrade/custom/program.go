@@ -38,11 +38,11 @@ func (p hostProgram) run(ctx context.Context, s *Set, node string) error {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it ended with 0, and may have left a helper in the background
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s does not end in time%s", p[0], output.lastLines())
+		return fmt.Errorf("%s timed out%s", p[0], output.lastLines())
 	case errors.As(err, &exit):
-		return fmt.Errorf("%s ended with status %d%s", p[0], exit.ExitCode(), output.lastLines())
+		return fmt.Errorf("%s exited with status %d%s", p[0], exit.ExitCode(), output.lastLines())
 	}
-	return fmt.Errorf("run a program: %w: name one that is installed on this host", err)
+	return fmt.Errorf("run a program: %w: specify one that is installed on this host", err)
 }
 
 // environmentOf returns the variables for programs and Jobs, as NAME=value.

@@ -57,7 +57,7 @@ func (p prometheusCheck) checkAlert(ctx context.Context, client prometheus.API) 
 		}
 	}
 	if len(firing) > 0 {
-		return firingError("the alert "+p.Alert+" fires", firing)
+		return firingError("the alert "+p.Alert+" is firing", firing)
 	}
 	return unusable
 }
@@ -76,7 +76,7 @@ func (p prometheusCheck) checkRule(ctx context.Context, client prometheus.API) e
 			switch {
 			case !ok || alerting.Name != p.Alert:
 			case alerting.Health == prometheus.RuleHealthBad:
-				return fmt.Errorf("%s cannot evaluate the rule for the alert %s: %s: correct the rule", p.URL, p.Alert, maintenance.Shortened(alerting.LastError))
+				return fmt.Errorf("%s cannot evaluate the rule for the alert %s: %s: fix the rule", p.URL, p.Alert, maintenance.Shortened(alerting.LastError))
 			case alerting.Health == prometheus.RuleHealthUnknown:
 				return fmt.Errorf("%s has not evaluated the rule for the alert %s yet: wait for one interval of its group", p.URL, p.Alert)
 			default:
@@ -85,7 +85,7 @@ func (p prometheusCheck) checkRule(ctx context.Context, client prometheus.API) e
 		}
 	}
 	if !found {
-		return fmt.Errorf("%s has no rule for the alert %s: correct its name", p.URL, p.Alert)
+		return fmt.Errorf("%s has no rule for the alert %s: fix its name", p.URL, p.Alert)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (p prometheusCheck) checkQuery(ctx context.Context, client prometheus.API) 
 	default:
 		return fmt.Errorf("the query %s returns a %s: write one that returns a vector, like the expression of an alert", p.Query, value.Type())
 	}
-	return firingError("the query "+p.Query+" finds something", found)
+	return firingError("the query "+p.Query+" returns a result", found)
 }
 
 // firingError names the first of the results. It returns nil if there is none.
@@ -127,7 +127,7 @@ func (p prometheusCheck) queryError(err error) error {
 	if answer := (*prometheus.Error)(nil); errors.As(err, &answer) && answer.Detail != "" {
 		detail = ": " + maintenance.Shortened(strings.TrimSpace(answer.Detail))
 	}
-	return fmt.Errorf("ask %s: %w%s", p.URL, err, detail)
+	return fmt.Errorf("query %s: %w%s", p.URL, err, detail)
 }
 
 // transport reads the files for each check, because tokens change.
@@ -140,7 +140,7 @@ func (p prometheusCheck) transport() (*tokenTransport, error) {
 		}
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("caFile %s contains no certificate: name a PEM file with the authorities", p.CAFile)
+			return nil, fmt.Errorf("caFile %s contains no certificate: specify a PEM file with the CA certificates", p.CAFile)
 		}
 	}
 	token := os.Getenv(p.TokenEnv)
