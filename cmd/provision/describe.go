@@ -63,6 +63,9 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 			return err
 		}
 		detail, err := d.Detail(ctx, cluster, node)
+		if r := detail.Record; r != nil {
+			r.State = s.labelsOf(d).of(ctx, r.Run, r.State)
+		}
 		switch {
 		case err != nil:
 			return err

@@ -59,7 +59,7 @@ func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Ev
 		if follow && d.own() && !s.config.SharesState() {
 			return &statusError{exitFailed, "there is no daemon and no run to follow: omit --follow to see the events so far"}
 		}
-		err := d.StreamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
+		err := s.labelsOf(d).streamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
 			show(e.Event)
 			return nil
 		})

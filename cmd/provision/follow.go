@@ -36,9 +36,10 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 		defer outliveTerminal()()
 		streaming = context.WithoutCancel(ctx) // the person sees where the interrupted work leaves each machine
 	}
+	labels := s.labelsOf(d)
 	stream := func(ctx context.Context, follow bool) error {
 		w.events.Follow = follow
-		return d.StreamEvents(ctx, w.events, func(e web.Event) error {
+		return labels.streamEvents(ctx, w.events, func(e web.Event) error {
 			w.events.After = e.Seq
 			if s.asJSON && e.Run == "" && e.Node == "" { // such as a suspension. Scripts take the last event for the end of the work
 				say(s.errOut, "%s\n", e.Message)

@@ -28,7 +28,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Example: `  provision reboot --cluster k8s-prod --dry-run
   provision reboot --cluster k8s-prod --node node-04 --powercycle`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd, f) },
 	}
 	f.registerRollout(c, a, "reboot")
 	return c

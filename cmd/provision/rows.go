@@ -65,15 +65,15 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 		}
 		kind := rollout.Of(p.Software)
 		if !kind.Versioned() {
-			row.Message = "waiting for its " + kind.Verb
+			row.Message = "waiting for its " + kind.Noun
 		}
 		switch n.Action {
 		case upgrade.ActionExclude:
 			continue
 		case upgrade.ActionDone:
-			row.State, row.Message = string(upgrade.Upgraded), "runs "+p.Software.String()+" "+n.Version.String()+" already"
+			row.State, row.Message = kind.Label(string(upgrade.Upgraded)), "already runs "+p.Software.String()+" "+n.Version.String()
 			if !kind.Versioned() {
-				row.Message = "needs no " + kind.Verb
+				row.Message = "needs no " + kind.Noun
 			}
 		case upgrade.ActionHold:
 			row.State, row.Message = string(upgrade.Held), cluster.Codes(n.Findings)
@@ -81,7 +81,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 				row.Error, row.Hint = n.Findings[i].Text, n.Findings[i].Hint
 			}
 		case upgrade.ActionResume:
-			row.Message = "an unfinished " + kind.Verb + " was in progress on it, so it goes first"
+			row.Message = "an unfinished " + kind.Noun + " was in progress on it, so it goes first"
 		case upgrade.ActionUpgrade:
 		}
 		rows = append(rows, row)

@@ -180,7 +180,7 @@ func (s *session) statusNodes(ctx context.Context, picked func(cluster, node str
 		if !d.own() {
 			s.tellWarnings(ctx, d.remote)
 		}
-		nodes, err := d.Nodes(ctx, s.flags.cluster)
+		nodes, err := s.labelsOf(d).nodes(ctx)
 		if err == nil {
 			suspensions, err = d.suspensions(ctx, s.flags.cluster)
 		}

@@ -72,7 +72,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 			if a.printsMarkdown() && !a.flags.dryRun {
 				return usageError("-o markdown shows a plan: use --dry-run")
 			}
-			return a.upgrade(cmd.Context(), f)
+			return a.upgrade(cmd, f)
 		},
 	}
 	f.register(c)
@@ -126,7 +126,11 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 }
 
 // upgrade plans an upgrade and, unless --dry-run is given, carries it out.
-func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
+func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
+	if err := checkAbandonFlags(cmd); err != nil {
+		return err
+	}
+	ctx := cmd.Context()
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
@@ -145,15 +149,18 @@ func (a *app) upgrade(ctx context.Context, f upgradeFlags) error {
 		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
 		}
-		return s.runUpgrade(ctx, d, f.UpgradeRequest)
+		return s.runUpgrade(ctx, d, f.UpgradeRequest, givenFlags(cmd))
 	})
 }
 
 // runUpgrade plans an upgrade, asks the person, and lets the daemon carry it out. With --dry-run, it only
 // shows the plan.
-func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest) error {
+func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest, given []string) error {
 	s.tellLooking(d, "the nodes of "+r.Cluster)
 	plan, digest, err := d.upgradePlan(ctx, r)
+	if err == nil && r.Continue {
+		err = checkContinueFlags(plan, given)
+	}
 	kind, _ := r.Kind() // the daemon has refused two kinds
 	switch {
 	case err != nil:
@@ -167,7 +174,7 @@ func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest
 			return err
 		}
 		r.OutsideWindow = true
-		return s.runUpgrade(ctx, d, r)
+		return s.runUpgrade(ctx, d, r, given)
 	}
 	if err := s.confirmUpgrade(ctx, plan, r.Continue); err != nil {
 		return err
@@ -195,7 +202,7 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 	// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
 	events := web.StreamOptions{After: info.After, Cluster: info.Cluster}
 	kind := rollout.Of(plan.Software)
-	w := work{name: "the " + kind.Verb + " " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
+	w := work{name: "the " + kind.Noun + " " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
 		ended, err = d.WaitUpgrade(ctx, info.Cluster, info.ID)
 		return err
 	}}
@@ -206,5 +213,5 @@ func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInf
 	if !s.asJSON {
 		s.tellResult(ended, kind.Done)
 	}
-	return outcomeStatus(ended.Outcome, ended.Error, "resume the "+kind.Verb+" with --continue")
+	return outcomeStatus(ended.Outcome, ended.Error, "resume the "+kind.Noun+" with --continue")
 }

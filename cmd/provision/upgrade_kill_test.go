@@ -83,8 +83,8 @@ func TestUpgradeOfAHangingNodeIsShownInterruptedAndRescued(t *testing.T) {
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UpgradeHangs = true })
 	args := slices.Concat(withoutKubernetes, []string{"--single-node"})
 	first := s.start(slices.Concat(args, []string{"--to", after, "--reboot-timeout", "5m"})...)
-	first.await("the reboot", func(e store.Event) bool { return strings.HasPrefix(e.Message, "waits for its reboot") })
-	provision(t, "status", "--config", s.ConfigFile(), "--cluster", "prod").says(t, exitDone, "node-02", "Rebooting", "waits for its reboot")
+	first.await("the reboot", func(e store.Event) bool { return strings.HasPrefix(e.Message, "waiting for its reboot") })
+	provision(t, "status", "--config", s.ConfigFile(), "--cluster", "prod").says(t, exitDone, "node-02", "Rebooting", "waiting for its reboot")
 	again, _ := s.run("--single-node")
 	again.says(t, exitRefused, "in use by another provision")
 	if err := first.cmd.Process.Signal(os.Interrupt); err != nil {

@@ -56,8 +56,9 @@ func (s *session) commentUpgrades(ctx context.Context, d client, flags web.Upgra
 // upgrade in their order, and every reason not to upgrade.
 func upgradeMarkdown(w io.Writer, plan upgrade.Plan) error {
 	var text strings.Builder
-	say(&text, "\n### Upgrade of `%s` to %s %s\n\n", strings.ReplaceAll(plan.Cluster, "`", ""), plan.Software, plan.Target)
-	say(&text, "**%d to upgrade**, %d to resume, %d done, %d held, %d excluded\n", count(plan, upgrade.ActionUpgrade), count(plan, upgrade.ActionResume),
+	title := titleOf("`"+strings.ReplaceAll(plan.Cluster, "`", "")+"`", plan.Software, plan.Target)
+	say(&text, "\n### %s%s\n\n", strings.ToUpper(title[:1]), title[1:])
+	say(&text, "**%d to %s**, %d to resume, %d done, %d held, %d excluded\n", count(plan, upgrade.ActionUpgrade), rollout.Of(plan.Software).Verb, count(plan, upgrade.ActionResume),
 		count(plan, upgrade.ActionDone), count(plan, upgrade.ActionHold), count(plan, upgrade.ActionExclude))
 	if !plan.Opens.IsZero() {
 		say(&text, "\nThe next maintenance window opens at %s.\n", whenOpens(plan.Opens))

@@ -62,8 +62,8 @@ func (a *app) watch(ctx context.Context) error {
 		} else if !s.config.SharesState() {
 			return &statusError{exitFailed, "there is no daemon and no run to watch: `provision status` shows the last known states"}
 		}
-		w.nodes = func(ctx context.Context) ([]store.Node, error) { return d.Nodes(ctx, s.flags.cluster) }
-		w.holds, w.events, w.lookup = d.Holds, d.StreamEvents, lookupBy(d)
+		labels := s.labelsOf(d)
+		w.nodes, w.holds, w.events, w.lookup = labels.nodes, d.Holds, labels.streamEvents, lookupBy(d)
 		return s.watchAll(ctx, w.only(picked))
 	})
 }

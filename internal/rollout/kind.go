@@ -32,6 +32,8 @@ type Kind struct {
 	InContainer string
 	// Columns are those of its plan that not every kind has.
 	Columns []string
+	// Flags are the flags of `provision upgrade` that it uses, of those that not every kind uses.
+	Flags []string
 }
 
 // The values of Kind.Version.
@@ -40,6 +42,9 @@ const (
 	KubernetesVersion = "kubernetesVersion"
 )
 
+// rebootFlags are for the kinds that drain and reboot nodes.
+var rebootFlags = []string{"no-drain", "evict-bare-pods", "keep-emptydir", "single-node", "bmc-rescue", "powercycle", "drain-timeout", "reboot-timeout"}
+
 // Kinds are all kinds of rollout.
 var Kinds = []Kind{{
 	Stored: "", Name: "talos", Command: "upgrade", FromInventory: "--stops", Version: TalosVersion, Software: "Talos", Heading: "Talos",
@@ -47,22 +52,24 @@ var Kinds = []Kind{{
 	Question: "UPGRADED to Talos {to} and REBOOTED, in this order", Cordon: "upgrading to {to}", Finished: "upgraded from {from} to {to}",
 	InContainer: "recreate the container from the image of that version, with the same volumes; until then, leave talosVersion and the schematic at their running values",
 	Columns:     []string{"FROM", "TO", "IMAGE", "API"},
+	Flags:       append([]string{"stops", "pull-timeout", "method", "api", "downgrade", "running-kubernetes", "install-timeout"}, rebootFlags...),
 }, {
 	Stored: "kubernetes", Name: "kubernetes", Command: "upgrade", FromInventory: "--stops --kubernetes inventory", Version: KubernetesVersion,
 	Software: "Kubernetes", Heading: "Kubernetes", Noun: "Kubernetes upgrade", Title: "upgrade of {cluster} to Kubernetes {to}", Verb: "upgrade", Done: "upgraded",
 	Question: "UPGRADED to Kubernetes {to} without a reboot. Each component is upgraded in this order",
 	Cordon:   "upgrading to Kubernetes {to}", Finished: "upgraded from Kubernetes {from} to {to}", Columns: []string{"FROM", "TO", "COMPONENTS"},
+	Flags: []string{"stops", "pull-timeout", "manifests"},
 }, {
 	Stored: "config", Name: "config", Command: "config apply", Configures: true, Software: "config", Heading: "Machine config",
 	Noun: "config change", Title: "config change of {cluster}", Verb: "change", Done: "changed",
 	Question: "given a NEW MACHINE CONFIG, with {reboots} REBOOTS, in this order", Cordon: "rebooting for a new machine config", Finished: "machine config applied",
 	InContainer: "revert the change; or apply the output of `provision config render` with `talosctl apply-config --mode staged`, " +
 		"and restart the container with its runtime, such as `docker restart`",
-	Upgrading: "Applying", Upgraded: "Applied", Columns: []string{"REBOOT"},
+	Upgrading: "Applying", Upgraded: "Applied", Columns: []string{"REBOOT"}, Flags: append([]string{"manifests"}, rebootFlags...),
 }, {
 	Stored: "reboot", Name: "reboot", Command: "reboot", Software: "reboot", Noun: "reboot", Title: "reboot of {cluster}", Verb: "reboot", Done: "rebooted",
 	Question: "REBOOTED, in this order", Cordon: "rebooting", Finished: "rebooted", Columns: []string{"TALOS"},
-	Upgrading: "Preparing", Upgraded: "Rebooted",
+	Upgrading: "Preparing", Upgraded: "Rebooted", Flags: rebootFlags,
 }, {
 	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
 	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: "has left the cluster",
@@ -74,7 +81,10 @@ func Find(name string) (kind Kind, known bool) {
 	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Stored == name || k.Name == name }); i >= 0 {
 		return Kinds[i], true
 	}
-	return Kind{Stored: name, Name: name, Command: "upgrade", Software: name, Heading: name, Noun: name, Title: name + " of {cluster}", Verb: "change", Done: "changed"}, false
+	return Kind{
+		Stored: name, Name: name, Command: "upgrade", Software: name, Heading: name, Noun: name, Title: name + " of {cluster}", Verb: "change", Done: "changed",
+		Upgrading: "Applying", Upgraded: "Applied",
+	}, false
 }
 
 // Of is like Find, for callers that only need words.
@@ -83,15 +93,44 @@ func Of[S ~string](name S) Kind {
 	return kind
 }
 
+// The stored node states that have labels.
+const (
+	upgrading = "Upgrading"
+	upgraded  = "Upgraded"
+)
+
+// HasLabels reports whether the label of a stored node state depends on the kind.
+func HasLabels(state string) bool { return state == upgrading || state == upgraded }
+
 // Label returns the word that people see for a stored node state. Every kind stores the states of an upgrade.
 func (k Kind) Label(state string) string {
 	switch state {
-	case "Upgrading":
+	case upgrading:
 		return cmp.Or(k.Upgrading, state)
-	case "Upgraded":
+	case upgraded:
 		return cmp.Or(k.Upgraded, state)
 	}
 	return state
+}
+
+// State is the inverse of Label.
+func State(label string) string {
+	for i := range Kinds {
+		switch label {
+		case "":
+		case Kinds[i].Upgrading:
+			return upgrading
+		case Kinds[i].Upgraded:
+			return upgraded
+		}
+	}
+	return label
+}
+
+// Ignores reports whether a flag only has an effect on other kinds.
+func (k Kind) Ignores(flag string) bool {
+	uses := func(k Kind) bool { return slices.Contains(k.Flags, flag) }
+	return !uses(k) && slices.ContainsFunc(Kinds, uses)
 }
 
 // Versioned reports whether it takes all nodes to one version.

@@ -2,9 +2,13 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
+	"github.com/siderolabs/talos/pkg/machinery/gendata"
+
+	kinds "github.com/talos-provision/provision/internal/rollout"
 )
 
 // Replaces returns an error if the installer of target refuses to replace the version host. The installer makes
@@ -33,6 +37,36 @@ func RunsKubernetes(target Version, kubernetes string) error {
 		return fmt.Errorf("%q is not a valid Kubernetes version; use a value such as v1.36.3: %w", kubernetes, err)
 	}
 	return k.SupportedWith(t)
+}
+
+// incompatibilities are the refusals that an unknown Talos version causes, because the library has no table for it.
+var incompatibilities = []Code{CodeIncompatible, CodePathUnknown, CodeTalosUnsupported}
+
+// pathAdvice are further findings about the way to a target. They do not help while the version itself is unsupported.
+var pathAdvice = []Code{
+	CodePath, CodePatchFirst, CodeReleasesBuiltIn, CodeReleasesKept, CodeKubernetes, CodeKubernetesUnsure, CodeKubernetesPath, CodeEtcdImage, CodeEtcdDowngrade,
+}
+
+// explainUnknownTalos replaces the findings that follow from a Talos version newer than the library with their cause.
+func (p *Plan) explainUnknownTalos() {
+	known, _ := ParseVersion(gendata.VersionTag) // the library's own version
+	incompatible := func(f Finding) bool { return slices.Contains(incompatibilities, f.Code) }
+	misleads := func(f Finding) bool { return incompatible(f) || slices.Contains(pathAdvice, f.Code) }
+	for i := range p.Nodes {
+		n := &p.Nodes[i]
+		if !slices.ContainsFunc(n.Findings, incompatible) {
+			continue
+		}
+		v := p.Target
+		if at := slices.IndexFunc(p.survey.Machines, func(m Machine) bool { return m.Name == n.Node }); at >= 0 && p.Software.kind().Version != kinds.TalosVersion {
+			v, _ = p.survey.Machines[at].version()
+		}
+		if (Version{Major: v.Major, Minor: v.Minor}).Compare(Version{Major: known.Major, Minor: known.Minor}) <= 0 {
+			continue
+		}
+		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision supports Talos up to %d.%d", v, known.Major, known.Minor)
+		n.Findings, p.Findings = append(slices.DeleteFunc(n.Findings, misleads), cause), slices.DeleteFunc(p.Findings, misleads)
+	}
 }
 
 func talosVersion(v Version) (*compatibility.TalosVersion, error) {

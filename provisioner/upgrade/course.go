@@ -40,7 +40,7 @@ var courses = map[Disruption]map[State]handler{
 func apply(then State, message string) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		w := &Work{n: n, next: &transition{State: then, Step: lifecycle.Step(n.record.Component), Message: message}}
-		err := n.r.kind.Apply(ctx, w)
+		err := n.change().Apply(ctx, w)
 		if w.objection != nil {
 			return n.stopFor(ctx, w.objection)
 		}
@@ -63,8 +63,16 @@ func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 		}
 	}
 	return guarded(func(context.Context, *node) (transition, error) {
-		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: "installing " + n.record.part()}, nil
+		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: n.action()}, nil
 	})(ctx, n)
+}
+
+// action says what a task without a reboot is doing.
+func (n *node) action() string {
+	if n.r.o.Software.kind().Configures {
+		return "applying " + n.record.part()
+	}
+	return "installing " + n.record.part()
 }
 
 // withoutTwoMembers is for changes that take no node down. They are safe with two members of etcd.
@@ -74,7 +82,7 @@ func withoutTwoMembers(found []Finding) []Finding {
 
 // verifyInPlace ends a task without a reboot.
 func verifyInPlace(ctx context.Context, n *node) (transition, error) {
-	if err := n.r.kind.Verify(ctx, &Work{n: n}); err != nil {
+	if err := n.change().Verify(ctx, &Work{n: n}); err != nil {
 		return transition{}, err
 	}
 	return finish(ctx, n)

@@ -130,7 +130,7 @@ func (r *Runner) hold(ctx context.Context, nodes []Record, why Finding) error {
 		}
 		n := node{r: r, record: record}
 		err := n.update(ctx, func(r *Record) {
-			r.State, r.Step, r.Message, r.Error, r.Hint = Held, "", "the rollout cannot continue", why.Text, why.Hint
+			r.State, r.Step, r.Message, r.Error, r.Hint = Held, "", ErrParked.Error(), why.Text, why.Hint
 		})
 		if err != nil {
 			return err

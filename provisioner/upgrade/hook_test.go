@@ -51,7 +51,7 @@ func TestAHookThatFailsBeforeTouchesNothing(t *testing.T) {
 			if touched := w.touchedNodes(); len(touched) > 0 || len(h.left()) > 0 || len(w.run.Begun) > 0 {
 				t.Error(touched, h.left(), w.run.Begun)
 			}
-			if told := w.told("w-1", "does not continue"); len(told) != 1 || !strings.Contains(told[0].Error, "no such cluster") {
+			if told := w.told("w-1", upgrade.ErrParked.Error()); len(told) != 1 || !strings.Contains(told[0].Error, "no such cluster") {
 				t.Errorf("%+v", told)
 			}
 			o.Continue = true
@@ -155,7 +155,7 @@ func TestAHookThatIsGoneIsToldAndForgotten(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.Continue, o.Custom = true, nil
-		if _, err := w.upgrade(o); !errors.Is(err, upgrade.ErrHook) || !strings.Contains(err.Error(), "undo by hand") {
+		if _, err := w.upgrade(o); !errors.Is(err, upgrade.ErrHook) || !strings.Contains(err.Error(), "manually") {
 			t.Fatal(err)
 		}
 		if _, err := w.upgrade(o); err != nil || w.run.Finished.IsZero() {

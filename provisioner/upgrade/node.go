@@ -102,7 +102,7 @@ func (n *node) retry(ctx context.Context) error {
 	case state == Rebooting:
 		at = stepOrdered
 	}
-	return n.enter(ctx, transition{State: state, Step: at, Message: "the upgrade continues", Change: func(r *Record) {
+	return n.enter(ctx, transition{State: state, Step: at, Message: "resuming the " + n.r.o.Software.kind().Noun, Change: func(r *Record) {
 		r.Repeated = r.Repeated || r.FailedIn == Rebooting || r.FailedIn == Verifying && r.Disruption == DisruptionReboot
 		r.FailedIn, r.FailedStep, r.Rescued = "", "", false
 		// The node may no longer run the version that it booted from the network, so it boots from there again.

@@ -96,6 +96,8 @@ type Options struct {
 	Configs Configs
 	// ManifestStep ends a change of machine configs that concerns the manifests. Without it, they stay pending.
 	ManifestStep ManifestStep
+	// SkipManifests also skips a manifest step that an earlier process has begun.
+	SkipManifests bool
 	// BMC may be nil.
 	BMC   BMC
 	Store Store

@@ -267,6 +267,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
+		// In resume_test.go, compatibility_test.go and the tests of the command.
+		upgrade.CodeStillExcluded: true, upgrade.CodeNeedsUncordon: true, upgrade.CodeTalosTooNew: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.

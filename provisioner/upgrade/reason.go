@@ -66,6 +66,7 @@ const (
 	CodeReleasesKept     Code = "releases-kept"              // the Image Factory could not be queried, so the intermediate versions come from the last list that it returned; the message says how old the list is
 	CodeDowngrade        Code = "downgrade"                  // the node runs a newer version than the target
 	CodeIncompatible     Code = "talos-incompatible"         // the installer of the target or an intermediate version refuses to replace the version before it
+	CodeTalosTooNew      Code = "talos-too-new"              // the target, or in a Kubernetes upgrade the Talos version of a node, is a newer minor version than this version of provision supports
 	CodeKubernetes       Code = "kubernetes-unsupported"     // the target or an intermediate version does not support the current Kubernetes version
 	CodeKubernetesAPI    Code = "kubernetes-unreachable"     // the Kubernetes API does not respond, or no control plane returned a kubeconfig
 	CodeKubernetesUnsure Code = "kubernetes-version-unknown" // the Kubernetes version is unknown, for example with `--no-drain`
@@ -103,10 +104,12 @@ const (
 	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig is missing the key usage that the target or an intermediate version (1.12.4 or newer) requires; the message has the command that generates a new one
 	CodeHealth           Code = "health"                     // the Talos health check fails
 	CodeCheckPassed      Code = "check-passed"               // a custom check passes
-	CodeCheckFailed      Code = "check-failed"               // a custom check timed out. In a plan this blocks nothing, because the rollout waits for the check
+	CodeCheckFailed      Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
 	CodeHookFailed       Code = "hook-failed"                // a custom hook failed
 	CodeSnapshot         Code = "snapshot-failed"            // the etcd snapshot failed, so no control plane is changed
 	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
+	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and `--continue` cannot add them
+	CodeNeedsUncordon    Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
 
 	// These codes only appear in an upgrade of Kubernetes.
 	CodeKubernetesPath      Code = "kubernetes-path"        // the target is more than one Kubernetes minor version away; the message lists the intermediate versions
@@ -178,6 +181,7 @@ var reasons = map[Code]reason{
 	CodeReleasesKept:     {ScopeNote, "there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)"},
 	CodeDowngrade:        {ScopeRun, "choose a version that is not older than that of any node, or downgrade the nodes with --downgrade"},
 	CodeIncompatible:     {ScopeRun, "upgrade to an intermediate version first"},
+	CodeTalosTooNew:      {ScopeRun, "update provision, and restart the daemon if one is running"},
 	CodeKubernetes:       {ScopeRun, "first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target"},
 	CodeKubernetesAPI:    {ScopeRun, "pass a --kubeconfig that reaches the Kubernetes API, or use --no-drain to proceed without evicting pods"},
 	CodeKubernetesUnsure: {ScopeRun, "specify the version with --running-kubernetes"},
@@ -219,6 +223,8 @@ var reasons = map[Code]reason{
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then use --continue"},
 	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then use --continue"},
 	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
+	CodeStillExcluded:    {ScopeNote, "finish or abandon this rollout, then start another one for these nodes"},
+	CodeNeedsUncordon:    {ScopeRun, "continue without --no-drain; or use --abandon, start again with --no-drain, and run `kubectl uncordon` afterwards"},
 
 	CodeKubernetesPath:      {ScopeRun, "upgrade to each intermediate version with --kubernetes, or through all of them with --stops"},
 	CodeKubernetesDowngrade: {ScopeRun, "choose a version that is not older than that of any node; Kubernetes cannot be downgraded"},

@@ -233,7 +233,11 @@ func (e *rollout) finishBegun(ctx context.Context) error {
 		}
 	}
 	if len(begun) > 0 { // the guards must know the role of every node
-		if _, err := e.Survey(ctx); err != nil {
+		s, err := e.Survey(ctx)
+		if err == nil {
+			err = e.adoptOptions(s, begun)
+		}
+		if err != nil {
 			return err
 		}
 	}

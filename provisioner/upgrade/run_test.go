@@ -140,7 +140,7 @@ func TestANodeThatJoinsDuringARunIsLeftForTheNextOne(t *testing.T) {
 		if _, err := w.upgrade(w.options("v1.13.9")); err != nil {
 			t.Fatal(err)
 		}
-		if w.boxes["w-9"].installs != 0 || len(w.told("", "leaves out w-9")) != 1 {
+		if w.boxes["w-9"].installs != 0 || len(w.told("", "w-9")) != 1 {
 			t.Errorf("w-9 was installed %d times, and the events are %+v", w.boxes["w-9"].installs, w.told("", ""))
 		}
 		next := w.options("v1.13.9")
@@ -229,7 +229,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 	}{
 		{"soon", 2 * time.Minute, nil, upgrade.VerdictUpgraded, waits},
 		{"never", time.Hour, nil, upgrade.VerdictDrain, waits},
-		{"nobody may look", 0, upgrade.ErrVolumesHidden, upgrade.VerdictUpgraded, "drained; we do not know whether its volumes are detached"},
+		{"nobody may look", 0, upgrade.ErrVolumesHidden, upgrade.VerdictUpgraded, "drained; it is unknown"},
 		{"the API is away", 0, errors.New("refused"), upgrade.VerdictDrain, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

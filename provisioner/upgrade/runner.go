@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
@@ -79,6 +80,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if r.kind, err = r.change(); err != nil {
 		return Plan{}, err
 	}
+	unselected := r.o.Exclude
 	run, other, err := r.loadUnfinished(ctx)
 	if err == nil {
 		plan, err = r.plan(ctx, "")
@@ -94,6 +96,8 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
 		f.Hint = fmt.Sprintf("continue it with `provision %s --cluster %s --continue`, or end it with --abandon", kind.Command, run.Cluster)
 		plan.Findings = append(plan.Findings, f)
+	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {
+		plan.Findings = append(plan.Findings, Find(CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
 	}
 	if run.ID != "" && !other && len(plan.tasks) > 0 && r.o.Wanted != nil {
 		if err := r.o.Wanted(ctx, plan.tasks[0].Record); err != nil {
@@ -182,6 +186,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 	plan, tasks, err := r.kind.Plan(ctx, s)
 	plan.Software, plan.survey, plan.tasks = r.o.Software, s, tasks
 	plan.Findings = append(plan.Findings, down...)
+	plan.explainUnknownTalos()
 	plan.nameHints(r.o.Cluster)
 	return plan, err
 }

@@ -252,7 +252,7 @@ func TestAControlPlaneHasTimeToMoveItsMemberOfEtcd(t *testing.T) {
 			o.Configs = moving{x}
 			result, err := x.run(o)
 			if !kept {
-				x.wantUndone(result, err, "answers at "+old)
+				x.wantUndone(result, err, "responds at "+old)
 			}
 			if took := time.Since(x.tried["cp-2"]); kept && (err != nil || took < 4*time.Minute) || x.peer(b) != b.Host {
 				t.Errorf("kept %t: the run ended after %v with %v, and etcd has the node at %s", kept, took, err, x.peer(b))

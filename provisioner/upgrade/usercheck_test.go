@@ -49,8 +49,8 @@ func TestACheckThatFailsBeforeANodeIsWaitedFor(t *testing.T) {
 		}
 		w.upgradedTo("v1.13.9")
 		w.sound()
-		waits := w.told("w-1", "waits: ")
-		if len(waits) != 1 || waits[0].Message != "waits: the check ceph does not pass: HEALTH_ERR (until 00:10:00 UTC at the latest)" || waits[0].State != "Pending" {
+		waits := w.told("w-1", "waiting: ")
+		if len(waits) != 1 || waits[0].Message != "waiting: the check ceph does not pass: HEALTH_ERR (until 00:10:00 UTC at the latest)" || waits[0].State != "Pending" {
 			t.Errorf("%+v", waits)
 		}
 	})
@@ -73,7 +73,7 @@ func TestACheckThatGoesOnFailingParksTheUpgrade(t *testing.T) {
 		if diff := cmp.Diff([]string{"w-1"}, w.touchedNodes()); diff != "" {
 			t.Error(diff)
 		}
-		if told := w.told("w-2", "does not continue"); len(told) != 1 || told[0].State != "Held" || told[0].Error != "the check ceph does not pass: HEALTH_ERR" || told[0].Hint == "" {
+		if told := w.told("w-2", upgrade.ErrParked.Error()); len(told) != 1 || told[0].State != "Held" || told[0].Error != "the check ceph does not pass: HEALTH_ERR" || told[0].Hint == "" {
 			t.Errorf("%+v", told)
 		}
 		if left := h.left(); len(left) > 0 {
@@ -96,7 +96,7 @@ func TestACheckThatFailsAfterANodeKeepsTheNextFromBeginning(t *testing.T) {
 		h := w.withHabits(&o)
 		h.sick = func(nodes []string) bool { return nodes[0] == "w-1" && w.boxes["w-1"].version == "v1.13.9" }
 		_, err := w.upgrade(o)
-		if !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(err.Error(), "w-1: cluster unfit: it has its change, but the check ceph") {
+		if !errors.Is(err, upgrade.ErrFailed) || w.records["w-1"].Verdict != upgrade.VerdictUnfit || !strings.Contains(err.Error(), "check ceph") {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"w-1"}, w.touchedNodes()); diff != "" {

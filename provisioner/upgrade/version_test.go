@@ -84,8 +84,8 @@ func TestPathGoesThroughTheNewestPatchOfEachMinor(t *testing.T) {
 		{"v1.13.4", "v1.13.9", []string{"v1.13.9"}, ""},
 		{"v1.12.3", "v1.13.9", []string{"v1.12.12", "v1.13.9"}, ""},
 		{"v1.13.9", "v1.13.9", nil, ""},
-		{"v1.13.9", "v1.13.8", nil, "older than what runs"},
-		{"v1.14.0", "v1.14.0-rc.1", nil, "older than what runs"},
+		{"v1.13.9", "v1.13.8", nil, upgrade.ErrDowngrade.Error()},
+		{"v1.14.0", "v1.14.0-rc.1", nil, upgrade.ErrDowngrade.Error()},
 		{"v1.13.9", "v1.15.0", nil, "no release of Talos 1.14"},
 		{"v1.13.9", "v2.0.0", nil, "no release of Talos 1.14"},
 	} {
@@ -130,11 +130,11 @@ func TestCompatibility(t *testing.T) {
 		{"v1.14.1", "1.37.2", ""},
 		{"v1.14.1", "v1.31.9", "too old"},
 		{"v1.14.1", "v1.38.0", "too new"},
-		{"v1.14.1", "1.x", "no version of Kubernetes"},
+		{"v1.14.1", "1.x", "valid Kubernetes"},
 		{"v1.13.9", "v1.31.0", ""},
 		{"v1.13.9", "v1.30.9", "too old"},
 		{"v1.13.9", "v1.37.0", "too new"},
-		{"v1.13.9", "x", "no version of Kubernetes"},
+		{"v1.13.9", "x", "valid Kubernetes"},
 	} {
 		err := upgrade.RunsKubernetes(version(t, c.talos), c.kubernetes)
 		if c.err == "" && err != nil || c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -40,17 +41,19 @@ func (n Node) ID() string { return n.Cluster + "/" + n.Name }
 
 // States that the board treats specially.
 const (
-	stateFailed   = string(lifecycle.Failed)
-	stateHeld     = string(lifecycle.Held)
-	stateReady    = string(lifecycle.Ready)
-	stateUpgraded = string(lifecycle.Upgraded)
-	statePending  = string(lifecycle.Pending)
-	stateCycled   = string(lifecycle.PowerCycled)
+	stateFailed  = string(lifecycle.Failed)
+	stateHeld    = string(lifecycle.Held)
+	stateReady   = string(lifecycle.Ready)
+	statePending = string(lifecycle.Pending)
+	stateCycled  = string(lifecycle.PowerCycled)
 )
 
 // rank returns the position of a state in lists. Failed and held nodes come first, then the others by
 // their progress.
-func rank(state string) int { return lifecycle.State(state).Rank() }
+func rank(state string) int { return stored(state).Rank() }
+
+// stored returns the state behind a label. Each kind of rollout has its own words for some states.
+func stored(label string) lifecycle.State { return lifecycle.State(rollout.State(label)) }
 
 // done returns true if the node has reached the goal of its run.
 func (n Node) done() bool {
@@ -58,9 +61,9 @@ func (n Node) done() bool {
 		return false
 	}
 	if n.Goal != "" {
-		return n.State == stateReady || n.State == stateUpgraded || rank(n.State) >= rank(n.Goal)
+		return n.State == stateReady || stored(n.State) == lifecycle.Upgraded || rank(n.State) >= rank(n.Goal)
 	}
-	standing := lifecycle.State(n.State).Standing()
+	standing := stored(n.State).Standing()
 	return standing == lifecycle.Up || standing == lifecycle.Done
 }
 

@@ -17,7 +17,7 @@ func TestTheClocksStandStillWhenNobodyTellsOfTheWork(t *testing.T) {
 		t.Errorf("while it goes on the title is %q", got)
 	}
 	m.about(Source{Silent: noon})
-	if got, want := line(0), "no answer since "+noon.Local().Format(time.TimeOnly); !strings.HasSuffix(got, want) {
+	if got, want := line(0), "no response since "+noon.Local().Format(time.TimeOnly); !strings.HasSuffix(got, want) {
 		t.Errorf("without its daemon the title is %q, want %q at its end", got, want)
 	}
 	if got := line(3); !strings.Contains(got, " 1m00s ") {

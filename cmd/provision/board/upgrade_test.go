@@ -23,3 +23,16 @@ func TestANodeOfAnUpgradeIsDoneWhenItIsUpgraded(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLabelsOfARolloutCountAsTheirStates(t *testing.T) {
+	t.Parallel()
+	f := NewFleet([]Node{{Name: "a", State: "Applied", Goal: "Upgraded"}, {Name: "b", State: "Rebooted"}, {Name: "c", State: "Applying"}, {Name: "d", State: "Drained"}})
+	if got, want := f.Sentence(time.Time{}), "1 Drained, 1 Applying, 1 Applied, 1 Rebooted"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for id, want := range map[string]bool{"/a": true, "/b": true, "/c": false} {
+		if got := f.byID[id].done(); got != want {
+			t.Errorf("%s: done is %v", id, got)
+		}
+	}
+}

@@ -27,7 +27,7 @@ func Admit(plan upgrade.Plan, continues bool) error {
 	case plan.Continues != "" && !continues && !plan.Repairs():
 		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with --continue, or end it with --abandon")
 	case continues && plan.Continues == "":
-		return web.Invalid(errors.New("there is no unfinished upgrade of "+plan.Cluster+": start one without --continue"), "")
+		return web.Invalid(errors.New("there is no unfinished "+rollout.Of(plan.Software).Noun+" of "+plan.Cluster+": start one without --continue"), "")
 	case continues && !slices.ContainsFunc(blocked, func(f upgrade.Finding) bool { return f.Code == CodeWrongMachine }):
 		return nil
 	case len(blocked) > 0:

@@ -214,7 +214,7 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 	}
 	if u.Request.Method == MethodPXE {
 		// Without its image, a node would be stuck in iPXE. So all images are pulled before the first node is touched.
-		if err := u.Pull(ctx, u.netBootImages(plan)); err != nil {
+		if err := u.pullBootFiles(ctx, plan); err != nil {
 			return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, err
 		}
 	}

@@ -46,12 +46,21 @@ func (b netBooter) Boot(ctx context.Context, name string, target upgrade.Version
 	return b.u.Controller.BootOver(ctx, n)
 }
 
-// netBootImages returns the nodes of a plan once for each version that they will boot from the network.
-func (u *Upgrade) netBootImages(plan upgrade.Plan) []inventory.Node {
+// pullBootFiles downloads each version that the nodes of a plan will boot from the network.
+func (u *Upgrade) pullBootFiles(ctx context.Context, plan upgrade.Plan) error {
+	begun, err := runStore{u}.Records(ctx, plan.Cluster, plan.Continues)
+	if err != nil {
+		return err
+	}
 	var nodes []inventory.Node
 	for _, p := range plan.Nodes {
 		if p.Action == upgrade.ActionExclude || p.Action == upgrade.ActionHold {
 			continue
+		}
+		for _, r := range begun {
+			if p.Action == upgrade.ActionResume && r.Node == p.Node { // the plan has no versions for such a node
+				p.Stops = []upgrade.Version{r.Target, plan.Target}
+			}
 		}
 		for _, stop := range p.Stops {
 			if n, err := (netBooter{u}).node(p.Node, stop); err == nil {
@@ -59,5 +68,5 @@ func (u *Upgrade) netBootImages(plan upgrade.Plan) []inventory.Node {
 			}
 		}
 	}
-	return nodes
+	return u.Pull(ctx, nodes)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -71,7 +72,7 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	}
 	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion
 	o.Canary, o.OrderLabel, o.Exclude, o.Continue = u.canary, r.Order, u.exclude, r.Continue
-	o.ExcludedByInventory = u.excludedByInventory
+	o.ExcludedByInventory, o.SkipManifests = u.excludedByInventory, components.Manifests(r.Manifests) == components.ManifestsSkip
 	o.NoDrain, o.SingleNode, o.NoHealth, o.PowerCycle, o.BMCRescue = r.NoDrain, r.SingleNode, r.NoHealth, r.PowerCycle, r.BMCRescue
 	switch r.Method {
 	case "", MethodDisk:

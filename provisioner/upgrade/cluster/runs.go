@@ -23,7 +23,7 @@ func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Con
 	if err := restore.Refuse(s.u.State, cluster); err != nil {
 		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
 	}
-	return s.claim(ctx, "upgrade of "+cluster)
+	return s.claim(ctx, s.u.kind().Noun+" of "+cluster)
 }
 
 func (s runStore) claim(ctx context.Context, what string) (func(context.Context) error, error) {

@@ -191,7 +191,7 @@ func TestAHookRunsAJobAndTakesItAwayAgain(t *testing.T) {
 	if err == nil || !strings.HasSuffix(err.Error(), "it failed: Job has reached the specified backoff limit; it said: asking the monitors; no monitor answers") {
 		t.Error(err)
 	}
-	if err := set.Before(t.Context(), "hangs", ""); err == nil || !strings.Contains(err.Error(), "it has not ended in time") {
+	if err := set.Before(t.Context(), "hangs", ""); err == nil || !strings.Contains(err.Error(), "timed out") {
 		t.Error(err)
 	}
 	mu.Lock()

@@ -44,8 +44,8 @@ func TestAProgramIsAskedAboutEachNode(t *testing.T) {
 - {name: absent, timeout: 3m, program: [/nonexistent/program]}
 `)
 	want := map[string]string{
-		"asks":   "sh ended with status 1: prod/node-2 is busy",
-		"absent": "run a program: fork/exec /nonexistent/program: no such file or directory: name one that is installed on this host",
+		"asks":   "sh exited with status 1: prod/node-2 is busy",
+		"absent": "run a program: fork/exec /nonexistent/program: no such file or directory: specify one that is installed on this host",
 	}
 	if diff := cmp.Diff(want, seen(t, s, "node-1", "node-2")); diff != "" {
 		t.Error(diff)
@@ -61,7 +61,7 @@ func TestAProgramThatHangsIsEndedWithAllThatItStarted(t *testing.T) {
 	s := set(t, `checks: [{name: hangs, program: [sh, -c, 'echo asking; sleep 1000 & wait']}]`)
 	s.LookTimeout = 3 * time.Second
 	began := time.Now()
-	if got := seen(t, s, "node-1")["hangs"]; got != "sh does not end in time: asking" {
+	if got := seen(t, s, "node-1")["hangs"]; got != "sh timed out: asking" {
 		t.Error(got)
 	}
 	if took := time.Since(began); took > 30*time.Second {
@@ -81,7 +81,7 @@ func TestAProgramThatLeavesAHelperInTheBackgroundPasses(t *testing.T) {
 func TestOnlyTheEndOfWhatAProgramSaysIsTold(t *testing.T) {
 	t.Parallel()
 	s := set(t, `checks: [{name: chatty, program: [sh, -c, 'seq 100000; exit 7']}]`)
-	if got := seen(t, s, "node-1")["chatty"]; got != "sh ended with status 7: 99996; 99997; 99998; 99999; 100000" {
+	if got := seen(t, s, "node-1")["chatty"]; got != "sh exited with status 7: 99996; 99997; 99998; 99999; 100000" {
 		t.Error(got)
 	}
 }
@@ -112,7 +112,7 @@ func TestAHookRunsItsHalves(t *testing.T) {
 	if err != nil || string(ran) != "freeze prod\nset node-1\nunset\n" {
 		t.Errorf("%q %v", ran, err)
 	}
-	if err := s.After(t.Context(), "slow", ""); err == nil || err.Error() != "sleep does not end in time" {
+	if err := s.After(t.Context(), "slow", ""); err == nil || err.Error() != "sleep timed out" {
 		t.Error(err)
 	}
 }

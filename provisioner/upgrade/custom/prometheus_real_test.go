@@ -82,7 +82,7 @@ func TestARealPrometheusPassesOnlyAlertsThatItKnowsToBeQuiet(t *testing.T) {
 		"broken":    "found duplicate series",
 		"late":      "has not evaluated",
 		"something": `osd_down{pool="a"} is 2`,
-		"scalar":    "finds something: 1",
+		"scalar":    "result: 1",
 		"range":     "returns a matrix",
 		"unparsed":  "parse error",
 	}

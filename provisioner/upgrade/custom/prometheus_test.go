@@ -90,12 +90,12 @@ func TestPrometheusIsAskedForAlertsAndQueries(t *testing.T) {
 `, "WAY", way)
 	text = strings.NewReplacer("WRONG", strings.Replace(way, "/token", "/wrong", 1), "EMPTY", strings.Replace(way, "/token", "/empty", 1), "URL", server.URL).Replace(text)
 	want := map[string]string{
-		"fires":     `the alert my-alert fires: {alertname="my-alert"}`,
-		"misspelt":  server.URL + "/prom/ has no rule for the alert ohter: correct its name",
-		"something": `the query up finds something 2 times, first: up{instance="localhost:9090", job="prometheus"} is 1`,
-		"scalar":    `the query 1 finds something: 1`,
-		"broken":    "ask " + server.URL + `/prom/: bad_data: invalid parameter "query": 1:4: parse error: unexpected end of input`,
-		"refused":   "ask " + server.URL + `/prom/: client_error: client error: 401: Unauthorized`,
+		"fires":     `the alert my-alert is firing: {alertname="my-alert"}`,
+		"misspelt":  server.URL + "/prom/ has no rule for the alert ohter: fix its name",
+		"something": `the query up returns a result 2 times, first: up{instance="localhost:9090", job="prometheus"} is 1`,
+		"scalar":    `the query 1 returns a result: 1`,
+		"broken":    "query " + server.URL + `/prom/: bad_data: invalid parameter "query": 1:4: parse error: unexpected end of input`,
+		"refused":   "query " + server.URL + `/prom/: client_error: client error: 401: Unauthorized`,
 		"tokenless": dir + `/empty contains no token for ` + server.URL + `/prom/`,
 	}
 	got := seen(t, set(t, text), "node-1")

@@ -1,0 +1,70 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/components"
+)
+
+// immutable is a Kubernetes API that rejects the manifests.
+type immutable struct{ parts }
+
+func (immutable) ApplyManifests(context.Context, []map[string]any, func(string)) error {
+	return errors.New("field is immutable")
+}
+
+func TestContinuingSkipsTheManifestsThatHaveFailed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 1, "v1.13.4")
+		o := components.Options{Options: w.options(newKubernetes), Nodes: parts{w}, API: immutable{parts{w}}}
+		runner := func() (*upgrade.Runner, error) {
+			r, err := components.New(o)
+			if err != nil {
+				return nil, err
+			}
+			return r.Runner, nil
+		}
+		if _, err := w.carryOut(runner); w.records["cp-1"].Verdict != upgrade.VerdictManifests {
+			t.Fatal(err)
+		}
+		o.Continue, o.Manifests, o.SkipManifests = true, components.ManifestsSkip, true
+		if _, err := w.carryOut(runner); err != nil || w.unfinished() || w.records["cp-1"].State != upgrade.Upgraded {
+			t.Errorf("cp-1 is %s: %v", w.records["cp-1"].State, err)
+		}
+	})
+}
+
+func TestAnOptionOfContinueReachesTheFailedNodeOrIsRefused(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		change  func(*upgrade.Options)
+		refusal upgrade.Code
+	}{
+		"--api":      {change: func(o *upgrade.Options) { o.API = upgrade.Legacy }},
+		"--no-drain": {func(o *upgrade.Options) { o.NoDrain, o.Kubernetes = true, nil }, upgrade.CodeNeedsUncordon},
+		"--method":   {func(o *upgrade.Options) { o.NetBoot = noNetBoot{"w-1", errors.New("no BMC")} }, upgrade.CodeNetBoot},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			w.boxes["w-1"].fault = exitsWithCode
+			o := w.options("v1.13.9")
+			if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) {
+				t.Fatal(err)
+			}
+			w.boxes["w-1"].fault, o.Continue = noFault, true
+			tt.change(&o)
+			result, err := w.upgrade(o)
+			switch record := w.records["w-1"]; {
+			case tt.refusal == "" && (err != nil || record.API != o.API):
+				t.Errorf("%s: it was upgraded with the %s API: %v", name, record.API, err)
+			case tt.refusal != "" && (len(result.Findings) != 1 || result.Findings[0].Code != tt.refusal || record.Verdict != upgrade.VerdictInstaller):
+				t.Errorf("%s: it is %s, with %v: %v", name, record.State, result.Findings, err)
+			}
+		})
+	}
+}
