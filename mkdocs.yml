@@ -24,14 +24,14 @@ theme:
     accent: indigo
     toggle:
       icon: material/weather-night
-      name: Show it dark
+      name: Switch to dark mode
   - media: "(prefers-color-scheme: dark)"
     scheme: slate
     primary: blue grey
     accent: indigo
     toggle:
       icon: material/weather-sunny
-      name: Show it light
+      name: Switch to light mode
 
 extra_css:
 - stylesheets/site.css
@@ -65,23 +65,23 @@ nav:
   - Quickstart: quickstart.md
   - Bare metal basics: basics.md
   - The first rack: first-rack.md
-  - A cluster managed from git: managed-from-git.md
+  - Manage a cluster from git: managed-from-git.md
   - Concepts: concepts.md
   - Comparison: comparison.md
 - Set up:
   - Install provision: install.md
-  - The inventory: inventory.md
+  - Inventory: inventory.md
   - Discover machines: discover.md
-  - The network: network.md
+  - Network setup: network.md
   - BMCs: bmc.md
   - Boot files and images: assets.md
-  - From other tools: migration.md
+  - Migration: migration.md
 - Run:
   - Clusters: clusters.md
   - Machine configs: configs.md
   - Bootstrap steps: bootstrap.md
   - Upgrades: upgrades.md
-  - As a service: operations.md
+  - Running as a service: operations.md
   - Node health: health.md
   - etcd backups: backups.md
   - The dashboard: dashboard.md
@@ -89,19 +89,23 @@ nav:
   - Metrics and alerts: metrics.md
   - Webhooks: webhooks.md
   - Troubleshooting: troubleshooting.md
-- How to:
+- How-to guides:
   - howto/index.md
   - Add a node: howto/add-a-node.md
   - Rename a node or a cluster: howto/rename-a-node.md
-  - Reinstall one node: howto/reinstall-a-node.md
-  - Replace a system disk: howto/replace-a-disk.md
-  - Take a node out: howto/take-a-node-out.md
+  - Reinstall a node: howto/reinstall-a-node.md
+  - Replace a disk: howto/replace-a-disk.md
+  - Hold or remove a node: howto/take-a-node-out.md
   - Replace a mainboard: howto/replace-a-mainboard.md
+  - Encrypt the secrets: howto/encrypt-secrets.md
+  - Add a system extension: howto/add-a-system-extension.md
+  - Node labels, taints and pods on control planes: howto/labels-and-taints.md
+  - Use talosctl and renew the talosconfig: howto/use-talosctl.md
   - Move a cluster to another subnet: howto/move-to-another-subnet.md
   - One VLAN per cluster: howto/vlan-per-cluster.md
-  - A site without internet: howto/air-gapped.md
+  - Air-gapped installation: howto/air-gapped.md
   - Secure Boot: howto/secure-boot.md
-  - Change the BMC passwords: howto/rotate-bmc-passwords.md
+  - Rotate BMC passwords: howto/rotate-bmc-passwords.md
   - Upgrade Talos: howto/upgrade-talos.md
   - Restore etcd: howto/restore-etcd.md
   - Move the controller: howto/restore-the-controller.md
@@ -115,20 +119,20 @@ nav:
     - Status: reference/cli/status.md
     - Machines: reference/cli/machines.md
     - The service: reference/cli/service.md
-    - This program: reference/cli/program.md
+    - Other: reference/cli/program.md
   - provision.yaml: configuration.md
-  - Keys of provision.yaml: reference/configuration.md
+  - provision.yaml keys: reference/configuration.md
   - Events, states, causes: reference/events.md
-  - Reasons and verdicts of rollouts: reference/rollouts.md
+  - Rollout reasons and verdicts: reference/rollouts.md
   - Effects of config changes: reference/effects.md
   - Patches: reference/patches.md
-  - Checks of the doctor: reference/doctor.md
+  - Doctor checks: reference/doctor.md
   - Metrics: reference/metrics.md
   - Alerts: reference/alerts.md
-  - Moves between states: reference/moves.md
+  - State transitions: reference/moves.md
   - Admin API: reference/api.md
   - Inventory fields and rules: reference/inventory.md
-  - Functions of templates: reference/templates.md
+  - Template functions: reference/templates.md
   - BMC vendors and errors: reference/bmc.md
   - Limits: limits.md
 - Background:

@@ -5,12 +5,20 @@ import "github.com/talos-provision/provision/e2e/fleet"
 // setting is the state that a page assumes.
 type setting struct {
 	fleet  fleet.Config
-	before string // shell commands that were run before the page begins
+	before string   // shell commands that were run before the page begins
+	tools  []string // programs from `make deps` that the page needs
+	// edits appends each YAML block of the page to the file in its first line, after before.
+	edits bool
 }
 
 const (
 	install = "provision install --cluster k8s-prod"
 	backup  = install + " && provision state backup provision.backup && mkdir -p etc"
+
+	firstAddress = `$(sed -n 's/^ip: //p' nodes/k8s-prod/node-01.yaml)`
+	// laidOut leaves the directory as the README does: with generated configs, and nodes that run them.
+	laidOut = install + ` && provision cluster init k8s-prod --control-planes 'node-[01-03]' --install-disk auto --sops=false` +
+		` --endpoint "https://` + firstAddress + `:6443" </dev/null && ` + install
 )
 
 var (
@@ -28,6 +36,10 @@ var settings = map[string]setting{
 	"docs/install.md":                      {fleet: fresh, before: install},
 	"docs/operations.md":                   {fleet: fresh, before: install},
 	"docs/troubleshooting.md":              {fleet: fresh, before: install},
+	"docs/howto/add-a-system-extension.md": {fleet: running, edits: true},
+	"docs/howto/encrypt-secrets.md":        {fleet: fresh, before: laidOut, tools: []string{"sops"}},
+	"docs/howto/labels-and-taints.md":      {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
+	"docs/howto/use-talosctl.md":           {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
 	"docs/howto/move-to-another-subnet.md": {fleet: running},
 	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},
 	"docs/howto/restore-the-controller.md": {fleet: fresh, before: install},

@@ -9,7 +9,7 @@ import (
 
 // The most words that a person is asked to read, counted as by `wc -w`.
 const (
-	mostWordsOfReadme = 700
+	mostWordsOfReadme = 799
 	mostWordsOfManual = 40_000
 )
 

@@ -50,6 +50,20 @@ var rules = []rule{
 	{page: "docs/howto/add-a-node.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestANewNodeStopsNothingAndOneCommitTakesItToReady"},
 	{page: "docs/howto/replace-a-disk.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestAReplacedDiskIsNoticedAndTheNewOneProposed"},
 
+	// Tasks on a running cluster. These fleets have no Kubernetes API, hence --no-drain.
+	{page: "docs/howto/encrypt-secrets.md", match: re(`provision init --sops`), way: executed,
+		after: `grep -qF 'ENC[' bmc-password.sops.yaml && grep -qF 'ENC[' configs/k8s-prod/secrets.sops.yaml && ls .sops.yaml ~/.config/sops/age/keys.txt &&
+[ ! -e bmc-password ] && [ ! -e configs/k8s-prod/secrets.yaml ] && provision config diff --cluster k8s-prod`},
+	{page: "docs/howto/add-a-system-extension.md", match: re(`provision upgrade --cluster k8s-prod`), way: executed,
+		as: `${0} --no-drain --running-kubernetes v1.34.0`, says: `4 upgraded, 0 failed`},
+	{page: "docs/howto/labels-and-taints.md", match: re(`provision config apply --cluster k8s-prod`), way: executed, as: `${0} --no-drain`,
+		before: `provision config diff --cluster k8s-prod >diff; cat diff; grep -q room-a diff && grep -q 'taints.*effect: now' diff && ! grep 'effect: reboot' diff`,
+		after:  `provision config diff --cluster k8s-prod`},
+	{page: "docs/howto/use-talosctl.md", match: re(`talosctl config merge \S+`), way: executed, after: `n=` + firstAddress + ` && talosctl -e $n -n $n version`},
+	{page: "docs/howto/use-talosctl.md", match: re(`talosctl config info`), way: executed, says: `(?s)k8s-prod.*os:admin.*1 year`},
+	{page: "docs/howto/use-talosctl.md", match: re(`rm -f configs/k8s-prod/talosconfig`), way: executed, before: `grep crt: configs/k8s-prod/talosconfig >old-certificate`},
+	{page: "docs/howto/use-talosctl.md", match: re(`provision cluster init k8s-prod`), way: executed, after: `grep crt: configs/k8s-prod/talosconfig | grep -qvFf old-certificate`},
+
 	// Installing.
 	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
 	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
@@ -147,9 +161,9 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	// Upgrades.
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes v1\.36\.3( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
-		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `take the stops one after the other`},
+		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
-	{match: re(`provision upgrade --cluster k8s-prod --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `take the stops one after the other`},
+	{match: re(`provision upgrade --cluster k8s-prod --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
 	{match: re(`provision upgrade --cluster k8s-prod --canary node-02`), way: executed, as: `provision upgrade --cluster k8s-prod --canary node-04 --stops --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
 	{match: re(`provision upgrade --cluster k8s-prod( --to v1\.14\.1 --stops)? --continue`), way: elsewhere, by: "TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --running-kubernetes v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},

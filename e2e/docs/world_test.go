@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 )
 
@@ -67,8 +68,13 @@ func newWorld(t *testing.T, page string) *world {
 	}
 	// Emulated machines start in seconds, so they are polled more often than real ones.
 	w.add("provision.yaml", "upgrade: {poll: 500ms, grace: 2s}\n")
-	w.file("env", "export HOME="+w.dir+"\n", 0o600)
+	w.file("env", "export HOME="+t.TempDir()+"\n", 0o600) // an age key must be outside the repository
 	w.placePrograms()
+	for _, name := range set.tools {
+		if err := os.Symlink(needs.Cached(t, name), filepath.Join(w.dir, "path", name)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	pairs := make([]string, 0, 2*len(places)+8)
 	for _, p := range places {
 		pairs = append(pairs, p.documented, p.here)
@@ -83,7 +89,21 @@ func newWorld(t *testing.T, page string) *world {
 			t.Fatalf("prepare the world of %s: %s\nended with status %d:\n%s", page, set.before, got.status, got.out)
 		}
 	}
+	if set.edits {
+		w.edit(page)
+	}
 	return w
+}
+
+// edit appends each YAML block of a page to the file that the comment in its first line names.
+func (w *world) edit(page string) {
+	w.t.Helper()
+	for _, s := range snippets(w.t, page) {
+		if s.lang == "yaml" {
+			first, text, _ := strings.Cut(s.text, "\n")
+			w.add(strings.TrimPrefix(first, "# "), text)
+		}
+	}
 }
 
 // at replaces the places in a text by those of this environment.
@@ -100,7 +120,7 @@ func (w *world) file(name, text string, mode os.FileMode) {
 func (w *world) add(name, text string) {
 	w.t.Helper()
 	before, err := os.ReadFile(filepath.Join(w.dir, name))
-	if err != nil {
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		w.t.Fatal(err)
 	}
 	w.file(name, string(before)+text, 0o600)
