@@ -47,7 +47,7 @@ func (c *Controller) access(n inventory.Node) (Admin, error) {
 		if c.fleet.IsNode(n, observed) {
 			return nil
 		}
-		return failed(CauseWrongMachine, "the machine that answers is not %s: %s", n.Name, c.fleet.Match(observed).Reason)
+		return failed(CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, c.fleet.Match(observed).Reason)
 	})
 }
 
@@ -59,7 +59,7 @@ func (c *Controller) adminOf(n inventory.Node) Admin {
 	case err != nil:
 		return noAccess{err}
 	case admin == nil:
-		return noAccess{errors.New("the inventory names no talosconfig for this node")}
+		return noAccess{errors.New("the inventory has no talosconfig for this node")}
 	}
 	return admin
 }

@@ -152,7 +152,7 @@ func (n *node) withdrawn() string {
 	if n.begun || slices.ContainsFunc(n.c.current().of(n.Cluster), wanted) {
 		return ""
 	}
-	return "the inventory no longer has it with install: true"
+	return "it no longer has install: true in the inventory"
 }
 
 // declaredVolumes returns the names of the user and raw volumes in a valid machine config.

@@ -32,7 +32,7 @@ func arm(ctx context.Context, n *node) (transition, error) {
 	override, err := n.armBoot(ctx)
 	if errors.Is(err, bmc.ErrMustBeOff) && !n.BMC.NeverOff {
 		n.wasOn = true
-		return transition{State: Armed, Message: "is in its firmware, where its BMC takes no one-time boot; it is set when the machine is off"}, nil
+		return transition{State: Armed, Message: "in POST, where its BMC does not accept a one-time boot; it will be set while the machine is off"}, nil
 	}
 	if err != nil {
 		return transition{}, explainMustBeOff(err)
@@ -84,13 +84,13 @@ func (n *node) recheck(ctx context.Context) transition {
 	n.resumeStep = stepNone
 	switch {
 	case stored == stepOff && n.wasOn:
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was switched on since it was powered off; " + n.cycleWords()}
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was powered on again after the power-off; " + n.cycleWords()}
 	case stored == stepPoweringOn && !n.wasOn:
 		n.amend(func(r *store.Node) { r.Attempts-- })
-		return transition{State: Armed, Step: stepOff, Message: "is still off, although it was to be powered on"}
+		return transition{State: Armed, Step: stepOff, Message: "still off after the power-on request"}
 	case stored == stepPoweringOn && n.BMC.NeverOff && n.missedRestart(ctx):
 		n.amend(func(r *store.Node) { r.Attempts-- })
-		return transition{State: Armed, Step: stepPoweringOff, Message: "still runs, although it was to be restarted"}
+		return transition{State: Armed, Step: stepPoweringOff, Message: "still running after the restart request"}
 	}
 	return transition{}
 }
@@ -101,7 +101,7 @@ func beginCycle(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	}
 	if n.mustLeaveEtcd() {
-		return transition{State: Armed, Step: stepLeavingEtcd, Message: "leaves etcd"}, nil
+		return transition{State: Armed, Step: stepLeavingEtcd, Message: "leaving etcd"}, nil
 	}
 	return transition{State: Armed, Step: stepPoweringOff, Message: n.cycleWords()}, nil
 }
@@ -116,7 +116,7 @@ func powerOff(ctx context.Context, n *node) (transition, error) {
 	}
 	n.noteOff()
 	n.notePower(bmc.Off)
-	return transition{State: Armed, Step: stepOff, Message: "is off"}, nil
+	return transition{State: Armed, Step: stepOff, Message: "powered off"}, nil
 }
 
 // disarm takes the one-time boot back from a machine that may not be power cycled after all. It returns
@@ -195,7 +195,7 @@ func (n *node) refusedWhileOff(ctx context.Context, err error) error {
 		told.Hint = ""
 	}
 	f := classify(n.powerBackOn(ctx, err))
-	f.Hint = "this happened while it was off, and a machine that was on before is switched back on; check that network boot is enabled in the BIOS set-up, bmc.bootMode, and the BMC's firmware version"
+	f.Hint = "this happened while it was off, and a machine that was on before is powered back on; check that network boot is enabled in the BIOS setup, bmc.bootMode, and the BMC firmware version"
 	return f
 }
 

@@ -37,11 +37,11 @@ var stages = map[bootStage]struct {
 	stageDHCP:      {1, "its firmware got an address", CauseNoScript},
 	stageBinary:    {2, "iPXE was loaded", CauseNoScript},
 	stageScript:    {3, "its install script was served", CauseImageNotFinished},
-	stageUKI:       {3, "its firmware asked for the signed image", CauseImageNotFinished},
+	stageUKI:       {3, "its firmware requested the signed image", CauseImageNotFinished},
 	stageKernel:    {4, "the kernel was downloaded", CauseImageNotFinished},
 	stageInitramfs: {5, "kernel and initramfs were downloaded", CauseKernelNeverCameUp},
 	stageImage:     {5, "its image was downloaded", CauseMedium},
-	stageWiping:    {0, "it was to wipe its system disk and reboot", CauseKernelNeverCameUp},
+	stageWiping:    {0, "it was told to wipe its system disk and reboot", CauseKernelNeverCameUp},
 }
 
 // requests is what the boot services saw of the node since it was last powered on.
@@ -206,7 +206,7 @@ func (n *node) followBoot() transition {
 	n.amend(beginStage)
 	message := stages[seen.stage].message
 	if recorded == stageWiping {
-		message = "has rebooted after its wipe, and boots again to be installed: " + message
+		message = "rebooted after its wipe, booting again to install: " + message
 	}
 	return transition{State: Booting, Step: step(seen.stage), Message: message}
 }

@@ -22,7 +22,7 @@ import (
 // come up.
 var harmful = []struct{ prefix, why string }{
 	{"talos.experimental.wipe=", "wipes its disk"},
-	{"talos.halt_if_installed", "makes Talos stop where it finds an installation"},
+	{"talos.halt_if_installed", "makes Talos halt if it finds an installation"},
 	{httpboot.ConfigArg, "gives it another config"},
 }
 
@@ -61,7 +61,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return fmt.Errorf("boot %s from the network: %w", inventoried.Name, err)
 	}
 	if c.opts.Store == nil {
-		return errors.New("boot a node from the network without a state store: after a crash, nothing would show what was done")
+		return errors.New("boot a node from the network without a state store: after a crash, there would be no record of what was done")
 	}
 	args, err := inventoried.BootCommandLine()
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return err
 	}
 	defer c.unregister([]*node{n})
-	if err := n.saveTransition(transition{State: Pending, Message: "boots Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
+	if err := n.saveTransition(transition{State: Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
 		return err
 	}
 	if err := n.live(ctx); err != nil {

@@ -44,7 +44,7 @@ func (n *node) bootstrap(ctx context.Context) error {
 		return nil
 	}
 	if step(n.snapshot().Step) != stepBootstrapping {
-		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstraps etcd: every control plane of the cluster waits for it"}); err != nil {
+		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstrapping etcd: every control plane of the cluster is waiting for it"}); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (n *node) claimBootstrap(ctx context.Context) (waits string, err error) {
 	claim, err := n.c.opts.Store.Claim(ctx, []string{n.Cluster + "/" + bootstrapRight}, "bootstrap etcd on "+n.Name)
 	switch {
 	case errors.Is(err, store.ErrClaimed):
-		return fmt.Sprintf("another controller may bootstrap the cluster: %v", err), nil
+		return fmt.Sprintf("another controller may be bootstrapping the cluster: %v", err), nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case err != nil:
@@ -106,7 +106,7 @@ func (n *node) releaseBootstrap(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
 	defer cancel()
 	if err := n.bootstrapClaim.Release(bounded); err != nil {
-		n.c.opts.Log.Warn("the right to bootstrap a cluster could not be released; it ends by itself", "node", n.ID(), "error", err)
+		n.c.opts.Log.Warn("the cluster bootstrap lock could not be released; it will expire", "node", n.ID(), "error", err)
 	}
 	n.bootstrapClaim = nil
 }
@@ -153,7 +153,7 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 			continue
 		}
 		if err != nil {
-			found.doubt = fmt.Sprintf("it is not known whether %s is a control plane: %v", n.Name, err)
+			found.doubt = fmt.Sprintf("it is unknown whether %s is a control plane: %v", n.Name, err)
 			continue
 		}
 		if !has || !config.ControlPlane() {
@@ -174,7 +174,7 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 		return found, nil
 	}
 	if other := observer.StrangeControlPlane(ctx, first); other != "" {
-		found.doubt = "the cluster lists the control plane " + other + ", which the inventory does not have, and which may hold the cluster's data"
+		found.doubt = "the cluster lists the control plane " + other + ", which is not in the inventory and may hold the cluster's data"
 	}
 	return found, ctx.Err()
 }
@@ -193,7 +193,7 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 		case state.GivenUp() && record.SeenInMaintenance:
 			return false, "" // it was in maintenance in this run, so it is no etcd member
 		case state.GivenUp():
-			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and run again, or remove it from the inventory", name, state)
+			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and retry, or remove it from the inventory", name, state)
 		}
 		fresh = record.SeenInMaintenance
 	}
@@ -211,19 +211,19 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 		}
 		return false, notWaiting(inventoried, running)
 	}
-	return false, fmt.Sprintf("control plane %s does not answer, and may hold the cluster's data: start it, or remove it from the inventory", name)
+	return false, fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
 }
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.
 func notWaiting(n inventory.Node, r talos.Running) string {
 	if slices.ContainsFunc(r.Unmet, func(unmet string) bool { return strings.HasPrefix(unmet, "time: ") }) {
-		server := "its time server"
+		server := "its NTP server"
 		if n.NTP != "" {
-			server = "the time server " + n.NTP + " (`ntp`)"
+			server = "the NTP server " + n.NTP + " (`ntp`)"
 		}
-		return fmt.Sprintf("etcd of control plane %s waits for the time to be synchronised: the node does not reach %s", n.Name, server)
+		return fmt.Sprintf("etcd on control plane %s is waiting for time sync: the node cannot reach %s", n.Name, server)
 	}
-	return fmt.Sprintf("etcd of control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos says no more"))
+	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))
 }
 
 // etcdReader is an Admin that can look at the data of a control plane's etcd.
@@ -243,9 +243,9 @@ func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool
 	switch {
 	case fresh && errors.Is(err, talos.ErrNotSupported), fresh && errors.Is(err, talos.ErrNotAuthorized): // nothing better is to be had
 	case err != nil:
-		return fmt.Sprintf("it is not known whether the etcd of control plane %s has data: %v", name, err)
+		return fmt.Sprintf("it is unknown whether etcd on control plane %s has data: %v", name, err)
 	case !empty:
-		return fmt.Sprintf("etcd of control plane %s is preparing, and has not shown that it is empty: it may be pulling its image", name)
+		return fmt.Sprintf("etcd on control plane %s is preparing and not yet confirmed empty: it may be pulling its image", name)
 	}
 	return ""
 }

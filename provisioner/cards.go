@@ -24,7 +24,7 @@ type linkLister interface {
 
 var _, _ linkLister = talos.Prober{}, talos.Admin{}
 
-const cardsHint = "correct interface or bond.members in the inventory, or the links of the machine config, by the list above; if a card has no carrier, check its cable"
+const cardsHint = "fix interface or bond.members in the inventory, or the links of the machine config, using the list above; if a NIC has no carrier, check its cable"
 
 // argsFor returns the kernel arguments for the card that asks for the install script, and notes
 // that card.
@@ -117,7 +117,7 @@ func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node,
 	}
 	links, err := lister.Links(ctx, m.Host)
 	if err != nil {
-		return nil, fmt.Sprintf("its cards cannot be checked before: %v", err)
+		return nil, fmt.Sprintf("its NICs cannot be checked in advance: %v", err)
 	}
 	if config, err = config.BootedFrom(bootCard(n, m.Record.BootMAC, m.Host, links)); err == nil {
 		_, err = config.CheckLinks(n.IP, links)

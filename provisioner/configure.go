@@ -47,20 +47,20 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	}
 	answer, err := n.c.opts.Prober.Apply(ctx, host, config.Data(), true, n.checkMachine)
 	if err != nil {
-		return transition{}, refusedConfig(ctx, "the node does not accept its machine config in a dry run; "+n.diskNote(), err)
+		return transition{}, refusedConfig(ctx, "the node rejected its machine config in a dry run; "+n.diskNote(), err)
 	}
 	replaces, err := n.prepareDisks(ctx)
 	if err != nil {
 		return transition{}, err
 	}
 	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, diskID(disk, disks) })
-	message := "accepts its machine config; Talos goes to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
+	message := "machine config passed the dry run; installing Talos to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
 	if disk.Members != nil {
 		message += ", a mirror of " + strings.Join(disk.Members, " and ")
 	}
 	message += replaces
 	if len(warnings) > 0 {
-		message += "; warning: of the cards in its config, " + strings.Join(warnings, " and ")
+		message += "; warning: of the NICs in its config, " + strings.Join(warnings, " and ")
 	}
 	if len(answer.Warnings) > 0 {
 		message += "; Talos warns: " + strings.Join(answer.Warnings, "; ")
@@ -91,7 +91,7 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 	}
 	n.configsSent++
 	if n.configsSent > maxApplies {
-		return transition{}, failed(CauseTalos, "its machine config was sent %d times, and it stays in maintenance", maxApplies)
+		return transition{}, failed(CauseTalos, "its machine config was sent %d times, and it is still in maintenance mode", maxApplies)
 	}
 	config, err := n.configToSend()
 	if err != nil {
@@ -104,23 +104,23 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 		var refused *Failure
 		switch {
 		case err == nil:
-			return transition{State: Configured, Message: "took its machine config and installs itself"}, nil
+			return transition{State: Configured, Message: "accepted its machine config and is installing"}, nil
 		case ctx.Err() != nil:
 			return transition{}, ctx.Err()
 		case lifecycle.IsStoreError(err):
 			return transition{}, err
 		case errors.As(err, &refused), errors.Is(err, talos.ErrConfigRefused):
-			return transition{}, refusedConfig(ctx, "the node does not take its machine config", err)
+			return transition{}, refusedConfig(ctx, "the node rejected its machine config", err)
 		case errors.Is(err, talos.ErrOutcomeUnknown):
-			return transition{State: Configured, Step: stepUnsure, Message: "was sent its machine config, and went away before it answered"}, nil
+			return transition{State: Configured, Step: stepUnsure, Message: "machine config sent; the connection closed before a response"}, nil
 		case errors.Is(err, talos.ErrApplyInProgress), errors.Is(err, talos.ErrNotInMaintenance):
-			return transition{State: Configured, Step: stepUnsure, Message: "has a machine config already, and installs itself"}, nil
+			return transition{State: Configured, Step: stepUnsure, Message: "already has a machine config and is installing"}, nil
 		}
 		select {
 		case <-ctx.Done():
 			return transition{}, ctx.Err()
 		case <-patience.C:
-			return transition{State: Configured, Step: stepUnsure, Message: fmt.Sprintf("its maintenance API went away while its config was sent (%v)", err)}, nil
+			return transition{State: Configured, Step: stepUnsure, Message: fmt.Sprintf("the connection to its maintenance API closed while its config was being sent (%v)", err)}, nil
 		case <-time.After(n.c.opts.PollInterval):
 		}
 	}
@@ -150,7 +150,7 @@ func refusedConfig(ctx context.Context, what string, err error) error {
 	case errors.Is(err, talos.ErrConfigRefused):
 		return failed(CauseMachineConfig, "%s: %w", what, err)
 	case errors.Is(err, talos.ErrNotInMaintenance):
-		return failed(CauseConfigured, "%s: somebody else configured it meanwhile: %w", what, err)
+		return failed(CauseConfigured, "%s: someone else configured it in the meantime: %w", what, err)
 	}
 	return failed(CauseTalos, "%s: %w", what, err)
 }

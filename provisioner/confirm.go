@@ -13,16 +13,16 @@ import (
 // boards of a chassis share proves nothing.
 func (c *Controller) confirm(n inventory.Node, o talos.Observation) string {
 	if !o.Up() {
-		return fmt.Sprintf("Talos is not ready in maintenance (stage %q)", o.Stage)
+		return fmt.Sprintf("Talos is not ready in maintenance mode (stage %q)", o.Stage)
 	}
 	verdict := c.fleet.Match(o.Facts)
 	switch {
 	case verdict.Outcome == identity.Match && verdict.Name != n.ID():
-		return fmt.Sprintf("a different machine answers: it is %s (%s)", verdict.Name, verdict.Reason)
+		return fmt.Sprintf("a different machine responds: it is %s (%s)", verdict.Name, verdict.Reason)
 	case verdict.Outcome == identity.Conflict:
-		return "the machine that answers cannot be told apart: " + verdict.Reason
+		return "the machine that responds cannot be identified: " + verdict.Reason
 	case verdict.Outcome == identity.Nobody:
-		return fmt.Sprintf("a different machine answers: serial %q, UUID %q, MACs %v are no node's of this inventory", o.Facts.Serial, o.Facts.UUID, o.Facts.MACs)
+		return fmt.Sprintf("a different machine responds: serial %q, UUID %q, MACs %v match no node in the inventory", o.Facts.Serial, o.Facts.UUID, o.Facts.MACs)
 	}
 	// Talos 1.9 cannot tell its version in maintenance.
 	if o.Version != "" && n.TalosVersion != "" && o.Version != n.TalosVersion {

@@ -191,7 +191,7 @@ type Controller struct {
 // New makes a controller. It contacts no machine.
 func New(opts Options) (*Controller, error) {
 	if opts.Dial == nil || opts.Prober == nil {
-		return nil, errors.New("make the controller: Dial and Prober are required")
+		return nil, errors.New("create the controller: Dial and Prober are required")
 	}
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)

@@ -53,7 +53,7 @@ func (c *Controller) checkDelivery(n inventory.Node, goal Goal, args string) *Fa
 	case strings.Contains(" "+args, " "+httpboot.ConfigArg):
 		return failed(CauseArguments, "kernelArgs contain %s, and talos.delivery: url adds it too: remove one of them", httpboot.ConfigArg)
 	case n.IP == "" && c.opts.Leases == nil:
-		return failed(CauseArguments, "with talos.delivery: url, only the node's own address gets the machine config. This address is not known, because the node has no ip in the inventory and another DHCP server gives it one: set ip, or use talos.delivery: api")
+		return failed(CauseArguments, "with talos.delivery: url, only the node's own address gets the machine config. This address is unknown, because the node has no ip in the inventory and another DHCP server gives it one: set ip, or use talos.delivery: api")
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (c *Controller) HandOut(token string, source netip.Addr) (httpboot.Handout,
 		return httpboot.Handout{}, false
 	}
 	if !n.hasAddress(source) {
-		n.report(fmt.Sprintf("%s asked for its machine config and did not get it, because this is not known to be the node's address", source))
+		n.report(fmt.Sprintf("%s requested its machine config and was refused, because this is not known to be the node's address", source))
 		return httpboot.Handout{}, false
 	}
 	config, err := n.configToSend()
@@ -155,14 +155,14 @@ func (n *node) followConfig() transition {
 		return transition{}
 	}
 	n.lastObstacle = "" // it was about the machine without its config
-	return transition{State: Configured, Message: "fetched its machine config and installs itself"}
+	return transition{State: Configured, Message: "fetched its machine config and is installing"}
 }
 
 // mayHaveFetched returns the transition of a node that may have its config. From now on the node is
 // expected to install itself, and is not booted again (I2).
 func (n *node) mayHaveFetched() transition {
 	n.lastObstacle = ""
-	return transition{State: Configured, Step: stepUnsure, Message: "got its machine config, or a part of it, and probably installs itself"}
+	return transition{State: Configured, Step: stepUnsure, Message: "received all or part of its machine config and is probably installing"}
 }
 
 // runsFetchedConfig reports whether the configured Talos at host is this node with the config that

@@ -111,7 +111,7 @@ func (c *Controller) forget(departed []store.Node) error {
 		}
 		event := store.Event{
 			Time: time.Now().UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name, State: string(Pending), Previous: record.State,
-			Message: "has left the inventory, so its run does not continue with it",
+			Message: "removed from the inventory, so its run continues without it",
 		}
 		if err := c.opts.Store.Forget(record.Cluster, record.Name, event, m); err != nil {
 			return err

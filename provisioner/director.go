@@ -15,7 +15,7 @@ import (
 // waits for a limited time. Otherwise it boots its own disk.
 func (c *Controller) Direct(_ context.Context, r httpboot.Request) httpboot.Answer {
 	answer := c.direct(r)
-	c.opts.Log.Info("a machine asked for a boot script", "node", answer.Node, "boots", answer.Kind.String(), "reason", answer.Reason,
+	c.opts.Log.Info("a machine requested a boot script", "node", answer.Node, "boots", answer.Kind.String(), "reason", answer.Reason,
 		"source", r.Source, "serial", r.Facts.Serial, "boardSerial", r.Facts.BoardSerial, "uuid", r.Facts.UUID, "macs", r.Facts.MACs)
 	return answer
 }
@@ -38,7 +38,7 @@ func (c *Controller) direct(r httpboot.Request) httpboot.Answer {
 		return httpboot.Answer{Kind: httpboot.Wait, Node: verdict.Name, Reason: "the run that booted it was interrupted, and may continue soon"}
 	}
 	if n == nil {
-		answer := local(verdict.Name, "no run works on it")
+		answer := local(verdict.Name, "no run is working on it")
 		inventoried, _ := c.fleet.Node(verdict.Name)
 		answer.LocalBoot = inventoried.LocalBoot
 		return answer
@@ -79,11 +79,11 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	id, record := n.ID(), n.snapshot()
 	switch {
 	case n.armed() && n.manual && stages[n.observed().stage].rank >= stages[stageInitramfs].rank:
-		return local(id, "it has had its install script") // without a BMC, the network may come first at every boot
+		return local(id, "its install script was already served") // without a BMC, the network may come first at every boot
 	case n.armed():
 	case AsksPerson(record):
 		n.noteCaller(r)
-		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is checked once more before it gets its install script"}
+		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is being checked again before it gets its install script"}
 	case settled(State(record.State)):
 		if !r.Head {
 			n.noteReturn(State(record.State), r.Source)
@@ -119,7 +119,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	case wipeAsked:
 		stage, install = stageBinary, httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "its system disk is about to be wiped"}
 	case wipeAllowed: // only the next boot installs, and needs the config
-		install.Args, install.ConfigToken, install.Reason = args+" "+wipeArg, "", "its system disk is wiped, and it reboots"
+		install.Args, install.ConfigToken, install.Reason = args+" "+wipeArg, "", "wiping its system disk, then rebooting"
 	case wipeIdle, wipeLoaded:
 	}
 	if !r.Head { // a HEAD request is no boot

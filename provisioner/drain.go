@@ -77,7 +77,7 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	}
 	return &Failure{
 		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
-		Hint: "look at the PodDisruptionBudgets and volumes of its pods, and run again; --drain-timeout gives them more time, and " + noDrainHint,
+		Hint: "check the PodDisruptionBudgets and volumes of its pods and retry; --drain-timeout gives them more time, and " + noDrainHint,
 	}
 }
 
@@ -90,7 +90,7 @@ func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Durati
 	}
 	ours, err := object.Cordon(ctx, n.run.ID, "it is reinstalled")
 	if err == nil && !ours {
-		err = n.tell("somebody else cordoned it, so it will stay cordoned")
+		err = n.tell("someone else cordoned it, so it will stay cordoned")
 	}
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
 	}
 	err = c.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
 	if err != nil && !r.reinstalls {
-		c.opts.Log.Warn("a cordon of an earlier run stays", "cluster", r.Cluster, "error", err)
+		c.opts.Log.Warn("a cordon from an earlier run remains", "cluster", r.Cluster, "error", err)
 		return nil
 	}
 	return err
@@ -181,7 +181,7 @@ func (c *Controller) uncordonObject(ctx context.Context, r *run, name string, pa
 		return err
 	}
 	deadline := time.Now().Add(g.Timeouts.Gate)
-	if err := c.announce(r, store.Event{State: string(Pending), Message: "waits: " + err.Error() + guard.Until(deadline)}); err != nil {
+	if err := c.announce(r, store.Event{State: string(Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
 		return err
 	}
 	return guard.Retry(ctx, deadline, g.Timeouts.Poll, try)

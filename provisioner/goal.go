@@ -44,7 +44,7 @@ func ParseGoal(text string) (Goal, error) {
 		}
 		names = append(names, string(g.goal))
 	}
-	return "", fmt.Errorf("%q is not a goal: use %s", text, strings.Join(names, ", "))
+	return "", fmt.Errorf("%q is not a valid goal: use %s", text, strings.Join(names, ", "))
 }
 
 // State returns the state in which a node has reached the goal.
@@ -102,7 +102,7 @@ func (c *Controller) goalOf(n inventory.Node, goal Goal) (Goal, machineconfig.Co
 		return "", config, failed(CauseWrongPKI, "%w", err)
 	case admin == nil:
 		return "", config, &Failure{
-			Cause: CauseWrongPKI, Err: errors.New("the goal " + string(goal) + " needs the cluster's talosconfig, and the inventory names none"),
+			Cause: CauseWrongPKI, Err: errors.New("the goal " + string(goal) + " needs the cluster's talosconfig, and the inventory has none"),
 			Hint: "give the cluster a talosconfig in its _defaults.yaml, or run with --until configured",
 		}
 	}

@@ -77,13 +77,13 @@ func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
 }
 
 // switchOffHint is the way past a check or a hook that fails because of the node itself, or because its cluster is dead.
-const switchOffHint = "checks and hooks do not run for a node that is switched off (`provision bmc power off`)"
+const switchOffHint = "checks and hooks do not run for a node that is powered off (`provision bmc power off`)"
 
 // guardHints has the remedy for each refusal by a guard.
 var guardHints = map[approval.Code]string{
-	approval.CodeClosed:    "run again when it is open; --outside-window begins at once",
+	approval.CodeClosed:    "retry when it is open; --outside-window starts immediately",
 	approval.CodeUnhealthy: noDrainHint,
-	approval.CodeCheck:     "run again when the check passes; " + switchOffHint,
+	approval.CodeCheck:     "retry when the check passes; " + switchOffHint,
 }
 
 // failure returns the failure for a refusal by a guard. It names what the other guards have found too.
@@ -204,7 +204,7 @@ func (n *node) lookAtGuards(ctx context.Context) (m *observation.Machine, v verd
 }
 
 // errMissedTurn sends a working node back to the guards, as when a run is continued or a Node has become Ready.
-var errMissedTurn = errors.New("it works, and must pass the guards of its cluster again")
+var errMissedTurn = errors.New("it is in service and must pass the cluster guards again")
 
 // missedTurn returns an error if the node is about to be taken away without its hooks or its drain.
 func (n *node) missedTurn(m *observation.Machine) error {
@@ -216,7 +216,7 @@ func (n *node) missedTurn(m *observation.Machine) error {
 	case n.manual, !n.needsGuards(m, n.cycleAction()), n.guards.hooked && !n.owesDrain(m):
 		return nil
 	case n.guards.sentBack:
-		return &Failure{Cause: CauseGuard, Hold: true, Err: errors.New("it was not drained, because it comes and goes"), Hint: "run again; " + noDrainHint}
+		return &Failure{Cause: CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint}
 	}
 	n.guards.sentBack, n.guards.works = true, true
 	return errMissedTurn
@@ -239,7 +239,7 @@ func (n *node) leaveGuards(ctx context.Context) {
 	if n.guards.works {
 		n.uncordon(ctx)
 		if err := n.c.endHooks(ctx, n.run, n.Name); err != nil {
-			n.c.opts.Log.Warn("a hook failed after the node, and runs again at the end of the run", "node", n.ID(), "error", err)
+			n.c.opts.Log.Warn("a hook failed after the node, and will be retried at the end of the run", "node", n.ID(), "error", err)
 		}
 	}
 	n.run.away.leave(n, n.down() && !n.done())

@@ -26,7 +26,7 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 		return f
 	}
 	if origin := configs.DiskOrigin(n); origin != "" {
-		f.Hint = fmt.Sprintf("correct %s, and run again; `provision describe %s` shows the disks", origin, n.ID())
+		f.Hint = fmt.Sprintf("fix %s and retry; `provision describe %s` shows the disks", origin, n.ID())
 	}
 	h := hardwareOf(talos.Observation{Disks: disks}, nil)
 	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" && !machineconfig.IsMirror(n.InstallDisk) {

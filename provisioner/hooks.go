@@ -40,7 +40,7 @@ func (n *node) beginHooks(ctx context.Context) error {
 	if n.guards.hooked = err == nil; err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return &Failure{Cause: CauseGuard, Hold: true, Err: err, Hint: "correct the hook, and run again; " + switchOffHint}
+	return &Failure{Cause: CauseGuard, Hold: true, Err: err, Hint: "fix the hook and retry; " + switchOffHint}
 }
 
 // endHooks runs the steps "after" that are owed for a node, or with an empty name all that are left.

@@ -19,10 +19,10 @@ func identify(ctx context.Context, n *node) (transition, error) {
 	}
 	if n.mustLeaveEtcd() && !wasControlPlane {
 		n.freeCycleSlot()
-		return transition{State: Pending, Message: "turns out to be a control plane"}, nil
+		return transition{State: Pending, Message: "detected as a control plane"}, nil
 	}
 	if n.manual {
-		return transition{State: Identified, Message: "has no BMC; its machine must show the " + string(n.snapshot().IdentifiedBy) + " of the inventory"}, nil
+		return transition{State: Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory"}, nil
 	}
 	id := n.session.Identity
 	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, n.c.identifiedBy(n.Node, id.Facts, n.machine))}, nil
@@ -78,6 +78,6 @@ func (n *node) closeBMC(ctx context.Context) {
 
 func (n *node) warnOfSession(err error) {
 	if err != nil {
-		n.c.opts.Log.Warn("could not end the BMC session", "node", n.ID(), "bmc", n.BMC.Address, "error", err)
+		n.c.opts.Log.Warn("could not close the BMC session", "node", n.ID(), "bmc", n.BMC.Address, "error", err)
 	}
 }

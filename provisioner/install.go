@@ -66,7 +66,7 @@ func (n *node) tellReturn() error {
 	if !n.newReturn() {
 		return nil
 	}
-	return n.tell("boots from the network again: its own disk was offered to it")
+	return n.tell("booted from the network again and was directed to its own disk")
 }
 
 // lookInstalled asks the node once. The zero transition means that it is not installed yet.
@@ -83,7 +83,7 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 		case running.Reached && n.c.fleet.IsNode(n.Node, running.Facts):
 			return n.judgeInstalled(ctx, host, running)
 		case running.Reached:
-			n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster answers: %s", host, n.c.fleet.Match(running.Facts).Reason)})
+			n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster responds: %s", host, n.c.fleet.Match(running.Facts).Reason)})
 		case running.WrongPKI:
 			if next, err := n.judgeUncertified(ctx, host); err != nil || next.State != "" {
 				return next, err
@@ -110,7 +110,7 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 const searchPolls = 10
 
 // certificateHint is the hint for a node whose certificate does not contain its address.
-const certificateHint = "Talos names the addresses of the node in its certificate, without those in the cluster's pod and service subnets: compare the node's ip with the addresses and subnets of its machine config"
+const certificateHint = "Talos lists the node's addresses in its certificate, except those in the cluster's pod and service subnets: compare the node's ip with the addresses and subnets of its machine config"
 
 // judgeInstalled decides by what the node reports to an administrator.
 func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
@@ -120,7 +120,7 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 			return transition{}, n.tellWaiting(waits)
 		}
 		if news := n.noteSighting(sighting{what: waits}); news {
-			return transition{}, n.tell("installs itself: " + waits)
+			return transition{}, n.tell("installing: " + waits)
 		}
 		return transition{}, nil
 	}
@@ -133,7 +133,7 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 		return transition{}, nil
 	}
 	if differs != "" {
-		return transition{}, failed(CauseInstalledDiffers, "it is installed, but not as the inventory says: %s", differs)
+		return transition{}, failed(CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
 	}
 	if err := n.leaveNetworkBoot(ctx); err != nil {
 		return transition{}, err
@@ -160,9 +160,9 @@ func notInstalled(r talos.Running) string {
 
 // phaseTexts has a sentence for each phase of an unfinished installation that Talos reports.
 var phaseTexts = map[string]string{
-	"pending":            "the installation has not begun",
-	"installing":         "Talos is installing itself",
-	"waiting-for-reboot": "Talos is on the disk and waits for its reboot",
+	"pending":            "the installation has not started",
+	"installing":         "Talos is installing",
+	"waiting-for-reboot": "Talos is on the disk and waiting to reboot",
 	"failed":             "the installation failed",
 }
 
@@ -231,14 +231,14 @@ func (n *node) judgeUncertified(ctx context.Context, host string) (transition, e
 			return transition{}, nil
 		}
 		if unsure {
-			return transition{State: Maintenance, Step: stepApplying, Message: "is in maintenance and did not take its config yet; it is sent again"}, nil
+			return transition{State: Maintenance, Step: stepApplying, Message: "still in maintenance mode without its config; sending it again"}, nil
 		}
 		if since < maintenanceGrace {
 			return transition{}, nil
 		}
-		return transition{}, failed(CauseMaintenanceAgain, "it took its machine config and is in maintenance again at %s", host)
+		return transition{}, failed(CauseMaintenanceAgain, "it accepted its machine config and is in maintenance mode again at %s", host)
 	case talos.Configured:
-		n.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("at %s a Talos answers that does not accept the certificate of the talosconfig", host)})
+		n.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
 	case talos.Unreachable:
 	}
 	return transition{}, nil
@@ -266,7 +266,7 @@ func (s sighting) text(now time.Time, poll time.Duration) string {
 	if silent <= silentPolls*poll {
 		return s.what
 	}
-	return fmt.Sprintf("nothing has answered for %s; at %s it was: %s", silent.Round(time.Second), s.at.UTC().Format(time.TimeOnly+" MST"), s.what)
+	return fmt.Sprintf("no response for %s; last status at %s: %s", silent.Round(time.Second), s.at.UTC().Format(time.TimeOnly+" MST"), s.what)
 }
 
 // silentPolls is after how many PollIntervals without an answer a node counts as silent.
@@ -291,9 +291,9 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	case seen.cause != "" && last == seen.what: // otherwise it has been silent since, and may be elsewhere
 		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
 	case n.observed().returned:
-		return transition{}, failed(CauseNetworkAgain, "it booted from the network again after its install, and never answered from its disk in %s", timeout)
+		return transition{}, failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s", timeout)
 	case seen.what != "":
 		return transition{}, failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
 	}
-	return transition{}, failed(CauseNotInstalled, "it took its machine config and was silent for %s", timeout)
+	return transition{}, failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s", timeout)
 }

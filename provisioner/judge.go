@@ -24,7 +24,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	case !n.Install:
 		return p.decide(ActionSkip, "install is not true in the inventory")
 	case c.ofOtherSite(n):
-		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller works on %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
+		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
 	}
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
@@ -56,7 +56,7 @@ func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Requ
 		return failed(CauseArguments, "render the kernel command line: %w", err)
 	}
 	if slices.ContainsFunc(strings.Fields(args), isWipe) {
-		return failed(CauseArguments, "its kernelArgs have %s, with which Talos wipes its disk and reboots at every boot: take it out, and name the node with --reinstall", wipeArg)
+		return failed(CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
 	goal, missing := c.goalWithin(p, m, request.Until)
@@ -94,13 +94,13 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 	case !c.overtaken(p, m):
 		return c.judgeInterrupted(p, m, request)
 	case p.Reinstall && m.Record.FormerSystem == "":
-		f := held(CauseConfigured, "it was silent when run %s was told to wipe it, so nothing shows whether the installation at %s is that one or a newer one", unfinished, m.Host)
-		f.Hint = "see what it runs; to wipe this installation, name it with --reinstall again"
+		f := held(CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
+		f.Hint = "check what it runs; to wipe this installation, pass it to --reinstall again"
 		return p.refuse(f)
 	default:
 		p.Reinstall = false // the permission was for an installation that is gone (I15)
 		p = judgeConfigured(p, m)
-		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, which does nothing more to it", unfinished)
+		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, so that run skips it", unfinished)
 		return p
 	}
 	return c.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
@@ -138,8 +138,8 @@ func (c *Controller) overtaken(p PlanNode, m *observation.Machine) bool {
 func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	r := m.Record
 	if r.Reinstall && !p.Reinstall && step(r.Step) == stepLeavingEtcd {
-		f := held(CauseEtcd, "run %s began to reinstall it, and may have removed it from etcd; its power was not touched", r.Run)
-		f.Hint = "to continue, name it with --reinstall again"
+		f := held(CauseEtcd, "run %s started reinstalling it, and may have removed it from etcd; its power was not touched", r.Run)
+		f.Hint = "to continue, pass it to --reinstall again"
 		return p.refuse(f)
 	}
 	if r.Reinstall && !p.Reinstall && step(r.Step) == stepPoweringOff && p.installedBy != "" && switchedOff(m) {
@@ -160,7 +160,7 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 	case wipes && p.Destroys == nil:
 		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
 	case p.Reinstall && !wipes:
-		reason += "; that run has wiped it already, and does not do it again"
+		reason += "; that run already wiped it and will not wipe it again"
 	}
 	p.record = r
 	return p.decide(ActionResume, reason)
@@ -179,11 +179,11 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 		return p.decide(ActionInstall, p.howFound())
 	}
 	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
-	reason := "already in maintenance at " + p.host + ", confirmed by its identity"
+	reason := "already in maintenance mode at " + p.host + ", confirmed by its identity"
 	if !p.Until.Installs() {
 		if left := preflight.Losses(m, preflight.Sweep); p.Reinstall && len(left) > 0 {
-			f := held(CauseVolumes, "it is in maintenance, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
-			f.Hint = "wipe them with `talosctl wipe disk`, or name it with --reinstall in a run that gives it its machine config"
+			f := held(CauseVolumes, "it is in maintenance mode, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
+			f.Hint = "wipe them with `talosctl wipe disk`, or pass it to --reinstall in a run that gives it its machine config"
 			return p.refuse(f)
 		}
 		return p.decide(ActionDone, reason)
@@ -192,7 +192,7 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 		return p
 	}
 	if _, err := p.config.SelectDisk(m.Probe.Disks); err != nil && len(m.Probe.Disks) > 0 {
-		p.Warnings = append(p.Warnings, "its install disk is not certain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
+		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
 	}
 	if disk := m.TalosDisk(); disk != "" {
 		reason += "; keeps Talos and the volumes on " + disk
@@ -206,8 +206,8 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 // judgeSilent decides about a machine on which no Talos was found.
 func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
-		f := held(CauseIdentity, "it is switched on, and %s: only a person decides to install it", doubt)
-		f.Hint = fmt.Sprintf("see whose machine it is; if it is to be installed, run provision install --cluster %s --node %s", p.Cluster, p.Node)
+		f := held(CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
+		f.Hint = fmt.Sprintf("check who owns the machine; to install it, run provision install --cluster %s --node %s", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
 	r := m.Record
@@ -216,7 +216,7 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 	case p.installedBy == "":
 	case installing && p.Until.Installs():
 		p.state = Configured
-		return p.decide(ActionFollow, fmt.Sprintf("run %s gave it its machine config, and it installs itself", p.installedBy))
+		return p.decide(ActionFollow, fmt.Sprintf("run %s applied its machine config, and it is installing", p.installedBy))
 	case switchedOff(m):
 		return p.refuseLeftOff(r)
 	}
@@ -226,7 +226,7 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 	}
 	reason := p.howFound()
 	if p.MayBeInUse = p.unknown && !p.Manual; p.MayBeInUse {
-		reason += ", no Talos answers: it may be in use"
+		reason += ", no Talos responds: it may be in use"
 	}
 	return p.decide(ActionInstall, reason)
 }
@@ -249,8 +249,8 @@ func switchedOff(m *observation.Machine) bool {
 
 // refuseLeftOff holds an installed machine that a run has switched off, and says so.
 func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
-	f := held(CauseConfigured, "run %s switched it off to wipe it and install it anew, and was cut short", r.Run)
-	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and install it anew, name it with --reinstall", p.Cluster, p.Node)
+	f := held(CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
+	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and reinstall it, pass it to --reinstall", p.Cluster, p.Node)
 	return p.refuse(f)
 }
 
@@ -263,7 +263,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	switch {
 	case ours && n.IP != "" && n.IP != m.Host:
 		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
-		f.Hint = "correct its ip in the inventory; to wipe it and install it anew with that ip, name it with --reinstall"
+		f.Hint = "fix its ip in the inventory; to wipe and reinstall it with that ip, pass it to --reinstall"
 		return p.refuse(f)
 	case ours && p.Until.needsAccess() && !stageInstalled[running.Stage]:
 		p.state = Configured
@@ -272,12 +272,12 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 		p.state = Installed
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
-		return p.decide(ActionSkip, fmt.Sprintf("is installed and runs Talos %s, not %s: only an upgrade changes the version", running.Version, n.TalosVersion))
+		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use `provision upgrade` to change the version", running.Version, n.TalosVersion))
 	case ours && p.Until.needsAccess():
 		p.state = p.Until.State()
 		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
 	case State(m.Record.State).Rank() >= Maintenance.Rank() && (n.IP == "" || n.IP == m.Host):
-		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it was configured since", m.Record.Run))
+		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it has been configured since", m.Record.Run))
 	}
 	return p.permitted(m, preflight.Install, preflight.Consent{})
 }

@@ -34,7 +34,7 @@ func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host strin
 		if known.IsNode(n, o.Facts) {
 			return nil
 		}
-		return failed(CauseWrongMachine, "the machine that answers at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)
+		return failed(CauseWrongMachine, "the machine that responds at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)
 	})
 	if !errors.Is(err, talos.ErrNotInMaintenance) {
 		return lines, err

@@ -66,7 +66,7 @@ func (n *node) askWitness(ctx context.Context) (words []string) {
 		return nil
 	})
 	if err != nil {
-		n.c.opts.Log.Info("could not ask the BMC for the machine's last words", "node", n.ID(), "error", err)
+		n.c.opts.Log.Info("could not read the last console output from the BMC", "node", n.ID(), "error", err)
 	}
 	return words
 }

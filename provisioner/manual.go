@@ -20,7 +20,7 @@ import (
 // personTimeout is how long a run waits for a person, unless the node's boot timeout is longer.
 const personTimeout = time.Hour
 
-const personHint = "switch it on or restart it, and let it boot from the network"
+const personHint = "power it on or restart it, and let it boot from the network"
 
 // judgeManual completes the decision about a node without a BMC.
 func judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
@@ -32,21 +32,21 @@ func judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	}
 	switch {
 	case p.Action == ActionResume && State(p.record.State) == Armed:
-		f := held(CauseNoBMC, "run %s was power cycling it, and its bmc.address is gone since", p.record.Run)
-		f.Hint = "put its bmc.address back; without it, see that the machine is on, and run again"
+		f := held(CauseNoBMC, "run %s was power cycling it, and its bmc.address has since been removed", p.record.Run)
+		f.Hint = "restore its bmc.address; without it, check that the machine is on and retry"
 		return p.refuse(f)
 	case p.Action != ActionInstall:
 		return p
 	case !takesArguments(p.node):
-		f := failed(CauseNoBMC, "it has no bmc.address, which a boot with secureBoot or bmc.boot: virtual-media needs")
-		f.Hint = "give the node a bmc.address, or boot its image by hand until it waits in maintenance, and run again"
+		f := failed(CauseNoBMC, "it has no bmc.address, which is required for secureBoot or bmc.boot: virtual-media")
+		f.Hint = "give the node a bmc.address, or boot its image manually until it is in maintenance mode and retry"
 		return p.refuse(f)
 	case request.Automatic:
-		f := held(CauseNoBMC, "it has no bmc.address, so nothing shows whether it is in use, and only a person can switch it on")
-		f.Hint = fmt.Sprintf("give the node a bmc.address, or run provision install --cluster %s --node %s and switch it on", p.Cluster, p.Node)
+		f := held(CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")
+		f.Hint = fmt.Sprintf("give the node a bmc.address, or run provision install --cluster %s --node %s and power it on", p.Cluster, p.Node)
 		return p.refuse(f)
 	}
-	return p.decide(ActionInstall, p.Reason+"; it has no bmc.address, so a person must switch it on")
+	return p.decide(ActionInstall, p.Reason+"; it has no bmc.address, so it must be powered on manually")
 }
 
 // formerBMC returns the BMC behind which the state has met a machine, or "".
@@ -74,7 +74,7 @@ func (n *node) askPerson() transition {
 	}
 	return transition{
 		State: Armed, Step: stepAsking,
-		Message: fmt.Sprintf("waits for a person until %s: %s", time.Now().Add(n.patience()).Format("15:04 MST"), hint),
+		Message: fmt.Sprintf("waiting for an operator until %s: %s", time.Now().Add(n.patience()).Format("15:04 MST"), hint),
 	}
 }
 
@@ -119,9 +119,9 @@ func awaitPerson(ctx context.Context, n *node) (transition, error) {
 		case <-poll.C:
 		case <-over.C:
 			if refused := n.observed().refused; refused != "" {
-				return transition{}, failed(CauseIdentity, "a machine that asked for its install script was sent to its own disk: %s", refused)
+				return transition{}, failed(CauseIdentity, "a machine that requested its install script was sent to its own disk: %s", refused)
 			}
-			return transition{}, failed(CauseNotSwitchedOn, "it has no BMC, and its machine did not ask for its script within %s", patience)
+			return transition{}, failed(CauseNotSwitchedOn, "it has no BMC, and its machine did not request its script within %s", patience)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (n *node) admit(ctx context.Context, caller identity.Facts) (transition, er
 		case err != nil:
 			return transition{}, failed(CauseEtcd, "%w; it was not wiped", err)
 		case by != "":
-			left = "; " + by + " took it out of etcd"
+			left = "; " + by + " removed it from etcd"
 		}
 	}
 	n.c.fleet.Learn(n.ID(), caller)
@@ -150,5 +150,5 @@ func (n *node) admit(ctx context.Context, caller identity.Facts) (transition, er
 		}
 	})
 	n.c.powerOns.Note(now, n.powerGroups()...) // machines with a BMC make room for it (I10)
-	return transition{State: PowerCycled, Message: fmt.Sprintf("was switched on, attempt %d of %d%s", n.snapshot().Attempts, n.c.budgets().Attempts, left)}, nil
+	return transition{State: PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.c.budgets().Attempts, left)}, nil
 }

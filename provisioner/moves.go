@@ -32,49 +32,49 @@ type move struct {
 func moves() []move {
 	return []move{
 		{Pending, "it was powered on too recently, or the power window is full", "wait for its turn", Pending},
-		{Pending, "it works, and must be wiped", "wait for its checks, run its hooks, and drain it", Pending},
-		{Pending, "its BMC belongs to this node only, and no configured Talos answers", "keep the BMC session until the power-on", Identified},
-		{Pending, "it has no BMC, its file identifies it, and nothing shows that it is installed", "go on without a BMC", Identified},
+		{Pending, "it is in service and must be wiped", "wait for its checks, run its hooks, and drain it", Pending},
+		{Pending, "its BMC belongs to this node only, and no configured Talos responds", "keep the BMC session until the power-on", Identified},
+		{Pending, "it has no BMC, its file identifies it, and nothing shows that it is installed", "continue without a BMC", Identified},
 
 		{Identified, "it may be power cycled", "set the one-time network boot and read it back", Armed},
-		{Identified, "its BMC takes the one-time boot only while the machine is off", "leave that to the power cycle", Armed},
-		{Identified, "it has no BMC", "ask a person to switch it on", Armed},
+		{Identified, "its BMC accepts the one-time boot only while the machine is off", "leave that to the power cycle", Armed},
+		{Identified, "it has no BMC", "ask an operator to power it on", Armed},
 
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
-		{Armed, "it works, and this process has not run its hooks or drained it", "clear the one-time boot, and start again", Pending},
+		{Armed, "it is in service, and this process has not run its hooks or drained it", "clear the one-time boot, and start over", Pending},
 		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
-		{Armed, "it has no BMC, asks for its script, and may still be installed", "store that this machine gets the script", PowerCycled},
-		{Armed, "it has no BMC, and a person has booted it into maintenance", "confirm the node", Maintenance},
+		{Armed, "it has no BMC, requests its script, and may still be installed", "record that this machine gets the script", PowerCycled},
+		{Armed, "it has no BMC, and an operator has booted it into maintenance", "confirm the node", Maintenance},
 
-		{PowerCycled, "its firmware or iPXE sends a request", "answer it", Booting},
-		{PowerCycled, "it asks for its script, and must be wiped", "store that it wipes its disk, then tell it to", Booting},
-		{PowerCycled, "Talos is in maintenance, on this machine", "confirm the node and clear its boot override", Maintenance},
-		{PowerCycled, "its machine config was handed out", "wait for its installation", Configured},
+		{PowerCycled, "its firmware or iPXE sends a request", "respond", Booting},
+		{PowerCycled, "it requests its script, and must be wiped", "record the wipe, then serve the wipe script", Booting},
+		{PowerCycled, "Talos is in maintenance mode, on this machine", "confirm the node and clear its boot override", Maintenance},
+		{PowerCycled, "its machine config was served", "wait for its installation", Configured},
 		{PowerCycled, "Talos runs from the network over its installation", "confirm it", Installed},
-		{PowerCycled, "the boot timeout is over, and attempts are left", "start again", Pending},
-		{PowerCycled, "DHCP reports a problem, or the node is silent", "publish it as an event", PowerCycled},
+		{PowerCycled, "the boot timed out, and attempts remain", "retry", Pending},
+		{PowerCycled, "DHCP reports a problem, or the node sends no requests", "publish it as an event", PowerCycled},
 
-		{Booting, "it sends a later request, or a download makes progress", "answer it", Booting},
-		{Booting, "it asks for its script, and must be wiped", "store that it wipes its disk, then tell it to", Booting},
+		{Booting, "it sends a later request, or a download makes progress", "respond", Booting},
+		{Booting, "it requests its script, and must be wiped", "record the wipe, then serve the wipe script", Booting},
 		{Booting, "it has loaded the kernel that wipes its disk, and will reboot", "set the one-time network boot again", Booting},
-		{Booting, "Talos is in maintenance, on this machine", "confirm the node and clear its boot override", Maintenance},
-		{Booting, "its machine config was handed out", "wait for its installation", Configured},
+		{Booting, "Talos is in maintenance mode, on this machine", "confirm the node and clear its boot override", Maintenance},
+		{Booting, "its machine config was served", "wait for its installation", Configured},
 		{Booting, "Talos runs from the network over its installation", "confirm it", Installed},
-		{Booting, "the boot timeout is over, and attempts are left", "start again", Pending},
-		{Booting, "it must be off to be armed after its wipe, and attempts are left", "start again, without the wipe", Pending},
-		{Booting, "it was told to wipe its disk but runs the old installation, and attempts are left", "start again, with the wipe", Pending},
+		{Booting, "the boot timed out, and attempts remain", "retry", Pending},
+		{Booting, "it must be off to be armed after its wipe, and attempts remain", "retry without the wipe", Pending},
+		{Booting, "it was told to wipe its disk but runs the old installation, and attempts remain", "retry with the wipe", Pending},
 
-		{Maintenance, "the boot override is gone, the disk exists, and a dry run succeeds", "store that the machine config is being sent", Maintenance},
-		{Maintenance, "it took its machine config, or may have taken it", "wait for its installation", Configured},
+		{Maintenance, "the boot override is gone, the disk exists, and a dry run succeeds", "record that the machine config is being sent", Maintenance},
+		{Maintenance, "it accepted its machine config, or may have accepted it", "wait for its installation", Configured},
 
 		{Configured, "it boots from the network again", "let it boot its own disk", Configured},
-		{Configured, "it is still in maintenance, and its answer was lost", "send the machine config again", Maintenance},
-		{Configured, "it accepts the cluster's certificate, and is installed as asked", "clear a boot override that the BMC kept", Installed},
+		{Configured, "it is still in maintenance mode, and its response was lost", "send the machine config again", Maintenance},
+		{Configured, "it accepts the cluster's certificate, and is installed as requested", "clear a boot override that the BMC kept", Installed},
 
-		{Installed, "every control plane waits for a bootstrap, and this node must begin", "bootstrap etcd", Installed},
-		{Installed, "only a network plug-in is missing, which a person must install", "say so and end the run", Installed},
-		{Installed, "Talos is running, and Kubernetes reports the node as Ready", "end the run", Ready},
+		{Installed, "every control plane is waiting for a bootstrap, and this node goes first", "bootstrap etcd", Installed},
+		{Installed, "only a CNI is missing, which an operator must install", "report it and finish the run", Installed},
+		{Installed, "Talos is running, and Kubernetes reports the node as Ready", "finish the run", Ready},
 	}
 }
 
@@ -124,7 +124,7 @@ func Diagram() string {
 // MovesTable returns the state machine as a Markdown table.
 func MovesTable() string {
 	var b strings.Builder
-	b.WriteString("| state | what is seen | what is done | next |\n| --- | --- | --- | --- |\n")
+	b.WriteString("| state | condition | action | next |\n| --- | --- | --- | --- |\n")
 	for _, m := range moves() {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", m.from, m.when, m.does, m.to)
 	}

@@ -170,7 +170,7 @@ func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
 }
 
 // goesOn begins the message of a node whose run is continued.
-const goesOn = "the run goes on: "
+const goesOn = "run resumed: "
 
 // storePlanned stores the plan's decision for the node, before any node is touched.
 func (n *node) storePlanned(p PlanNode) error {

@@ -40,7 +40,7 @@ func (n *node) checkOtherAddress(ctx context.Context) error {
 		n.otherAddress.found = n.otherAddress.looked
 	case time.Since(n.otherAddress.found) >= otherAddressPolls*poll:
 		n.noteHardware(o)
-		return failed(CauseOtherAddress, "Talos is up in maintenance at %s, which DHCP gave it, and silent at its own address %s", host, n.IP)
+		return failed(CauseOtherAddress, "Talos is up in maintenance mode at %s, which DHCP gave it, but unreachable at its own address %s", host, n.IP)
 	}
 	return nil
 }

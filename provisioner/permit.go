@@ -27,7 +27,7 @@ var refusalCauses = map[preflight.Code]Cause{
 func failureOf(r preflight.Refusal) *Failure {
 	f := &Failure{Cause: cmp.Or(refusalCauses[r.Code], CauseInternal), Err: errors.New(r.Text), Hint: r.Hint, Hold: true}
 	if f.Cause == CauseEtcd {
-		f.Err = errors.New("etcd cannot do without it: " + r.Text)
+		f.Err = errors.New("etcd still needs it: " + r.Text)
 	}
 	return f
 }

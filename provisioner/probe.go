@@ -22,7 +22,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 	switch o.State {
 	case talos.Maintenance:
 		if n.bootedOver && n.c.confirm(n.Node, o) == "" {
-			return transition{}, failed(CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance at %s. Nothing was written", host)
+			return transition{}, failed(CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance mode at %s. Nothing was written", host)
 		}
 		if n.lastObstacle = n.c.confirm(n.Node, o); n.lastObstacle != "" {
 			return transition{}, nil
@@ -50,7 +50,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 		if loaded && known {
 			return n.cameUpConfigured()
 		}
-		n.lastObstacle = "a configured Talos answers at " + host + ", and it is not known whose"
+		n.lastObstacle = "a configured Talos responds at " + host + ", and its identity is unknown"
 	case talos.Unreachable:
 		return transition{}, n.checkOtherAddress(ctx)
 	}
@@ -60,7 +60,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 // confirmation is the message for a confirmed node.
 func confirmation(host string, o talos.Observation) string {
 	if o.Version == "" {
-		return "Talos is up in maintenance at " + host
+		return "Talos is up in maintenance mode at " + host
 	}
-	return fmt.Sprintf("Talos %s is up in maintenance at %s", o.Version, host)
+	return fmt.Sprintf("Talos %s is up in maintenance mode at %s", o.Version, host)
 }

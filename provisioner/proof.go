@@ -40,7 +40,7 @@ func personNeeded(p PlanNode) string {
 	case p.Was != "":
 		return "it was " + p.Was + " before"
 	case p.IdentifiedBy == ByBMCAddress:
-		return "it is known by the address of its BMC alone"
+		return "it is identified only by its BMC address"
 	}
 	return ""
 }

@@ -28,7 +28,7 @@ func (n *node) awaitEtcdTurn(ctx context.Context) error {
 	}
 	turn := n.c.etcdTurn(n.Cluster)
 	if !n.hasEtcdTurn && !turn.TryAcquire(1) {
-		if err := n.tell("waits for its turn: control planes leave etcd one at a time"); err != nil {
+		if err := n.tell("waiting for its turn: control planes leave etcd one at a time"); err != nil {
 			return err
 		}
 		if err := turn.Acquire(ctx, 1); err != nil {
@@ -51,7 +51,7 @@ func (n *node) awaitEtcdTurn(ctx context.Context) error {
 			return transition{}, nil
 		}
 		told = failureOf(refusals[i])
-		return transition{}, n.tell("waits, because etcd cannot do without it yet: " + refusals[i].Text)
+		return transition{}, n.tell("waiting, because etcd still needs it: " + refusals[i].Text)
 	}, func() (transition, error) { return transition{}, told })
 	return err
 }
@@ -88,9 +88,9 @@ func leaveEtcd(ctx context.Context, n *node) (transition, error) {
 	case err != nil:
 		return transition{}, n.disarm(ctx, failed(CauseEtcd, "%w; it was not powered off", err))
 	case by == "":
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was no member of etcd; " + n.cycleWords()}, nil
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was not an etcd member; " + n.cycleWords()}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: by + " took it out of etcd; " + n.cycleWords()}, nil
+	return transition{State: Armed, Step: stepPoweringOff, Message: by + " removed it from etcd; " + n.cycleWords()}, nil
 }
 
 // removeMember lets another control plane remove the node from etcd. It returns that one's name, or "" if the

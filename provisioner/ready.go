@@ -47,7 +47,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		}
 		if n.defaultGoal && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf(
-				"runs as %s in Kubernetes, which has no network plug-in, as the machine configs say: install the network plug-in now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
+				"runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
 		}
 		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
 			return transition{}, n.tellWaiting(cmp.Or(n.bootstrapWaits, n.lastObstacle))
@@ -55,11 +55,11 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		n.rememberAddress(host, running.Version)
 		message := "is Ready in Kubernetes as " + running.Kubernetes.Name
 		if running.Kubernetes.Unregistered {
-			message = "runs its services and registers no Kubernetes node, as its machine config says"
+			message = "runs its services and registers no Kubernetes node, as set in its machine config"
 		}
 		return transition{State: Ready, Message: message}, nil
 	}
-	n.lastObstacle = "its Talos API does not answer"
+	n.lastObstacle = "its Talos API does not respond"
 	return transition{}, n.tellWaiting(n.lastObstacle)
 }
 
@@ -75,9 +75,9 @@ func notReady(r talos.Running) string {
 	case r.Kubernetes.Unregistered: // its config says so, and Talos does not wait for Kubernetes either
 		return ""
 	case !r.Kubernetes.Registered:
-		return "Talos is running, and Kubernetes does not know the node yet"
+		return "Talos is running, but the node has not registered with Kubernetes yet"
 	case !r.Kubernetes.Ready:
-		return "Talos is running, and Kubernetes says that the node " + r.Kubernetes.Name + " is not Ready"
+		return "Talos is running, but Kubernetes reports that the node " + r.Kubernetes.Name + " is not Ready"
 	}
 	return ""
 }
@@ -106,18 +106,18 @@ func (n *node) readyFailed() (transition, error) {
 		return transition{}, nil
 	}
 	if waits := n.bootstrapWaits; waits != "" {
-		return transition{}, failed(CauseBootstrap, "etcd of the cluster was not bootstrapped in %s: %s", timeout, n.waiting.withCrashes(waits))
+		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, n.waiting.withCrashes(waits))
 	}
 	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
 	switch crashes := n.waiting.crashes; {
 	case len(crashes) > 0:
-		failure.Hint = fmt.Sprintf("check the machine config for what Talos names; `talosctl logs %s --nodes %s` has the whole log; run again to continue waiting", crashes[0].Service, n.host())
+		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
-		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, look at the CNI's pods, and run again"
+		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):
-		failure.Hint = "the machine configs install no network plug-in, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
+		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
 	case n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready"):
-		failure.Hint = "the network plug-in may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "`, and run again"
+		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
 	}
 	return transition{}, failure
 }

@@ -33,7 +33,7 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 		return refusal, ""
 	}
 	if m.System != observation.Configured {
-		return nil, "its disks and its installer cannot be checked before, because there is no access to its Talos API"
+		return nil, "its disks and its installer cannot be checked in advance, because there is no access to its Talos API"
 	}
 	if refusal, unknown = c.checkCardsBeforeWipe(ctx, p.node, p.config, m); refusal != nil {
 		return refusal, ""
@@ -46,7 +46,7 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
 	disks, err := c.adminOf(m.Node).Disks(ctx, m.Host)
 	if err != nil {
-		return nil, fmt.Sprintf("its disks cannot be checked before: %v", err)
+		return nil, fmt.Sprintf("its disks cannot be checked in advance: %v", err)
 	}
 	target, err := config.SelectDisk(wiped(disks))
 	if err != nil {
@@ -84,22 +84,22 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 		reason[0] = "whatever is on its disk will be wiped: named with --reinstall"
 	}
 	if m.Volumes == nil {
-		p.Destroys = []string{"all of its system disk, with any volume of the user on it, and old system volumes on other disks; they cannot be read before"}
+		p.Destroys = []string{"all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance"}
 	}
 	if m.System == observation.Unproven && m.Powered() == observation.No {
-		p.Warnings = append(p.Warnings, "its BMC says that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos answers")
+		p.Warnings = append(p.Warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")
 	}
 	if isOlder(p.node.TalosVersion, m.Running.Version) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("it runs Talos %s, and gets the older %s of the inventory: correct talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it runs Talos %s, and will get the older %s from the inventory: fix talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
 	}
 	switch {
 	case m.Role == observation.UnknownRole:
-		p.Warnings = append(p.Warnings, "nothing tells its role, so it may be a control plane, and etcd was not checked")
+		p.Warnings = append(p.Warnings, "its role is unknown, so it may be a control plane, and etcd was not checked")
 	case m.Role == observation.Worker:
 	case request.AcceptDataLoss:
 		reason = append(reason, "its copy of the cluster's data is lost, as --accept-data-loss allows")
 	default:
-		reason = append(reason, "it is taken out of etcd first, and the other control planes wait for it")
+		reason = append(reason, "it is removed from etcd first, and the other control planes wait for it")
 	}
 	p.Warnings = append(p.Warnings, c.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
 	if unknown != "" {
@@ -129,8 +129,8 @@ func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfini
 	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
 		return nil
 	}
-	f := held(CauseIdentity, "run %s began to reinstall it, and its BMC at %s has another machine since", unfinished, p.BMC)
-	f.Hint = "correct bmc.address or the cabling; if this machine is to be wiped, name it with --reinstall again"
+	f := held(CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
+	f.Hint = "fix bmc.address or the cabling; to wipe this machine, pass it to --reinstall again"
 	return f
 }
 
@@ -149,7 +149,7 @@ func (n *node) pullInstaller(ctx context.Context) error {
 	if !pulls || n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
 		return nil
 	}
-	if err := n.tell("pulls its installer before it is wiped: " + image); err != nil {
+	if err := n.tell("pulling its installer before the wipe: " + image); err != nil {
 		return err
 	}
 	err := admin.Pull(ctx, n.plannedHost, image, nil)

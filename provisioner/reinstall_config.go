@@ -37,9 +37,9 @@ func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation
 		f.Hint, p.Destroys, p.MayBeInUse = problem.Finding.Hint, nil, false
 		return p.refuse(f)
 	case err != nil:
-		p.Warnings = append(p.Warnings, fmt.Sprintf("its new machine config cannot be compared with the one that it runs: %v", err))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("its new machine config cannot be compared with the running one: %v", err))
 	case len(keys) > 0:
-		p.Warnings = append(p.Warnings, "its new machine config differs from the one that it runs: "+strings.Join(keys, ", "))
+		p.Warnings = append(p.Warnings, "its new machine config differs from the running one: "+strings.Join(keys, ", "))
 	}
 	return p
 }

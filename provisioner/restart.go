@@ -14,7 +14,7 @@ import (
 // cycleWords says in an event what begins with stepPoweringOff.
 func (n *node) cycleWords() string {
 	if n.BMC.NeverOff {
-		return "prepares the restart"
+		return "preparing the restart"
 	}
 	return "powering off"
 }
@@ -42,7 +42,7 @@ func (n *node) restart(ctx context.Context) error {
 	n.restartDue = false
 	err := n.session.Restart(ctx, n.permit)
 	if errors.Is(err, bmc.ErrUnreachable) {
-		n.c.opts.Log.Warn("the BMC did not confirm the restart; the run waits for the boot", "node", n.ID(), "error", err)
+		n.c.opts.Log.Warn("the BMC did not confirm the restart; waiting for the boot", "node", n.ID(), "error", err)
 	} else if err != nil {
 		return n.disarm(ctx, err)
 	}
@@ -70,6 +70,6 @@ func explainMustBeOff(err error) error {
 		told.Hint = ""
 	}
 	f := classify(err)
-	f.Hint = "it has bmc.neverOff, so its power was left alone; let it boot any operating system, and run again"
+	f.Hint = "it has bmc.neverOff, so its power was not changed; let it boot any operating system and retry"
 	return f
 }

@@ -66,7 +66,7 @@ type Request struct {
 }
 
 // ErrBusy is returned if another run works on the cluster or on one of the nodes.
-var ErrBusy = errors.New("another run works on it")
+var ErrBusy = errors.New("another run is working on it")
 
 // run is a run that has not ended.
 type run struct {
@@ -101,7 +101,7 @@ func (r *run) stopReason() string {
 // error.
 func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if c.opts.Store == nil {
-		return Summary{}, errors.New("run without a state store: after a crash, nothing would show what was done")
+		return Summary{}, errors.New("run without a state store: after a crash, there would be no record of what was done")
 	}
 	if plan.request.Bootstrap && plan.steps.problem != nil {
 		return Summary{}, plan.steps.problem
@@ -183,7 +183,7 @@ func (c *Controller) claimKeys(ctx context.Context, cluster, run string, keys []
 		bounded, stop := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
 		defer stop()
 		if err := claim.Release(bounded); err != nil {
-			c.opts.Log.Warn("the claim on the nodes of a run could not be released; it ends by itself", "run", run, "error", err)
+			c.opts.Log.Warn("the claim on the nodes of a run could not be released; it will expire", "run", run, "error", err)
 		}
 	}, nil
 }
@@ -266,7 +266,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	}
 	c.mu.Unlock()
 	if other != nil {
-		return nil, fmt.Errorf("run %s: %w: run %s has not ended", plan.Cluster, ErrBusy, other.ID)
+		return nil, fmt.Errorf("run %s: %w: run %s has not finished", plan.Cluster, ErrBusy, other.ID)
 	}
 	stored, _, err := c.opts.Store.BeginRun(plan.storedRun())
 	r.Run = stored

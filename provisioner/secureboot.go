@@ -37,7 +37,7 @@ func (n *node) ukiURI() string {
 	}
 	uri, err := httpboot.UKIURL(n.c.opts.BootURL, key, n.Arch)
 	if err != nil {
-		n.c.opts.Log.Warn("the BMC gets no boot URI, so DHCP must give it to the machine", "node", n.ID(), "error", err)
+		n.c.opts.Log.Warn("no boot URI is set on the BMC, so DHCP must provide it", "node", n.ID(), "error", err)
 	}
 	return uri
 }
@@ -60,7 +60,7 @@ func (n *node) armOnce(ctx context.Context) (bmc.BootOverride, error) {
 	if !refused || errors.Is(err, bmc.ErrMustBeOff) || !n.SecureBoot || n.BMC.Boot != "" {
 		return override, err
 	}
-	n.c.opts.Log.Info("the BMC does not accept UEFI HTTP boot, so the firmware must choose it by itself", "node", n.ID(), "error", err)
+	n.c.opts.Log.Info("the BMC does not accept UEFI HTTP boot, so the firmware must select it", "node", n.ID(), "error", err)
 	override, errPXE := n.session.Arm(ctx, n.permit, bmc.BootRequest{Kind: bmc.BootPXE})
 	if errPXE != nil {
 		return override, fmt.Errorf("%w; a PXE boot instead: %w", err, errPXE)

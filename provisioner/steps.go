@@ -94,9 +94,9 @@ func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-cha
 	} else if !failed {
 		return err
 	}
-	hint := "correct it, and run the same command again, which resumes at this step"
+	hint := "fix it, and run the same command again, which resumes at this step"
 	if r.Automatic {
-		hint = "correct it, and resume with `provision install --cluster " + r.Cluster + "`"
+		hint = "fix it, and resume with `provision install --cluster " + r.Cluster + "`"
 	}
 	event := store.Event{State: string(Failed), Message: "the bootstrap steps have stopped", Cause: string(CauseBootstrap), Error: err.Error(), Hint: hint}
 	r.steps.stopped.Store(new(fmt.Errorf("%w; %s", err, hint)))
@@ -122,7 +122,7 @@ const stepsRight = "(bootstrap steps)"
 func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 	ctx, release, err := c.claimKeys(ctx, r.Cluster, r.ID, []string{r.Cluster + "/" + stepsRight})
 	if errors.Is(err, ErrBusy) {
-		return stepsError{fmt.Errorf("another controller runs the bootstrap steps: %w", err)}
+		return stepsError{fmt.Errorf("another controller is running the bootstrap steps: %w", err)}
 	} else if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, tar
 	}
 	var untold error
 	failure := s.Run(ctx, target, func(obstacle string) {
-		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+" waits: "+obstacle))
+		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
 	})
 	if failure != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -187,7 +187,7 @@ func (c *Controller) authorizeStep(r *run, s *bootstrap.Step) error {
 		return errors.New("it was added or changed after the plan was confirmed")
 	}
 	if nodes := c.current().of(r.Cluster); len(nodes) == 0 || !slices.ContainsFunc(nodes[0].Bootstrap, s.Is) {
-		return errors.New("the inventory no longer has it as it was planned")
+		return errors.New("it was changed in or removed from the inventory after planning")
 	}
 	return nil
 }
@@ -215,7 +215,7 @@ func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, er
 			reason = err
 		}
 		if time.Since(told) >= repeatInterval && timed.Err() == nil {
-			if err := c.tellSteps(r, Pending, "the bootstrap steps wait for the Kubernetes API: "+reason.Error()); err != nil {
+			if err := c.tellSteps(r, Pending, "the bootstrap steps are waiting for the Kubernetes API: "+reason.Error()); err != nil {
 				return target, err
 			}
 			told = time.Now()
@@ -226,7 +226,7 @@ func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, er
 		if ctx.Err() != nil {
 			return target, context.Cause(ctx)
 		}
-		return target, stepsError{fmt.Errorf("the bootstrap steps have waited %s for the Kubernetes API: %w", limit, reason)}
+		return target, stepsError{fmt.Errorf("the bootstrap steps timed out after %s waiting for the Kubernetes API: %w", limit, reason)}
 	}
 }
 

@@ -155,7 +155,7 @@ func (c *Controller) dueSteps(plan *Plan, record bootstrap.Record) (func(name st
 	switch {
 	case request.Bootstrap:
 		if p.requested = true; found && len(unfinished.Nodes) > 0 { // this run would take its place
-			p.problem = fmt.Errorf("run %s of %s has not ended: wait for it, or continue it with `provision install --cluster %[2]s`", unfinished.ID, plan.Cluster)
+			p.problem = fmt.Errorf("run %s of %s has not finished: wait for it, or continue it with `provision install --cluster %[2]s`", unfinished.ID, plan.Cluster)
 		}
 		if len(request.Steps) == 0 {
 			return pending, nil
@@ -218,7 +218,7 @@ func (p *Plan) refuseForSteps() {
 	for i, n := range p.Nodes {
 		if n.Action == ActionInstall || n.Action == ActionConfigure {
 			n.Destroys, n.Warnings, n.MayBeInUse = nil, nil, false
-			p.Nodes[i] = n.refuse(&Failure{Cause: CauseBootstrap, Err: problem, Hint: "correct the step, and run again; the machine was not touched"})
+			p.Nodes[i] = n.refuse(&Failure{Cause: CauseBootstrap, Err: problem, Hint: "fix the step and retry; the machine was not touched"})
 		}
 	}
 }

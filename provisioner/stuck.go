@@ -17,11 +17,11 @@ func (n *node) stuck() (Cause, string) {
 	cause, reason := n.lastSeen()
 	switch p := n.silence.progress; {
 	case p.SelfTest():
-		reason = fmt.Sprintf("its BMC shows a self-test (%s), and %s", p.State, reason)
+		reason = fmt.Sprintf("its BMC reports POST (%s), and %s", p.State, reason)
 	case p.Power == bmc.Off:
-		reason += "; its BMC shows that it is off"
+		reason += "; its BMC reports that it is off"
 	case p.State != "":
-		reason += "; its BMC shows " + p.State
+		reason += "; its BMC reports " + p.State
 	}
 	return cause, reason + n.tftpClause()
 }
@@ -35,24 +35,24 @@ func (n *node) lastSeen() (Cause, string) {
 	stage := seen.stage
 	switch {
 	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
-		return CauseIdentity, "a machine that asked for its install script was sent to its own disk: " + seen.refused
+		return CauseIdentity, "a machine that requested its install script was sent to its own disk: " + seen.refused
 	case bootKind(n.Node) == bmc.BootMedia:
-		return CauseMedium, "its Talos API never answered after it was started from the virtual medium"
+		return CauseMedium, "its Talos API never responded after it was started from virtual media"
 	case n.SecureBoot && signedStuck[stage] != "":
-		return signedStuck[stage], "the last thing seen was that " + stages[stage].message
+		return signedStuck[stage], "last progress: " + stages[stage].message
 	case stage == stageNone && seen.noAddress != "":
 		return CauseNoAddress, seen.noAddress
 	case stage == stageNone:
 		return stages[stage].stuck, n.notHeard()
 	}
-	return stages[stage].stuck, "the last thing seen was that " + stages[stage].message
+	return stages[stage].stuck, "last progress: " + stages[stage].message
 }
 
 // notHeard describes a node that has sent no request. What came from other machines shows whether to
 // look at this host or at the node.
 func (n *node) notHeard() string {
 	d := &n.c.dhcp
-	text := "nothing was heard from " + n.knownMACs()
+	text := "no request was received from " + n.knownMACs()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.served {
@@ -63,18 +63,18 @@ func (n *node) notHeard() string {
 	case n.silence.progress.SelfTest():
 		return text
 	case d.lease.After(n.silence.since):
-		return text + "; other MACs were heard and answered"
+		return text + "; requests from other MACs were received and answered"
 	case d.packet.After(n.silence.since):
-		return text + "; DHCP requests arrived, but no machine took an answer"
+		return text + "; DHCP requests arrived, but no machine accepted an offer"
 	}
-	return text + "; no other machine was heard either"
+	return text + "; no other machine sent a request either"
 }
 
 // knownMACs lists the MACs from the inventory and from the BMC.
 func (n *node) knownMACs() string {
 	macs := slices.Concat(n.MACs, n.snapshot().Facts.MACs)
 	if len(macs) == 0 {
-		return "it (its MAC is not known)"
+		return "it (its MAC is unknown)"
 	}
 	for i, mac := range macs {
 		macs[i] = identity.NormalizeMAC(mac)
@@ -90,7 +90,7 @@ func (n *node) bootHint(cause Cause) string {
 		return hint
 	}
 	if n.silence.progress.SelfTest() {
-		hint = fmt.Sprintf("a self-test gets up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
+		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
 	}
 	return fmt.Sprintf("%s; to see its screen, run `provision console %s --cluster %s`", hint, n.Name, n.Cluster)
 }

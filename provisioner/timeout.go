@@ -113,7 +113,7 @@ func (n *node) readProgress(ctx context.Context) {
 		return err
 	})
 	if err != nil {
-		n.c.opts.Log.Info("could not ask the BMC how far the machine has booted", "node", n.ID(), "error", err)
+		n.c.opts.Log.Info("could not query the BMC for boot progress", "node", n.ID(), "error", err)
 	}
 	n.notePower(n.silence.progress.Power)
 	if n.silence.progress.SelfTest() {
@@ -130,12 +130,12 @@ func (n *node) bootFailed() (transition, error) {
 	cause, reason := n.stuck()
 	attempts, budget := n.snapshot().Attempts, n.c.budgets().Attempts
 	if attempts < budget && !n.mayRunUnseen() {
-		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; it is tried again", attempts, budget, reason)}, nil
+		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; retrying", attempts, budget, reason)}, nil
 	}
 	if !n.snapshot().ToldToWipe.IsZero() {
 		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
 	}
 	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.timeout)
-	f.Hint = n.bootHint(cause) + "; if the machine is only slow, raise its bootTimeout in the inventory"
+	f.Hint = n.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
 	return transition{}, f
 }

@@ -107,7 +107,7 @@ func (t *trial) fail(n *node, f *Failure) {
 		case f.Cause == CauseConfigured:
 			t.stopped = n.Name + " looked the same, and turned out to be installed"
 		case n.mayRunUnseen():
-			t.stopped = n.Name + " was tried first, loaded its kernel, and cannot be reached"
+			t.stopped = n.Name + " was the canary, loaded its kernel, and is unreachable"
 		case t.members[n] && (touched(n.snapshot()) || n.snapshot().Attempts > 0): // a power-off that failed may have had its effect
 			t.triedControlPlane = n.Name
 		}
@@ -126,13 +126,13 @@ func (t *trial) turnOf(n *node) (first *node, changed <-chan struct{}, passed bo
 	controlPlane, member := t.members[n]
 	why := t.stopped
 	if why == "" && controlPlane && t.triedControlPlane != "" && t.queue[0] == n {
-		why = "the control plane " + t.triedControlPlane + " was tried already, and did not boot"
+		why = "the control plane " + t.triedControlPlane + " was already tried and did not boot"
 	}
 	switch {
 	case !member || t.passed[n]:
 		return nil, nil, member, nil
 	case why != "":
-		return nil, nil, false, held(CauseInUse, "it is switched on and silent, and was not touched: %s", why)
+		return nil, nil, false, held(CauseInUse, "it is powered on but unreachable, and was not touched: %s", why)
 	case t.queue[0] == n:
 		return nil, nil, false, nil
 	}
@@ -160,7 +160,7 @@ func (n *node) awaitTrial(ctx context.Context) error {
 		}
 		if first != told {
 			told = first
-			if err := n.tell(fmt.Sprintf("is switched on and may be in use; waits until %s, which is tried first, is in maintenance", first.Name)); err != nil {
+			if err := n.tell(fmt.Sprintf("powered on and may be in use; waiting for the canary %s to reach maintenance mode", first.Name)); err != nil {
 				return err
 			}
 		}

@@ -38,7 +38,7 @@ func (n *node) awaitInterval(ctx context.Context) error {
 	if wait <= 0 {
 		return nil
 	}
-	if err := n.tell(fmt.Sprintf("waits %s: it was powered on at %s", wait.Round(time.Second), record.LastPowerOn.Local().Format(time.TimeOnly))); err != nil {
+	if err := n.tell(fmt.Sprintf("waiting %s: it was powered on at %s", wait.Round(time.Second), record.LastPowerOn.Local().Format(time.TimeOnly))); err != nil {
 		return err
 	}
 	return clock.Sleep(ctx, wait)
@@ -47,7 +47,7 @@ func (n *node) awaitInterval(ctx context.Context) error {
 // takeCycleSlot waits until few enough nodes are in their power cycle.
 func (n *node) takeCycleSlot(ctx context.Context) error {
 	if !n.c.powerCycles.Free(n.powerGroups()...) {
-		if err := n.tell("waits for its turn in the power window"); err != nil {
+		if err := n.tell("waiting for its turn in the power window"); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func (n *node) awaitPlace(ctx context.Context) error {
 	if placed, err := n.tryPlace(ctx); placed || err != nil {
 		return err
 	}
-	if err := n.tell("waits until another node is back, because of maxUnavailable"); err != nil {
+	if err := n.tell("waiting until another node is back, because of maxUnavailable"); err != nil {
 		return err
 	}
 	select {
@@ -102,7 +102,7 @@ func (n *node) tryPlace(ctx context.Context) (placed bool, err error) {
 	others, hope := n.run.away.take(n, limit)
 	if !hope {
 		return false, &Failure{
-			Cause: CauseGuard, Hold: true, Hint: "repair that node, and then name this one with --reinstall again",
+			Cause: CauseGuard, Hold: true, Hint: "repair that node, and then pass this one to --reinstall again",
 			Err: fmt.Errorf("%s did not come back, and maxUnavailable is %s", strings.Join(others, ", "), g.MaxUnavailable),
 		}
 	}

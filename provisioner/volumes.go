@@ -39,7 +39,7 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		return "", err
 	case m.Volumes == nil && named:
 		f := failed(CauseVolumes, "its volumes cannot be read in maintenance mode, so old ones may be left; %s", n.diskNote())
-		f.Hint = "name it with --reinstall again"
+		f.Hint = "pass it to --reinstall again"
 		return "", f
 	case m.Volumes == nil && len(n.volumes) == 0:
 		return "", n.authorize(preflight.Configure, nil, verdict{})
@@ -87,12 +87,12 @@ func (n *node) sweep(ctx context.Context, m *observation.Machine) error {
 	if err != nil {
 		return err
 	}
-	if err := n.tell("wipes its old system volumes: " + strings.Join(describeLosses(losses), "; ")); err != nil {
+	if err := n.tell("wiping its old system volumes: " + strings.Join(describeLosses(losses), "; ")); err != nil {
 		return err
 	}
 	wiper, _ := n.c.opts.Prober.(preflight.VolumeWiper) // the permit depends on canSweep
 	if err := permit.WipeLeftovers(ctx, wiper, n.checkMachine); err != nil {
-		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "look at the server's console, and name it with --reinstall again"}
+		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type waiting struct {
 // because they explain the rest.
 func (n *node) tellWaiting(obstacle string) error {
 	w := &n.waiting
-	key, message := obstacle, "is not Ready yet: "+obstacle
+	key, message := obstacle, "not Ready yet: "+obstacle
 	if len(w.crashes) > 0 {
 		key, message = w.crashKey(), w.crashText()
 	}

@@ -79,7 +79,7 @@ func (n *node) followWipe(ctx context.Context) (transition, error) {
 	case seen.wipe == wipeLoaded:
 		n.setWipe(wipeIdle)
 		n.amend(beginStage)
-		return transition{State: Booting, Step: step(stageWiping), Message: "wipes its system disk and reboots"}, nil
+		return transition{State: Booting, Step: step(stageWiping), Message: "wiping its system disk and rebooting"}, nil
 	case seen.rearmed || n.manual || !record.ToldToWipe.After(record.LastPowerOn):
 	case seen.stage == stageWiping, n.resumed && stages[seen.stage].rank < stages[stageInitramfs].rank: // the previous process may have missed the reboot
 		return n.armAgain(ctx)
@@ -93,7 +93,7 @@ func (n *node) orderWipe(permit preflight.Permit) (transition, error) {
 		return transition{}, err
 	}
 	n.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
-	return transition{State: Booting, Step: step(stageBinary), Message: "is told to wipe its system disk"}, nil
+	return transition{State: Booting, Step: step(stageBinary), Message: "told to wipe its system disk"}, nil
 }
 
 // wipeTime is how long a machine gets to start the kernel that it has loaded, and to wipe its disk.
@@ -122,10 +122,10 @@ func (n *node) armAgain(ctx context.Context) (transition, error) {
 		}
 	}
 	if inFirmware() && n.snapshot().Attempts < n.c.budgets().Attempts {
-		return transition{State: Pending, Message: "is in its firmware after its wipe, where its BMC takes no one-time boot; it is power cycled"}, nil
+		return transition{State: Pending, Message: "in POST after its wipe, where its BMC does not accept a one-time boot; power cycling"}, nil
 	}
 	if err != nil && ctx.Err() == nil {
-		n.c.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must choose it by itself",
+		n.c.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must select it",
 			"node", n.ID(), "bmc", n.BMC.Address, "error", err)
 	}
 	return transition{}, ctx.Err()
@@ -151,7 +151,7 @@ func (n *node) cameUpConfigured() (transition, error) {
 	if record.Attempts >= budget {
 		return transition{}, failed(CauseConfigured, "%s. It was told to wipe it, and did not, in %d attempts", found, record.Attempts)
 	}
-	return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; it is tried again", record.Attempts, budget)}, nil
+	return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget)}, nil
 }
 
 // diskNote says what is on the node's disk, for errors before the installation.
@@ -179,10 +179,10 @@ func cannotWipe(n inventory.Node) *Failure {
 	}
 	f := &Failure{Cause: CauseArguments, Err: errors.New("it runs a configured Talos, and " + why), Hold: true}
 	if takesArguments(n) {
-		f.Hint = "correct the schematic in the inventory, and run again"
+		f.Hint = "fix the schematic in the inventory and retry"
 		return f
 	}
-	f.Hint = fmt.Sprintf("empty its disk by `talosctl reset --nodes %s --graceful --reboot=false` with its cluster's talosconfig, and run again", cmp.Or(n.IP, n.Name))
+	f.Hint = fmt.Sprintf("wipe its disk with `talosctl reset --nodes %s --graceful --reboot=false` with its cluster's talosconfig and retry", cmp.Or(n.IP, n.Name))
 	return f
 }
 

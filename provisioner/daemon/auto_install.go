@@ -44,7 +44,7 @@ func (d *Daemon) autoInstall(l *leading) {
 	}
 	done, err := d.installNew(l, settings, g)
 	if err != nil && l.ctx.Err() == nil {
-		d.opts.Log.Error("new nodes with install: true are not installed yet; the daemon tries again", "error", err)
+		d.opts.Log.Error("new nodes with install: true are not installed yet; retrying", "error", err)
 	}
 	if done && err == nil {
 		l.installsSeen = seen
@@ -202,9 +202,9 @@ func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cl
 	}
 	j, err := d.launch(l, plan, "a change of the inventory", true, marks)
 	if err != nil {
-		return fmt.Errorf("begin a run of %v in cluster %s: %w", names, cluster, err)
+		return fmt.Errorf("start a run of %v in cluster %s: %w", names, cluster, err)
 	}
-	d.opts.Log.Info("nodes are installed because the inventory has marked them install: true", "run", j.past.ID, "cluster", cluster, "nodes", names)
+	d.opts.Log.Info("installing nodes that the inventory has marked install: true", "run", j.past.ID, "cluster", cluster, "nodes", names)
 	return nil
 }
 

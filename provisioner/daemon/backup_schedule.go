@@ -94,11 +94,11 @@ func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semapho
 		},
 		Changed: func(err error) {
 			if err == nil {
-				d.announce(name, "", lifecycle.BackupRecovered, "etcd backups work again", nil)
+				d.announce(name, "", lifecycle.BackupRecovered, "etcd backups have recovered", nil)
 				return
 			}
-			d.opts.Log.Error("the etcd backup failed, and is retried", "cluster", name, "error", err)
-			d.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed, and is retried", err)
+			d.opts.Log.Error("the etcd backup failed; retrying", "cluster", name, "error", err)
+			d.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed; retrying", err)
 		},
 	}
 }
@@ -143,7 +143,7 @@ type backupMetrics struct{ newest, interval, failing *prometheus.Desc }
 
 func newBackupMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) backupMetrics {
 	return backupMetrics{
-		newest:   desc("backup_last_success_timestamp_seconds", "When the newest complete etcd snapshot was taken, or 0 if none is known.", "cluster"),
+		newest:   desc("backup_last_success_timestamp_seconds", "When the latest complete etcd snapshot was taken, or 0 if none is known.", "cluster"),
 		interval: desc("backup_interval_seconds", "The time between scheduled etcd snapshots, or 0 without a schedule.", "cluster"),
 		failing:  desc("backup_failing", "Whether the last scheduled etcd snapshot failed (1).", "cluster"),
 	}

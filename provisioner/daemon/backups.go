@@ -27,7 +27,7 @@ type backupHost interface {
 func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
 	host, able := d.opts.Host.(backupHost)
 	if !able {
-		return none, web.NotFound("this daemon keeps no backups of etcd")
+		return none, web.NotFound("this daemon keeps no etcd backups")
 	}
 	g := d.newestGeneration()
 	if g.Tree == nil || !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {

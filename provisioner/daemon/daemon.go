@@ -110,7 +110,7 @@ type Daemon struct {
 // New makes a daemon. It does nothing yet.
 func New(o Options) (*Daemon, error) {
 	if o.Store == nil || o.Host == nil {
-		return nil, errors.New("make the daemon: Store and Host are required")
+		return nil, errors.New("create the daemon: Store and Host are required")
 	}
 	if o.KeepEvents == 0 {
 		o.KeepEvents = defaultKeepEvents

@@ -12,7 +12,7 @@ import (
 func (d *Daemon) endDeparted(l *leading) []store.Run {
 	idle, err := l.controller.EndDeparted()
 	if err != nil {
-		d.opts.Log.Warn("unfinished runs could not be read, or not be compared with the inventory", "error", err)
+		d.opts.Log.Warn("unfinished runs could not be read or compared with the inventory", "error", err)
 	}
 	return idle
 }

@@ -55,7 +55,7 @@ func (d *Daemon) announce(cluster, run string, state lifecycle.State, text strin
 func (d *Daemon) tell(e store.Event) {
 	e.Time = time.Now().UTC()
 	if err := d.opts.Store.Tell(e); err != nil {
-		d.opts.Log.Error("an event is not stored", "cluster", e.Cluster, "event", e.Message, "error", err)
+		d.opts.Log.Error("an event could not be stored", "cluster", e.Cluster, "event", e.Message, "error", err)
 		return
 	}
 	d.published(e)

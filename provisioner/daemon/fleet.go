@@ -90,7 +90,7 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 	g, src := d.generation, d.src
 	d.mu.Unlock()
 	if src == nil || g.Tree == nil {
-		return web.InventoryInfo{}, web.NotFound("no inventory was loaded yet")
+		return web.InventoryInfo{}, web.NotFound("no inventory has been loaded yet")
 	}
 	info := web.InventoryInfo{
 		Source: src.Name(), Generation: g.ID, Loaded: g.Loaded, Clusters: len(g.Tree.Clusters()), Nodes: len(g.Tree.Nodes),

@@ -26,8 +26,8 @@ func (o *Own) Guests(cluster string) web.Controller { return guests{o.Daemon, cl
 // busy returns the error for a request to begin something.
 func (g guests) busy() error {
 	return &web.Error{
-		Code: web.CodeBusy, Message: "the state is in use by another provision on this host: a command works on " + g.cluster,
-		Hint: "wait for it to end, or end it by Ctrl-C", Busy: []web.Busy{{Run: "begun by a command", Cluster: g.cluster}},
+		Code: web.CodeBusy, Message: "the state is in use by another provision on this host: a command is working on " + g.cluster,
+		Hint: "wait for it to finish, or stop it with Ctrl-C", Busy: []web.Busy{{Run: "begun by a command", Cluster: g.cluster}},
 	}
 }
 
@@ -88,5 +88,5 @@ func (g guests) AbandonKind(context.Context, string, string) (web.UpgradeInfo, e
 
 // Reload implements web.Controller.
 func (g guests) Reload(context.Context) error {
-	return web.Unavailable(errors.New("a command follows no inventory"), "")
+	return web.Unavailable(errors.New("a command does not watch the inventory"), "")
 }

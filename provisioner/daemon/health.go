@@ -61,26 +61,26 @@ func (d *Daemon) Health(context.Context) []web.Check {
 	if !leads {
 		site.What = standby
 	}
-	state := web.Check{Name: "state", OK: true, What: "the state store answers"}
+	state := web.Check{Name: "state", OK: true, What: "the state store is reachable"}
 	if err := d.opts.Store.Alive(); err != nil {
 		state.OK, state.What = false, err.Error()
 	}
-	inventory := web.Check{Name: "inventory", OK: true, What: "the newest inventory is in use"}
+	inventory := web.Check{Name: "inventory", OK: true, What: "the latest inventory is in use"}
 	var refusal *source.Refusal
 	if src != nil { // the daemon of a single command has no source
 		refusal = src.Status().Refusal
 	}
 	switch {
 	case tree == nil:
-		inventory.OK, inventory.What = false, "no inventory was loaded yet"
+		inventory.OK, inventory.What = false, "no inventory has been loaded yet"
 	case refusal != nil:
 		// The check is still OK, because the daemon works with the last good inventory.
-		inventory.What = "the newest inventory is refused, the last good one goes on: " + refusal.Error()
+		inventory.What = "the latest inventory was refused, the last good one stays in use: " + refusal.Error()
 	}
 	checks := []web.Check{site, state, inventory}
 	blocked := d.blockedUpgrades()
 	for _, name := range slices.Sorted(maps.Keys(blocked)) {
-		checks = append(checks, web.Check{Name: "upgrade of " + name, OK: true, Warns: true, What: "the upgrade of " + name + " waits for " + blocked[name]})
+		checks = append(checks, web.Check{Name: "upgrade of " + name, OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
 	}
 	if leads && d.opts.Checks != nil {
 		checks = append(checks, d.opts.Checks()...)

@@ -14,7 +14,7 @@ import (
 // logged, because the history is for people, and must not delay a machine.
 func (d *Daemon) keepPast(p store.Past) {
 	if err := d.opts.Store.SavePast(p); err != nil {
-		d.opts.Log.Warn("a run is not up to date in the history of its cluster", "run", p.ID, "cluster", p.Cluster, "error", err)
+		d.opts.Log.Warn("a run could not be updated in the cluster history", "run", p.ID, "cluster", p.Cluster, "error", err)
 	}
 }
 
@@ -48,7 +48,7 @@ func (d *Daemon) settleHistory(ctx context.Context) {
 		newest, err = d.newest(ctx)
 	}
 	if err != nil {
-		d.opts.Log.Warn("the history of clusters is not up to date, and may show ended runs as active", "error", err)
+		d.opts.Log.Warn("the cluster history is out of date and may show finished runs as active", "error", err)
 		return
 	}
 	for _, p := range all {
@@ -59,7 +59,7 @@ func (d *Daemon) settleHistory(ctx context.Context) {
 		}
 		if !known {
 			now = p
-			now.Outcome, now.Error = store.PastStopped, "the process that worked on it has ended"
+			now.Outcome, now.Error = store.PastStopped, "the process that ran it has exited"
 		}
 		now.Target = p.Target
 		d.keepPast(now)

@@ -25,11 +25,11 @@ func (d *Daemon) KernelLog(ctx context.Context, cluster, node string) ([]string,
 	}
 	host := cmp.Or(record.Address, n.IP)
 	if host == "" {
-		return nil, web.Unavailable(errors.New("no address of the node is known yet"), "try again when it has booted")
+		return nil, web.Unavailable(errors.New("the node's address is unknown yet"), "retry when it has booted")
 	}
 	lines, err := l.controller.KernelLog(ctx, n, host)
 	if err != nil {
-		return nil, web.Unavailable(fmt.Errorf("read the kernel log of the node: %w", err), "try again when its Talos API answers; in maintenance mode, this needs Talos 1.13 or later")
+		return nil, web.Unavailable(fmt.Errorf("read the kernel log of the node: %w", err), "retry when its Talos API responds; in maintenance mode, this needs Talos 1.13 or later")
 	}
 	return lines, nil
 }

@@ -41,17 +41,17 @@ func (l *leading) wake() {
 }
 
 // errLost means that another controller may lead the site now.
-var errLost = errors.New("the leadership of the site was lost")
+var errLost = errors.New("site leadership was lost")
 
 // refuseLost is the answer to a request that came while the leadership was lost.
-func refuseLost() error { return web.Unavailable(errLost, "run it again in some seconds") }
+func refuseLost() error { return web.Unavailable(errLost, "retry in a few seconds") }
 
 // leader returns the current leadership, or an error that says why there is none.
 func (d *Daemon) leader() (*leading, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.leading == nil {
-		return nil, web.Unavailable(errors.New("this controller does not work on nodes now: it "+d.standby), "ask the controller that leads the site, or wait until this one does")
+		return nil, web.Unavailable(errors.New("this controller is not managing nodes now: it "+d.standby), "use the controller that leads the site, or wait until this one does")
 	}
 	return d.leading, nil
 }
@@ -59,7 +59,7 @@ func (d *Daemon) leader() (*leading, error) {
 // campaign leads the site whenever it can, until ctx ends.
 func (d *Daemon) campaign(ctx context.Context) error {
 	for {
-		d.standBy("waits to lead the site: another controller does")
+		d.standBy("is on standby: another controller leads the site")
 		standby := time.AfterFunc(standbyAfter, func() {
 			d.forgetRequested()
 			d.settle()
@@ -79,7 +79,7 @@ func (d *Daemon) campaign(ctx context.Context) error {
 			return nil //nolint:nilerr // the end of ctx is no failure
 		}
 		d.standBy(fmt.Sprintf("does not lead the site: %v", err))
-		d.opts.Log.Error("the site is not led by this controller; it tries again", "site", d.opts.Site, "error", err)
+		d.opts.Log.Error("this controller does not lead the site; retrying", "site", d.opts.Site, "error", err)
 		if clock.Sleep(ctx, retryInterval) != nil {
 			return nil //nolint:nilerr // the end of ctx is no failure
 		}
@@ -123,7 +123,7 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 		case <-leadership.Lost():
 			// This must be visible at once. The work may need some time to end, but it changes nothing
 			// any more.
-			d.standBy("has lost the leadership of the site")
+			d.standBy("has lost site leadership")
 			return errLost
 		case <-ctx.Done():
 			return nil
@@ -181,7 +181,7 @@ func (d *Daemon) resign(ctx context.Context, leadership *store.Leadership) {
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), retryInterval)
 	defer cancel()
 	if err := leadership.Resign(bounded); err != nil {
-		d.opts.Log.Warn("this controller could not give up its leadership; another one leads the site when it has expired", "error", err)
+		d.opts.Log.Warn("this controller could not release its leadership; another one takes over when it expires", "error", err)
 	}
 }
 

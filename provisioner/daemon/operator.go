@@ -51,7 +51,7 @@ func (d *Daemon) Release(_ context.Context, cluster, node string) error {
 	}
 	found, err := machines.Release(d.opts.Store, n)
 	if err == nil && !found {
-		return web.NotFound("nobody holds %s/%s", cluster, node)
+		return web.NotFound("%s/%s is not on hold", cluster, node)
 	}
 	d.retryUpgrades() // one may wait for this node
 	return err

@@ -117,7 +117,7 @@ func (o *Own) leadSite(ctx context.Context) (*store.Leadership, error) {
 	case err != nil:
 		who, _, _ := o.opts.Store.Leader(o.opts.Site)
 		return nil, &web.Error{Code: web.CodeBusy, Message: fmt.Sprintf(
-			"%s leads the site %q, and one controller serves a network segment: ask it by --server URL, or run this on its host",
+			"%s leads the site %q, and only one controller can serve a network segment: connect to it with --server URL, or run this on its host",
 			cmp.Or(who, "another controller"), o.opts.Site)}
 	}
 	return leadership, nil

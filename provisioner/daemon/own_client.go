@@ -135,7 +135,7 @@ func (o *Own) await(ctx context.Context, id string) (*job, error) {
 	j := o.jobs[id]
 	o.mu.Unlock()
 	if j == nil {
-		return nil, web.NotFound("this command has not begun %s", id)
+		return nil, web.NotFound("this command did not start %s", id)
 	}
 	defer context.AfterFunc(ctx, j.cancel)()
 	<-j.ended // a job ends soon after it is cancelled

@@ -24,7 +24,7 @@ func (d *Daemon) learnPace(ctx context.Context) error {
 
 func (d *Daemon) savePace() {
 	if err := d.pace.Save(d.opts.Store); err != nil {
-		d.opts.Log.Warn("how long machines took could not be written", "error", err)
+		d.opts.Log.Warn("state durations could not be stored", "error", err)
 	}
 }
 

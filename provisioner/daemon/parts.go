@@ -21,7 +21,7 @@ func (d *Daemon) Hardware(ctx context.Context, cluster, node string) (bmc.Parts,
 	}
 	parts, err := l.controller.Hardware(ctx, n)
 	if err != nil {
-		return parts, web.Unavailable(err, "only a BMC that answers can show the hardware")
+		return parts, web.Unavailable(err, "hardware details require a reachable BMC")
 	}
 	return parts, nil
 }

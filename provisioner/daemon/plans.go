@@ -70,7 +70,7 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	}
 	drain, err := time.ParseDuration(cmp.Or(r.DrainTimeout, "0"))
 	if err != nil || drain < 0 {
-		return provisioner.Request{}, web.Invalid(fmt.Errorf("drain-timeout: the time %q is not valid: write it like 15m", r.DrainTimeout), "")
+		return provisioner.Request{}, web.Invalid(fmt.Errorf("drain-timeout: %q is not a valid duration: use a value such as 15m", r.DrainTimeout), "")
 	}
 	selected, err := selectNodes(tree, r, r.Nodes)
 	if err != nil {
@@ -97,14 +97,14 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 func stepsRequest(tree *inventory.Tree, r web.RunRequest) (provisioner.Request, error) {
 	request := provisioner.Request{Cluster: r.Cluster, Bootstrap: true, Steps: strings.FieldsFunc(r.Steps, func(c rune) bool { return c == ',' })}
 	if r != (web.RunRequest{Cluster: r.Cluster, Bootstrap: true, Steps: r.Steps, Digest: r.Digest}) {
-		return request, web.Invalid(errors.New("a request for bootstrap steps needs cluster and bootstrap, and may only have steps besides"), "")
+		return request, web.Invalid(errors.New("a request for bootstrap steps needs cluster and bootstrap, and accepts no other field except steps"), "")
 	}
 	nodes, err := selectNodes(tree, r, "")
 	if err != nil {
 		return request, err
 	}
 	if len(nodes) == 0 || len(nodes[0].Bootstrap) == 0 {
-		return request, web.Invalid(fmt.Errorf("%s has no bootstrap steps: list them below `bootstrap` in its _defaults.yaml", r.Cluster), "")
+		return request, web.Invalid(fmt.Errorf("%s has no bootstrap steps: list them under `bootstrap` in its _defaults.yaml", r.Cluster), "")
 	}
 	names := make([]string, 0, len(nodes[0].Bootstrap))
 	for _, s := range nodes[0].Bootstrap {

@@ -70,7 +70,7 @@ func (d *Daemon) probeNodes(l *leading) error {
 		last, seen = time.Now(), now
 		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))
 		if problem != "" && problem != complained && l.ctx.Err() == nil {
-			d.opts.Log.Error("the probes of the nodes failed; the daemon tries again", "error", problem)
+			d.opts.Log.Error("node probes failed; retrying", "error", problem)
 		}
 		complained = problem
 	}
@@ -105,7 +105,7 @@ func (d *Daemon) tellHealth(e store.Event) error {
 	if err := d.opts.Store.Tell(e); err != nil {
 		return err
 	}
-	d.opts.Log.Warn("the health has changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
+	d.opts.Log.Warn("health changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.wakeReaders()
@@ -174,7 +174,7 @@ func (d *Daemon) healthOf(l *leading, settings Settings, n inventory.Node, worki
 		h = unknown(web.ReasonNotProbed, "it has not been probed yet")
 	case time.Since(last.at) > 2*settings.ProbeInterval+sweepSlack:
 		stale := unknown("Stale", "its last probe is too old")
-		stale.Hint, stale.Checked, stale.Member, stale.Held = "check the daemon's log", h.Checked, h.Member, h.Held
+		stale.Hint, stale.Checked, stale.Member, stale.Held = "check the daemon log", h.Checked, h.Member, h.Held
 		h = stale
 	}
 	if working {

@@ -68,7 +68,7 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 	if compares {
 		err := surviving(func() error { return errors.Join(d.endRemovalHooks(l, name), d.compare(l.ctx, name)) })
 		if err != nil && l.ctx.Err() == nil && err.Error() != c.told {
-			d.announce(name, "", lifecycle.Held, "the cluster is not taken to its inventory", err)
+			d.announce(name, "", lifecycle.Held, "the cluster could not be reconciled", err)
 		}
 		if c.told = ""; err != nil {
 			c.told = err.Error()
@@ -134,7 +134,7 @@ func (d *Daemon) request(ctx context.Context, name string, old *requestedUpgrade
 	case found:
 		return nil
 	case old != nil && err == nil:
-		d.announce(name, "", lifecycle.Pending, "the upgrade that waited is not needed any more", nil)
+		d.announce(name, "", lifecycle.Pending, "the upgrade that waited is not needed anymore", nil)
 		return d.dropRequested(name)
 	}
 	return err

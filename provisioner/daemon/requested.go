@@ -43,7 +43,7 @@ func (d *Daemon) requestMark(cluster string) string {
 func (d *Daemon) loadRequested() {
 	requested, err := d.openRequests()
 	if err != nil {
-		d.opts.Log.Error("interrupted upgrades cannot be read, and are not continued", "error", err)
+		d.opts.Log.Error("interrupted rollouts could not be read and will not be resumed", "error", err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,7 +70,7 @@ func (d *Daemon) openRequests() (map[string]*requestedUpgrade, error) {
 		_, err := d.opts.Store.UpgradeRun(cluster, &run)
 		switch err = errors.Join(err, json.Unmarshal([]byte(text), r)); {
 		case err != nil:
-			d.opts.Log.Error("an interrupted upgrade cannot be read, and is not continued", "cluster", cluster, "error", err)
+			d.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", cluster, "error", err)
 		case run.ID == r.Run && !run.Finished.IsZero():
 			removed[name] = ""
 		default:

@@ -22,7 +22,7 @@ import (
 
 const (
 	waitsForWindow  = "the next maintenance window"
-	waitsForProblem = "the end of this problem: "
+	waitsForProblem = "this problem to be resolved: "
 	maxUpgradePause = 15 * time.Minute
 )
 
@@ -90,7 +90,7 @@ func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgra
 	}
 	j.begun = func() {
 		if err := d.saveRun(r, j.past.ID); err != nil {
-			d.opts.Log.Error("the ID of an upgrade is not stored, so it would not continue after a restart", "run", j.past.ID, "error", err)
+			d.opts.Log.Error("the rollout ID could not be stored, so the rollout would not resume after a restart", "run", j.past.ID, "error", err)
 		}
 	}
 	if err := d.start(ctx, l, j); err != nil {
@@ -159,7 +159,7 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 		d.announceEnd(r.Request, result, err)
 	}
 	if err := d.dropRequested(name); err != nil {
-		d.opts.Log.Error("the end of an upgrade is not stored, so the daemon may start it again", "cluster", name, "error", err)
+		d.opts.Log.Error("the end of a rollout could not be stored, so the daemon may start it again", "cluster", name, "error", err)
 	}
 }
 
@@ -167,19 +167,19 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
 	target := result.Software.At(result.Target)
 	if rollout.Of(result.Software).Configures {
-		target = "the machine config of the inventory"
+		target = "the inventory's machine config"
 	}
 	switch {
 	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has undone its new machine config, and no further node gets it: commit a correction", err)
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node rolled back its new machine config, so no further node gets it: commit a fix", err)
 	case err == nil && r.Nodes == "":
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
 	case err == nil:
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
 	case errors.Is(err, upgrade.ErrFailed) && r.Config:
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a correction, which repairs it, or continue with `provision config apply --cluster "+r.Cluster+" --continue`", err)
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or continue with `provision config apply --cluster "+r.Cluster+" --continue`", err)
 	case errors.Is(err, upgrade.ErrFailed):
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: look at the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: check the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
 	case errors.Is(err, upgrade.ErrWithdrawn):
 		d.announce(r.Cluster, result.Run, lifecycle.Pending, "the upgrade to "+target+" has ended, because the inventory no longer asks for it", nil)
 	}

@@ -52,7 +52,7 @@ func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.Re
 		return web.RestoreInfo{}, err
 	}
 	if r.Digest == "" {
-		return web.RestoreInfo{}, web.Invalid(errors.New("the request has no digest"), "make a plan first, and send its digest")
+		return web.RestoreInfo{}, web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
 	}
 	running, cancel := context.WithCancel(l.ctx)
 	work, err := d.newRestore(running, r, web.Caller(ctx))
@@ -89,7 +89,7 @@ func (d *Daemon) makeWay(ctx context.Context, j *job, plan web.RestorePlan) erro
 	}
 	d.mu.Unlock()
 	if i := slices.IndexFunc(others, func(o *job) bool { return !o.automatic }); i >= 0 {
-		return cluster.Refused("run " + others[i].past.ID + " works on the cluster, and nothing was touched: end it with `provision stop --cluster " + plan.Cluster + "`")
+		return cluster.Refused("run " + others[i].past.ID + " is working on the cluster; nothing was changed: stop it with `provision stop --cluster " + plan.Cluster + "`")
 	}
 	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: j.past.By}, stopped{})
 	for _, other := range others {
@@ -136,9 +136,9 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 	case err != nil:
 		return web.RestoreInfo{}, err
 	case record.Run == "":
-		return web.RestoreInfo{}, web.NotFound("no restore of %s is unfinished", name)
+		return web.RestoreInfo{}, web.NotFound("%s has no unfinished restore", name)
 	}
-	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore is abandoned by " + web.Caller(ctx)}
+	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + web.Caller(ctx)}
 	return web.RestoreInfo{ID: record.Run, Cluster: name}, errors.Join(restore.End(d.opts.Store, name), d.opts.Store.Tell(event))
 }
 

@@ -82,9 +82,9 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 	}
 	switch {
 	case err == nil:
-		d.opts.Log.Info("an unfinished run is continued", "run", r.ID, "cluster", r.Cluster)
+		d.opts.Log.Info("resuming an unfinished run", "run", r.ID, "cluster", r.Cluster)
 	case l.ctx.Err() == nil && !errors.Is(err, web.ErrBusy):
-		d.opts.Log.Error("an unfinished run cannot be continued; the daemon tries again", "run", r.ID, "cluster", r.Cluster, "error", err)
+		d.opts.Log.Error("an unfinished run could not be resumed; retrying", "run", r.ID, "cluster", r.Cluster, "error", err)
 	}
 }
 

@@ -101,7 +101,7 @@ func (d *Daemon) settleRun(j *job, err error, failed bool) {
 	d.mu.Unlock()
 	if stopped { // the run may not have been in the store yet when Stop marked it
 		if err := d.markStopped(j); err != nil {
-			d.opts.Log.Error("the stop of a run is not stored, so the daemon may continue it", "run", j.past.ID, "error", err)
+			d.opts.Log.Error("the stop of a run could not be stored, so the daemon may resume it", "run", j.past.ID, "error", err)
 		}
 	}
 }

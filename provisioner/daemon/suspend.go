@@ -131,7 +131,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	}
 	switch {
 	case len(ended) > 0:
-		d.announce(cluster, "", lifecycle.Pending, cluster+" is resumed by "+cmp.Or(web.Caller(ctx), "a person"), nil)
+		d.announce(cluster, "", lifecycle.Pending, cluster+" was resumed by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
 		d.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)
@@ -203,7 +203,7 @@ func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
 		case changed:
 			done, errEnd := d.endSuspension(found, s, cluster)
 			if err = errors.Join(err, errEnd); done {
-				d.announce(cluster, "", lifecycle.Pending, "a commit has changed the target, so this has ended: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
+				d.announce(cluster, "", lifecycle.Pending, "a commit changed the target, which lifted this suspension: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
 				d.retryUpgrades()
 			}
 		case !sameSuspension(s, now):

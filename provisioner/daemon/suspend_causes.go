@@ -96,7 +96,7 @@ func (d *Daemon) suspendForFailure(ctx context.Context, j *job, failure error) {
 		reason = j.result.Nodes[i].Node + " (" + string(j.result.Nodes[i].Verdict) + ") " + reason
 	}
 	if _, err := d.suspend(store.Suspension{Cluster: j.past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, j.changes); err != nil {
-		d.opts.Log.Error("the cluster is not suspended after a failed node: run `provision suspend`", "cluster", j.past.Cluster, "run", j.past.ID, "error", err)
+		d.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", j.past.Cluster, "run", j.past.ID, "error", err)
 	}
 }
 
@@ -133,7 +133,7 @@ func (d *Daemon) adoptDeclined(g source.Generation, cluster string, candidates [
 	for _, c := range candidates {
 		what := stoppedPlan(c.plan)
 		if name := declinedMark(cluster, what.kind.Configures); len(what.nodes) > 0 && marks[name] == declinedIn(g, cluster, what.kind.Configures) {
-			if _, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "noted by an earlier release"}, what); err != nil {
+			if _, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "recorded by an earlier release"}, what); err != nil {
 				return err
 			}
 			adopted[name] = ""

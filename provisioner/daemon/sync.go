@@ -52,7 +52,7 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 		case len(differs[n.ID()]) > 0:
 			s.Status, s.Message = web.OutOfSync, strings.Join(differs[n.ID()], "; ")
 		case !answered:
-			s.Message = "it did not take part in the last comparison"
+			s.Message = "it was not included in the last comparison"
 		case ran.Partial:
 			s.Message = "it was not fully compared; `provision plan` says why"
 		case len(pending[n.ID()]) > 0:

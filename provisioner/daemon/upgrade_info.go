@@ -50,7 +50,7 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	}
 	for i := range all {
 		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
-			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the daemon's next look at the cluster"), r.backoff.until
+			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
 			all[i].Request = new(r.Request)
 			all[i].Blocked, all[i].Obstacles = r.problem, r.obstacles
 		}

@@ -116,7 +116,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 	j.concluded = func() {
 		err := errors.Join(j.err, errSave)
 		if err != nil {
-			d.opts.Log.Error("an upgrade ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
+			d.opts.Log.Error("a rollout ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
 		}
 		d.settleRequested(l, requested, j.result, err)
 		d.mu.Lock()
@@ -130,7 +130,7 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 }
 
 func refuseChangedUpgrade() error {
-	return &web.Error{Code: web.CodePlanChanged, Message: "the plan is not the confirmed one any more, and nothing was touched", Hint: "look at the plan again"}
+	return &web.Error{Code: web.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
 }
 
 // rolloutJob returns the job that carries out a plan.
@@ -173,7 +173,7 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	case requested: // it was waiting
 		return nil
 	}
-	return web.NotFound("no upgrade of %s is active", cluster)
+	return web.NotFound("no rollout of %s is active", cluster)
 }
 
 // AbandonKind implements web.KindAbandoner.
@@ -185,7 +185,7 @@ func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.Upg
 	}
 	if asked, stored := rollout.Of(kind), rollout.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
 		return web.UpgradeInfo{}, &web.Error{
-			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left as it is", cluster, asked.Noun, stored.Noun, run.ID),
+			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left unchanged", cluster, asked.Noun, stored.Noun, run.ID),
 			Hint: "end it with `provision " + stored.Command + " --cluster " + cluster + " --abandon`",
 		}
 	}

@@ -112,7 +112,7 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 		return nil, err
 	}
 	if access == nil {
-		return nil, fmt.Errorf("the inventory does not say how to reach the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
+		return nil, fmt.Errorf("the inventory has no credentials for the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
 	}
 	admin := talos.Admin{Access: access}
 	running.admin = admin

@@ -103,7 +103,7 @@ func unreachable(seen talos.Running) string {
 	case seen.Err != nil:
 		return seen.Err.Error()
 	}
-	return "does not answer"
+	return "unreachable"
 }
 
 // ShortSchematic returns the first characters of a schematic, by which people tell them apart.

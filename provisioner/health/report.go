@@ -69,9 +69,9 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 		h := Node{Config: diffs[i], Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
 		switch {
 		case err != nil:
-			h.add("not asked: %v", err)
+			h.add("not queried: %v", err)
 		case n.machine.Host == "":
-			h.add("not asked: the inventory has no ip, and its cluster does not list it")
+			h.add("not queried: the inventory has no ip, and its cluster does not list it")
 		default:
 			h.compareMachine(n)
 		}

@@ -73,7 +73,7 @@ func (l *sharedLeases) save(leases func() []dhcp.LeaseRecord) {
 		err = l.state.SaveLeases(batch)
 	}
 	if err != nil {
-		l.log.Warn("DHCP leases are not in the shared state yet: a controller that takes over now does not know them", "leases", len(batch), "error", err)
+		l.log.Warn("DHCP leases are not in the shared state yet: a controller that takes over now would not know them", "leases", len(batch), "error", err)
 		return
 	}
 	clear(l.unsaved)

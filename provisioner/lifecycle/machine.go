@@ -67,7 +67,7 @@ func Drive[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handle
 func handle[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) (next Transition[R], err error) {
 	handler, known := handlers[n.State()]
 	if !known {
-		return next, fmt.Errorf("this program cannot continue from the state %s", n.State())
+		return next, fmt.Errorf("this version of provision cannot continue from the state %s", n.State())
 	}
 	defer fault.Recover(&err)
 	return handler(ctx, n)

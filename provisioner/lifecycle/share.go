@@ -20,7 +20,7 @@ func ParseShare(text string) (Share, error) {
 	n, err := strconv.Atoi(digits)
 	switch {
 	case err != nil:
-		return Share{}, fmt.Errorf("%q is no number of nodes: write 3 or 10%%", text)
+		return Share{}, fmt.Errorf("%q is not a valid number of nodes: use 3 or 10%%", text)
 	case n < 1 || percent && n > 100:
 		return Share{}, fmt.Errorf("%q is out of range: 1 or more nodes, 1%% to 100%%", text)
 	case percent:

@@ -10,13 +10,13 @@ type State string
 // The states of an installation, in their order. A run has ended for a node when the node has reached
 // the state of its goal, Failed or Held.
 const (
-	Pending     State = "Pending"     // it was not checked yet
+	Pending     State = "Pending"     // it has not been checked yet
 	Identified  State = "Identified"  // its BMC belongs to this node and to no other one (I1)
 	Armed       State = "Armed"       // the one-time network boot was set and read back (I4)
 	PowerCycled State = "PowerCycled" // it was powered off, then on again
 	Booting     State = "Booting"     // its own request reached the boot services (I4)
 	Maintenance State = "Maintenance" // the Talos API at its address is in maintenance mode and belongs to this machine (I5)
-	Configured  State = "Configured"  // it has its machine config and installs Talos on its disk
+	Configured  State = "Configured"  // it has its machine config and is installing Talos on its disk
 	Installed   State = "Installed"   // it runs from its own disk, with the version and the schematic of the inventory
 	Ready       State = "Ready"       // it is Running, and a Ready node of its Kubernetes cluster
 )
@@ -24,18 +24,18 @@ const (
 // The states of an upgrade, in their order. An upgrade also begins with Pending.
 const (
 	Gated      State = "Gated"      // the cluster is healthy, and it is this node's turn
-	Cordoned   State = "Cordoned"   // it gets no new pods; somebody else may have cordoned it before
+	Cordoned   State = "Cordoned"   // it gets no new pods; someone else may have cordoned it before
 	Drained    State = "Drained"    // its pods have moved to other nodes
 	Upgrading  State = "Upgrading"  // the new boot assets are written, and it has not rebooted yet
-	Rebooting  State = "Rebooting"  // its reboot was ordered, or may have been ordered
+	Rebooting  State = "Rebooting"  // its reboot was requested, or may have been
 	Verifying  State = "Verifying"  // it has rebooted
-	Uncordoned State = "Uncordoned" // it runs the new software and takes pods again
+	Uncordoned State = "Uncordoned" // it runs the new software and is schedulable again
 	Upgraded   State = "Upgraded"   // the cluster is healthy after the upgrade of the node
 )
 
 // The states of a node that does not reach its goal.
 const (
-	Failed State = "Failed" // the program gave up; the record says why and what to do
+	Failed State = "Failed" // provision gave up; the record says why and what to do
 	Held   State = "Held"   // it is not touched, because that would not be safe
 )
 

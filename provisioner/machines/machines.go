@@ -238,9 +238,9 @@ func (f Found) Doubt() string {
 	case f.New && f.BMC == "":
 		return fmt.Sprintf("it may be the machine that was %s (%s)", f.Maybe[0].NodeID(), describe(f.Maybe[0].Facts))
 	case f.New:
-		return fmt.Sprintf("behind its BMC was another machine before, %s (%s): either the machine was replaced, or its mainboard", f.Maybe[0].NodeID(), describe(f.Maybe[0].Facts))
+		return fmt.Sprintf("its BMC previously reported another machine, %s (%s): either the machine or its mainboard was replaced", f.Maybe[0].NodeID(), describe(f.Maybe[0].Facts))
 	}
-	return fmt.Sprintf("it shows parts of %s and of %s", f.NodeID(), f.Maybe[0].NodeID())
+	return fmt.Sprintf("it reports identifiers of both %s and %s", f.NodeID(), f.Maybe[0].NodeID())
 }
 
 func describe(f identity.Facts) string {
@@ -249,7 +249,7 @@ func describe(f identity.Facts) string {
 			return fact.what + " " + fact.value
 		}
 	}
-	return "of which nothing else is known"
+	return "no other details known"
 }
 
 func (f Found) all() []store.Machine { return append([]store.Machine{f.Machine}, f.Maybe...) }

@@ -13,7 +13,7 @@ import (
 func Remove(s *store.Store, n inventory.Node, by string, at time.Time) error {
 	return Hold(s, n, store.Hold{
 		By: by, Since: at.UTC(), Removed: true,
-		Reason: "it is taken out of " + n.Cluster + "; set install: false in the inventory to end this",
+		Reason: "removal from " + n.Cluster + "; set install: false in the inventory to release this hold",
 	})
 }
 
@@ -21,7 +21,7 @@ func Remove(s *store.Store, n inventory.Node, by string, at time.Time) error {
 func Reset(s *store.Store, n inventory.Node, by string, at time.Time) error {
 	return Hold(s, n, store.Hold{
 		By: by, Since: at.UTC(), Removed: true, ToMaintenance: true,
-		Reason: "it is taken out of " + n.Cluster + " to maintenance mode; release it to install it again",
+		Reason: "removal from " + n.Cluster + " to maintenance mode; release it to install it again",
 	})
 }
 

@@ -51,7 +51,7 @@ func (m *assetMetrics) collectors() []prometheus.Collector {
 
 // now returns the gauges of the cache. Unknown values are left out.
 func (m *assetMetrics) now() now {
-	size := desc("assets_size_bytes", "Size of the cache of boot files on disk, in bytes.")
+	size := desc("assets_size_bytes", "Size of the boot file cache on disk, in bytes.")
 	limit := desc("assets_quota_bytes", "Maximum size of the cache in bytes. 0 means no limit but the disk.")
 	free := desc("assets_disk_free_bytes", "Free bytes on the disk of the cache.")
 	return now{

@@ -16,8 +16,8 @@ type bmcMetrics struct {
 
 func newBMC() *bmcMetrics {
 	m := &bmcMetrics{
-		requests:  counters("bmc_requests_total", "Requests to BMCs, by operation and outcome.", "operation", "outcome"),
-		durations: histograms("bmc_request_duration_seconds", "How long requests to BMCs took, with or without an answer, by operation.", bmcBuckets, "operation"),
+		requests:  counters("bmc_requests_total", "BMC requests, by operation and outcome.", "operation", "outcome"),
+		durations: histograms("bmc_request_duration_seconds", "Duration of BMC requests, with or without a response, by operation.", bmcBuckets, "operation"),
 	}
 	for _, operation := range bmc.Operations() {
 		m.durations.WithLabelValues(string(operation))

@@ -55,10 +55,10 @@ type served struct {
 func newBoot() *bootMetrics {
 	m := &bootMetrics{
 		tftpTransfers:   counters("tftp_transfers_total", "Finished TFTP requests, by outcome.", "outcome"),
-		tftpBytes:       counter("tftp_sent_bytes_total", "Bytes of files that were sent over TFTP, without repeated packets. They are counted at the end of a transfer."),
+		tftpBytes:       counter("tftp_sent_bytes_total", "Bytes of files that were sent over TFTP, excluding retransmissions. They are counted at the end of a transfer."),
 		requests:        counters("http_requests_total", "HTTP requests to the boot services, by kind of file and HTTP status.", "kind", "status"),
 		bytes:           counters("http_sent_bytes_total", "Bytes that the boot services sent over HTTP, by kind of file. They are counted at the end of a request.", "kind"),
-		scriptVec:       counters("boot_scripts_total", "Answers to machines that asked what to boot: install, local (their own disk), wait, or unknown (their own disk, because they match no node of the inventory, or several).", "kind"),
+		scriptVec:       counters("boot_scripts_total", "Responses to boot script requests: install, local (their own disk), wait, or unknown (their own disk, because they match no node of the inventory, or several).", "kind"),
 		scriptDurations: histogram("boot_script_duration_seconds", "How long machines waited for a boot script.", scriptBuckets),
 		scripts:         map[string]prometheus.Counter{}, sent: map[httpboot.What]prometheus.Counter{}, served: map[served]prometheus.Counter{},
 	}

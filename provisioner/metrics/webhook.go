@@ -25,7 +25,7 @@ type webhookMetrics struct {
 func newWebhooks() *webhookMetrics {
 	m := &webhookMetrics{
 		deliveries: counters("webhook_deliveries_total", "Attempts to deliver a webhook, by outcome: delivered, retried, given up.", "outcome"),
-		durations:  histogram("webhook_delivery_duration_seconds", "How long deliveries to the receivers of webhooks took, with or without an answer.", webhookBuckets),
+		durations:  histogram("webhook_delivery_duration_seconds", "Duration of webhook deliveries, with or without a response.", webhookBuckets),
 	}
 	for _, outcome := range webhookOutcomes {
 		m.deliveries.WithLabelValues(string(outcome))

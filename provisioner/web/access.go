@@ -24,7 +24,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 		// The mode of the socket already keeps other users out, but it can be changed.
 		if !s.admits(from.uid) {
 			return caller{name: name}, &Error{
-				Code: CodeForbidden, Message: "only the user of the daemon may use its socket", Hint: "run the command as that user, or use --server with a token",
+				Code: CodeForbidden, Message: "only the daemon's user may use its socket", Hint: "run the command as that user, or use --server with a token",
 			}
 		}
 		return caller{role: roleAdmin, name: sudo.Name(from.uid, name, r.Header.Get(sudoHeader))}, nil
@@ -44,7 +44,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 	if from.loopback && s.opts.InsecureLoopback {
 		return caller{role: roleAdmin, name: "loopback"}, nil
 	}
-	hint := "give a token file or a client certificate, or use the daemon's socket on its host"
+	hint := "specify a token file or a client certificate, or use the daemon's socket on its host"
 	if s.opts.TokenFile == "" && s.opts.ReadTokenFile == "" && s.opts.ClientCAFile == "" {
 		hint = "the daemon has no token file: give it one, or use its socket on its host"
 	}
@@ -54,7 +54,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 // errGuessing refuses all tokens of a source that sent too many wrong ones. If a right token were
 // accepted, the source could go on guessing.
 var errGuessing = &Error{
-	Code: CodeTooMany, Message: "too many wrong tokens came from this address", Hint: "correct the token, and try again in a minute; the daemon's socket on its host always works",
+	Code: CodeTooMany, Message: "too many invalid tokens from this address", Hint: "fix the token, and retry in a minute; the daemon's socket on its host always works",
 }
 
 func (s *Server) byToken(creds *credentials, scheme, token, remote string) (caller, error) {
@@ -68,14 +68,14 @@ func (s *Server) byToken(creds *credentials, scheme, token, remote string) (call
 	}
 	s.logGuess(remote)
 	s.logins.take(source)
-	return caller{}, &Error{Code: CodeUnauthorized, Message: "the daemon does not know this token", Hint: "give the daemon's token; it reads its token files when it starts and when it is told to reload"}
+	return caller{}, &Error{Code: CodeUnauthorized, Message: "invalid token", Hint: "use the daemon's token; it reads its token files at startup and on reload"}
 }
 
 // logGuess counts a wrong token, and logs the number once a minute.
 func (s *Server) logGuess(remote string) {
 	s.guesses.Add(1)
 	s.guessLog.Do(func() {
-		s.opts.Log.Warn("wrong tokens are given to the admin API", "latestFrom", remote, "sinceTheLastLine", s.guesses.Swap(0))
+		s.opts.Log.Warn("the admin API is receiving invalid tokens", "latestFrom", remote, "sinceTheLastLine", s.guesses.Swap(0))
 	})
 }
 
@@ -101,13 +101,13 @@ func (s *Server) byCertificate(creds *credentials, chain []*x509.Certificate) (c
 	}
 	_, err := cert.Verify(x509.VerifyOptions{Roots: creds.authorities.pool, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err != nil {
-		return caller{}, &Error{Code: CodeUnauthorized, Message: "the client certificate is no longer accepted", Hint: "give a valid one from an authority that the daemon knows", cause: err}
+		return caller{}, &Error{Code: CodeUnauthorized, Message: "the client certificate is no longer accepted", Hint: "specify a valid one from a CA that the daemon trusts", cause: err}
 	}
 	name := cert.Subject.CommonName
 	known := caller{role: s.opts.roleOf(cert), name: "certificate " + name, lifetime: creds.authorities.lifetime}
 	if known.role == roleNone {
 		return known, &Error{
-			Code: CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but no setting says what it may do", clip(name)),
+			Code: CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but has no role", clip(name)),
 			Hint: "add its name to admin.admins or admin.readers of the daemon",
 		}
 	}

@@ -27,7 +27,7 @@ func (s *Server) start(c *call, r RunRequest) (RunInfo, error) {
 }
 
 func errNoDigest() error {
-	return Invalid(errors.New("the request does not name a confirmed plan"), "ask for a plan first, and give its digest")
+	return Invalid(errors.New("the request does not name a confirmed plan"), "request a plan first, and send its digest")
 }
 
 func (s *Server) stop(c *call) error { return s.control.Stop(c.Context(), c.PathValue("cluster")) }

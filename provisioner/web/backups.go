@@ -78,7 +78,7 @@ func backupRoutes() []route {
 	const snapshots = Prefix + "/clusters/{cluster}/snapshots"
 	return []route{{
 		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: returns((*Server).backupStatuses),
-		id: "etcdBackups", summary: "The age of each cluster's newest etcd snapshot, and whether its backups fail.", result: "The status by cluster.",
+		id: "etcdBackups", summary: "The age of each cluster's latest etcd snapshot, and whether its backups fail.", result: "The status by cluster.",
 	}, {
 		method: "GET", path: snapshots, role: roleRead, handler: returns((*Server).snapshots), slow: true,
 		id: "snapshots", summary: "The stored etcd snapshots of a cluster.", result: "The snapshots, newest first.",
@@ -96,7 +96,7 @@ func backupRoutes() []route {
 func withBackups[T any](s *Server, c *call, ask func(BackupKeeper, context.Context, string) (T, error)) (T, error) {
 	keeper, able := s.control.(BackupKeeper)
 	if !able {
-		return *new(T), NotFound("this daemon keeps no backups of etcd")
+		return *new(T), NotFound("this daemon keeps no etcd backups")
 	}
 	return ask(keeper, c.Context(), c.PathValue("cluster"))
 }

@@ -71,7 +71,7 @@ func (s *Server) catchPanic(c *call, handle func() error) (err error) {
 			panic(v)
 		default:
 			s.opts.Log.Error("a request to the admin API or the dashboard panicked", "path", c.URL.Path, "panic", v, "stack", string(debug.Stack()))
-			err = &Error{Code: CodeInternal, Message: "the request failed inside the daemon", Hint: "this is a bug: please report it with the daemon's log"}
+			err = &Error{Code: CodeInternal, Message: "the request failed inside the daemon", Hint: "this is a bug: please report it with the daemon log"}
 		}
 	}()
 	return handle()
@@ -138,7 +138,7 @@ func (s *Server) admit(rt route, c *call) error {
 		return err
 	}
 	if c.caller.role < rt.role {
-		return &Error{Code: CodeForbidden, Message: "this token is read-only", Hint: "use the token of the daemon's token file"}
+		return &Error{Code: CodeForbidden, Message: "this token is read-only", Hint: "use the token in the daemon's token file"}
 	}
 	if rt.method != http.MethodPost {
 		return nil
@@ -184,7 +184,7 @@ func (s *Server) fail(w *response, c *call, err error) {
 		if errors.Is(err, context.Canceled) {
 			level = slog.LevelDebug // the client has disconnected
 		}
-		s.opts.Log.Log(context.Background(), level, "an answer of the admin API was cut off", "path", c.URL.Path, "error", err)
+		s.opts.Log.Log(context.Background(), level, "an admin API response was truncated", "path", c.URL.Path, "error", err)
 		panic(http.ErrAbortHandler) // net/http closes the connection and logs nothing
 	}
 	e := asError(err)
@@ -194,7 +194,7 @@ func (s *Server) fail(w *response, c *call, err error) {
 	case CodeTooMany, CodeUnavailable:
 		w.Header().Set("Retry-After", "5")
 	case CodeInternal:
-		s.opts.Log.Error("a call of the admin API failed", "path", c.URL.Path, "error", err)
+		s.opts.Log.Error("an admin API call failed", "path", c.URL.Path, "error", err)
 	default: // a mistake of the client
 	}
 	_ = writeJSON(w, e.Status(), e) // the client may have disconnected
@@ -220,7 +220,7 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	}
 	raw, err := json.Marshal(value)
 	if err != nil {
-		return fmt.Errorf("write the answer as JSON: %w", err)
+		return fmt.Errorf("write the response as JSON: %w", err)
 	}
 	if status == 0 {
 		status = http.StatusOK

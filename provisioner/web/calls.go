@@ -235,7 +235,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	body := &watchedReader{r: response.Body, watchdog: watch}
 	_, err = io.Copy(w, body)
 	if body.err != nil {
-		return watch.explain(c.unreachable(ctx, fmt.Errorf("the copy was cut off: %w", body.err)))
+		return watch.explain(c.unreachable(ctx, fmt.Errorf("the copy was truncated: %w", body.err)))
 	}
 	return err
 }

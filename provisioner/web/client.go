@@ -75,7 +75,7 @@ func (c *Client) Available(ctx context.Context) bool {
 func (c *Client) send(ctx context.Context, method, path string, body []byte, accept string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, c.endpoint.base()+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, Invalid(fmt.Errorf("connect to %s: %w", c.endpoint, err), "give another URL")
+		return nil, Invalid(fmt.Errorf("connect to %s: %w", c.endpoint, err), "specify another URL")
 	}
 	if method == http.MethodPost {
 		request.Header.Set("Content-Type", "application/json")
@@ -111,11 +111,11 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 	)
 	switch {
 	case errors.As(err, &authority):
-		hint = "give the authority of the daemon's certificate, and use a name that is in the certificate"
+		hint = "specify the CA of the daemon's certificate, and use a name that is in the certificate"
 	case errors.As(err, &alert):
-		hint = "the daemon refuses the client certificate: give one from an authority that it knows"
+		hint = "the daemon rejected the client certificate: specify one from a CA that it trusts"
 	}
-	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no answer from %s: %v", c.endpoint, err), Hint: hint, cause: err}
+	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no response from %s: %v", c.endpoint, err), Hint: hint, cause: err}
 }
 
 // ask sends a request and reads the answer into a value. If that is nil, no answer is expected.
@@ -153,7 +153,7 @@ func (c *Client) read(ctx context.Context, response *http.Response, into any) er
 	case err == nil:
 		return nil
 	case limited.N == 0 || errors.As(err, &syntax) || errors.As(err, &mismatch):
-		return &Error{Code: CodeInternal, Message: fmt.Sprintf("the answer of %s cannot be read: %v", c.endpoint, err), Hint: "client and daemon may be of different versions", cause: err}
+		return &Error{Code: CodeInternal, Message: fmt.Sprintf("invalid response from %s: %v", c.endpoint, err), Hint: "client and daemon versions may differ", cause: err}
 	}
 	return c.unreachable(ctx, err) // it was cut off
 }
@@ -166,7 +166,7 @@ func (c *Client) refusal(response *http.Response) error {
 	var e Error
 	err := json.NewDecoder(io.LimitReader(response.Body, maxErrorBody)).Decode(&e)
 	if err != nil || e.Code == "" {
-		return &Error{Code: CodeInternal, Message: fmt.Sprintf("%s answered %s, which is not an error of this API", c.endpoint, response.Status), Hint: "check that it is a `provision serve` and no other server"}
+		return &Error{Code: CodeInternal, Message: fmt.Sprintf("%s returned %s, which is not an error of this API", c.endpoint, response.Status), Hint: "check that it is a `provision serve` and not another server"}
 	}
 	return &e
 }

@@ -70,7 +70,7 @@ func (o Options) readCredentials() (*credentials, error) {
 		return nil, err
 	}
 	if c.admin != nil && c.reader != nil && c.admin.hash == c.reader.hash {
-		return nil, fmt.Errorf("the token files %s and %s contain the same token: the read-only token must be another one", o.TokenFile, o.ReadTokenFile)
+		return nil, fmt.Errorf("the token files %s and %s contain the same token: the read-only token must be different", o.TokenFile, o.ReadTokenFile)
 	}
 	if o.CertFile == "" {
 		return &c, nil
@@ -114,14 +114,14 @@ func readToken(path string) (string, error) {
 	}
 	raw, err := readStart(path, maxToken+1)
 	if err != nil {
-		return "", fmt.Errorf("read the token file: %w; give a file that this user can read", err)
+		return "", fmt.Errorf("read the token file: %w; specify a file that this user can read", err)
 	}
 	text := bytes.TrimSpace(raw)
 	if len(text) < minToken || len(text) > maxToken {
-		return "", fmt.Errorf("the token file %s contains %d bytes: a token has %d to %d; `openssl rand -hex 32` makes one", path, len(text), minToken, maxToken)
+		return "", fmt.Errorf("the token file %s contains %d bytes: a token has %d to %d; `openssl rand -hex 32` generates one", path, len(text), minToken, maxToken)
 	}
 	if bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return "", fmt.Errorf("the token file %s contains a space or a character that is not ASCII: write one token, of printable ASCII", path)
+		return "", fmt.Errorf("the token file %s contains a space or a non-ASCII character: it must contain one token of printable ASCII", path)
 	}
 	return string(text), nil
 }
@@ -129,11 +129,11 @@ func readToken(path string) (string, error) {
 func readAuthorities(path string) (*credential, error) {
 	raw, err := readStart(path, maxPEM)
 	if err != nil {
-		return nil, fmt.Errorf("read the authorities: %w; give a PEM file that this user can read", err)
+		return nil, fmt.Errorf("read the CA file: %w; specify a PEM file that this user can read", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(raw) {
-		return nil, fmt.Errorf("the file %s contains no certificate: give a PEM file of the authorities", path)
+		return nil, fmt.Errorf("the file %s contains no certificate: specify a PEM file with the CA certificates", path)
 	}
 	return &credential{hash: sha256.Sum256(raw), pool: pool, lifetime: newLifetime(nil)}, nil
 }

@@ -34,22 +34,22 @@ const dialTimeout = 5 * time.Second
 func (e Endpoint) check() error {
 	switch {
 	case (e.Socket == "") == (e.URL == ""):
-		return errors.New("give either the daemon's socket or its URL, but only one of them")
+		return errors.New("specify either the daemon's socket or its URL, not both")
 	case (e.CertFile == "") != (e.KeyFile == ""):
-		return errors.New("a client certificate and its key go together: give both or neither")
+		return errors.New("a client certificate and its key go together: specify both or neither")
 	case e.Socket != "":
 		return checkSocketPath(e.Socket)
 	}
 	u, err := url.Parse(e.URL)
 	switch {
 	case err != nil || u.Host == "":
-		return errors.New("the daemon's URL cannot be read: write https://host:port") // the URL is left out, as it may contain a password
+		return errors.New("the daemon's URL is invalid: use https://host:port") // the URL is left out, as it may contain a password
 	case u.User != nil:
-		return errors.New("the daemon's URL contains a user or a password: give a token file instead")
+		return errors.New("the daemon's URL contains credentials: specify a token file instead")
 	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "":
-		return fmt.Errorf("the daemon's URL %s contains more than host and port: leave the rest out", e.URL)
+		return fmt.Errorf("the daemon's URL %s contains more than host and port: remove the rest", e.URL)
 	case u.Scheme != "https" && u.Scheme != "http":
-		return fmt.Errorf("the daemon's URL %s is neither https nor http: write https://host:port", e.URL)
+		return fmt.Errorf("the daemon's URL %s is neither https nor http: use https://host:port", e.URL)
 	case u.Scheme == "http" && !isLoopbackHost(u.Hostname()):
 		return fmt.Errorf("the daemon's URL %s is not encrypted: use https, or the address 127.0.0.1", e.URL)
 	}

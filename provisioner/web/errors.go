@@ -40,7 +40,7 @@ var (
 	ErrPlanChanged  = &Error{Code: CodePlanChanged, Message: "the plan has changed"}
 	ErrTooMany      = &Error{Code: CodeTooMany, Message: "too many streams"}
 	ErrUnavailable  = &Error{Code: CodeUnavailable, Message: "not available"}
-	ErrUnreachable  = &Error{Code: CodeUnreachable, Message: "no answer"}
+	ErrUnreachable  = &Error{Code: CodeUnreachable, Message: "no response"}
 )
 
 // Error is an error of the API on both sides of the wire.
@@ -101,7 +101,7 @@ func Unavailable(err error, hint string) *Error {
 func PlanChanged(now PlanAnswer) *Error {
 	return &Error{
 		Code: CodePlanChanged, Message: "the plan has changed since it was confirmed",
-		Hint: "look at the new plan and confirm it", Plan: &now,
+		Hint: "review the new plan and confirm it", Plan: &now,
 	}
 }
 
@@ -109,7 +109,7 @@ func PlanChanged(now PlanAnswer) *Error {
 func BusyWith(others ...Busy) *Error {
 	texts := make([]string, 0, len(others))
 	for _, o := range others {
-		has := "works on the cluster"
+		has := "is working on the cluster"
 		if len(o.Nodes) > 0 {
 			has = "has " + someOf(o.Nodes)
 		}
@@ -117,7 +117,7 @@ func BusyWith(others ...Busy) *Error {
 	}
 	return &Error{
 		Code: CodeBusy, Message: strings.Join(texts, "; "),
-		Hint: "wait for it to end, stop it, or leave those nodes out with --exclude", Busy: others,
+		Hint: "wait for it to finish, stop it, or skip those nodes with --exclude", Busy: others,
 	}
 }
 
@@ -154,9 +154,9 @@ func asError(err error) *Error {
 		}
 		return &sent
 	case errors.Is(err, context.DeadlineExceeded):
-		return &Error{Code: CodeTimeout, Message: err.Error(), Hint: "try again; if it still takes too long, look at /readyz and at the daemon's log", cause: err}
+		return &Error{Code: CodeTimeout, Message: err.Error(), Hint: "retry; if it still times out, check /readyz and the daemon log", cause: err}
 	case errors.Is(err, context.Canceled):
-		return &Error{Code: CodeUnavailable, Message: "the daemon is stopping, or the client has disconnected", Hint: "try again when the daemon has started", cause: err}
+		return &Error{Code: CodeUnavailable, Message: "the daemon is stopping, or the client has disconnected", Hint: "retry when the daemon has started", cause: err}
 	}
-	return &Error{Code: CodeInternal, Message: err.Error(), Hint: "look at the daemon's log", cause: err}
+	return &Error{Code: CodeInternal, Message: err.Error(), Hint: "check the daemon log", cause: err}
 }

@@ -94,7 +94,7 @@ func (s *stream) once(ctx context.Context) (complete bool, err error) {
 		return false, err
 	}
 	if kind := response.Header.Get("Content-Type"); kind != linesType {
-		return false, unreadable(fmt.Errorf("%q is not a stream of events", kind))
+		return false, unreadable(fmt.Errorf("%q is not an event stream", kind))
 	}
 	s.connected = true
 	scanner := bufio.NewScanner(&watchedReader{r: response.Body, watchdog: watch})
@@ -111,7 +111,7 @@ func (s *stream) once(ctx context.Context) (complete bool, err error) {
 	if errors.Is(scanner.Err(), bufio.ErrTooLong) {
 		return false, unreadable(scanner.Err())
 	}
-	return false, watch.explain(s.client.unreachable(ctx, errors.Join(errors.New("the stream was cut off"), scanner.Err())))
+	return false, watch.explain(s.client.unreachable(ctx, errors.Join(errors.New("the stream was interrupted"), scanner.Err())))
 }
 
 // wholeLine splits at line breaks. It drops an incomplete last line.
@@ -160,9 +160,9 @@ func ended(raw []byte) (complete bool, err error) {
 	case end.Error != nil:
 		return false, end.Error
 	}
-	return false, Unavailable(errors.New("the daemon ended the stream: "+end.End), "try again when it has started")
+	return false, Unavailable(errors.New("the daemon closed the stream: "+end.End), "retry when it has started")
 }
 
 func unreadable(err error) error {
-	return &Error{Code: CodeInternal, Message: fmt.Sprintf("the stream of events cannot be read: %v", err), Hint: "client and daemon may be of different versions, or the server is not a `provision serve`", cause: err}
+	return &Error{Code: CodeInternal, Message: fmt.Sprintf("invalid event stream: %v", err), Hint: "client and daemon versions may differ, or the server is not a `provision serve`", cause: err}
 }

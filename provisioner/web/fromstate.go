@@ -40,7 +40,7 @@ func DetailOf(s *store.Store, cluster, node string) (NodeDetail, error) {
 		d.Events = append(d.Events, Event{Seq: seq, Event: e})
 	})
 	if err == nil && d.Record == nil && d.Boot == nil && d.Hold == nil && len(d.Events) == 0 {
-		err = NotFound("nothing is known of %s/%s", cluster, node)
+		err = NotFound("nothing is known about %s/%s", cluster, node)
 	}
 	return d, err
 }

@@ -131,5 +131,5 @@ func noRoute(mux *http.ServeMux, r *http.Request) error {
 	if len(allowed) > 0 {
 		return &Error{Code: CodeMethod, Message: r.URL.Path + " does not support " + r.Method, Hint: "use " + strings.Join(allowed, " or ")}
 	}
-	return &Error{Code: CodeNotFound, Message: "there is nothing at " + r.URL.Path, Hint: Prefix + "/openapi.json describes the API; client and daemon may be of different versions"}
+	return &Error{Code: CodeNotFound, Message: "there is nothing at " + r.URL.Path, Hint: Prefix + "/openapi.json describes the API; client and daemon versions may differ"}
 }

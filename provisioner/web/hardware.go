@@ -45,7 +45,7 @@ func diskTable(n *store.Node) Table {
 }
 
 func cardTable(n *store.Node) Table {
-	t := Table{Title: "Network cards", Heading: []string{"Card", "MAC", "Carrier", "Speed", "Driver", "Note"}}
+	t := Table{Title: "NICs", Heading: []string{"Card", "MAC", "Carrier", "Speed", "Driver", "Note"}}
 	for _, c := range n.Hardware.Cards {
 		carrier, speed, note := "no", "", ""
 		if c.Carrier {

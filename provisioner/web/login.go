@@ -67,7 +67,7 @@ func (s *Server) loginByToken(w *response, c *call) error {
 	if wait, ok := s.logins.take(sourceOf(c.RemoteAddr)); !ok {
 		wait = wait.Truncate(time.Second) + time.Second
 		w.Header().Set("Retry-After", fmt.Sprint(int(wait.Seconds())))
-		return s.refuseLogin(w, c, http.StatusTooManyRequests, next, fmt.Sprintf("There were too many logins from this address. Please wait %s, and try again.", wait))
+		return s.refuseLogin(w, c, http.StatusTooManyRequests, next, fmt.Sprintf("Too many sign-in attempts from this address. Wait %s and retry.", wait))
 	}
 	creds := s.credentials.Load()
 	known, ok := creds.callerOf(token)
@@ -86,7 +86,7 @@ func (s *Server) loginByTicket(w *response, c *call) error {
 	known, ok := s.tickets.take(c.URL.Query().Get("ticket"))
 	next := LocalPath(c.URL.Query().Get("next"))
 	if !ok {
-		return s.refuseLogin(w, c, http.StatusUnauthorized, next, "This link was used already, or is older than a minute. To get a new one, run `provision dashboard` again.")
+		return s.refuseLogin(w, c, http.StatusUnauthorized, next, "This link has already been used or is older than a minute. To get a new one, run `provision dashboard` again.")
 	}
 	s.signIn(w, c, known)
 	s.opts.Log.Info("a browser signed in with a login link", "by", known.name, "from", c.RemoteAddr, "mayAct", known.role == roleAdmin)

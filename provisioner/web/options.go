@@ -91,13 +91,13 @@ func (o Options) withDefaults() Options {
 func (o Options) check() error {
 	switch {
 	case o.Socket == "" && o.Listen == "":
-		return errors.New("there is neither a socket nor an address: give one of them")
+		return errors.New("there is neither a socket nor an address: specify one of them")
 	case (o.CertFile == "") != (o.KeyFile == ""):
-		return errors.New("a certificate and its key go together: give both or neither")
+		return errors.New("a certificate and its key go together: specify both or neither")
 	case o.ClientCAFile != "" && o.CertFile == "":
-		return errors.New("client certificates need TLS: give the server's certificate and key too")
+		return errors.New("client certificates need TLS: specify the server's certificate and key too")
 	case o.ReadTokenFile != "" && o.ReadTokenFile == o.TokenFile:
-		return fmt.Errorf("the file %s cannot contain both the token and the read-only token: give another file", o.TokenFile)
+		return fmt.Errorf("the file %s cannot contain both the token and the read-only token: specify another file", o.TokenFile)
 	case o.Listen == "":
 		return nil
 	}
@@ -111,9 +111,9 @@ func (o Options) check() error {
 	case o.InsecureLoopback:
 		return fmt.Errorf("%s is not on loopback, but the API needs tokens elsewhere: listen on 127.0.0.1, or use tokens", o.Listen)
 	case o.CertFile == "":
-		return fmt.Errorf("%s is not on loopback and needs TLS: give a certificate and its key, or listen on 127.0.0.1", o.Listen)
+		return fmt.Errorf("%s is not on loopback and needs TLS: specify a certificate and its key, or listen on 127.0.0.1", o.Listen)
 	case o.TokenFile == "" && o.ClientCAFile == "":
-		return fmt.Errorf("%s is not on loopback: give a token file, or an authority of client certificates, or listen on 127.0.0.1", o.Listen)
+		return fmt.Errorf("%s is not on loopback: specify a token file, or a client CA, or listen on 127.0.0.1", o.Listen)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (o Options) check() error {
 func isLoopback(address string) (bool, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return false, fmt.Errorf("the address %q: %w; write host:port, such as 127.0.0.1:9090", address, err)
+		return false, fmt.Errorf("the address %q: %w; use host:port, such as 127.0.0.1:9090", address, err)
 	}
 	return isLoopbackHost(host), nil
 }

@@ -65,7 +65,7 @@ func (w *watchdog) explain(err error) error {
 	if !w.fired.Load() {
 		return err
 	}
-	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("the daemon sent nothing for %s", w.silence), Hint: "look at its log, and at the network"}
+	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("the daemon sent nothing for %s", w.silence), Hint: "check its log, and the network"}
 }
 
 // watchedReader restarts the watchdog whenever something arrives.

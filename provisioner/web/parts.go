@@ -22,7 +22,7 @@ var _ PartsReader = (*Client)(nil)
 func ReadParts(ctx context.Context, from any, cluster, node string) (bmc.Parts, error) {
 	reader, can := from.(PartsReader)
 	if !can {
-		return bmc.Parts{}, Unavailable(errors.New("this controller asks no BMC for the hardware"), "ask the daemon of the node's site")
+		return bmc.Parts{}, Unavailable(errors.New("this controller does not query BMCs for hardware"), "use the daemon of the node's site")
 	}
 	return reader.Hardware(ctx, cluster, node)
 }
@@ -33,12 +33,12 @@ func (s *Server) hardware(c *call) (bmc.Parts, error) {
 
 // PartsTables returns what a BMC has shown, as the terminal and the dashboard show it.
 func PartsTables(h bmc.Parts) []Table {
-	machine := Table{Title: "Machine", Heading: []string{"Machine", "As the BMC shows it"}, Rows: slices.DeleteFunc([][]string{
+	machine := Table{Title: "Machine", Heading: []string{"Machine", "Reported by the BMC"}, Rows: slices.DeleteFunc([][]string{
 		{"Model", h.Model},
 		{"Health", h.Health},
 		{"Processors", onlyIf(h.Processors > 0, fmt.Sprintf("%d × %s", h.Processors, h.Processor))},
 		{"Memory", onlyIf(h.MemoryGiB > 0, fmt.Sprintf("%g GiB", h.MemoryGiB))},
-		{"Note", onlyIf(h.Partial, "the lists are not complete, because the BMC is slow or has too many parts")},
+		{"Note", onlyIf(h.Partial, "the lists are incomplete, because the BMC is slow or has too many parts")},
 	}, func(row []string) bool { return row[1] == "" })}
 	firmware := Table{Title: "Firmware", Heading: []string{"Firmware", "Version"}}
 	for _, f := range h.Firmware {

@@ -50,7 +50,7 @@ func (s *Server) withPeer(ctx context.Context, c net.Conn) context.Context {
 func peerUID(c *net.UnixConn) (int, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
-		return 0, fmt.Errorf("find the user at the socket: %w", err)
+		return 0, fmt.Errorf("identify the socket peer: %w", err)
 	}
 	var (
 		uid     int
@@ -58,7 +58,7 @@ func peerUID(c *net.UnixConn) (int, error) {
 	)
 	err = raw.Control(func(fd uintptr) { uid, errPeer = platform.PeerUID(int(fd)) })
 	if err != nil || errPeer != nil {
-		return 0, fmt.Errorf("find the user at the socket: %w", errors.Join(err, errPeer))
+		return 0, fmt.Errorf("identify the socket peer: %w", errors.Join(err, errPeer))
 	}
 	return uid, nil
 }

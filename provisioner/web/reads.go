@@ -34,7 +34,7 @@ func (s *Server) run(c *call) (RunInfo, error) {
 	}
 	i := slices.IndexFunc(runs, func(r RunInfo) bool { return r.ID == c.PathValue("id") })
 	if i < 0 {
-		return RunInfo{}, NotFound("there is no run %q; see the list of the runs", c.PathValue("id"))
+		return RunInfo{}, NotFound("there is no run %q; see the list of runs", c.PathValue("id"))
 	}
 	return runs[i], nil
 }
@@ -101,7 +101,7 @@ func (s *Server) backup(w *response, c *call) error {
 		return err
 	}
 	if w.status == 0 {
-		return errors.New("the copy of the state is empty; look at the daemon's log")
+		return errors.New("the copy of the state is empty; check the daemon log")
 	}
 	return nil
 }

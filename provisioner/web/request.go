@@ -46,7 +46,7 @@ func decode(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return Invalid(fmt.Errorf("read the request: %w", err), "see "+Prefix+"/openapi.json; client and daemon may be of different versions")
+		return Invalid(fmt.Errorf("read the request: %w", err), "see "+Prefix+"/openapi.json; client and daemon versions may differ")
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return Invalid(errors.New("read the request: there is more than one document"), "send one")
@@ -93,12 +93,12 @@ func (r UpgradeRequest) check() error {
 }
 
 func errNoCluster() error {
-	return Invalid(errors.New("the request names no cluster"), "give --cluster")
+	return Invalid(errors.New("the request names no cluster"), "specify --cluster")
 }
 
 func (r RemovalRequest) check() error {
 	if r.Cluster == "" || r.Node == "" {
-		return Invalid(errors.New("the request must name a cluster and a node"), "give NODE and --cluster")
+		return Invalid(errors.New("the request must name a cluster and a node"), "specify NODE and --cluster")
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ const maxReason = 1000
 func (r holdRequest) check() error {
 	reason := strings.TrimSpace(r.Reason)
 	if reason == "" {
-		return Invalid(errors.New("a hold needs a reason"), "give --reason, for people who wonder later why the node is on hold")
+		return Invalid(errors.New("a hold needs a reason"), "specify --reason, so that others know why the node is on hold")
 	}
 	return checkReason(reason)
 }
@@ -140,7 +140,7 @@ func readEventQuery(query url.Values, header http.Header) (eventQuery, error) {
 	var err error
 	if after != "" {
 		if q.after, err = strconv.ParseUint(after, 10, 64); err != nil {
-			return eventQuery{}, Invalid(fmt.Errorf("after: %q is not the number of an event", after), "give the seq of the last event that you have, or 0 for all events")
+			return eventQuery{}, Invalid(fmt.Errorf("after: %q is not a valid event number", after), "use the seq of the last event that you have, or 0 for all events")
 		}
 	}
 	if follow := query.Get("follow"); follow != "" {

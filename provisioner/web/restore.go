@@ -99,7 +99,7 @@ func restoring(c Controller) (Restorer, error) {
 	if r, can := c.(Restorer); can {
 		return r, nil
 	}
-	return nil, Unavailable(errors.New("this controller cannot restore etcd"), "ask the daemon of the cluster's site")
+	return nil, Unavailable(errors.New("this controller cannot restore etcd"), "use the daemon of the cluster's site")
 }
 
 func (s *Server) planRestore(c *call, r RestoreRequest) (RestorePlan, error) {

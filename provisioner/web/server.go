@@ -101,7 +101,7 @@ func (s *Server) Listen(ctx context.Context) (err error) {
 	listener, err := s.listenTCP(ctx)
 	if err != nil {
 		if s.opts.ListenOptional && s.opts.Socket != "" {
-			s.opts.Log.Warn("the admin API and the dashboard are only served at the socket", "socket", s.opts.Socket, "error", err)
+			s.opts.Log.Warn("the admin API and the dashboard are only served on the socket", "socket", s.opts.Socket, "error", err)
 			return nil
 		}
 		return err
@@ -115,7 +115,7 @@ func (s *Server) listenTCP(ctx context.Context) (net.Listener, error) {
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", s.opts.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("listen on %s: %w; give a free port and an address of this host", s.opts.Listen, err)
+		return nil, fmt.Errorf("listen on %s: %w; specify a free port and an address of this host", s.opts.Listen, err)
 	}
 	// A hosts file can give the name localhost any address.
 	if tcp, ok := listener.Addr().(*net.TCPAddr); s.loopback && (!ok || !tcp.IP.IsLoopback()) {
@@ -170,7 +170,7 @@ func (s *Server) shutdown(ctx context.Context) error {
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		s.opts.Log.Warn("calls to the admin API were cut off, because they did not end in time", "after", s.opts.Grace)
+		s.opts.Log.Warn("admin API calls were aborted after the shutdown timeout", "after", s.opts.Grace)
 		return s.http.Close()
 	}
 	return err
@@ -201,7 +201,7 @@ func (s *Server) Reload() error {
 	defer s.reloading.Unlock()
 	creds, err := s.opts.readCredentials()
 	if err != nil {
-		return fmt.Errorf("read the credentials of the admin API again: %w; the old ones stay in force", err)
+		return fmt.Errorf("reload the admin API credentials: %w; the old ones stay in use", err)
 	}
 	old := s.credentials.Load()
 	creds.admin = creds.admin.replace(old.admin)

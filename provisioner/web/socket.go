@@ -24,7 +24,7 @@ func checkSocketPath(path string) error {
 	if len(path) <= maxSocketPath {
 		return nil
 	}
-	return fmt.Errorf("the path %s of the socket has %d bytes, and only %d are possible: give a state folder with a shorter name", path, len(path), maxSocketPath)
+	return fmt.Errorf("the socket path %s has %d bytes, and the maximum is %d: use a state directory with a shorter path", path, len(path), maxSocketPath)
 }
 
 // listenSocket opens a socket that only its owner can use. It replaces the socket of a killed
@@ -35,7 +35,7 @@ func listenSocket(ctx context.Context, path string) (net.Listener, error) {
 	}
 	folder := filepath.Dir(path)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, fmt.Errorf("create the folder of the socket %s: %w; give another path", path, err)
+		return nil, fmt.Errorf("create the directory of the socket %s: %w; specify another path", path, err)
 	}
 	if err := checkSocketFolder(folder); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func listenSocket(ctx context.Context, path string) (net.Listener, error) {
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("open the socket %s: %w; give a path that this user can write to", path, err)
+		return nil, fmt.Errorf("open the socket %s: %w; specify a path that this user can write to", path, err)
 	}
 	// Until now the socket has the mode of the umask. This is safe, because the server also checks
 	// the user.
@@ -65,10 +65,10 @@ func listenSocket(ctx context.Context, path string) (net.Listener, error) {
 func checkSocketFolder(folder string) error {
 	info, err := os.Stat(folder)
 	if err != nil {
-		return fmt.Errorf("check the folder of the socket: %w", err)
+		return fmt.Errorf("check the socket directory: %w", err)
 	}
 	if mode := info.Mode(); mode.Perm()&0o022 != 0 && mode&fs.ModeSticky == 0 {
-		return fmt.Errorf("other users can write to the folder %s of the socket (%s): `chmod 700` it, or give another path", folder, mode)
+		return fmt.Errorf("other users can write to the socket directory %s (%s): `chmod 700` it, or give another path", folder, mode)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func checkSocketFolder(folder string) error {
 func lockFolder(ctx context.Context, folder string) (unlock func(), err error) {
 	dir, err := os.Open(folder)
 	if err != nil {
-		return nil, fmt.Errorf("open the folder of the socket: %w", err)
+		return nil, fmt.Errorf("open the socket directory: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -88,11 +88,11 @@ func lockFolder(ctx context.Context, folder string) (unlock func(), err error) {
 			return func() { _ = dir.Close() }, nil // closing unlocks
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			return nil, errors.Join(fmt.Errorf("lock the folder %s of the socket: %w", folder, err), dir.Close())
+			return nil, errors.Join(fmt.Errorf("lock the socket directory %s: %w", folder, err), dir.Close())
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("lock the folder %s of the socket: another process has locked it; see `fuser %s`", folder, folder), dir.Close())
+			return nil, errors.Join(fmt.Errorf("lock the socket directory %s: another process has locked it; see `fuser %s`", folder, folder), dir.Close())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -107,19 +107,19 @@ func clearSocket(ctx context.Context, path string) error {
 	case err != nil:
 		return fmt.Errorf("check for an old socket: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("%s is in the way of the socket, and is no socket: move it away", path)
+		return fmt.Errorf("%s exists and is not a socket: move it", path)
 	}
 	dialer := net.Dialer{Timeout: probeTimeout}
 	conn, err := dialer.DialContext(ctx, "unix", path)
 	switch {
 	case err == nil:
 		_ = conn.Close()
-		return fmt.Errorf("a daemon answers on the socket %s already: stop it first, or give this daemon another state", path)
+		return fmt.Errorf("a daemon is already listening on the socket %s: stop it first, or give this daemon another state", path)
 	case !errors.Is(err, unix.ECONNREFUSED):
 		return fmt.Errorf("check whether a daemon uses the socket %s: %w; stop the daemon first, or remove the file if there is none", path, err)
 	}
 	if err := os.Remove(path); err != nil {
-		return fmt.Errorf("remove the socket of a killed daemon: %w; remove it by hand", err)
+		return fmt.Errorf("remove the socket of a killed daemon: %w; remove it manually", err)
 	}
 	return nil
 }

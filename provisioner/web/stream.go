@@ -40,7 +40,7 @@ func (s *Server) enterStream() (leave func(), err error) {
 	case s.streams <- struct{}{}:
 		return func() { <-s.streams }, nil
 	default:
-		return nil, &Error{Code: CodeTooMany, Message: fmt.Sprintf("%d streams are already open", cap(s.streams)), Hint: "end one of them, or wait"}
+		return nil, &Error{Code: CodeTooMany, Message: fmt.Sprintf("%d streams are already open", cap(s.streams)), Hint: "close one of them, or wait"}
 	}
 }
 
@@ -74,11 +74,11 @@ func (s *Server) events(w *response, c *call) error {
 	end, err := s.copyEvents(ctx, w, q.sse, found)
 	if c.caller.lifetime.ended() {
 		end, err = streamEnd{End: endFailed, Error: &Error{
-			Code: CodeUnauthorized, Message: "the token, certificate or session is no longer valid", Hint: "give the daemon's new token, or sign in again",
+			Code: CodeUnauthorized, Message: "the token, certificate or session is no longer valid", Hint: "use the daemon's new token, or sign in again",
 		}}, nil
 	}
 	if err != nil {
-		return fmt.Errorf("write a stream to a reader, who must read something every %s: %w", s.opts.StreamTimeout, err)
+		return fmt.Errorf("write to a stream, whose client must read at least every %s: %w", s.opts.StreamTimeout, err)
 	}
 	if err := writeDocument(w, q.sse, "event: end", end); err != nil {
 		return err

@@ -30,7 +30,7 @@ var suspensionCauses = map[string]string{
 	store.SuspendedByAbandon:   "by an abandoned rollout",
 	store.SuspendedByFailure:   "by a failed node",
 	store.SuspendedByDowngrade: "by a downgrade",
-	store.SuspendedByRestore:   "by a restore of the state",
+	store.SuspendedByRestore:   "by a state restore",
 }
 
 // Text says which cluster is suspended, and why.

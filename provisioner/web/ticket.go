@@ -81,7 +81,7 @@ func (r loginRequest) check() error {
 // ever.
 func (s *Server) newLogin(c *call, r loginRequest) (LoginLink, error) {
 	if c.caller.session != nil {
-		return LoginLink{}, &Error{Code: CodeForbidden, Message: "a session of the dashboard may not make login links", Hint: "run `provision dashboard` on the daemon's host, or use a token"}
+		return LoginLink{}, &Error{Code: CodeForbidden, Message: "a dashboard session cannot create login links", Hint: "run `provision dashboard` on the daemon's host, or use a token"}
 	}
 	base, err := s.dashboardURL(c.Request)
 	if err != nil {

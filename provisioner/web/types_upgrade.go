@@ -78,7 +78,7 @@ func (r UpgradeRequest) Kind() (string, error) {
 		}
 	}
 	if len(named) > 1 {
-		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: leave out --to or --kubernetes, and make one after the other", rollout.Of(named[0]).Noun, rollout.Of(named[1]).Noun), "")
+		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: omit --to or --kubernetes, and run one after the other", rollout.Of(named[0]).Noun, rollout.Of(named[1]).Noun), "")
 	}
 	return cmp.Or(named...), nil
 }

@@ -31,7 +31,7 @@ func (c *Client) WaitUpgrade(ctx context.Context, cluster, id string) (info Upgr
 			}
 		}
 		info = UpgradeInfo{}
-		return false, NotFound("there is no upgrade %q of %s any more: another one was begun", id, cluster)
+		return false, NotFound("the rollout %q of %s no longer exists: another one was started", id, cluster)
 	})
 	return info, err
 }

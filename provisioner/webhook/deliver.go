@@ -45,7 +45,7 @@ func (f *follower) deliver(ctx context.Context, batch []item) error {
 		case err == nil:
 			tell(Delivered)
 			if attempt > 1 {
-				f.log.Info("the receiver takes messages again", "id", id, "attempts", attempt)
+				f.log.Info("the receiver accepts messages again", "id", id, "attempts", attempt)
 			}
 			return nil
 		case ctx.Err() != nil:
@@ -55,10 +55,10 @@ func (f *follower) deliver(ctx context.Context, batch []item) error {
 			return err
 		case time.Since(batch[len(batch)-1].time()) > o.GiveUp:
 			tell(GivenUp)
-			f.log.Error("a message is given up: the receiver has not taken it for too long", "id", id, "age", time.Since(batch[0].time()).Round(time.Second), "error", err)
+			f.log.Error("message dropped: the receiver did not accept it within the retry period", "id", id, "age", time.Since(batch[0].time()).Round(time.Second), "error", err)
 			return nil
 		case attempt == 1:
-			f.log.Warn("the receiver has not taken a message; it is tried again", "id", id, "error", err)
+			f.log.Warn("the receiver did not accept a message; retrying", "id", id, "error", err)
 		}
 		tell(Retried)
 		// A random part is subtracted, so that many senders do not come back at the same time.
@@ -87,7 +87,7 @@ func (f *follower) once(ctx context.Context, id string, body []byte) (asked time
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, f.to.url, bytes.NewReader(body))
 	if err != nil {
-		return 0, errors.New("make the request: the URL cannot be used")
+		return 0, errors.New("create the request: invalid URL")
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "provision-webhook/1")
@@ -98,7 +98,7 @@ func (f *follower) once(ctx context.Context, id string, body []byte) (asked time
 		if errors.As(err, &withURL) {
 			err = withURL.Err
 		}
-		return 0, fmt.Errorf("send it: %w; see that the receiver is up and can be reached from here", err)
+		return 0, fmt.Errorf("send it: %w; check that the receiver is up and can be reached from here", err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 64<<10)) // so that the connection can be reused
@@ -108,8 +108,8 @@ func (f *follower) once(ctx context.Context, id string, body []byte) (asked time
 	case response.StatusCode == http.StatusGone:
 		return 0, errGone
 	case response.StatusCode/100 == 3:
-		return 0, fmt.Errorf("it answers %d with a redirect, which is not followed: give the URL that it leads to", response.StatusCode)
+		return 0, fmt.Errorf("it returned %d with a redirect, which is not followed: use the target URL", response.StatusCode)
 	}
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
-	return time.Duration(min(max(seconds, 0), 3600)) * time.Second, fmt.Errorf("it answers %d; look at the receiver's log", response.StatusCode)
+	return time.Duration(min(max(seconds, 0), 3600)) * time.Second, fmt.Errorf("it returned %d; check the receiver's log", response.StatusCode)
 }

@@ -37,7 +37,7 @@ type place struct {
 var (
 	// errGone stops a receiver until the next start, because it answered that it does not exist any
 	// more.
-	errGone = errors.New("it answered 410: it wants no more messages")
+	errGone = errors.New("it returned 410: it wants no more messages")
 	// errNotLeading means that another controller sends to the receiver now.
 	errNotLeading = errors.New("this controller does not lead the site")
 )
@@ -61,7 +61,7 @@ func (f *follower) run(ctx context.Context) error {
 			f.place = nil // another leader may continue from there
 		case err != nil && !f.complained:
 			f.complained = true
-			f.log.Error("events cannot be sent to the receiver now; the daemon tries again", "error", err)
+			f.log.Error("events cannot be sent to the receiver now; retrying", "error", err)
 		case err == nil:
 			f.complained = false
 		}
@@ -101,7 +101,7 @@ func (f *follower) begin() error {
 	p := place{Runs: map[string]string{}}
 	if mark, known := marks[f.markName()]; known {
 		if err := json.Unmarshal([]byte(mark), &p); err != nil {
-			return fmt.Errorf("read the place of the webhook %s: %w; give it another name to begin anew", f.to.name, err)
+			return fmt.Errorf("read the cursor of the webhook %s: %w; rename it to start over", f.to.name, err)
 		}
 		f.place, f.saved = &p, p.Seq
 		return nil
@@ -125,7 +125,7 @@ func (f *follower) begin() error {
 func (f *follower) save() error {
 	raw, err := json.Marshal(f.place)
 	if err != nil {
-		return fmt.Errorf("write the place of the webhook %s: %w", f.to.name, err)
+		return fmt.Errorf("write the cursor of the webhook %s: %w", f.to.name, err)
 	}
 	if err := f.sender.opts.Store.SetMarks(map[string]string{f.markName(): string(raw)}); err != nil {
 		return err

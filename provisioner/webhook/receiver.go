@@ -113,15 +113,15 @@ func (r Receiver) target() (*target, error) {
 	}
 	switch {
 	case r.Format != FormatEvents && r.Format != FormatSlack:
-		return nil, fmt.Errorf("the format %q is not known: it can be %s or %s", r.Format, FormatEvents, FormatSlack)
+		return nil, fmt.Errorf("unknown format %q: use %s or %s", r.Format, FormatEvents, FormatSlack)
 	case r.Timeout < 0:
-		return nil, fmt.Errorf("the timeout %s is negative: give a time such as 10s", r.Timeout)
+		return nil, fmt.Errorf("the timeout %s is negative: specify a duration such as 10s", r.Timeout)
 	case slices.Contains(r.States, ""), slices.Contains(r.Clusters, ""), slices.Contains(r.Causes, ""):
-		return nil, errors.New("a state, cluster or cause is empty: leave the list out to take all")
+		return nil, errors.New("a state, cluster or cause is empty: omit the list to match all")
 	}
 	for _, s := range r.States {
 		if known := knownStates(); !slices.Contains(known, s) {
-			return nil, fmt.Errorf("the state %q is not known: it can be %s", s, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown state %q: use one of %s", s, strings.Join(known, ", "))
 		}
 	}
 	u, err := r.address()
@@ -144,28 +144,28 @@ func (r Receiver) target() (*target, error) {
 // address returns the URL. Its errors contain no secret part of it.
 func (r Receiver) address() (*url.URL, error) {
 	if (r.URL == "") == (r.URLFile == "") {
-		return nil, errors.New("give either a url or a urlFile")
+		return nil, errors.New("specify either a url or a urlFile")
 	}
 	text := r.URL
 	if r.URLFile != "" {
 		raw, err := readSmall(r.URLFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the URL: %w; give a file that this user can read", err)
+			return nil, fmt.Errorf("read the URL: %w; specify a file that this user can read", err)
 		}
 		text = raw
 	}
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Host == "":
-		return nil, errors.New("the URL cannot be read: write https://host/path")
+		return nil, errors.New("the URL is invalid: use https://host/path")
 	case u.Scheme != "https" && u.Scheme != "http":
-		return nil, errors.New("the URL is neither https nor http: write https://host/path")
+		return nil, errors.New("the URL is neither https nor http: use https://host/path")
 	case u.Scheme == "http" && !onLoopback(u.Hostname()):
-		return nil, errors.New("the URL would send everything unencrypted: use https, or an address of loopback")
+		return nil, errors.New("the URL would send everything unencrypted: use https, or a loopback address")
 	case u.User != nil:
-		return nil, errors.New("the URL holds a user or a password: leave them out; messages are signed")
+		return nil, errors.New("the URL contains credentials: remove them; messages are signed")
 	case u.Fragment != "":
-		return nil, errors.New("the URL holds a fragment, which is never sent: leave out what is behind #")
+		return nil, errors.New("the URL contains a fragment, which is never sent: remove # and what follows")
 	}
 	return u, nil
 }
@@ -175,19 +175,19 @@ func (r Receiver) key() ([]byte, error) {
 	var text string
 	switch {
 	case r.SecretFile != "" && r.SecretEnv != "":
-		return nil, errors.New("give a secretFile or a secretEnv, not both")
+		return nil, errors.New("specify a secretFile or a secretEnv, not both")
 	case r.SecretFile != "":
 		raw, err := readSmall(r.SecretFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the secret: %w; give a file that this user can read", err)
+			return nil, fmt.Errorf("read the secret: %w; specify a file that this user can read", err)
 		}
 		text = raw
 	case r.SecretEnv != "":
 		if text = strings.TrimSpace(os.Getenv(r.SecretEnv)); text == "" {
-			return nil, fmt.Errorf("the variable %s of the secret is empty: set it where the daemon is started", r.SecretEnv)
+			return nil, fmt.Errorf("the secret variable %s is empty: set it in the daemon's environment", r.SecretEnv)
 		}
 	case r.Format == FormatEvents:
-		return nil, errors.New("messages are signed: give a secretFile or a secretEnv")
+		return nil, errors.New("messages are signed: specify a secretFile or a secretEnv")
 	default:
 		return nil, nil
 	}
@@ -209,11 +209,11 @@ func (r Receiver) client() (doer, error) {
 	if r.CAFile != "" {
 		pem, err := os.ReadFile(r.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the authorities: %w; give a PEM file that this user can read", err)
+			return nil, fmt.Errorf("read the CA file: %w; specify a PEM file that this user can read", err)
 		}
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the file %s holds no certificate: give a PEM file of the authorities", r.CAFile)
+			return nil, fmt.Errorf("the file %s contains no certificate: specify a PEM file with the CA certificates", r.CAFile)
 		}
 	}
 	return &http.Client{

@@ -24,11 +24,11 @@ const (
 func parseSecret(text string) ([]byte, error) {
 	encoded, ok := strings.CutPrefix(text, secretPrefix)
 	if !ok {
-		return nil, errors.New("the secret does not begin with whsec_: make one by `echo whsec_$(openssl rand -base64 32)`")
+		return nil, errors.New("the secret does not start with whsec_: generate one with `echo whsec_$(openssl rand -base64 32)`")
 	}
 	key, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil || len(key) < minSecret || len(key) > maxSecret {
-		return nil, fmt.Errorf("the secret is not %d to %d bytes in base64 behind whsec_: make one by `echo whsec_$(openssl rand -base64 32)`", minSecret, maxSecret)
+		return nil, fmt.Errorf("the secret is not %d to %d bytes in base64 after whsec_: generate one with `echo whsec_$(openssl rand -base64 32)`", minSecret, maxSecret)
 	}
 	return key, nil
 }

@@ -57,7 +57,7 @@ func (f *Finished) lines() string {
 		counts = append(counts, fmt.Sprintf("%d %s", f.States[state], state))
 	}
 	took := f.Finished.Sub(f.Started).Round(time.Second)
-	lines := []string{plain(fmt.Sprintf("The run of %s is over after %s", f.Cluster, took), strings.Join(counts, ", "))}
+	lines := []string{plain(fmt.Sprintf("The run of %s finished after %s", f.Cluster, took), strings.Join(counts, ", "))}
 	for _, p := range f.Problems {
 		lines = append(lines, "- "+plain(p.Node+" "+p.State, p.Error))
 	}

@@ -11,7 +11,7 @@ groups:
       severity: critical
     annotations:
       summary: 'The daemon on {{ $labels.instance }} cannot be scraped'
-      description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no answer unless another controller leads the site. Look at `systemctl status provision` and its log. If it runs, ask its /healthz from the host of Prometheus: the cause can be a firewall, a certificate or a changed read token.'
+      description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another controller leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown
   - alert: ProvisionNoLeader
     expr: max by (site) (provision_site_leader) == 0
@@ -20,7 +20,7 @@ groups:
       severity: critical
     annotations:
       summary: 'No controller leads the site {{ $labels.site }}'
-      description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another program has a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at the start.'
+      description: 'No controller serves DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader
   - alert: ProvisionTwoLeaders
     expr: sum by (site) (provision_site_leader) > 1
@@ -37,8 +37,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: '{{ $labels.instance }} does not reach its state'
-      description: 'The controller begins nothing new, and continues by itself when etcd answers again. Look at `etcdctl endpoint status` and at the network to etcd.'
+      summary: '{{ $labels.instance }} cannot reach its state'
+      description: 'The controller starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable
 - name: provision-inventory
   rules:
@@ -48,8 +48,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $labels.instance }} refuses the newest inventory'
-      description: 'The newest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
+      summary: '{{ $labels.instance }} refuses the latest inventory'
+      description: 'The latest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioninventoryrefused
   - alert: ProvisionUpgradeBlocked
     expr: max by (cluster) (provision_upgrade_blocked) == 1
@@ -57,8 +57,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: 'The upgrade of {{ $labels.cluster }} cannot go on'
-      description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
+      summary: 'The rollout of {{ $labels.cluster }} is blocked'
+      description: 'Nodes are out of sync with the inventory, and the daemon cannot roll out the change. The cluster keeps running. `provision status --cluster {{ $labels.cluster }}` names the nodes, the cause and the remedy.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked
   - alert: ProvisionClusterSuspended
     expr: max by (cluster, cause) (provision_cluster_suspended) == 1
@@ -67,7 +67,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.cluster }} is suspended ({{ $labels.cause }})'
-      description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster {{ $labels.cluster }}` shows why. When that is settled, run `provision resume --cluster {{ $labels.cluster }}`.'
+      description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster {{ $labels.cluster }}` shows why. When that is resolved, run `provision resume --cluster {{ $labels.cluster }}`.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclustersuspended
 - name: provision-nodes
   rules:
@@ -78,7 +78,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} are down'
-      description: 'Their Talos does not answer, or is not the expected machine. `provision status --cluster {{ $labels.cluster }}` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
+      description: 'Their Talos does not respond, or is not the expected machine. `provision status --cluster {{ $labels.cluster }}` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedown
   - alert: ProvisionNodeDegraded
     expr: sum by (cluster) (provision_node_health{status="Degraded"}) > 0
@@ -104,8 +104,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $labels.instance }} does not probe its nodes'
-      description: 'No probe of the nodes has finished since the controller began to lead, so an outage would raise no alert. Its log has the cause.'
+      summary: '{{ $labels.instance }} is not probing its nodes'
+      description: 'No probe of the nodes has finished since the controller became leader, so an outage would raise no alert. Its log has the cause.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail
   - alert: ProvisionNodesFailed
     expr: max by (cluster) (provision_nodes{state="Failed"}) > 0
@@ -114,7 +114,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} have failed'
-      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do. The alert ends when the nodes have been run again successfully, or have left the inventory.'
+      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do. The alert resolves when the nodes have been retry successfully, or have left the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed
   - alert: ProvisionNodeStuck
     expr: max by (cluster, state) (provision_node_longest_in_state_seconds{state=~"PowerCycled|Booting|Maintenance|Configured|Installed"}) > 3600
@@ -123,7 +123,7 @@ groups:
       severity: warning
     annotations:
       summary: 'A node of {{ $labels.cluster }} has been {{ $labels.state }} for {{ $value | humanizeDuration }}'
-      description: 'A timeout of `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the limit of this alert; otherwise this is a bug. `provision status --cluster {{ $labels.cluster }}` names the node, and `provision events` shows its history.'
+      description: 'A timeout in `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the threshold of this alert; otherwise this is a bug. `provision status --cluster {{ $labels.cluster }}` names the node, and `provision events` shows its history.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodestuck
   - alert: ProvisionUnknownMachines
     expr: increase(provision_boot_scripts_total{kind="unknown"}[30m]) > 0
@@ -132,7 +132,7 @@ groups:
       severity: info
     annotations:
       summary: 'Machines that are not in the inventory boot from {{ $labels.instance }}'
-      description: 'Machines that are not in the inventory ask for a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
+      description: 'Machines that are not in the inventory request a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines
 - name: provision-backups
   rules:
@@ -143,7 +143,7 @@ groups:
       severity: warning
     annotations:
       summary: 'etcd backups of {{ $labels.cluster }} fail'
-      description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take {{ $labels.cluster }}` tries at once, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
+      description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take {{ $labels.cluster }}` retries immediately, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackupfailing
   - alert: ProvisionBackupTooOld
     expr: |-
@@ -154,7 +154,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.cluster }} has no recent etcd backup'
-      description: 'There is no snapshot, or the newest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take {{ $labels.cluster }}` takes one, or prints why it cannot.'
+      description: 'There is no snapshot, or the latest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take {{ $labels.cluster }}` takes one, or prints why it cannot.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackuptooold
 - name: provision-bmc
   rules:
@@ -167,8 +167,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $value | humanizePercentage }} of the requests to BMCs fail'
-      description: 'The label `outcome` shows why requests to BMCs fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a reset of the BMC often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
+      summary: '{{ $value | humanizePercentage }} of BMC requests fail'
+      description: 'The label `outcome` shows why BMC requests fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a BMC reset often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbmcerrors
 - name: provision-boot
   rules:
@@ -188,7 +188,7 @@ groups:
       severity: critical
     annotations:
       summary: 'Machines get no address from {{ $labels.instance }}'
-      description: 'A machine got no address, because the range is used up or another machine uses its reserved address. The log has the MAC and the address.'
+      description: 'A machine got no address, because the range is exhausted or another machine uses its reserved address. The log has the MAC and the address.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcpnoaddress
   - alert: ProvisionLeasesNotWritten
     expr: increase(provision_dhcp_ignored_total{reason="not durable"}[10m]) > 0
@@ -197,7 +197,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} cannot write DHCP leases'
-      description: 'The daemon confirms no lease that it cannot write, because a restart would forget it. Make room in the folder of the state, or find out why it cannot be written.'
+      description: 'The daemon does not acknowledge a lease that it cannot write, because a restart would forget it. Free up space in the state directory, or find out why it cannot be written.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionleasesnotwritten
 - name: provision-assets
   rules:
@@ -209,8 +209,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: 'The cache of boot files on {{ $labels.instance }} is nearly full'
-      description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+      summary: 'The boot file cache on {{ $labels.instance }} is nearly full'
+      description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull
   - alert: ProvisionAssetDownloadsFail
     expr: increase(provision_assets_downloads_total{outcome="failed"}[30m]) > 0
@@ -232,5 +232,5 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} cannot deliver webhooks'
-      description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+      description: 'A receiver refuses its messages, or cannot be reached. Each message is retried for a day and then dropped. The log names the receiver and its response, and `provision events` has the same events.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail

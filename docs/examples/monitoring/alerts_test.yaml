@@ -20,7 +20,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'The daemon on 10.0.0.10:9090 cannot be scraped'
-        description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no answer unless another controller leads the site. Look at `systemctl status provision` and its log. If it runs, ask its /healthz from the host of Prometheus: the cause can be a firewall, a certificate or a changed read token.'
+        description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another controller leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown'
 - name: a daemon that is started anew
   interval: 1m
@@ -52,7 +52,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '2 nodes of prod are down'
-        description: 'Their Talos does not answer, or is not the expected machine. `provision status --cluster prod` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
+        description: 'Their Talos does not respond, or is not the expected machine. `provision status --cluster prod` names them, and says whether their BMCs report them powered off. Nodes that a job is changing do not count. To silence a node during a repair, run `provision hold`.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedown'
   - eval_time: 15m
     alertname: ProvisionNodeDown
@@ -128,8 +128,8 @@ tests:
         job: 'provision'
         severity: 'warning'
       exp_annotations:
-        summary: '10.0.0.10:9090 does not probe its nodes'
-        description: 'No probe of the nodes has finished since the controller began to lead, so an outage would raise no alert. Its log has the cause.'
+        summary: '10.0.0.10:9090 is not probing its nodes'
+        description: 'No probe of the nodes has finished since the controller became leader, so an outage would raise no alert. Its log has the cause.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail'
   - eval_time: 11m
     alertname: ProvisionProbesFail
@@ -150,7 +150,7 @@ tests:
         site: 'paris'
       exp_annotations:
         summary: 'No controller leads the site paris'
-        description: 'No controller answers DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another program has a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at the start.'
+        description: 'No controller serves DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader'
 - name: a standby that takes over
   interval: 1m
@@ -206,8 +206,8 @@ tests:
         job: 'provision'
         severity: 'critical'
       exp_annotations:
-        summary: '10.0.0.10:9090 does not reach its state'
-        description: 'The controller begins nothing new, and continues by itself when etcd answers again. Look at `etcdctl endpoint status` and at the network to etcd.'
+        summary: '10.0.0.10:9090 cannot reach its state'
+        description: 'The controller starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable'
 - name: a state that is reached
   interval: 1m
@@ -232,8 +232,8 @@ tests:
         job: 'provision'
         severity: 'warning'
       exp_annotations:
-        summary: '10.0.0.10:9090 refuses the newest inventory'
-        description: 'The newest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
+        summary: '10.0.0.10:9090 refuses the latest inventory'
+        description: 'The latest inventory has an error, or its commit has no valid signature. The last valid one stays in use. `provision inventory validate`, the log and `GET /api/v1/inventory` say what is wrong, by file and line.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioninventoryrefused'
 - name: an upgrade that is blocked
   interval: 1m
@@ -251,8 +251,8 @@ tests:
         cluster: 'prod'
         severity: 'warning'
       exp_annotations:
-        summary: 'The upgrade of prod cannot go on'
-        description: 'Nodes run other versions than the inventory names, and the daemon cannot upgrade them. The cluster keeps running. `provision status --cluster prod` names the nodes, the cause and the remedy.'
+        summary: 'The rollout of prod is blocked'
+        description: 'Nodes are out of sync with the inventory, and the daemon cannot roll out the change. The cluster keeps running. `provision status --cluster prod` names the nodes, the cause and the remedy.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionupgradeblocked'
 - name: a cluster that stays suspended
   interval: 1m
@@ -272,7 +272,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'prod is suspended (stop)'
-        description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster prod` shows why. When that is settled, run `provision resume --cluster prod`.'
+        description: 'The daemon installs, upgrades and configures nothing there, whatever the inventory says. `provision status --cluster prod` shows why. When that is resolved, run `provision resume --cluster prod`.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclustersuspended'
 - name: an inventory that was mended
   interval: 1m
@@ -299,7 +299,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '3 nodes of prod have failed'
-        description: '`provision status --cluster prod` shows why each node failed and what to do. The alert ends when the nodes have been run again successfully, or have left the inventory.'
+        description: '`provision status --cluster prod` shows why each node failed and what to do. The alert resolves when the nodes have been retry successfully, or have left the inventory.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed'
 - name: nodes that came up
   interval: 1m
@@ -325,7 +325,7 @@ tests:
         state: 'Booting'
       exp_annotations:
         summary: 'A node of prod has been Booting for 1h 10m 0s'
-        description: 'A timeout of `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the limit of this alert; otherwise this is a bug. `provision status --cluster prod` names the node, and `provision events` shows its history.'
+        description: 'A timeout in `budgets` should have moved the node out of this state. If your budgets are longer than an hour, raise the threshold of this alert; otherwise this is a bug. `provision status --cluster prod` names the node, and `provision events` shows its history.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodestuck'
 - name: a node that boots for half an hour
   interval: 1m
@@ -361,7 +361,7 @@ tests:
         severity: 'info'
       exp_annotations:
         summary: 'Machines that are not in the inventory boot from 10.0.0.10:9090'
-        description: 'Machines that are not in the inventory ask for a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
+        description: 'Machines that are not in the inventory request a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines'
 - name: nodes that are known
   interval: 1m
@@ -389,8 +389,8 @@ tests:
         job: 'provision'
         severity: 'warning'
       exp_annotations:
-        summary: '40% of the requests to BMCs fail'
-        description: 'The label `outcome` shows why requests to BMCs fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a reset of the BMC often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
+        summary: '40% of BMC requests fail'
+        description: 'The label `outcome` shows why BMC requests fail. `unauthorized` means a changed password, `unreachable` and `timeout` the network, and `tls` a certificate. After `server error`, a BMC reset often helps. `missing` does not count, because some firmware lacks parts of Redfish.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbmcerrors'
 - name: BMCs of which few time out
   interval: 1m
@@ -483,7 +483,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'Machines get no address from 10.0.0.10:9090'
-        description: 'A machine got no address, because the range is used up or another machine uses its reserved address. The log has the MAC and the address.'
+        description: 'A machine got no address, because the range is exhausted or another machine uses its reserved address. The log has the MAC and the address.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondhcpnoaddress'
 - name: machines of another DHCP server
   interval: 1m
@@ -512,7 +512,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot write DHCP leases'
-        description: 'The daemon confirms no lease that it cannot write, because a restart would forget it. Make room in the folder of the state, or find out why it cannot be written.'
+        description: 'The daemon does not acknowledge a lease that it cannot write, because a restart would forget it. Free up space in the state directory, or find out why it cannot be written.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionleasesnotwritten'
 - name: a disk that takes leases
   interval: 1m
@@ -541,8 +541,8 @@ tests:
         job: 'provision'
         severity: 'warning'
       exp_annotations:
-        summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        summary: 'The boot file cache on 10.0.0.10:9090 is nearly full'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a disk that is nearly full
   interval: 1m
@@ -562,8 +562,8 @@ tests:
         job: 'provision'
         severity: 'warning'
       exp_annotations:
-        summary: 'The cache of boot files on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it begins. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        summary: 'The boot file cache on 10.0.0.10:9090 is nearly full'
+        description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a cache without a quota and a disk with room
   interval: 1m
@@ -622,7 +622,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+        description: 'A receiver refuses its messages, or cannot be reached. Each message is retried for a day and then dropped. The log names the receiver and its response, and `provision events` has the same events.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail'
 - name: a receiver that is asked again and again
   interval: 1m
@@ -641,7 +641,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot deliver webhooks'
-        description: 'A receiver refuses its messages, or cannot be reached. Each message is repeated for a day and then given up. The log names the receiver and its answer, and `provision events` has the same events.'
+        description: 'A receiver refuses its messages, or cannot be reached. Each message is retried for a day and then dropped. The log names the receiver and its response, and `provision events` has the same events.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionwebhooksfail'
 - name: a receiver that took it at the second try
   interval: 1m
@@ -675,7 +675,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'etcd backups of prod fail'
-        description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take prod` tries at once, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
+        description: 'The daemon retries, and keeps the older snapshots. `provision cluster backup take prod` retries immediately, and prints the cause. Usually the storage is full or unreachable, its credentials have changed, or etcd has no quorum.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackupfailing'
 - name: an old backup, regular ones, and an old one without a schedule
   interval: 1m
@@ -704,5 +704,5 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'prod has no recent etcd backup'
-        description: 'There is no snapshot, or the newest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take prod` takes one, or prints why it cannot.'
+        description: 'There is no snapshot, or the latest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take prod` takes one, or prints why it cannot.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackuptooold'

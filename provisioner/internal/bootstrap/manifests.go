@@ -56,11 +56,11 @@ func (s *Step) read(ctx context.Context, l machineconfig.Location, noExec bool, 
 func readFile(path string) ([]byte, error) {
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("there is no file %s: write the path relative to the file that names it", path)
+		return nil, fmt.Errorf("there is no file %s: make the path relative to the file that references it", path)
 	case filepath.Ext(path) == ".tmpl":
 		return nil, fmt.Errorf("%s is a template, and manifests are applied as they are: render it with exec", path)
 	case err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile): // a pipe would block
-		return nil, fmt.Errorf("%s is no regular file of at most 32 MiB: name a file or a folder of manifests", path)
+		return nil, fmt.Errorf("%s is not a regular file of at most 32 MiB: specify a manifest file or directory", path)
 	}
 	return os.ReadFile(path) //nolint:gosec // the inventory names it
 }
@@ -95,7 +95,7 @@ func parse(name string, text []byte, confidential bool) ([]kubernetes.Manifest, 
 	return manifests, nil
 }
 
-var errNoObject = errors.New("the document is no Kubernetes object: give it apiVersion, kind and metadata.name")
+var errNoObject = errors.New("the document is not a Kubernetes object: set apiVersion, kind and metadata.name")
 
 // objectsOf returns the objects to apply from one document, which may be empty or a List.
 func objectsOf(data []byte) (objects []*unstructured.Unstructured, err error) {
@@ -109,7 +109,7 @@ func objectsOf(data []byte) (objects []*unstructured.Unstructured, err error) {
 	add := func(item runtime.Object) error {
 		switch object, _ := item.(*unstructured.Unstructured); {
 		case strings.HasPrefix(object.GetAPIVersion(), "kustomize.config.k8s.io/"):
-			return errors.New("it is a kustomization: write `exec:kustomize build FOLDER`")
+			return errors.New("it is a kustomization: use `exec:kustomize build DIR`")
 		case isLaterHook(object):
 		case object.GetAPIVersion() == "" || object.GetKind() == "" || object.GetName() == "":
 			return errNoObject

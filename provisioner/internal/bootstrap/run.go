@@ -52,7 +52,7 @@ func (s *Step) Run(ctx context.Context, t Target, tell func(string)) (err error)
 		err = t.API.Install(timed, s.manifests, kubernetes.InstallOptions{Manager: "provision-bootstrap-" + s.Name, Namespace: s.Namespace, Retry: t.Retry}, tell)
 	}
 	if err != nil && timed.Err() != nil {
-		return fmt.Errorf("after its timeout of %s: %w", limit, err)
+		return fmt.Errorf("timed out after %s: %w", limit, err)
 	}
 	return err
 }
@@ -77,14 +77,14 @@ func (s *Step) runProgram(ctx context.Context, t Target) error {
 	command.Dir = s.dir()
 	command.Env = append(command.Environ(), "KUBECONFIG="+kubeconfig, "PROVISION_CLUSTER="+t.Name)
 	err = command.Run()
-	byHand := "to see its output, run it by hand with the kubeconfig of `provision cluster kubeconfig " + t.Name + "`"
+	byHand := "to see its output, run it manually with the kubeconfig of `provision cluster kubeconfig " + t.Name + "`"
 	switch exit, exited := errors.AsType[*exec.ExitError](err); {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s was killed: %s", s.Program[0], byHand)
 	case exited:
-		return fmt.Errorf("%s ended with status %d: %s", s.Program[0], exit.ExitCode(), byHand)
+		return fmt.Errorf("%s exited with status %d: %s", s.Program[0], exit.ExitCode(), byHand)
 	}
 	return fmt.Errorf("run %s: %w", s.Program[0], err)
 }

@@ -75,7 +75,7 @@ func (s *Step) dir() string {
 }
 
 // errNotRun means that a check has left something out.
-var errNotRun = errors.New("needs a program, and none is run")
+var errNotRun = errors.New("needs a program, and programs are not run here")
 
 // Load checks everything that needs no cluster (I12), and keeps the manifests in memory.
 func (s *Step) Load(ctx context.Context) error { return s.load(ctx, false) }
@@ -105,7 +105,7 @@ func (s *Step) load(ctx context.Context, noExec bool) (err error) {
 		all = append(all, manifests...)
 	}
 	if unread == nil && len(all) == 0 { // I20
-		return errors.New("it has no Kubernetes object: correct manifests")
+		return errors.New("it has no Kubernetes object: fix manifests")
 	}
 	s.manifests = all
 	return unread
@@ -124,7 +124,7 @@ func (s *Step) findProgram(noExec bool) error {
 	case errors.Is(err, exec.ErrNotFound):
 		return fmt.Errorf("%s: %w: install it on this host", name, exec.ErrNotFound)
 	}
-	return fmt.Errorf("the program %q is missing or not executable: correct its path", s.Program[0])
+	return fmt.Errorf("the program %q is missing or not executable: fix its path", s.Program[0])
 }
 
 // Check loads the steps of all clusters of an inventory in a folder. What needs a key or a program that this host lacks,

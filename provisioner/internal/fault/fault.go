@@ -11,7 +11,7 @@ import (
 // because these may be secrets (I9).
 func Recover(err *error) {
 	if value := recover(); value != nil {
-		*err = fmt.Errorf("the program has a fault in %s: %v; please report it", place(), value)
+		*err = fmt.Errorf("internal error in %s: %v; please report it", place(), value)
 	}
 }
 

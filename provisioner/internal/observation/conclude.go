@@ -146,7 +146,7 @@ func (o *Observer) wrongTalos(m *Machine, seen []sighting) string {
 // node, whatever it is called, because files may be renamed (I11).
 func (o *Observer) wrongName(m *Machine) string {
 	n := m.Node
-	const is = "the machine with %s, which the inventory takes for %s, %s as %s"
+	const is = "the machine with %s, which the inventory identifies as %s, %s as %s"
 	if m.System == Configured && m.Host != n.IP {
 		for _, id := range []string{o.Fleet.ownerOf(m.Host), n.Cluster + "/" + m.Running.Hostname} {
 			if _, exists := o.Fleet.Node(id); exists && id != n.ID() {
@@ -201,7 +201,7 @@ func NodeIDHint(n inventory.Node, shown identity.Facts) string {
 	case n.NodeID == "":
 		return fmt.Sprintf("it has no hardware identity: if this is %s, add `nodeID: %s` to %s", n.Name, shown.NodeID, n.File)
 	}
-	return fmt.Sprintf("correct ip in %s; or, if %s was created anew, write `nodeID: %s` there", n.File, n.Name, shown.NodeID)
+	return fmt.Sprintf("fix ip in %s; or, if %s was recreated, set `nodeID: %s` there", n.File, n.Name, shown.NodeID)
 }
 
 // roleOf returns the role of a machine. Its own word is final. Without that, it is a control plane if

@@ -44,7 +44,7 @@ func (o *Observer) readEtcd(ctx context.Context, m *Machine) error {
 	m.Refusing = refusing(m, peers)
 	admin := o.Admin(m.Node)
 	if m.Etcd.Last = len(peers) == 0; err != nil || admin == nil {
-		m.Etcd.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeEtcdUnreachable, "", "etcd cannot be asked, because the inventory names no talosconfig")}
+		m.Etcd.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeEtcdUnreachable, "", "etcd cannot be queried, because the inventory has no talosconfig")}
 		return err
 	}
 	asked := make([]upgrade.EtcdNode, 0, len(peers))
@@ -142,6 +142,6 @@ func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etc
 		e.Member = No
 	}
 	if e.Member == Yes && e.By == nil && len(e.Findings) == 0 {
-		e.Findings = append(e.Findings, upgrade.Find(upgrade.CodeEtcdUnreachable, "", "no other control plane has proven which machine it is, so none can remove the member"))
+		e.Findings = append(e.Findings, upgrade.Find(upgrade.CodeEtcdUnreachable, "", "no other control plane has a verified identity, so none can remove the member"))
 	}
 }

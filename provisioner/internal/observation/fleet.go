@@ -167,7 +167,7 @@ func (f *Fleet) Verify(n inventory.Node, reported identity.Facts) (identity.Verd
 	owner, reason := verdict.Name, verdict.Reason
 	switch {
 	case verdict.Outcome == identity.Conflict:
-		return verdict, fmt.Errorf("%s cannot be told from others: %s", n.Name, reason)
+		return verdict, fmt.Errorf("%s cannot be distinguished from others: %s", n.Name, reason)
 	case verdict.Outcome != identity.Match:
 		return verdict, fmt.Errorf("the BMC at %s reports nothing that identifies its machine (no usable serial, UUID or MAC)", n.BMC.Address)
 	case owner == n.ID():

@@ -54,7 +54,7 @@ const (
 // These errors say why a BMC has not reported anything.
 var (
 	ErrNoBMC    = errors.New("no BMC is configured: the inventory has no bmc.address for it")
-	ErrNotAsked = errors.New("its BMC was not asked")
+	ErrNotAsked = errors.New("its BMC was not queried")
 )
 
 // Machine is what is known about the machine behind a node at one moment.

@@ -23,7 +23,7 @@ func MaySwitchOff(n inventory.Node) error {
 		return nil
 	}
 	return preflight.Refusal{
-		Code: preflight.CodeBMC, Text: "it has bmc.neverOff, so its BMC could not switch it on again",
+		Code: preflight.CodeBMC, Text: "it has bmc.neverOff, so its BMC could not power it on again",
 		Hint: "`provision bmc power cycle` without --graceful restarts it",
 	}
 }

@@ -116,7 +116,7 @@ func (s *Session) permitted(permit preflight.Permit, effect preflight.Effect) er
 		return err
 	}
 	if m := permit.Machine(); m.Node.ID() != s.node.ID() || m.BMCErr != nil || !reflect.DeepEqual(m.BMC.Facts, s.Identity.Facts) {
-		return fmt.Errorf("%s the machine behind %s: %w, but for another machine; run again", effect, s.node.BMC.Address, preflight.ErrNoPermit)
+		return fmt.Errorf("%s the machine behind %s: %w, but for another machine; retry", effect, s.node.BMC.Address, preflight.ErrNoPermit)
 	}
 	return s.Verify()
 }

@@ -54,6 +54,6 @@ func unusableMembers(r request) (text, hint string) {
 			disks, names = append(disks, Loss{Disk: disk, Volumes: on(r.Volumes, disk)}.content()), append(names, strings.TrimPrefix(disk, "/dev/"))
 		}
 	}
-	return when(disks != nil, "Talos takes no disk with partitions or encryption into a mirror: %s", strings.Join(disks, "; ")),
-		"save their data, and empty them with `talosctl wipe disk " + strings.Join(names, " ") + "`, in maintenance mode with --insecure"
+	return when(disks != nil, "Talos does not add a disk with partitions or encryption to a mirror: %s", strings.Join(disks, "; ")),
+		"back up their data and wipe them with `talosctl wipe disk " + strings.Join(names, " ") + "`, in maintenance mode with --insecure"
 }

@@ -22,7 +22,7 @@ const (
 	reset        Effect = "reset"
 	resetVolumes Effect = "reset the system volumes of"
 	wipeEtcd     Effect = "wipe the etcd data of"
-	leaveEtcd    Effect = "take out of etcd"
+	leaveEtcd    Effect = "remove from etcd"
 	bootstrap    Effect = "bootstrap etcd on"
 )
 
@@ -44,7 +44,7 @@ var effects = map[Effect]Action{
 const lifetime = 5 * time.Minute
 
 // ErrNoPermit means that an effect was asked for without a valid permit, and did not take place.
-var ErrNoPermit = errors.New("the preflight has not permitted it")
+var ErrNoPermit = errors.New("not permitted by the preflight checks")
 
 // Permit allows one action on the machine that was observed. Only Check makes a valid one.
 type Permit struct {
@@ -61,7 +61,7 @@ func (p Permit) Covers(e Effect) error {
 	case effects[e]&p.action == 0:
 		return fmt.Errorf("%s a machine: %w", e, ErrNoPermit)
 	case time.Since(p.machine.At) > lifetime:
-		return fmt.Errorf("%s %s: %w for more than %s; run again", e, p.machine.Node.Name, ErrNoPermit, lifetime)
+		return fmt.Errorf("%s %s: %w for more than %s; retry", e, p.machine.Node.Name, ErrNoPermit, lifetime)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (p Permit) Reset(ctx context.Context, node Resetter) error {
 		return err
 	}
 	if p.machine.System != observation.Configured {
-		return fmt.Errorf("reset %s: %w, because it did not answer; run again", p.machine.Node.Name, ErrNoPermit)
+		return fmt.Errorf("reset %s: %w, because it did not respond; retry", p.machine.Node.Name, ErrNoPermit)
 	}
 	if !p.machine.Node.BMC.NeverOff {
 		return node.Reset(ctx, p.machine.Host)
@@ -93,7 +93,7 @@ func (p Permit) Reset(ctx context.Context, node Resetter) error {
 	if node, can := node.(rebooter); can {
 		return node.ResetAndReboot(ctx, p.machine.Host)
 	}
-	return fmt.Errorf("reset %s without switching it off: %w", p.machine.Node.Name, errors.ErrUnsupported)
+	return fmt.Errorf("reset %s without powering it off: %w", p.machine.Node.Name, errors.ErrUnsupported)
 }
 
 // EtcdRemover asks the etcd member on a host to remove another member.

@@ -52,7 +52,7 @@ func (p Permit) ResetVolumes(ctx context.Context, node VolumeResetter) error {
 	}
 	labels := ResetLabels(p.machine)
 	if !slices.Contains(labels, "STATE") {
-		return fmt.Errorf("reset %s: %w, because it did not report its volume STATE; run again", p.machine.Node.Name, ErrNoPermit)
+		return fmt.Errorf("reset %s: %w, because it did not report its volume STATE; retry", p.machine.Node.Name, ErrNoPermit)
 	}
 	return node.ResetVolumes(ctx, p.machine.Host, labels)
 }

@@ -58,28 +58,28 @@ var rules = []struct {
 	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
 }
 
-const reinstallHint = "to wipe and install it anew, name it with --reinstall"
+const reinstallHint = "to wipe and reinstall it, pass it to --reinstall"
 
 func held(r request) (text, hint string) {
 	n, hold := r.Node, r.Known.Hold
 	switch {
 	case r.action == Manual && r.consent.Held:
 	case r.StateErr != nil:
-		return "cannot find out whether it is on hold: " + r.StateErr.Error(), "to go on without the state, run this command at a terminal without --yes, and confirm it"
+		return "cannot determine whether it is on hold: " + r.StateErr.Error(), "to continue without the state, run this command at a terminal without --yes, and confirm it"
 	case hold != nil && (r.action&removes == 0 || !hold.Removed): // a removal holds the machine itself
-		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("when it may be worked on again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
+		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("to allow work on it again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
 	}
 	return "", ""
 }
 
 // begunAsReset keeps a forgotten flag from wiping the disks that an earlier plan promised to keep (I16).
 func begunAsReset(r request) (text, hint string) {
-	return when(r.Known.Hold != nil && r.Known.Hold.ToMaintenance && !r.consent.Dead, "its removal was begun with --to-maintenance, which keeps its user volumes and its power"),
+	return when(r.Known.Hold != nil && r.Known.Hold.ToMaintenance && !r.consent.Dead, "its removal was started with --to-maintenance, which keeps its user volumes and its power"),
 		fmt.Sprintf("add --to-maintenance; or, for another kind of removal, first run provision release %s --cluster %s", r.Node.Name, r.Node.Cluster)
 }
 
 func conflict(r request) (text, hint string) {
-	hint = "correct the serials, ip or bmc.address in the inventory, or the cabling"
+	hint = "fix the serials, ip or bmc.address in the inventory, or the cabling"
 	if r.action == Manual {
 		hint += "; --address reaches a BMC without the inventory"
 	}
@@ -88,7 +88,7 @@ func conflict(r request) (text, hint string) {
 
 func silentBMC(r request) (text, hint string) {
 	byPerson := r.Manual() && r.action&(Install|Reinstall) != 0
-	return when(r.BMCErr != nil && !byPerson, "its BMC does not say which machine it has: %v", r.BMCErr), "check the BMC's address, its network and its account"
+	return when(r.BMCErr != nil && !byPerson, "its BMC does not report its machine's identity: %v", r.BMCErr), "check the BMC address, network and credentials"
 }
 
 func anonymous(r request) (text, hint string) {
@@ -97,14 +97,14 @@ func anonymous(r request) (text, hint string) {
 }
 
 func runsConfig(r request) (text, hint string) {
-	return when(r.RunsConfig(), "a configured Talos answers at %s", r.Host), reinstallHint
+	return when(r.RunsConfig(), "a configured Talos responds at %s", r.Host), reinstallHint
 }
 
 // runsWithoutBMC leaves a running machine to its Talos API. A person would restart it long after etcd and
 // its volumes were checked (I15).
 func runsWithoutBMC(r request) (text, hint string) {
-	return when(r.Manual() && r.RunsConfig(), "a configured Talos answers at %s, and it has no BMC that could boot it from the network", r.Host),
-		fmt.Sprintf("add its bmc.address; or wipe it with provision remove %s --cluster %s and install it again; or switch it off, and then name it with --reinstall", r.Node.Name, r.Node.Cluster)
+	return when(r.Manual() && r.RunsConfig(), "a configured Talos responds at %s, and it has no BMC that could boot it from the network", r.Host),
+		fmt.Sprintf("add its bmc.address; or wipe it with provision remove %s --cluster %s and install it again; or power it off, and then pass it to --reinstall", r.Node.Name, r.Node.Cluster)
 }
 
 // installedBefore protects a machine that may be installing itself, or may be off with the data of a
@@ -115,13 +115,13 @@ func installedBefore(r request) (text, hint string) {
 		return "", ""
 	}
 	if doubt := r.Known.Doubt(); doubt != "" {
-		return fmt.Sprintf("%s; run %s had installed it, and nothing answers at %s", doubt, run, host),
-			"if it still has its old disks, switch it on and wait until it answers; " + reinstallHint
+		return fmt.Sprintf("%s; run %s had installed it, and nothing responds at %s", doubt, run, host),
+			"if it still has its old disks, power it on and wait until it responds; " + reinstallHint
 	}
 	if former := cmp.Or(r.Record.Address, r.Known.Address); former != "" && former != r.Host {
 		host += ", its address; it was at " + former + " before"
 	}
-	return fmt.Sprintf("run %s installed it, and it does not answer at %s", run, host), "switch it on and check its network; " + reinstallHint
+	return fmt.Sprintf("run %s installed it, and it does not respond at %s", run, host), "power it on and check its network; " + reinstallHint
 }
 
 // listedByCluster also ends the attempts of a run, because the machine may have joined its cluster since it
@@ -129,48 +129,48 @@ func installedBefore(r request) (text, hint string) {
 func listedByCluster(r request) (text, hint string) {
 	reinstalling := r.consent.Begun && r.Record.Reinstall
 	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
-		"%s and does not answer, and its cluster lists a member with its name or address", r.power()), "check the network between here and the node; " + reinstallHint
+		"%s and does not respond, and its cluster lists a member with its name or address", r.power()), "check the network between here and the node; " + reinstallHint
 }
 
 // power describes a machine that is not known to be off.
 func (r request) power() string {
 	if r.Manual() {
-		return "it has no BMC, may be switched on"
+		return "it has no BMC, may be powered on"
 	}
-	return "it is switched on"
+	return "it is powered on"
 }
 
 func mayBeInUse(r request) (text, hint string) {
-	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "%s, no Talos answers, and the state does not know what it runs: it may be in use", r.power()),
-		fmt.Sprintf("see what it runs; if it is to be installed, run provision install --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
+	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "%s, no Talos responds, and the state does not know what it runs: it may be in use", r.power()),
+		fmt.Sprintf("check what it runs; to install it, run provision install --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
 }
 
 func anotherInstallation(r request) (text, hint string) {
 	return when(r.RunsConfig() && r.Running.SystemVolume != r.consent.Installation, "the installation that runs at %s is not the one that was to be wiped", r.Host),
-		"see what it runs; to wipe this installation too, give the command again"
+		"check what it runs; to wipe this installation too, run the command again"
 }
 
 // stillAnswers finds a BMC at the wrong address when nothing else could. The machine that asks for its
 // script runs no Talos.
 func stillAnswers(r request) (text, hint string) {
 	return when(r.System == observation.Configured || r.System == observation.Unproven && r.Host == r.Node.IP,
-			"a configured Talos still answers at %s, so the BMC at %s has restarted another machine, which was not wiped", r.Host, r.Node.BMC.Address),
-		"correct bmc.address or ip in the inventory"
+			"a configured Talos still responds at %s, so the BMC at %s has restarted another machine, which was not wiped", r.Host, r.Node.BMC.Address),
+		"fix bmc.address or ip in the inventory"
 }
 
 func notInMaintenance(r request) (text, hint string) {
-	return when(r.System != observation.Maintenance, "it does not answer in maintenance at %s", r.Host), "look at the server's console, and run again"
+	return when(r.System != observation.Maintenance, "it does not respond in maintenance mode at %s", r.Host), "check the server console and retry"
 }
 
 func silentButNotDead(r request) (text, hint string) {
 	anotherAnswers := r.Running.Reached && r.Conflict != "" // conflict refuses that, and --dead is no remedy
-	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing answers at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
-		"look at its console and its network; if it will never come back, use --dead"
+	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing responds at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
+		"check its console and network; if it will never come back, use --dead"
 }
 
 func deadButAnswers(r request) (text, hint string) {
-	return when(r.System != observation.Silent && r.consent.Dead && !r.consent.Begun, "the node is not dead: its Talos API answers at %s", r.Host),
-		"leave out --dead: a node that is alive leaves the cluster by itself, and no data is lost"
+	return when(r.System != observation.Silent && r.consent.Dead && !r.consent.Begun, "the node is not dead: its Talos API responds at %s", r.Host),
+		"omit --dead: a live node leaves the cluster gracefully, and no data is lost"
 }
 
 func unproven(r request) (text, hint string) {
@@ -178,17 +178,17 @@ func unproven(r request) (text, hint string) {
 		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host),
 			cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), "give the node its uuid or mac in the inventory")
 	}
-	return when(r.System == observation.Unproven, "a node answers, but we cannot log in: %v", r.Running.Err), "correct its address in the inventory, or the talosconfig of its cluster"
+	return when(r.System == observation.Unproven, "a node responds, but authentication failed: %v", r.Running.Err), "fix its address in the inventory, or the talosconfig of its cluster"
 }
 
 // secretsRefused finds the secrets of another cluster. With them, the node's volumes cannot be read, and it would get keys
 // with which it cannot join.
 func secretsRefused(r request) (text, hint string) {
-	return when(len(r.Refusing) > 0 && !r.consent.DataLoss, "the control planes of its cluster refuse the secrets of the inventory: %s", strings.Join(r.Refusing, ", ")),
-		"correct secretsBundle or talosconfig of the cluster; to replace the whole cluster with these secrets, use --accept-data-loss"
+	return when(len(r.Refusing) > 0 && !r.consent.DataLoss, "the control planes of its cluster reject the inventory's secrets: %s", strings.Join(r.Refusing, ", ")),
+		"fix secretsBundle or talosconfig of the cluster; to replace the whole cluster with these secrets, use --accept-data-loss"
 }
 
-const dataLossHint = "bring the other control planes back first; --accept-data-loss reinstalls it all the same, and may lose the cluster's data for good"
+const dataLossHint = "bring the other control planes back first; --accept-data-loss reinstalls it anyway, and may permanently lose the cluster's data"
 
 // guardsEtcd reports whether etcd may lose a member that it needs. No flag lifts this for a removal,
 // because the node does not come back.
@@ -199,9 +199,9 @@ func (r request) guardsEtcd() bool {
 
 func onlyControlPlane(r request) (text, hint string) {
 	if hint = dataLossHint; r.action&removes != 0 {
-		hint = "add another control plane first: the cluster would end with its last one"
+		hint = "add another control plane first: removing the last one would destroy the cluster"
 	}
-	return when(r.guardsEtcd() && r.Etcd.Last, "it is the only control plane, and the cluster's data is on it alone"), hint
+	return when(r.guardsEtcd() && r.Etcd.Last, "it is the only control plane and has the only copy of the cluster's data"), hint
 }
 
 func etcdNeedsIt(r request) (text, hint string) {
@@ -212,7 +212,7 @@ func etcdNeedsIt(r request) (text, hint string) {
 	for _, f := range r.Etcd.Findings {
 		against = append(against, strings.TrimSpace(f.Node+" "+f.Text))
 	}
-	return cmp.Or(strings.Join(against, "; "), "etcd was not asked"), dataLossHint
+	return cmp.Or(strings.Join(against, "; "), "etcd was not queried"), dataLossHint
 }
 
 // etcdNeedsItSince guards a further attempt to boot a node, which may run unseen. Its rollout asked etcd only before the first.
@@ -224,11 +224,11 @@ func etcdNeedsItSince(r request) (text, hint string) {
 }
 
 func controlPlaneAbsent(r request) (text, hint string) {
-	return when(r.guardsEtcd() && len(r.Etcd.Absent) > 0, "these control planes are not members of etcd: %s", strings.Join(r.Etcd.Absent, ", ")), dataLossHint
+	return when(r.guardsEtcd() && len(r.Etcd.Absent) > 0, "these control planes are not etcd members: %s", strings.Join(r.Etcd.Absent, ", ")), dataLossHint
 }
 
 func stillInEtcd(r request) (text, hint string) {
-	return when(r.guardsEtcd() && r.Etcd.Member == observation.Yes, "it is still a member of etcd"), "name it with --reinstall again, which takes it out first"
+	return when(r.guardsEtcd() && r.Etcd.Member == observation.Yes, "it is still an etcd member"), "pass it to --reinstall again, which removes the member first"
 }
 
 func leavesOneCopy(r request) (text, hint string) {
@@ -238,7 +238,7 @@ func leavesOneCopy(r request) (text, hint string) {
 
 func etcdMayExist(r request) (text, hint string) {
 	return when(r.System != observation.Configured || r.Role != observation.ControlPlane || r.Etcd.Empty != observation.Yes,
-		"it is not proven that this control plane and all others wait for a bootstrap"), "see that every control plane answers, and run again"
+		"could not verify that this control plane and all others are waiting for a bootstrap"), "check that every control plane responds and retry"
 }
 
 // when returns a text if a condition holds, and otherwise "".

@@ -25,13 +25,13 @@ type Loss struct {
 
 // String names the disk and its volumes.
 func (l Loss) String() string {
-	return l.content() + when(l.Mirror, ", as a part of the mirror") + cmp.Or(when(l.Serial != "", " (disk serial %s)", l.Serial), when(l.WWID != "", " (disk WWID %s)", l.WWID))
+	return l.content() + when(l.Mirror, ", as part of the mirror") + cmp.Or(when(l.Serial != "", " (disk serial %s)", l.Serial), when(l.WWID != "", " (disk WWID %s)", l.WWID))
 }
 
 func (l Loss) content() string {
 	names := make([]string, 0, len(l.Volumes))
 	for _, v := range l.Volumes {
-		names = append(names, nameOf(v)+cmp.Or(when(v.LockedToState, " (a user's volume, whose keys are locked to STATE)"), kindNotes[v.Kind]))
+		names = append(names, nameOf(v)+cmp.Or(when(v.LockedToState, " (user volume, whose keys are locked to STATE)"), kindNotes[v.Kind]))
 	}
 	switch {
 	case !l.Whole:
@@ -42,7 +42,7 @@ func (l Loss) content() string {
 	return "all of " + l.Disk + ", with " + strings.Join(names, ", ")
 }
 
-var kindNotes = map[talos.VolumeKind]string{talos.UserVolume: " (a user's volume)", talos.ForeignVolume: " (not of Talos)"}
+var kindNotes = map[talos.VolumeKind]string{talos.UserVolume: " (user volume)", talos.ForeignVolume: " (not managed by Talos)"}
 
 func nameOf(v talos.Volume) string { return cmp.Or(v.Name, v.Device) }
 
@@ -127,7 +127,7 @@ func Leftovers(m *observation.Machine) []talos.Volume {
 }
 
 func volumesUnread(r request) (text, hint string) {
-	return when(r.VolumesErr != nil, "its volumes cannot be read, so it is not known what would be lost: %v", r.VolumesErr), "run again; the talosconfig needs the role os:admin"
+	return when(r.VolumesErr != nil, "its volumes cannot be read, so it is unknown what would be lost: %v", r.VolumesErr), "retry; the talosconfig needs the role os:admin"
 }
 
 // userVolumes protects what is not of Talos itself. A first install may replace another system, because
@@ -148,8 +148,8 @@ func userVolumes(r request) (text, hint string) {
 		}
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, r.consent.Volumes))))
-	return when(places != nil, "these volumes of the user would be lost: %s", strings.Join(places, ", ")),
-		fmt.Sprintf("save their data, and then accept the loss with --wipe-volumes '%s'", strings.Join(names, ","))
+	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")),
+		fmt.Sprintf("back up their data, then accept the loss with --wipe-volumes '%s'", strings.Join(names, ","))
 }
 
 func oldSystemVolumes(r request) (text, hint string) {
@@ -160,9 +160,9 @@ func oldSystemVolumes(r request) (text, hint string) {
 	}
 	hint = "wipe them with `talosctl reset --system-labels-to-wipe` or `talosctl wipe disk`; a run can do it only if it takes the node through maintenance with a Talos that wipes partitions there"
 	if r.action != Reinstall {
-		hint = "name it with --reinstall, or " + hint
+		hint = "pass it to --reinstall, or " + hint
 	}
-	return when(len(places) > 0 && !r.consent.OtherDisks, "a new installation would take over these old system volumes: %s", strings.Join(places, ", ")), hint
+	return when(len(places) > 0 && !r.consent.OtherDisks, "a new installation would reuse these old system volumes: %s", strings.Join(places, ", ")), hint
 }
 
 // ParseVolumes returns the names in a list with commas.

@@ -118,7 +118,7 @@ func (c *cluster) news() (told, *store.Event) {
 	case blind && before.Status == "":
 		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", verdict(reasonNoNetwork, ""))
 	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).answers):
-		return told{}, healthEvent(c.name, "its nodes answer again", verdict("", ""))
+		return told{}, healthEvent(c.name, "its nodes are reachable again", verdict("", ""))
 	}
 	return before, nil
 }

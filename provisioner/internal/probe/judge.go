@@ -43,23 +43,23 @@ var verdicts = map[string]struct {
 }{
 	"":                 {lifecycle.Healthy, "", ""},
 	reasonPoweredOff:   {lifecycle.Down, "powered off", "power it on, or silence it with `provision hold NODE --reason TEXT`"},
-	reasonNoAnswer:     {lifecycle.Down, "Talos does not answer", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
-	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: install it again, or take it out with `provision remove NODE --dead`"},
-	reasonWrongMachine: {lifecycle.Down, "another machine answers at its address", "check its ip and its identity in the inventory"},
-	reasonStage:        {lifecycle.Degraded, "Talos is not in the stage running", "check `talosctl dashboard` on it"},
+	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
+	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE --dead`"},
+	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", "check its ip and its identity in the inventory"},
+	reasonStage:        {lifecycle.Degraded, "Talos is not in the running stage", "check `talosctl dashboard` on it"},
 	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", "check `talosctl etcd status` and `talosctl logs etcd` on it"},
 	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", "check `talosctl get staticpodstatus` on it"},
 	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
-	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not answer, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},
+	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},
 	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", "give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`"},
-	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site answers", "check this host's network, and then the site's power"},
-	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos answers, but the Kubernetes API is down", "check the control planes"},
+	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", "check this host's network, and then the site's power"},
+	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos responds, but the Kubernetes API is down", "check the control planes"},
 	reasonNoAddress:    {lifecycle.HealthUnknown, "its address is unknown", "add its ip to the inventory"},
-	reasonIncomplete:   {lifecycle.HealthUnknown, "Talos did not answer everything", ""},
-	reasonNeverSeen:    {lifecycle.HealthUnknown, "it has never answered as a member", ""},
+	reasonIncomplete:   {lifecycle.HealthUnknown, "the Talos response was incomplete", ""},
+	reasonNeverSeen:    {lifecycle.HealthUnknown, "it has never responded as a member", ""},
 	reasonNotInstalled: {lifecycle.NotMember, "not installed", ""},
 	reasonRemoved:      {lifecycle.NotMember, "removed from its cluster", ""},
-	reasonJob:          {lifecycle.Progressing, "a job is under way", ""},
+	reasonJob:          {lifecycle.Progressing, "a job is in progress", ""},
 }
 
 // verdict returns the health for a reason. The message is the summary, and the detail after a colon.
@@ -114,7 +114,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 			case !n.member():
 				h = verdict(n.whyNoMember(h.Reason))
 			case disturbed && expected:
-				h = verdict(reasonJob, "during the work on a control plane, "+h.Message)
+				h = verdict(reasonJob, "during work on a control plane, "+h.Message)
 			}
 			if h.Status != lifecycle.Degraded || n.health.Status != lifecycle.Degraded {
 				n.degraded = n.probed
@@ -153,7 +153,7 @@ func (n *node) diagnose(power reading, blind, apiDown bool) (reason, detail stri
 	case n.accessErr != nil:
 		return reasonCredentials, n.accessErr.Error()
 	case n.talos == nil:
-		return reasonCredentials, "the inventory names neither talosconfig nor secretsBundle"
+		return reasonCredentials, "the inventory sets neither talosconfig nor secretsBundle"
 	case v.Host == "":
 		return reasonNoAddress, ""
 	case n.answers():
@@ -179,15 +179,15 @@ func (n *node) diagnose(power reading, blind, apiDown bool) (reason, detail stri
 func (n *node) powerText(power reading) string {
 	switch {
 	case n.BMC.Address == "":
-		return "it has no BMC that could tell its power state"
+		return "it has no BMC to report its power state"
 	case n.known.Hold != nil:
-		return "its BMC is not asked during a hold"
+		return "its BMC is not queried during a hold"
 	case errors.Is(power.err, bmc.ErrUnauthorized):
-		return "its BMC refused the password, which is not tried again before `provision reload`"
+		return "its BMC rejected the password, which is not retried until `provision reload`"
 	case power.err != nil:
-		return "its BMC did not tell the power state: " + power.err.Error()
+		return "its BMC did not report the power state: " + power.err.Error()
 	case power.state == "":
-		return "its BMC has not answered yet"
+		return "its BMC has not responded yet"
 	}
 	return "its BMC reports the power as " + string(power.state)
 }
@@ -234,7 +234,7 @@ func (n *node) etcdProblem() string {
 	case v.Member.Learner:
 		return "it is a learner"
 	case v.Etcd.HealthKnown && !v.Etcd.Healthy:
-		return "it fails the health check of Talos"
+		return "it fails the Talos health check"
 	}
 	return ""
 }
@@ -252,7 +252,7 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 	case diagnosis == reasonCredentials && (n.accessErr != nil || n.talos != nil):
 		return n.diagnose(reading{}, false, false)
 	case diagnosis == reasonCredentials:
-		return reasonNeverSeen, "the inventory names neither talosconfig nor secretsBundle"
+		return reasonNeverSeen, "the inventory sets neither talosconfig nor secretsBundle"
 	}
 	return reasonNeverSeen, ""
 }

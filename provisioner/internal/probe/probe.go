@@ -287,7 +287,7 @@ func (n *node) whyForeign(v talos.Vitals) string {
 	case !agrees && key != "" && (key != identity.KeySerial || !named): // the inventory may have the board's serial, which Talos does not report
 		return why
 	case v.Host != n.IP && !named:
-		return "it does not prove to be " + n.Name
+		return "it could not be verified as " + n.Name
 	}
 	return ""
 }

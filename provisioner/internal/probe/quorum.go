@@ -11,7 +11,7 @@ const hintNoQuorum = "etcd has no quorum: bring a majority of the control planes
 
 // RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
 func RestoreHint(cluster string) string {
-	return "a restore of etcd is unfinished: continue it with `provision cluster restore " + cluster + "`"
+	return "an etcd restore is unfinished: continue it with `provision cluster restore " + cluster + "`"
 }
 
 // adviseOnEtcd replaces the hints of failing control planes if the fault is the cluster's. The remedy for one node would

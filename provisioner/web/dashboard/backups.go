@@ -28,10 +28,10 @@ func (l *needList) addBackups(now *snapshot, c commands) {
 		n := need{Kind: needBackup, Places: []place{{Cluster: b.Cluster, Command: c.line([]string{"cluster", "backup", "take", b.Cluster})}}}
 		switch {
 		case b.Error != "":
-			n.Cause, n.Detail, n.Since, n.alike = "the scheduled etcd snapshot fails", b.Error, b.FailingSince, b.Error
+			n.Cause, n.Detail, n.Since, n.alike = "the scheduled etcd snapshot is failing", b.Error, b.FailingSince, b.Error
 			n.Remedy = "fix the cause, then take a snapshot or wait for the retry"
 		case b.Overdue:
-			n.Cause, n.Remedy = "the newest etcd snapshot is more than two intervals old", "take a snapshot"
+			n.Cause, n.Remedy = "the latest etcd snapshot is more than two intervals old", "take a snapshot"
 		default:
 			continue
 		}

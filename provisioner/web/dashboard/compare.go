@@ -94,7 +94,7 @@ func (f factRow) compared(normalise func(string) string) factRow {
 		}
 		if len(list) > 0 {
 			known = append(known, list)
-			f.Verdict = "only " + names[i] + " says"
+			f.Verdict = "only " + names[i] + " reports it"
 		} else if value != "" && len(known) == 0 {
 			f.Verdict = "a placeholder: it identifies nothing"
 		}
@@ -161,7 +161,7 @@ func evidenceOf(d web.NodeDetail) []evidence {
 			list = append(list, identifiedBy(r.IdentifiedBy, d.Inventory.Facts, r.Facts))
 		}
 		if d.Inventory.Facts.Empty() && !r.Facts.Empty() {
-			list = append(list, evidence{"BMC", "it is the node's by bmc.address alone: the inventory has no serial, UUID or MAC of the machine", "same"})
+			list = append(list, evidence{"BMC", "matched by bmc.address alone: the inventory has no serial, UUID or MAC of the machine", "same"})
 		} else {
 			add("BMC", r.Facts)
 		}
@@ -187,9 +187,9 @@ func identifiedBy(key identity.Key, known, reported identity.Facts) evidence {
 	}
 	switch key {
 	case provisioner.ByBMCAddress:
-		return evidence{"Known to be this node", "by the address of its BMC only: nothing that the BMC reports was known before", ""}
+		return evidence{"Identified as this node", "by its BMC address only: nothing that the BMC reports was known before", ""}
 	case identity.KeySerial, identity.KeyChassisSerial:
-		return evidence{"Known to be this node", "by its serial " + cmp.Or(known.Serial, reported.Serial), "same"}
+		return evidence{"Identified as this node", "by its serial " + cmp.Or(known.Serial, reported.Serial), "same"}
 	default:
 		return evidence{"Distinguished from all others", strings.TrimSpace("by its " + string(key) + " " + values[key]), "same"}
 	}

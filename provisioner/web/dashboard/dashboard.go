@@ -117,7 +117,7 @@ type site struct {
 // may see the pages, and adds the security headers.
 func New(o Options) (http.Handler, error) {
 	if o.Control == nil {
-		return nil, errors.New("make the dashboard: Control is required")
+		return nil, errors.New("create the dashboard: Control is required")
 	}
 	o = o.withDefaults()
 	files, err := readChecksums()
@@ -126,7 +126,7 @@ func New(o Options) (http.Handler, error) {
 	}
 	templates, err := template.New("").Funcs(funcs(o, files)).ParseFS(viewFiles, "views/*.html")
 	if err != nil {
-		return nil, fmt.Errorf("read the templates of the dashboard: %w", err)
+		return nil, fmt.Errorf("read the dashboard templates: %w", err)
 	}
 	s := &site{
 		opts: o, templates: templates, snapshots: newSnapshotCache(o.Control, o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),

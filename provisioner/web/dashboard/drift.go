@@ -121,13 +121,13 @@ func changesOf(nodes []web.RolloutNode) listed[driftChange] {
 func (d drift) Outcome() outcome {
 	switch {
 	case d.Differing > 0 && d.Node != "":
-		return outcome{groupHeld, "differs from git"}
+		return outcome{groupHeld, "out of sync"}
 	case d.Differing == 1:
-		return outcome{groupHeld, "1 node differs from git"}
+		return outcome{groupHeld, "1 node out of sync"}
 	case d.Differing > 1:
-		return outcome{groupHeld, number(d.Differing) + " nodes differ from git"}
+		return outcome{groupHeld, number(d.Differing) + " nodes out of sync"}
 	case d.Synced && !d.Outdated:
-		return outcome{groupOver, "equals git"}
+		return outcome{groupOver, "in sync"}
 	case d.Compared == 0:
 		return outcome{groupNew, "unknown: not compared with git"}
 	case len(d.Unknown.Items) > 0:
@@ -139,7 +139,7 @@ func (d drift) Outcome() outcome {
 	case len(d.Pending.Items) > 0:
 		return outcome{groupHeld, "config stored, effect pending"}
 	case d.Node != "": // a comparison does not say whether this node was among those that run
-		return outcome{groupNew, "no difference from git is known"}
+		return outcome{groupNew, "no known drift"}
 	}
-	return outcome{groupOver, "equals git"}
+	return outcome{groupOver, "in sync"}
 }

@@ -13,9 +13,9 @@ import (
 type failure struct{ Heading, Text, Hint string }
 
 var headings = map[int]string{
-	http.StatusBadRequest: "This is not possible", http.StatusUnauthorized: "Sign in first", http.StatusForbidden: "Your access is read-only",
-	http.StatusNotFound: "There is nothing here", http.StatusMethodNotAllowed: "There is nothing to do here", http.StatusConflict: "Not possible now",
-	http.StatusServiceUnavailable: "Not available now", http.StatusGatewayTimeout: "It took too long",
+	http.StatusBadRequest: "Invalid request", http.StatusUnauthorized: "Sign in first", http.StatusForbidden: "Your access is read-only",
+	http.StatusNotFound: "Not found", http.StatusMethodNotAllowed: "Method not allowed", http.StatusConflict: "Not possible now",
+	http.StatusServiceUnavailable: "Unavailable", http.StatusGatewayTimeout: "Timed out",
 }
 
 // failureOf returns the status of an error, and what its page says.
@@ -25,9 +25,9 @@ func failureOf(err error) (status int, f failure) {
 	case errors.As(err, &e):
 		status, f = e.Status(), failure{Text: e.Message, Hint: e.Hint}
 	case errors.Is(err, context.DeadlineExceeded):
-		status, f = http.StatusGatewayTimeout, failure{Text: err.Error(), Hint: "load the page again; if this does not help, look at the daemon's log"}
+		status, f = http.StatusGatewayTimeout, failure{Text: err.Error(), Hint: "reload the page; if this does not help, check the daemon log"}
 	default:
-		status, f = http.StatusInternalServerError, failure{Text: err.Error(), Hint: "look at the daemon's log"}
+		status, f = http.StatusInternalServerError, failure{Text: err.Error(), Hint: "check the daemon log"}
 	}
 	f.Heading = cmp.Or(headings[status], "Something went wrong")
 	return status, f
@@ -40,11 +40,11 @@ func (s *site) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	status, f := failureOf(err)
 	if status >= http.StatusInternalServerError {
-		s.opts.Log.Warn("a page of the dashboard failed", "page", r.URL.Path, "error", err)
+		s.opts.Log.Warn("a dashboard page failed", "page", r.URL.Path, "error", err)
 	}
 	s.show(w, r, &page{status: status, title: f.Heading, template: "failure", data: f})
 }
 
 func (s *site) notFound(r *http.Request, _ Viewer) (page, error) {
-	return page{}, &web.Error{Code: web.CodeNotFound, Message: "There is no page at " + clip(r.URL.Path, maxText) + ".", Hint: "the navigation above leads to all pages"}
+	return page{}, &web.Error{Code: web.CodeNotFound, Message: "There is no page at " + clip(r.URL.Path, maxText) + ".", Hint: "use the navigation above"}
 }

@@ -33,12 +33,12 @@ func (s *site) form(handle formHandler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		viewer := s.opts.Viewer(r.Context())
 		if !viewer.MayAct {
-			s.fail(w, r, &web.Error{Code: web.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the token that may do everything"})
+			s.fail(w, r, &web.Error{Code: web.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the admin token"})
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 		if err := r.ParseForm(); err != nil {
-			s.fail(w, r, web.Invalid(errors.New("the form cannot be read"), "load the page again, and send the form once more"))
+			s.fail(w, r, web.Invalid(errors.New("invalid form"), "reload the page and resubmit the form"))
 			return
 		}
 		next, err := handle(r, viewer)
@@ -57,9 +57,9 @@ func (s *site) hold(r *http.Request, v Viewer) (string, error) {
 	reason := strings.TrimSpace(r.PostForm.Get("reason"))
 	switch {
 	case reason == "":
-		return "", web.Invalid(errors.New("a hold needs a reason"), "enter a reason, for people who wonder later why the node is on hold")
+		return "", web.Invalid(errors.New("a hold needs a reason"), "enter a reason, so that others know why the node is on hold")
 	case len([]rune(reason)) > maxReason:
-		return "", web.Invalid(errors.New("the reason is too long"), "500 characters are enough")
+		return "", web.Invalid(errors.New("the reason is too long"), "use at most 500 characters")
 	}
 	err := s.opts.Control.Hold(r.Context(), store.Hold{Cluster: cluster, Node: node, Reason: reason, By: v.Name, Since: s.opts.Now().UTC()})
 	return nodeURL(cluster, node) + "?done=held", err
@@ -87,7 +87,7 @@ func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
 	if i := slices.IndexFunc(upgrades, func(u web.UpgradeInfo) bool { return u.ID == id && u.Active }); i >= 0 {
 		return runURL(id) + "?done=halted", s.opts.Control.StopUpgrade(r.Context(), upgrades[i].Cluster)
 	}
-	return "", web.NotFound("this run is not under way")
+	return "", web.NotFound("this run is not in progress")
 }
 
 func (s *site) reload(r *http.Request, _ Viewer) (string, error) {
@@ -95,7 +95,7 @@ func (s *site) reload(r *http.Request, _ Viewer) (string, error) {
 }
 
 func (s *site) noForm(*http.Request, Viewer) (string, error) {
-	return "", &web.Error{Code: web.CodeMethod, Message: "This address takes no forms."}
+	return "", &web.Error{Code: web.CodeMethod, Message: "This URL does not accept forms."}
 }
 
 // login shows the login page. Package web handles its form, and sets the status after a wrong token.

@@ -79,7 +79,7 @@ func (p pastRow) Heading() string {
 // Outcome returns the state in words, with its colour and symbol.
 func (p pastRow) Outcome() outcome {
 	if p.Past.Outcome == store.PastRunning {
-		return outcome{groupBusy, "under way"}
+		return outcome{groupBusy, "in progress"}
 	}
 	word, g := "ended", groupOver
 	if p.Past.Outcome == store.PastStopped {

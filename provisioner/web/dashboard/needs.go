@@ -33,11 +33,11 @@ var (
 	needStopped   = needKind{groupFailed, "Stopped", "/runs"}
 	needBlocked   = needKind{groupFailed, "Blocked", "/runs"}
 	needFailed    = needKind{groupFailed, "Failed", "/nodes?show=failed"}
-	needPerson    = needKind{groupHeld, "Waits for you", "/nodes"}
+	needPerson    = needKind{groupHeld, "Action required", "/nodes"}
 	needSuspended = needKind{groupHeld, "Suspended", ""}
 	needConflict  = needKind{groupHeld, "In conflict", "/collisions"}
 	needHeld      = needKind{groupHeld, "Held", "/nodes?show=held"}
-	needLate      = needKind{groupHeld, "Takes long", "/nodes?show=late"}
+	needLate      = needKind{groupHeld, "Slow", "/nodes?show=late"}
 	needWarning   = needKind{groupHeld, "Warning", ""}
 	needOnHold    = needKind{group{groupNew.Key, groupNew.Name, groupHeld.Mark}, "On hold", "/nodes?show=onhold"}
 	needUnknown   = needKind{groupNew, "Unknown", ""}
@@ -138,7 +138,7 @@ func needsOf(now *snapshot, c commands) []need {
 			all = append(all, n.withCommands(now, c))
 		}
 		if shown.Rest > 0 {
-			all = append(all, need{Kind: kind, Cause: plural(shown.Rest, "other cause"), Link: kind.URL, More: "All of them"})
+			all = append(all, need{Kind: kind, Cause: plural(shown.Rest, "other cause"), Link: kind.URL, More: "Show all"})
 		}
 	}
 	return all
@@ -160,21 +160,21 @@ func (l *needList) addDaemon(now *snapshot) {
 	for _, c := range now.health {
 		switch {
 		case !c.OK:
-			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "look at the daemon's log"})
+			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "check the daemon log"})
 		case c.Warns && !strings.HasPrefix(c.Name, "upgrade of "): // addRollouts says more about those
 			l.add(need{Kind: needWarning, Cause: c.Name, Detail: c.What})
 		}
 	}
 	if now.inventory != nil && now.inventory.Refused != nil {
 		r := now.inventory.Refused
-		n := need{Kind: needRefused, Cause: "the newest inventory is not used, and the last good one stays in use", Detail: r.Error, Link: "/inventory", More: "What is wrong in it"}
+		n := need{Kind: needRefused, Cause: "the latest inventory is not used, and the last good one stays in use", Detail: r.Error, Link: "/inventory", More: "Show the errors"}
 		if i := slices.IndexFunc(r.Findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error }); i >= 0 {
 			n.Detail, n.Remedy = r.Findings[i].File+": "+r.Findings[i].Message, r.Findings[i].Hint
 		}
 		l.add(n)
 	}
 	if n := len(now.unknown); n > 0 {
-		l.add(need{Kind: needUnknown, Cause: plural(n, "machine") + " asked for a boot script without being in the inventory", Link: "/unknown", More: "Their inventory files"})
+		l.add(need{Kind: needUnknown, Cause: plural(n, "machine") + " requested a boot script without being in the inventory", Link: "/unknown", More: "Their inventory files"})
 	}
 }
 

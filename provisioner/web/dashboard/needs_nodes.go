@@ -46,7 +46,7 @@ func (n nodeRow) holdNeed() need {
 	}
 	held := need{
 		Kind: needOnHold, Cause: cmp.Or(n.Hold.Reason, "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
-		Remedy: "release it when it may be worked on again", Places: n.with(action{verb: verbRelease}),
+		Remedy: "release it to allow work on it again", Places: n.with(action{verb: verbRelease}),
 	}
 	if n.Hold.Removed { // a release would let the next run install it again
 		held.Remedy, held.Places = "delete its file from the inventory, or set `install: false`", n.with(action{})
@@ -70,16 +70,16 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 		return n.failureNeed(now)
 	case state == lifecycle.Installed && provisioner.Ended(*r, provisioner.UntilReady):
 		return need{
-			Kind: needPerson, Cause: "the cluster has no network plug-in", Places: n.with(n.retry(now)),
+			Kind: needPerson, Cause: "the cluster has no CNI", Places: n.with(n.retry(now)),
 			Remedy: "install one, with the kubeconfig of `provision cluster kubeconfig`; the command then follows the nodes to Ready",
 		}
 	case n.leftByItsRun(now):
-		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "go on with them", Places: n.with(n.retry(now))}
+		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "resume the run", Places: n.with(n.retry(now))}
 	case provisioner.AsksPerson(*r):
 		deadline, remedy, _ := strings.Cut(r.Message, ": ")
-		return need{Kind: needPerson, Cause: "no BMC can switch the machine on", Detail: deadline, Remedy: remedy, Places: n.with(action{})}
+		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Detail: deadline, Remedy: remedy, Places: n.with(action{})}
 	case n.Late():
-		return need{Kind: needLate, Cause: r.State + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "look at the console of the machine", Places: n.with(action{})}
+		return need{Kind: needLate, Cause: r.State + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "check the machine's console", Places: n.with(action{})}
 	}
 	return need{}
 }
@@ -88,13 +88,13 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 // another attempt after a failure, and a plan for a node that was left alone.
 func (n nodeRow) failureNeed(now *snapshot) need {
 	r := n.record()
-	f, a := need{Kind: needFailed, Cause: cmp.Or(r.Cause, r.Message, "no cause is known"), Detail: r.Error, Remedy: r.Hint}, n.retry(now)
+	f, a := need{Kind: needFailed, Cause: cmp.Or(r.Cause, r.Message, "unknown cause"), Detail: r.Error, Remedy: r.Hint}, n.retry(now)
 	if r.State == string(lifecycle.Held) {
 		f.Kind = needHeld
 	}
 	switch cause := provisioner.Cause(r.Cause); {
 	case cause == provisioner.CauseHeld:
-		f.Cause, f.Detail, f.Remedy = "left out for a hold that has ended", "", "go on with them"
+		f.Cause, f.Detail, f.Remedy = "skipped for a hold that has been released", "", "retry them"
 	case cause == "": // a rollout has given it up, and no installation
 		a = action{verb: verbPlan}
 	case f.Kind == needHeld && cause != provisioner.CauseTooManyFailures:

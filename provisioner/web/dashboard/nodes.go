@@ -62,7 +62,7 @@ func nodeFilters() []nodeFilter {
 		all = append(all, nodeFilter{g.Key, g.Name, func(n nodeRow) bool { return n.group() == g || groupOf(n.State()) == g && g != groupNew }})
 	}
 	return append(all,
-		nodeFilter{"late", "taking long", nodeRow.Late},
+		nodeFilter{"late", "slow", nodeRow.Late},
 		nodeFilter{"onhold", "on hold", func(n nodeRow) bool { return n.Hold != nil }},
 		nodeFilter{"conflict", "in conflict", func(n nodeRow) bool { return n.Frozen }},
 	)
@@ -106,7 +106,7 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 	path := "/nodes"
 	if d.Cluster != "" {
 		if !slices.Contains(now.clusters, d.Cluster) {
-			return page{}, web.NotFound("No cluster is called %s.", clip(d.Cluster, maxText))
+			return page{}, web.NotFound("There is no cluster named %s.", clip(d.Cluster, maxText))
 		}
 		p.title, p.section, path = d.Cluster, "fleet", clusterURL(d.Cluster)
 		past, err := s.pastRows(r, d.Cluster)

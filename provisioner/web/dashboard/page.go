@@ -132,8 +132,8 @@ func (s *site) show(w http.ResponseWriter, r *http.Request, p *page) {
 		html, err = s.render("layout", l)
 	}
 	if err != nil {
-		s.opts.Log.Error("a page of the dashboard could not be rendered", "page", r.URL.Path, "error", err)
-		http.Error(w, "this page could not be rendered; look at the daemon's log", http.StatusInternalServerError)
+		s.opts.Log.Error("a dashboard page could not be rendered", "page", r.URL.Path, "error", err)
+		http.Error(w, "this page could not be rendered; check the daemon log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -58,7 +58,7 @@ func (r runRow) Outcome() outcome {
 		return outcome{groupHeld, "waits"}
 	}
 	if r.Active() {
-		return outcome{groupBusy, "under way"}
+		return outcome{groupBusy, "in progress"}
 	}
 	word, g := "ended", groupOver
 	if r.Stopped != "" {
@@ -95,7 +95,7 @@ func rowOfRun(r web.RunInfo) runRow {
 		Stopped: r.Error, By: r.By, Site: r.Site, Bar: barOf(r.States), Total: r.Nodes,
 	}
 	if r.Stopped && !r.Finished.IsZero() {
-		row.Stopped = cmp.Or(r.Error, "somebody stopped it")
+		row.Stopped = cmp.Or(r.Error, "stopped by an operator")
 	}
 	if r.Summary != nil { // States are the current ones, which another run may have changed
 		row.Failed, row.Held = len(r.Summary.Failed), len(r.Summary.Held)
@@ -162,7 +162,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	} else if past.ID != "" {
 		return s.past(r, past)
 	} else {
-		return page{}, web.NotFound("There is no run %s. The history keeps the newest fifty of each cluster.", clip(id, maxText))
+		return page{}, web.NotFound("There is no run %s. The history keeps the latest fifty of each cluster.", clip(id, maxText))
 	}
 	d.By = cmp.Or(past.By, d.By) // the daemon only knows who asked this process
 	if past.Outcome == store.PastFailed && !d.Stoppable {

@@ -13,8 +13,8 @@ func (d *Data) addComparisons(now time.Time) {
 			continue
 		}
 		c, rollout := web.Comparison{Cluster: r.Cluster, Time: now.Add(-6 * time.Minute)}, web.Rollout{
-			Kind: "kubernetes", Target: "v1.35.2", Obstacles: []string{"node-002: its etcd member does not answer (etcd-unreachable) -> look at `talosctl etcd status` on each control plane"},
-			Findings: []web.Obstacle{{Code: "etcd-unreachable", Nodes: []string{"node-002"}, Text: "node-002: its etcd member does not answer", Hint: "look at `talosctl etcd status` on each control plane"}},
+			Kind: "kubernetes", Target: "v1.35.2", Obstacles: []string{"node-002: its etcd member does not respond (etcd-unreachable) -> check `talosctl etcd status` on each control plane"},
+			Findings: []web.Obstacle{{Code: "etcd-unreachable", Nodes: []string{"node-002"}, Text: "node-002: its etcd member does not respond", Hint: "check `talosctl etcd status` on each control plane"}},
 		}
 		version := "v1.35.2"
 		if r.Cluster == clusterName(2) {

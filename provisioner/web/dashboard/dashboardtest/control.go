@@ -208,7 +208,7 @@ func (c *Control) Release(_ context.Context, cluster, node string) error {
 		return len(d.Holds) < before
 	})
 	if err == nil && !found {
-		return web.NotFound("nobody holds %s/%s", cluster, node)
+		return web.NotFound("%s/%s is not on hold", cluster, node)
 	}
 	return err
 }

@@ -22,8 +22,8 @@ func Fleet(size Size, now time.Time) Data {
 		Inventory: web.InventoryInfo{Source: "/etc/provision/nodes", Generation: "9b1f6c2d0a47", Loaded: now.Add(-26 * time.Minute), Clusters: size.Clusters, Nodes: size.Nodes},
 		Health: []web.Check{
 			{Name: "site", OK: true, What: "leads the site and serves machines"},
-			{Name: "state", OK: true, What: "the state store answers"},
-			{Name: "inventory", OK: true, What: "the newest inventory is in use"},
+			{Name: "state", OK: true, What: "the state store is reachable"},
+			{Name: "inventory", OK: true, What: "the latest inventory is in use"},
 		},
 	}
 	for i := range size.Nodes {
@@ -62,12 +62,12 @@ type situation struct{ state, message, err, cause, hint string }
 
 var situations = []situation{
 	{"Ready", "Talos is running, Kubernetes says Ready", "", "", ""},
-	{"Maintenance", "Talos v1.13.9 is in maintenance, and it is this machine by board serial", "", "", ""},
+	{"Maintenance", "Talos v1.13.9 is in maintenance mode, and it is this machine by board serial", "", "", ""},
 	{"Booting", "initramfs 46 % of 34 MB", "", "", ""},
-	{"PowerCycled", "the BMC took the power-on", "", "", ""},
-	{"Armed", "waits for a place in the power window", "", "", ""},
+	{"PowerCycled", "the BMC accepted the power-on", "", "", ""},
+	{"Armed", "waiting for its turn in the power window", "", "", ""},
 	{"Failed", "", "no DHCP request of this machine within 15 minutes of power-on, after 2 power cycles", "no DHCP seen", "check that the node's first network port is in the provisioning network, untagged, with portfast, and that network boot is enabled in its BIOS; `provision doctor` checks this host"},
-	{"Held", "", "a Talos with a machine config answers at 10.20.0.17", "already configured", "to wipe and install it anew, name it with --reinstall"},
+	{"Held", "", "a Talos with a machine config answers at 10.20.0.17", "already configured", "to wipe and reinstall it, pass it to --reinstall"},
 	{"Failed", "", "the BMC refused the account root", "BMC authentication", "check bmc.username and the password in bmc.passwordEnv or bmc.passwordFile; only one attempt was made, so that the account is not locked"},
 }
 
@@ -165,7 +165,7 @@ func (d *Data) addEvents(n store.Node) {
 	previous := ""
 	steps := []situation{
 		{"Identified", "it is this node's machine by board serial " + n.Facts.BoardSerial, "", "", ""}, {"Armed", "the one-time network boot is set, and read back", "", "", ""},
-		{"Armed", "powering off", "", "", ""}, {"PowerCycled", "the BMC took the power-on", "", "", ""}, {"Booting", "asked for its boot script from 10.20.9.41", "", "", ""},
+		{"Armed", "powering off", "", "", ""}, {"PowerCycled", "the BMC accepted the power-on", "", "", ""}, {"Booting", "requested its boot script from 10.20.9.41", "", "", ""},
 		{n.State, n.Message, n.Error, n.Cause, n.Hint},
 	}
 	for i, s := range steps {
@@ -224,9 +224,9 @@ func (d *Data) addRuns(size Size, now time.Time) {
 	}
 	d.Upgrades = []web.UpgradeInfo{{
 		ID: "upgrade-1", Cluster: clusterName(size.Clusters - 1), Target: "v1.14.1", Started: now.Add(-16 * time.Minute), Active: true, By: "user alice", Nodes: []web.UpgradeNode{
-			{Node: "node-01", Role: "controlplane", State: "Upgraded", From: "v1.13.9", Since: now.Add(-9 * time.Minute), Message: "runs v1.14.1, and the cluster is fit with it"},
+			{Node: "node-01", Role: "controlplane", State: "Upgraded", From: "v1.13.9", Since: now.Add(-9 * time.Minute), Message: "runs v1.14.1, and the cluster is healthy"},
 			{Node: "node-02", Role: "worker", State: "Cordoned", From: "v1.13.9", Since: now.Add(-2 * time.Minute), Message: "3 pods are left: default/web-7c9d8b5f4-x2x4q, default/web-7c9d8b5f4-9nq5z, monitoring/prometheus-0"},
-			{Node: "node-03", Role: "worker", State: "Failed", From: "v1.13.9", Since: now.Add(-4 * time.Minute), Error: "it runs v1.13.9 after its reboot", Hint: "look at its installer's last lines, then carry the upgrade on with --continue"},
+			{Node: "node-03", Role: "worker", State: "Failed", From: "v1.13.9", Since: now.Add(-4 * time.Minute), Error: "it runs v1.13.9 after its reboot", Hint: "check the installer output, then resume the upgrade with --continue"},
 		},
 	}}
 }
@@ -247,7 +247,7 @@ func (d *Data) addProblems(size Size, now time.Time) {
 		{Key: identity.KeyChassisSerial, Value: "CS166000000", Nodes: []string{first + "/" + d.Fleet[0].Node, frozen[0], frozen[1], first + "/" + d.Fleet[3].Node}},
 	}
 	for _, id := range frozen {
-		d.Conflicts[id] = "board serial VM101S000001 is claimed by " + frozen[0] + " and " + frozen[1] + ": a board is one machine, so none of them is touched until one boardSerial, serial or bmc.address is corrected"
+		d.Conflicts[id] = "board serial VM101S000001 is claimed by " + frozen[0] + " and " + frozen[1] + ": a board is one machine, so none of them is touched until one boardSerial, serial or bmc.address is fixed"
 	}
 	d.Holds = []store.Hold{{Cluster: first, Node: d.Fleet[3].Node, Reason: "memory is being replaced, ticket 4711", By: "user alice", Since: now.Add(-3 * time.Hour)}}
 	d.Unknown = []store.Unknown{

@@ -32,14 +32,14 @@ func (d *Data) addStatuses(now time.Time) {
 	}
 	for _, n := range d.Fleet {
 		s := web.NodeStatus{
-			Cluster: n.Cluster, Node: n.Node, Sync: web.NodeSync{Status: web.SyncUnknown, Message: "it did not take part in the last comparison"},
+			Cluster: n.Cluster, Node: n.Node, Sync: web.NodeSync{Status: web.SyncUnknown, Message: "it was not included in the last comparison"},
 			Health: web.NodeHealth{Status: lifecycle.NotMember, Reason: "NotInstalled", Message: "not installed"},
 		}
 		switch state := states[n.Cluster+"/"+n.Node]; {
 		case state == lifecycle.Ready:
 			s.Health = web.NodeHealth{Status: lifecycle.Healthy, Checked: probed, Member: true, Power: "On", PowerSeen: probed}
 		case state.Between(lifecycle.Armed, lifecycle.Maintenance):
-			s.Health = web.NodeHealth{Status: lifecycle.Progressing, Reason: "Job", Message: "a job is under way"}
+			s.Health = web.NodeHealth{Status: lifecycle.Progressing, Reason: "Job", Message: "a job is in progress"}
 		}
 		if sync, compared := syncs[n.Cluster+"/"+n.Node]; compared {
 			s.Sync = sync
