@@ -21,9 +21,15 @@ func Told(records []store.Node, holds []store.Hold) *Known {
 			i = len(all)
 			all = append(all, store.Machine{ID: h.MachineID(), Cluster: h.Cluster, Node: h.Node})
 		}
-		if all[i].BMC = h.BMC; h.Removed { // a removal deletes the node's record
+		if all[i].BMC = h.BMC; h.Removed && !stillRecorded(records, h) {
 			all[i].Removed = h.Since
 		}
 	}
 	return know(all, holds)
+}
+
+// stillRecorded reports whether the removal behind a hold has not reached its end, which deletes the node's record.
+// A record with a cause is from a later installation that the hold has refused.
+func stillRecorded(records []store.Node, h store.Hold) bool {
+	return slices.ContainsFunc(records, func(r store.Node) bool { return r.Cluster == h.Cluster && r.Name == h.Node && r.Cause == "" })
 }

@@ -2,6 +2,7 @@ package machines_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -43,6 +44,26 @@ func TestI11HoldsThatAreToldAreFound(t *testing.T) {
 		}
 		if got != tc.want {
 			t.Errorf("%s: held for %q, want %q", tc.what, got, tc.want)
+		}
+	}
+}
+
+func TestI14AnInterruptedRemovalIsNotTakenForAFinishedOne(t *testing.T) {
+	t.Parallel()
+	hold := store.Hold{Cluster: "lab", Node: "n1", Machine: "m1", Removed: true, Since: time.Unix(1000, 0)}
+	for name, tt := range map[string]struct {
+		record  store.Node
+		removed bool
+	}{
+		"finished":                     {store.Node{Name: "n2", Machine: "m2", State: "Ready"}, true},
+		"finished, then not installed": {store.Node{Name: "n1", Machine: "m1", State: "Held", Cause: "held by a person"}, true},
+		"interrupted":                  {store.Node{Name: "n1", Machine: "m1", State: "Drained"}, false},
+		"failed on an adopted node":    {store.Node{Name: "n1", State: "Failed"}, false},
+	} {
+		tt.record.Cluster = "lab"
+		found := machines.Told([]store.Node{tt.record}, []store.Hold{hold}).Find(node("n1", ""), nobody)
+		if found.Hold == nil || found.Removed.IsZero() == tt.removed {
+			t.Errorf("%s: removed at %v, with the hold %v", name, found.Removed, found.Hold)
 		}
 	}
 }
