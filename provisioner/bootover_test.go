@@ -31,7 +31,7 @@ func TestABootOverAnInstallationMustKeepItsData(t *testing.T) {
 		{"no BMC", func(n *inventory.Node) { n.BMC.Address = "" }, "no bmc.address"},
 		{"wipes its disk", func(n *inventory.Node) { n.KernelArgs += " talos.experimental.wipe=system" }, "wipes its disk"},
 		{"wipes a part of it", func(n *inventory.Node) { n.KernelArgs += " talos.experimental.wipe=system:EPHEMERAL" }, "wipes its disk"},
-		{"halts", func(n *inventory.Node) { n.KernelArgs += " talos.halt_if_installed=1" }, "makes Talos stop"},
+		{"halts", func(n *inventory.Node) { n.KernelArgs += " talos.halt_if_installed=1" }, "halt if"},
 		{"another config", func(n *inventory.Node) { n.KernelArgs += " talos.config=http://10.0.0.9/c.yaml" }, "another config"},
 		{"wiped by its signed image", func(n *inventory.Node) {
 			n.Schematic = &schematic.Schematic{}

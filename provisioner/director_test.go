@@ -104,7 +104,7 @@ func TestI3EverythingElseBootsItsOwnDisk(t *testing.T) {
 		"only the shared chassis serial": {ask(identity.Facts{Serial: "S1"}), "S1"},
 		"another board with this UUID":   {ask(foreign), "B9"},
 		"two nodes at once":              {ask(identity.Facts{BoardSerial: "B1", UUID: board2.UUID}), "a/node-2"},
-		"in the inventory, not the run":  {ask(board3), "no run works on it"},
+		"in the inventory, not the run":  {ask(board3), "no run is working on it"},
 		"the wrong architecture":         {httpboot.Request{Facts: board2, Arch: "arm64"}, "arm64"},
 	} {
 		t.Run(name, func(t *testing.T) {

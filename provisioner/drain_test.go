@@ -119,7 +119,7 @@ func TestI17AWorkingNodeIsDrainedBeforeItIsWiped(t *testing.T) {
 		"no Kubernetes yet":  {func(g *guardedLab, _ *Request) { down(g, time.Hour)(); g.w.clusters["a"].etcd = nil }, "off wipe", ""},
 		"a silent API":       {func(g *guardedLab, _ *Request) { down(g, time.Hour)() }, "", "--no-drain"},
 		"an API that pauses": {func(g *guardedLab, _ *Request) { g.at("a configured", down(g, 5*time.Minute)) }, wholeStory, ""},
-		"a late uncordon":    {func(g *guardedLab, _ *Request) { g.at("is off", down(g, 9*time.Minute)) }, wholeStory, ""},
+		"a late uncordon":    {func(g *guardedLab, _ *Request) { g.at("powered off", down(g, 9*time.Minute)) }, wholeStory, ""},
 		"a strict budget":    {func(g *guardedLab, _ *Request) { g.drainTakes = 6 * time.Minute }, "cordon uncordon", "--drain-timeout"},
 		"more time":          {func(g *guardedLab, r *Request) { g.drainTakes, r.DrainTimeout = 6*time.Minute, time.Hour }, wholeStory, ""},
 		"a bare pod":         {func(g *guardedLab, _ *Request) { g.bare = true }, "", "--evict-bare-pods"},
@@ -178,7 +178,7 @@ func TestI8AReinstallationThatIsCutShortLeavesNoCordon(t *testing.T) {
 		want        [2]string
 	}{
 		"interrupted in the drain":    {"draining", false, true, [2]string{"cordon uncordon", "cordon uncordon " + wholeStory}},
-		"interrupted while it is off": {"is off", false, true, [2]string{"cordon drain off", wholeStory}},
+		"interrupted while it is off": {"powered off", false, true, [2]string{"cordon drain off", wholeStory}},
 		"interrupted after the wipe":  {"Talos v", false, false, [2]string{wholeStory, wholeStory}},
 		"killed in the drain":         {"draining", true, false, [2]string{"cordon", "cordon uncordon"}},
 		"killed before the power-off": {"powering off", true, true, [2]string{"cordon drain", "cordon drain " + wholeStory}},
@@ -221,7 +221,7 @@ func TestACordonThatStaysFailsTheRunUntilTheNextOneRemovesIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGuardedLab(t)
-		g.at("is off", func() { g.set(func() { g.downUntil = time.Now().Add(time.Hour) }) })
+		g.at("powered off", func() { g.set(func() { g.downUntil = time.Now().Add(time.Hour) }) })
 		c, r := g.start(), g.reinstall(1)
 		if summary, err := g.run(c, r); !errors.Is(err, errSilent) || len(summary.Done) != 1 {
 			t.Errorf("%+v, %v; want the node done, and the cordon as an error", summary, err)

@@ -179,7 +179,7 @@ func TestI17WorkingNodesAreReinstalledWithinTheGuards(t *testing.T) {
 					}
 				}
 				g.onEvent = func(e store.Event) {
-					if e.Message == "is off" {
+					if e.Message == "powered off" {
 						apply(tt.firstOff)
 					}
 				}

@@ -58,7 +58,7 @@ func TestAHoldInTheMiddleOfARunComesBeforeTheNextPowerAction(t *testing.T) {
 		"identified":                      func(e store.Event) bool { return State(e.State) == Identified },
 		"armed":                           func(e store.Event) bool { return State(e.State) == Armed && State(e.Previous) == Identified },
 		"in the moment of its power-off":  func(e store.Event) bool { return e.Message == "powering off" },
-		"while it waits for its attempts": func(e store.Event) bool { return strings.HasPrefix(e.Message, "waits ") },
+		"while it waits for its attempts": func(e store.Event) bool { return strings.HasPrefix(e.Message, "waiting ") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -111,7 +111,7 @@ func TestAHoldOnAMachineThatIsOffDoesNotKeepItOff(t *testing.T) {
 		c := l.open()
 		defer l.close()
 		l.onEvent = func(e store.Event) {
-			if e.Message == "is off" {
+			if e.Message == "powered off" {
 				l.hold(t, "node-1")
 			}
 		}

@@ -45,8 +45,8 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 		"another disk has its name":             {"", renamed, func(*talos.Running) {}, CauseInstalledDiffers, "system disk is /dev/sda (" + other + "), not /dev/sda (" + boot + ")"},
 		"from memory":                           {"", nil, func(r *talos.Running) { r.SystemDisk = "" }, "", "runs from memory: it has no system disk"},
 		"installs":                              {"", nil, func(r *talos.Running) { r.Stage = "installing" }, "", `in stage "installing"`},
-		"installs while it boots":               {"", nil, func(r *talos.Running) { r.Install.Phase = "installing" }, "", "Talos is installing itself"},
-		"waits for its reboot":                  {"", nil, func(r *talos.Running) { r.Install.Phase = "waiting-for-reboot" }, "", "waits for its reboot"},
+		"installs while it boots":               {"", nil, func(r *talos.Running) { r.Install.Phase = "installing" }, "", "Talos is installing"},
+		"waiting to reboot":                     {"", nil, func(r *talos.Running) { r.Install.Phase = "waiting-for-reboot" }, "", "waiting to reboot"},
 		"fails, and says why":                   {"", nil, func(r *talos.Running) { r.Install = talos.Install{Phase: "failed", Error: "no such image"} }, "", "the installation failed: no such image"},
 		"its installation of 1.14 is completed": {"", []talos.Disk{bootDisk}, func(r *talos.Running) { r.Install.Phase = "installed" }, "", ""},
 	} {
@@ -91,10 +91,10 @@ func TestAnInstallationThatTakesTooLongIsToldByWhatTalosSaid(t *testing.T) {
 		says  string
 	}{
 		"still at it":            {installing, 0, CauseNotInstalled, `after 1h0m0s: Talos is in stage "installing"; its log says: failed to pull the installer`},
-		"and then silent":        {installing, 4 * time.Minute, CauseNotInstalled, `nothing has answered for 4m0s; at 00:00:00 UTC it was: Talos is in stage "installing"`},
-		"never an answer":        {talos.Running{}, 0, CauseNotInstalled, "was silent for 1h0m0s"},
+		"and then silent":        {installing, 4 * time.Minute, CauseNotInstalled, `4m0s; last status at 00:00:00 UTC: Talos is in stage "installing"`},
+		"never an answer":        {talos.Running{}, 0, CauseNotInstalled, "unreachable for 1h0m0s"},
 		"for another address":    {talos.Running{State: talos.Configured, Err: errors.New("the certificate of 10.0.0.1 names [127.0.0.1] instead")}, 0, CauseWrongPKI, "names [127.0.0.1] instead"},
-		"a stranger's authority": {talos.Running{State: talos.Configured, WrongPKI: true}, 0, CauseWrongPKI, "does not accept the certificate of the talosconfig"},
+		"a stranger's authority": {talos.Running{State: talos.Configured, WrongPKI: true}, 0, CauseWrongPKI, "talosconfig certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -333,7 +333,7 @@ func TestWarningsOfTalosAboutAMachineConfigAreShown(t *testing.T) {
 	s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, warnings: []string{".machine.disks is deprecated"}}
 	_, n, _ := inLife(t, s, Maintenance, stepNone)
 	next, err := configure(t.Context(), n)
-	if want := "accepts its machine config; Talos goes to /dev/vda; Talos warns: .machine.disks is deprecated"; err != nil || next.Message != want {
+	if want := "machine config passed the dry run; installing Talos to /dev/vda; Talos warns: .machine.disks is deprecated"; err != nil || next.Message != want {
 		t.Errorf("got %q, %v; want %q", next.Message, err, want)
 	}
 }
@@ -388,17 +388,17 @@ func TestI6EtcdIsBootstrappedOnlyWhenEveryControlPlaneIsKnownToHaveNone(t *testi
 		"both wait":                                {Installed, stepNone, true, waiting, false, "", 1},
 		"the other is a member":                    {Installed, stepNone, true, etcdOf(board2, false), true, "", 0},
 		"the other is in no known state":           {Installed, stepNone, true, etcdOf(board2, false), false, "neither waiting", 0},
-		"the other has no time":                    {Installed, stepNone, true, withoutTime(board2), false, "etcd of control plane node-2 waits for the time to be synchronised: the node does not reach the time server 10.40.0.9 (`ntp`)", 0},
+		"the other has no time":                    {Installed, stepNone, true, withoutTime(board2), false, "node-2 is waiting for time sync: the node cannot reach the NTP server 10.40.0.9 (`ntp`)", 0},
 		"the other tells what it waits for":        {Installed, stepNone, true, talos.Running{Reached: true, Etcd: talos.Etcd{State: "Waiting", Message: "Waiting for network"}}, false, "Waiting for network", 0},
-		"the other is silent":                      {Installed, stepNone, true, silent, false, "does not answer", 0},
+		"the other is silent":                      {Installed, stepNone, true, silent, false, "does not respond", 0},
 		"the other boots":                          {Booting, stepNone, false, silent, false, "is still Booting", 0},
 		"the other installs itself":                {Configured, stepNone, true, silent, false, "is still Configured", 0},
 		"the other failed before maintenance":      {Failed, stepNone, false, silent, false, "repair it", 0},
 		"the other failed after maintenance":       {Failed, stepNone, true, silent, false, "", 1},
 		"the other is held":                        {Held, stepNone, false, silent, false, "repair it", 0},
-		"the other was told to bootstrap and fell": {Failed, stepBootstrapping, true, silent, false, "does not answer", 0},
+		"the other was told to bootstrap and fell": {Failed, stepBootstrapping, true, silent, false, "does not respond", 0},
 		"and it is a member":                       {Failed, stepBootstrapping, true, etcdOf(board2, false), true, "", 0},
-		"waits, and was not in maintenance":        {Installed, stepNone, false, waiting, false, "has not shown that it is empty", 0},
+		"waits, and was not in maintenance":        {Installed, stepNone, false, waiting, false, "not yet confirmed empty", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -33,13 +33,13 @@ func judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	switch {
 	case p.Action == ActionResume && State(p.record.State) == Armed:
 		f := held(CauseNoBMC, "run %s was power cycling it, and its bmc.address has since been removed", p.record.Run)
-		f.Hint = "restore its bmc.address; without it, check that the machine is on and retry"
+		f.Hint = "restore its bmc.address; without it, check that the machine is on, then retry"
 		return p.refuse(f)
 	case p.Action != ActionInstall:
 		return p
 	case !takesArguments(p.node):
 		f := failed(CauseNoBMC, "it has no bmc.address, which is required for secureBoot or bmc.boot: virtual-media")
-		f.Hint = "give the node a bmc.address, or boot its image manually until it is in maintenance mode and retry"
+		f.Hint = "give the node a bmc.address, or boot its image manually until it is in maintenance mode, then retry"
 		return p.refuse(f)
 	case request.Automatic:
 		f := held(CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")

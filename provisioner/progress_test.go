@@ -89,7 +89,7 @@ func TestAWholeImageIsTheLastStageBeforeTalos(t *testing.T) {
 	if got := n.observed().stage; got != stageImage {
 		t.Errorf("stage %q, want %q", got, stageImage)
 	}
-	if cause, reason := n.stuck(); cause != CauseMedium || reason != "the last thing seen was that its image was downloaded" {
+	if cause, reason := n.stuck(); cause != CauseMedium || reason != "last progress: its image was downloaded" {
 		t.Errorf("stuck: %s: %s", cause, reason)
 	}
 }

@@ -21,7 +21,7 @@ func TestI6AMachineIsSwitchedOnAgainWhenItsPowerCycleFails(t *testing.T) {
 				l := newLab(t, 1, nodeOf("a", 1))
 				m := l.w.machines[0]
 				l.onEvent = func(e store.Event) {
-					if e.Message != "is off" {
+					if e.Message != "powered off" {
 						return
 					}
 					l.w.mu.Lock()

@@ -70,6 +70,6 @@ func explainMustBeOff(err error) error {
 		told.Hint = ""
 	}
 	f := classify(err)
-	f.Hint = "it has bmc.neverOff, so its power was not changed; let it boot any operating system and retry"
+	f.Hint = "it has bmc.neverOff, so its power was not changed; let it boot any operating system, then retry"
 	return f
 }

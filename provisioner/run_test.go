@@ -244,7 +244,7 @@ func TestI9TheStateHoldsNoMachineConfigAndNoToken(t *testing.T) {
 						t.Errorf("the state holds %q", secret)
 					}
 				}
-				if !strings.Contains(state, "took its machine config") && !strings.Contains(state, "fetched its machine config") {
+				if !strings.Contains(state, "accepted its machine config") && !strings.Contains(state, "fetched its machine config") {
 					t.Error("the state was not looked at")
 				}
 			})

@@ -95,9 +95,9 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	t.Parallel()
 	for want, others := range map[string]func(*Controller, func(dhcp.Packet)){
-		"no other machine was heard": func(*Controller, func(dhcp.Packet)) {},
-		"no machine took an answer":  func(_ *Controller, packet func(dhcp.Packet)) { packet(dhcp.Packet{}) },
-		"other MACs were heard":      func(c *Controller, _ func(dhcp.Packet)) { c.ObserveLease(dhcp.Lease{MAC: macOf(99)}) },
+		"no other machine":  func(*Controller, func(dhcp.Packet)) {},
+		"accepted an offer": func(_ *Controller, packet func(dhcp.Packet)) { packet(dhcp.Packet{}) },
+		"other MACs":        func(c *Controller, _ func(dhcp.Packet)) { c.ObserveLease(dhcp.Lease{MAC: macOf(99)}) },
 	} {
 		withServer(t, want, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 			m.noCable = true

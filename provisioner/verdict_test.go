@@ -79,7 +79,7 @@ func (m *model) judgeTouched(of *machine) {
 	// A machine that had to be wiped, and then moved to another cluster, is left to a person, who
 	// is told.
 	told := slices.ContainsFunc(m.events, func(e store.Event) bool {
-		return e.Cluster+"/"+e.Node == m.nameOf(of) && strings.Contains(e.Error, "switched it off")
+		return e.Cluster+"/"+e.Node == m.nameOf(of) && strings.Contains(e.Error, "powered it off")
 	})
 	if changed && !of.on && !of.spoiled && (!of.named || !told) {
 		m.t.Errorf("I6: %s was on, and was left off: %s\n%s", of.name, m.lastError(of), m.w.history(of))

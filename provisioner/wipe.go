@@ -182,7 +182,7 @@ func cannotWipe(n inventory.Node) *Failure {
 		f.Hint = "fix the schematic in the inventory and retry"
 		return f
 	}
-	f.Hint = fmt.Sprintf("wipe its disk with `talosctl reset --nodes %s --graceful --reboot=false` with its cluster's talosconfig and retry", cmp.Or(n.IP, n.Name))
+	f.Hint = fmt.Sprintf("wipe its disk with `talosctl reset --nodes %s --graceful --reboot=false` and its cluster's talosconfig, then retry", cmp.Or(n.IP, n.Name))
 	return f
 }
 

@@ -129,7 +129,7 @@ func TestI2AMachineThatWasNotWipedIsFoundSoAndWipedWithTheNextAttempt(t *testing
 		for _, e := range k.events {
 			told += e.Message + "\n"
 		}
-		for _, want := range []string{"its disk was not wiped", "wipes its system disk and reboots", "has rebooted after its wipe, and boots again to be installed"} {
+		for _, want := range []string{"its disk was not wiped", "wiping its system disk and rebooting", "rebooted after its wipe, booting again to install"} {
 			if !strings.Contains(told, want) {
 				t.Errorf("no event says %q:\n%s", want, told)
 			}

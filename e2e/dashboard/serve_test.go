@@ -141,7 +141,7 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 		}
 	}
 	p.open(d.url + "/runs/" + run.ID)
-	if said := p.text("main"); !strings.Contains(said, "✕ ended, 1 of 6 failed") || !strings.Contains(said, "5 in maintenance") {
+	if said := p.text("main"); !strings.Contains(said, "✕ finished, 1 of 6 failed") || !strings.Contains(said, "5 in maintenance") {
 		t.Errorf("the page of the run says: %s", said)
 	}
 }
@@ -168,7 +168,7 @@ func everyPage(t *testing.T, d *daemon) {
 		p.scheme(scheme)
 		for path, want := range map[string]string{
 			"/": "6 nodes", "/nodes": "demo/node-06", "/clusters/demo": "node-06", "/nodes/demo/node-01": "#!ipxe", "/nodes/demo/node-02": "BMC authentication", "/unknown": "Unknown machines",
-			"/collisions": "told apart", "/inventory": "In use", "/runs": "demo", "/runs/" + runs[0].ID: "node-06",
+			"/collisions": "distinguished", "/inventory": "In use", "/runs": "demo", "/runs/" + runs[0].ID: "node-06",
 		} {
 			if status := p.open(d.url + path); status != http.StatusOK {
 				t.Errorf("%s: status %d", path, status)
@@ -184,7 +184,7 @@ func everyPage(t *testing.T, d *daemon) {
 	p.live() // the first update sends the whole page once more
 	p.do(chromedp.Click(chromedp.CSS(".copy")))
 	p.until("the script to be copied, or selected", `["Copied", "Selected"].includes(document.querySelector(".copy").textContent)`)
-	for path, want := range map[string]string{"/nowhere": "There is nothing here", "/nodes/demo/none": "There is nothing here"} {
+	for path, want := range map[string]string{"/nowhere": "Not found", "/nodes/demo/none": "Not found"} {
 		if status := p.open(d.url + path); status != http.StatusNotFound || !strings.Contains(p.text("main"), want) {
 			t.Errorf("%s: status %d: %s", path, status, p.text("main"))
 		}
@@ -254,7 +254,7 @@ func byKeyboard(t *testing.T, d *daemon) {
 		return value[string](p, `document.activeElement.textContent.trim() || document.activeElement.id`)
 	}
 	key("\t")
-	if got := focus(); got != "Skip to the content" {
+	if got := focus(); got != "Skip to content" {
 		t.Fatalf("the first stop is %q", got)
 	}
 	if !value[bool](p, `document.activeElement.getBoundingClientRect().top >= 0 && getComputedStyle(document.activeElement).outlineStyle !== "none"`) {
@@ -358,7 +358,7 @@ func aDaemonThatRestarts(t *testing.T, d *daemon) {
 	p.expect("") // the browser reports the failed connections
 	// What the daemon learnt before is there again: who the machines are, and how the run ended.
 	said := p.text("main")
-	if strings.Contains(p.text("main table"), "conflict") || !strings.Contains(said, "BMC authentication: ") || !strings.Contains(p.text("#history"), "✕ ended, 1 of 6 failed") {
+	if strings.Contains(p.text("main table"), "conflict") || !strings.Contains(said, "BMC authentication: ") || !strings.Contains(p.text("#history"), "✕ finished, 1 of 6 failed") {
 		t.Errorf("after the restart the cluster's page says: %s", said)
 	}
 	p.open(d.url + "/nodes/demo/node-01")

@@ -71,7 +71,7 @@ func TestTheHistoryKnowsHowARunOfADeadDaemonStands(t *testing.T) {
 	past, err := d.History(t.Context(), "demo")
 	want := []store.Past{
 		{ID: "newest", Cluster: "demo", By: "user alice", Started: moment.Add(time.Hour), Finished: moment.Add(2 * time.Hour), Nodes: 1, Outcome: store.PastDone},
-		{ID: "lost", Cluster: "demo", By: "user alice", Started: moment, Outcome: store.PastStopped, Error: "the process that worked on it has ended"},
+		{ID: "lost", Cluster: "demo", By: "user alice", Started: moment, Outcome: store.PastStopped, Error: "the process that ran it has exited"},
 	}
 	if diff := cmp.Diff(want, past); diff != "" || err != nil {
 		t.Errorf("the history, error %v (-want +got):\n%s", err, diff)

@@ -134,7 +134,7 @@ func (d *Daemon) request(ctx context.Context, name string, old *requestedUpgrade
 	case found:
 		return nil
 	case old != nil && err == nil:
-		d.announce(name, "", lifecycle.Pending, "the upgrade that waited is not needed anymore", nil)
+		d.announce(name, "", lifecycle.Pending, "the waiting "+kindOf(old.Request).Noun+" is no longer needed", nil)
 		return d.dropRequested(name)
 	}
 	return err

@@ -45,7 +45,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		}
 	}
 	if _, g := d.current(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
-		d.announce(request.Cluster, "", lifecycle.Pending, "the upgrade that waited is dropped, because the inventory no longer has the cluster", nil)
+		d.announce(request.Cluster, "", lifecycle.Pending, "the waiting "+kindOf(r.Request).Noun+" was dropped, because the inventory no longer has the cluster", nil)
 		return d.dropRequested(request.Cluster)
 	}
 	if err == nil && r.Automatic {
@@ -62,7 +62,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	if r.Confirmed != nil && !request.Continue {
 		if refusal := approval.AuthorizePlan(*r.Confirmed, plan.Approval()); refusal != nil { // I18
-			d.announce(request.Cluster, r.Run, lifecycle.Held, "the upgrade that waited is dropped, because "+refusal.Text+": request it again", nil)
+			d.announce(request.Cluster, r.Run, lifecycle.Held, "the waiting "+kindOf(r.Request).Noun+" was dropped, because "+refusal.Text+": request it again", nil)
 			return d.dropRequested(request.Cluster)
 		}
 	}
@@ -130,8 +130,7 @@ func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 		return request, nil
 	case run.ID != r.Run: // a person has started or stopped it
 		kind := rollout.Of(run.Software)
-		return request, fmt.Errorf("the %s %s %w: continue it with `provision %s --cluster %s --continue`, or end it with --abandon",
-			kind.Noun, run.ID, errUnfinished, kind.Command, request.Cluster)
+		return request, fmt.Errorf("the %s %s %w: %s, or end it with --abandon", kind.Noun, run.ID, errUnfinished, continueHint(kind, request.Cluster))
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
 	return request, nil
@@ -165,8 +164,8 @@ func (d *Daemon) settleRequested(l *leading, r *requestedUpgrade, result upgrade
 
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
 func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
-	target := result.Software.At(result.Target)
-	if rollout.Of(result.Software).Configures {
+	kind, target := rollout.Of(result.Software), result.Software.At(result.Target)
+	if kind.Configures {
 		target = "the inventory's machine config"
 	}
 	switch {
@@ -179,9 +178,9 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 	case errors.Is(err, upgrade.ErrFailed) && r.Config:
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or continue with `provision config apply --cluster "+r.Cluster+" --continue`", err)
 	case errors.Is(err, upgrade.ErrFailed):
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon does not continue the upgrade: check the node that failed, then continue it with `provision upgrade --cluster "+r.Cluster+" --continue`", err)
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon will not resume the "+kind.Noun+": check the node that failed, then "+continueHint(kind, r.Cluster), err)
 	case errors.Is(err, upgrade.ErrWithdrawn):
-		d.announce(r.Cluster, result.Run, lifecycle.Pending, "the upgrade to "+target+" has ended, because the inventory no longer asks for it", nil)
+		d.announce(r.Cluster, result.Run, lifecycle.Pending, rollout.Fill("the "+kind.Title, "{cluster}", r.Cluster, "{to}", result.Target.String())+" has ended, because the inventory no longer asks for it", nil)
 	}
 }
 
@@ -207,6 +206,20 @@ func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
 	r.waits, r.backoff.until = why, until
 	d.mu.Unlock()
 	if isNew {
-		d.announce(r.Request.Cluster, r.Run, state, "until "+until.UTC().Format("2006-01-02 15:04 MST")+" the upgrade waits for "+why, nil)
+		d.announce(r.Request.Cluster, r.Run, state, "until "+until.UTC().Format("2006-01-02 15:04 MST")+" the "+kindOf(r.Request).Noun+" is waiting for "+why, nil)
 	}
+}
+
+// kindOf returns the kind of rollout that a request names.
+func kindOf(r web.UpgradeRequest) rollout.Kind {
+	name, _ := r.Kind() // a request for two kinds is never stored
+	return rollout.Of(name)
+}
+
+// continueHint says how to continue an unfinished rollout.
+func continueHint(kind rollout.Kind, cluster string) string {
+	if kind.Removes { // its command has no --continue
+		return "continue it by running the same `provision " + kind.Command + "` command again"
+	}
+	return "continue it with `provision " + kind.Command + " --cluster " + cluster + " --continue`"
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -27,7 +28,7 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	jobs := d.newestJobs(rollouts)
 	for cluster, r := range d.requested {
 		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster] == nil {
-			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, By: r.By, Nodes: []web.UpgradeNode{}})
+			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, Software: kindOf(r.Request).Stored, By: r.By, Nodes: []web.UpgradeNode{}})
 		}
 	}
 	listed := map[string]bool{}
@@ -38,12 +39,12 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 			j.describe(u)
 		}
 		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && d.requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
-			u.Stopped = "the process that worked on it has ended: continue it with `provision upgrade --cluster " + u.Cluster + " --continue`"
+			u.Stopped = "the process that ran it has exited: " + continueHint(rollout.Of(u.Software), u.Cluster)
 		}
 	}
 	for cluster, j := range jobs {
 		if !listed[cluster] { // it is not in the store until it has touched a node
-			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Nodes: []web.UpgradeNode{}}
+			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Nodes: []web.UpgradeNode{}}
 			j.describe(&info)
 			all = append(all, info)
 		}

@@ -85,7 +85,7 @@ func TestWrongTokensHaveTheLimitOfTheLoginForm(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := log.String()
-	if got := strings.Count(text, "wrong tokens are given"); got != 1 || strings.Count(text, "msg=admin") > 10 || strings.Contains(text, "guess-") {
+	if got := strings.Count(text, "invalid tokens"); got != 1 || strings.Count(text, "msg=admin") > 10 || strings.Contains(text, "guess-") {
 		t.Errorf("the log tells of it %d times:\n%s", got, text)
 	}
 }

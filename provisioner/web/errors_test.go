@@ -38,7 +38,7 @@ func TestErrorsOfTheDaemonComeBackAsTheyWere(t *testing.T) {
 		{"invalid", web.Invalid(errors.New("selector: no ="), "write key=value"), web.ErrInvalid, "selector: no =; write key=value", nil, nil},
 		{"not the leader", web.Unavailable(errors.New("host b leads"), "ask host b"), web.ErrUnavailable, "host b leads; ask host b", nil, nil},
 		{"late", fmt.Errorf("ask etcd: %w", context.DeadlineExceeded), &web.Error{Code: web.CodeTimeout}, "ask etcd", nil, nil},
-		{"anything else", errors.New("disk on fire"), &web.Error{Code: web.CodeInternal}, "disk on fire; look at the daemon's log", nil, nil},
+		{"anything else", errors.New("disk on fire"), &web.Error{Code: web.CodeInternal}, "disk on fire; check the daemon log", nil, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -41,7 +41,7 @@ func TestALoginLink(t *testing.T) {
 			t.Errorf("the page knows (-want +got):\n%s", diff)
 		}
 		other := browse(t, r, nil)
-		if got := other.ask("GET", at, ""); got.status != 401 || !strings.Contains(got.page.LoginError, "used already") || got.header.Get("Set-Cookie") != "" {
+		if got := other.ask("GET", at, ""); got.status != 401 || !strings.Contains(got.page.LoginError, "already been used") || got.header.Get("Set-Cookie") != "" {
 			t.Errorf("used again the link is answered %d, %q", got.status, got.page.LoginError)
 		}
 		if got := b.ask("POST", web.Prefix+"/logins", `{"role":"read"}`, "Content-Type", "application/json"); got.status != 403 {

@@ -162,7 +162,7 @@ func TestAWrongTokenShowsTheLoginAgain(t *testing.T) {
 		b.login("guess-guess-guess-guess", "/")
 	}
 	got := b.login(adminToken, "/")
-	if got.status != 429 || got.header.Get("Retry-After") == "" || !strings.Contains(got.page.LoginError, "wait") {
+	if got.status != 429 || got.header.Get("Retry-After") == "" || !strings.Contains(got.page.LoginError, "Wait") {
 		t.Errorf("after many guesses the next is answered %d, %q", got.status, got.page.LoginError)
 	}
 	if err := r.end(); err != nil {

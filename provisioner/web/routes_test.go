@@ -25,7 +25,7 @@ func TestOddRequestsAreToldWhatIsWrong(t *testing.T) {
 		says                     string
 	}{
 		{"no such path", "GET", "/api/v1/moon", "", socket, 404, `"code":"not found"`},
-		{"no such version", "GET", "/api/v2/nodes", "", socket, 404, "different versions"},
+		{"no such version", "GET", "/api/v2/nodes", "", socket, 404, "versions may differ"},
 		{"the root", "GET", "/", "", socket, 404, `"code":"not found"`},
 		{"out of the tree", "GET", "/api/v1/../../etc/passwd", "", socket, 404, `"code":"not found"`},
 		{"no such path, for strangers", "GET", "/api/v1/moon", "", stranger, 401, `"code":"unauthorized"`},
@@ -38,11 +38,11 @@ func TestOddRequestsAreToldWhatIsWrong(t *testing.T) {
 		{"no JSON", "POST", "/api/v1/plans", "cluster=prod", socket, 400, "read the request"},
 		{"two documents", "POST", "/api/v1/plans", `{"cluster":"prod"} {}`, socket, 400, "more than one"},
 		{"a field that is not known", "POST", "/api/v1/plans", `{"cluster":"prod","dryRun":true}`, socket, 400, "dryRun"},
-		{"no cluster", "POST", "/api/v1/plans", `{}`, socket, 400, "give --cluster"},
+		{"no cluster", "POST", "/api/v1/plans", `{}`, socket, 400, "--cluster"},
 		{"no goal", "POST", "/api/v1/plans", `{"cluster":"prod","until":"tomorrow"}`, socket, 400, "maintenance, configured"},
 		{"a line break", "POST", "/api/v1/plans", `{"cluster":"prod","nodes":"a\nb"}`, socket, 400, "control character"},
 		{"no plan that was confirmed", "POST", "/api/v1/runs", `{"cluster":"prod"}`, socket, 400, "its digest"},
-		{"a hold without a reason", "POST", "/api/v1/nodes/prod/n1/hold", `{"reason":" "}`, socket, 400, "give --reason"},
+		{"a hold without a reason", "POST", "/api/v1/nodes/prod/n1/hold", `{"reason":" "}`, socket, 400, "--reason"},
 		{"a hold with a novel", "POST", "/api/v1/nodes/prod/n1/hold", `{"reason":"` + strings.Repeat("x", 1001) + `"}`, socket, 400, "shorten it"},
 		{"who holds is not for the asker to say", "POST", "/api/v1/nodes/prod/n1/hold", `{"reason":"x","by":"root"}`, socket, 400, "by"},
 		{"a body for another call", "POST", "/api/v1/runs/prod/stop", `{"cluster":"test"}`, socket, 400, "cluster"},

@@ -67,7 +67,7 @@ func TestTheSocketOfAKilledDaemonIsTakenOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := server.Listen(t.Context()); err == nil || !strings.Contains(err.Error(), "a daemon answers") {
+	if err := server.Listen(t.Context()); err == nil || !strings.Contains(err.Error(), "already listening") {
 		t.Fatalf("beside a living daemon: %v; want an error that says so", err)
 	}
 	c := client(t, web.Endpoint{Socket: path})
@@ -118,8 +118,8 @@ func TestWhatIsInTheWayOfTheSocketIsNotRemoved(t *testing.T) {
 		prepare func(path string) error
 		says    string
 	}{
-		{"a file", func(path string) error { return os.WriteFile(path, []byte("precious"), 0o600) }, "is no socket"},
-		{"a link", func(path string) error { return os.Symlink("/dev/null", path) }, "is no socket"},
+		{"a file", func(path string) error { return os.WriteFile(path, []byte("precious"), 0o600) }, "not a socket"},
+		{"a link", func(path string) error { return os.Symlink("/dev/null", path) }, "not a socket"},
 		{"a folder that others can write", func(path string) error { return os.Chmod(filepath.Dir(path), 0o777) }, "chmod 700"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestAPathThatIsTooLongForASocketIsSaid(t *testing.T) {
 		switch {
 		case test.fits && err != nil:
 			t.Errorf("%d bytes: %v", test.length, err)
-		case !test.fits && (err == nil || !strings.Contains(err.Error(), "shorter name")):
+		case !test.fits && (err == nil || !strings.Contains(err.Error(), "shorter path")):
 			t.Errorf("%d bytes: the error is %v; want one that says what to do", test.length, err)
 		}
 		if err := server.Close(); err != nil {
@@ -226,7 +226,7 @@ func TestAnAddressInUseLeavesNoSocketBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := server.Listen(t.Context()); err == nil || !strings.Contains(err.Error(), "give a free port") {
+	if err := server.Listen(t.Context()); err == nil || !strings.Contains(err.Error(), "free port") {
 		t.Errorf("the error is %v; want one that says what to do", err)
 	}
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -218,7 +218,7 @@ func TestASlowReaderIsCutOffAndKeepsNobodyWaiting(t *testing.T) {
 	}
 	are(t, got, numbers(1, all, nil))
 	until(t, "the slow reader to be cut off", func() bool { return daemon.streaming.Load() == 0 && r.server.OpenStreams() == 0 })
-	until(t, "the log to tell of it", func() bool { return strings.Contains(log.String(), "cut off") })
+	until(t, "the log to tell of it", func() bool { return strings.Contains(log.String(), "truncated") })
 	// The response that the slow client did not read in time is truncated.
 	answer, err := http.ReadResponse(bufio.NewReader(slow), nil)
 	if err != nil {

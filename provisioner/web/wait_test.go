@@ -57,9 +57,9 @@ func TestAnotherServerIsNotTakenForADaemon(t *testing.T) {
 	}{
 		{"an error page", 502, "text/html", "<html>bad gateway</html>", "not an error of this API"},
 		{"a way elsewhere", 302, "", "", "not an error of this API"},
-		{"a page", 200, "text/html", "<html>welcome</html>", "cannot be read"},
-		{"another JSON", 200, "application/x-ndjson", `{"seq":"one"}` + "\n", "cannot be read"},
-		{"a line without end", 200, "application/x-ndjson", strings.Repeat("x", 2<<20), "cannot be read"},
+		{"a page", 200, "text/html", "<html>welcome</html>", "invalid"},
+		{"another JSON", 200, "application/x-ndjson", `{"seq":"one"}` + "\n", "invalid"},
+		{"a line without end", 200, "application/x-ndjson", strings.Repeat("x", 2<<20), "invalid"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

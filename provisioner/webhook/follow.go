@@ -221,6 +221,9 @@ func runKey(run store.Run) string { return run.Cluster + "/" + run.Site }
 // tell sends a batch until the receiver has accepted it or it is too old, and then stores the new
 // place.
 func (f *follower) tell(ctx context.Context, batch []item, told func(*place)) error {
+	if f.to.Format == FormatSlack {
+		addKinds(f.sender.opts.Store, batch)
+	}
 	if err := f.deliver(ctx, batch); err != nil {
 		return err
 	}

@@ -62,6 +62,7 @@ const maxProblems = 20
 type item struct {
 	event    *Event
 	finished *Finished
+	kind     string // of the event's job; only a chat needs it
 }
 
 func (i item) time() time.Time {

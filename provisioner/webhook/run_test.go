@@ -85,7 +85,7 @@ func TestAChatIsToldOfManyChangesInFewMessages(t *testing.T) {
 	for {
 		m := to.next(t)
 		messages = append(messages, m)
-		if strings.Contains(m.text, "is over") {
+		if strings.Contains(m.text, "finished after") {
 			break
 		}
 		lines += strings.Count(m.text, "\n") + 1
@@ -102,10 +102,31 @@ func TestAChatIsToldOfManyChangesInFewMessages(t *testing.T) {
 	if want := "prod/node-00 is Failed: a &lt;!channel&gt; &amp; more. What to do: look"; !strings.HasPrefix(messages[0].text, want) {
 		t.Errorf("the first message is %q; want %q", messages[0].text, want)
 	}
-	if want := "The run of prod is over after 1m30s: 1 Failed, 30 Ready\n- node-00 Failed: a &lt;!channel&gt; &amp; more"; messages[len(messages)-1].text != want {
+	if want := "The run of prod finished after 1m30s: 1 Failed, 30 Ready\n- node-00 Failed: a &lt;!channel&gt; &amp; more"; messages[len(messages)-1].text != want {
 		t.Errorf("the last message is %q; want %q", messages[len(messages)-1].text, want)
 	}
 	if strings.Contains(w.log.String(), "hidden") {
 		t.Error("the log holds the URL of the chat")
+	}
+}
+
+func TestOnlyAChatGetsTheStateInTheWordsOfItsRollout(t *testing.T) {
+	t.Parallel()
+	s, chat, program := openStore(t), receive(t, nil), receive(t, nil)
+	if err := s.SavePast(store.Past{ID: "run-1", Cluster: "prod", Upgrade: true, Kind: "reboot"}); err != nil {
+		t.Fatal(err)
+	}
+	receivers := []webhook.Receiver{{Name: "chat", URL: chat.URL, Format: webhook.FormatSlack}, signed(t, "program", program.URL)}
+	for i := range receivers {
+		receivers[i].States = []string{"Upgraded"}
+	}
+	send(t, webhook.Options{Store: s, Receivers: receivers})
+	placed(t, s, "chat", "program")
+	happen(t, s, "prod", "node-01", "Upgraded")
+	if text := chat.next(t).text; !strings.Contains(text, "node-01 is Rebooted") {
+		t.Errorf("the chat got %q", text)
+	}
+	if body := string(program.next(t).body); !strings.Contains(body, `"type":"node.upgraded"`) || !strings.Contains(body, `"state":"Upgraded"`) {
+		t.Errorf("the program got %s", body)
 	}
 }

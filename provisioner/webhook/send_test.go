@@ -240,7 +240,7 @@ func TestAMessageThatIsTooOldIsGivenUpAfterOneAttempt(t *testing.T) {
 	if a, b := to.asked(t), to.asked(t); a == b {
 		t.Error("a message of yesterday was tried twice")
 	}
-	if n := strings.Count(w.log.String(), "is given up"); n != 2 {
+	if n := strings.Count(w.log.String(), "dropped"); n != 2 {
 		t.Errorf("the log tells of %d messages that were given up; want 2", n)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // A chat message has at most maxLines changes, with at most maxText characters each. The chat would
@@ -18,6 +21,27 @@ const (
 
 // slackEscapes escapes characters that are markup in a chat.
 var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\n", " ", "\r", " ", "\t", " ")
+
+// historyKeeper is a Store that knows the kind of each job.
+type historyKeeper interface {
+	History(cluster string) ([]store.Past, error)
+}
+
+// addKinds looks up the kind of job behind each event, so that a reboot is not reported as an upgrade.
+func addKinds(s Store, items []item) {
+	keeper, able := s.(historyKeeper)
+	if !able {
+		return
+	}
+	history, _ := keeper.History("") // a label is no reason to delay a message
+	for _, p := range history {
+		for at, i := range items {
+			if i.event != nil && i.event.Run == p.ID {
+				items[at].kind = p.Kind
+			}
+		}
+	}
+}
 
 func slackBody(items []item) ([]byte, error) {
 	lines := make([]string, 0, len(items))
@@ -47,7 +71,7 @@ func (i item) line() string {
 	if backupTypes[e.State] != "" {
 		return plain(e.Cluster+": "+e.Message, e.Error)
 	}
-	return plain(fmt.Sprintf("%s is %s", e.Subject(), news(e.Event)), why)
+	return plain(fmt.Sprintf("%s is %s", e.Subject(), rollout.Of(i.kind).Label(news(e.Event))), why)
 }
 
 // lines returns the summary of a run, and the nodes that failed or were held.

@@ -238,7 +238,7 @@ func leavesOneCopy(r request) (text, hint string) {
 
 func etcdMayExist(r request) (text, hint string) {
 	return when(r.System != observation.Configured || r.Role != observation.ControlPlane || r.Etcd.Empty != observation.Yes,
-		"could not verify that this control plane and all others are waiting for a bootstrap"), "check that every control plane responds and retry"
+		"could not verify that this control plane and all others are waiting for a bootstrap"), "check that every control plane responds, then retry"
 }
 
 // when returns a text if a condition holds, and otherwise "".

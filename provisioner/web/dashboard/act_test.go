@@ -92,10 +92,10 @@ func TestFormsThatCannotBeMeantAreRefused(t *testing.T) {
 	}{
 		{"a hold without a reason", "/nodes/k8s-prod/node-01/hold", "reason=+++", 400, "a hold needs a reason"},
 		{"a hold with a novel", "/nodes/k8s-prod/node-01/hold", "reason=" + strings.Repeat("a", 501), 400, "too long"},
-		{"a form of a megabyte", "/nodes/k8s-prod/node-01/hold", "reason=" + strings.Repeat("a", 1<<20), 400, "cannot be read"},
-		{"a release of what nobody holds", "/nodes/k8s-prod/node-01/release", "", 404, "nobody holds k8s-prod/node-01"},
-		{"a stop of what is no run", "/runs/none/stop", "", 404, "not under way"},
-		{"a form for no address", "/nodes", "", 405, "takes no forms"},
+		{"a form of a megabyte", "/nodes/k8s-prod/node-01/hold", "reason=" + strings.Repeat("a", 1<<20), 400, "invalid form"},
+		{"a release of what nobody holds", "/nodes/k8s-prod/node-01/release", "", 404, "k8s-prod/node-01 is not on hold"},
+		{"a stop of what is no run", "/runs/none/stop", "", 404, "not in progress"},
+		{"a form for no address", "/nodes", "", 405, "accept forms"},
 	} {
 		response, body := p.do(http.MethodPost, tc.path, tc.form)
 		if said := words(body); response.StatusCode != tc.status || !strings.Contains(said, tc.says) {

@@ -20,7 +20,7 @@ func TestTheAgeOfTheNewestBackupIsShownAndABadOneNeedsYou(t *testing.T) {
 		"recent":    {web.BackupStatus{Newest: moment.Add(-2 * time.Hour)}, "etcd backup 2 h 0 min ago", "taken 2 h 0 min ago", false},
 		"overdue":   {web.BackupStatus{Newest: old, Overdue: true}, "13 h 0 min ago overdue", "overdue", true},
 		"failing":   {web.BackupStatus{Newest: old, Error: "no space left", FailingSince: moment}, "no space left", "no space left", true},
-		"never had": {web.BackupStatus{Error: "NoSuchBucket", FailingSince: moment}, "no etcd backup failing", "knows of no snapshot", true},
+		"never had": {web.BackupStatus{Error: "NoSuchBucket", FailingSince: moment}, "no etcd backup failing", "no known snapshot", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

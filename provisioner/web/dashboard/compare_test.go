@@ -28,12 +28,12 @@ func TestWhatObserversSayIsComparedInWords(t *testing.T) {
 	}{
 		{"all agree", facts("A1B2C3", "", "", ""), facts("a1b2c3 ", "", "", ""), facts("A1B2C3", "", "", ""), []string{"Serial A1B2C3 a1b2c3 A1B2C3 – = equal", "BMC : it is the node's machine: serial"}},
 		{"another serial", facts("A1B2C3", "", "", ""), facts("X9Y8Z7", "", "", ""), facts("", "", "", ""), []string{"Serial A1B2C3 X9Y8Z7 – – ≠ different", "this is another machine"}},
-		{"the inventory names the board", facts("BRD0001", "", "", ""), facts("CHS0001", "BRD0001", "", ""), facts("", "", "", ""), []string{"= equal to its board serial", "Board serial – BRD0001 – – only the BMC says"}},
+		{"the inventory names the board", facts("BRD0001", "", "", ""), facts("CHS0001", "BRD0001", "", ""), facts("", "", "", ""), []string{"= equal to its board serial", "Board serial – BRD0001 – – only the BMC reports it"}},
 		{"a UUID in both byte orders", facts("", "", uuid, ""), facts("", "", swapped, ""), facts("", "", "", ""), []string{"UUID " + uuid + " " + swapped + " – – = equal"}},
 		{"a placeholder", facts("", "", "", ""), facts("To be filled by O.E.M.", "", "", ""), facts("", "", "", ""), []string{"a placeholder: it identifies nothing"}},
 		{"cards that each sees some of", facts("", "", "", "52:54:00:00:00:01"), facts("", "", "", "52-54-00-00-00-01 525400000002"), facts("", "", "", "52:54:00:00:00:01"), []string{"MAC 52:54:00:00:00:01 52:54:00:00:00:01, 52:54:00:00:00:02 52:54:00:00:00:01 – = equal, as far as known"}},
 		{"other cards", facts("", "", "", "52:54:00:00:00:01"), facts("", "", "", "52:54:00:00:00:02"), facts("", "", "", ""), []string{"≠ different"}},
-		{"the BMC's address alone", facts("", "", "", ""), facts("A1B2C3", "", "", ""), facts("", "", "", ""), []string{"it is the node's by bmc.address alone"}},
+		{"the BMC's address alone", facts("", "", "", ""), facts("A1B2C3", "", "", ""), facts("", "", "", ""), []string{"matched by bmc.address alone"}},
 	} {
 		data := dashboardtest.Data{
 			Fleet: []web.InventoryNode{{Cluster: "c", Node: "n", Facts: tc.inventory}},
@@ -81,9 +81,9 @@ func TestANodesPageClaimsNoMoreOfAMachineThanIsKnown(t *testing.T) {
 		by        identity.Key
 		inventory identity.Facts
 	}{
-		"Known to be this node : by its serial BRD0002":               {identity.KeySerial, identity.Facts{Serial: "BRD0002"}},
-		"Known to be this node : by its serial CHS0001":               {identity.KeySerial, identity.Facts{}},
-		"Known to be this node : by the address of its BMC only: ":    {provisioner.ByBMCAddress, identity.Facts{}},
+		"Identified as this node : by its serial BRD0002":             {identity.KeySerial, identity.Facts{Serial: "BRD0002"}},
+		"Identified as this node : by its serial CHS0001":             {identity.KeySerial, identity.Facts{}},
+		"Identified as this node : by its BMC address only: ":         {provisioner.ByBMCAddress, identity.Facts{}},
 		"Distinguished from all others : by its board serial BRD0002": {identity.KeyBoardSerial, identity.Facts{BoardSerial: "BRD0002"}},
 	} {
 		data := dashboardtest.Data{

@@ -33,9 +33,9 @@ func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
 	data := ofTwelve()
 	data.Comparisons = []web.Comparison{drifted()}
 	p := serve(t, data, nil)
-	p.says("/", "2 nodes differ from git", "not compared with git")
+	p.says("/", "2 nodes out of sync", "not compared with git")
 	p.says("/clusters/k8s-prod", "node-01 v1.13.9 -> v1.14.1 needs a reboot", "node-01 node-02 machine.sysctls no reboot", "lose its quorum", "node-06 did not answer", "compared at 2026-11-30 21:30:00")
-	if said := p.says("/nodes/k8s-prod/node-02", "differs from git", "machine.sysctls no reboot"); strings.Contains(said, "v1.13.9 ->") {
+	if said := p.says("/nodes/k8s-prod/node-02", "out of sync", "machine.sysctls no reboot"); strings.Contains(said, "v1.13.9 ->") {
 		t.Errorf("the page of node-02 has the difference of node-01: %s", said)
 	}
 	p.says("/nodes/k8s-prod/node-06", "not fully compared", "node-06 did not answer")
@@ -48,7 +48,7 @@ func TestI21AClusterWithAPendingKeyDoesNotEqualGit(t *testing.T) {
 	p := serve(t, data, nil)
 	p.says("/nodes/k8s-prod/node-01", key.String())
 	all := p.says("/", "effect pending") + p.says("/clusters/k8s-prod", "node-01 "+key.String())
-	if other := p.says("/nodes/k8s-prod/node-02"); strings.Contains(other, key.Path) || strings.Contains(all, "equals git") {
+	if other := p.says("/nodes/k8s-prod/node-02"); strings.Contains(other, key.Path) || strings.Contains(all, "in sync") {
 		t.Errorf("the pages say %s\n%s", all, other)
 	}
 }
@@ -68,7 +68,7 @@ func TestI14OnlyAClusterThatWasComparedEqualsGit(t *testing.T) {
 		data.Comparisons = []web.Comparison{tt.comparison}
 		p := serve(t, data, nil)
 		for _, path := range []string{"/", "/clusters/k8s-prod"} {
-			if got := strings.Contains(p.get(path), "equals git"); got != tt.equal {
+			if got := strings.Contains(p.get(path), "in sync"); got != tt.equal {
 				t.Errorf("%s: %s calls it equal: %t", name, path, got)
 			}
 		}
@@ -84,7 +84,7 @@ func TestOpenPagesFollowANewComparison(t *testing.T) {
 	}
 	p.control.Change(func(d *dashboardtest.Data) { d.Comparisons = []web.Comparison{drifted()} }, store.Event{})
 	for _, f := range streams {
-		for m := ""; !strings.Contains(m, "differ"); {
+		for m := ""; !strings.Contains(m, "out of sync"); {
 			m = f.news() // it enforces the timeout
 		}
 	}
@@ -101,7 +101,7 @@ func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
 		data.History = []store.Past{{ID: "r-1", Cluster: "k8s-prod", Upgrade: true, Kind: kind, Started: moment, Outcome: store.PastRunning}}
 		p := serve(t, data, nil)
 		p.says("/runs", "k8s-prod "+name+" ")
-		p.says("/clusters/k8s-prod", name+" under way", "21:30 "+name+" ")
+		p.says("/clusters/k8s-prod", name+" in progress", "21:30 "+name+" ")
 		if said := p.says("/runs/r-1", "Stop the "+name, "node-01"); strings.Contains(strings.ToLower(said), "upgrade") {
 			t.Errorf("the page of a %s speaks of an upgrade: %s", name, said)
 		}

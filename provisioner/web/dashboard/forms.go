@@ -3,9 +3,11 @@ package dashboard
 import (
 	"errors"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -24,8 +26,15 @@ var notices = map[string]string{
 	"held":     "Held. No run touches this node's power until it is released.",
 	"released": "Released. Runs may work on this node again.",
 	"stopped":  "Stopped. To continue the run, use `provision install --cluster NAME`.",
-	"halted":   "Stopped. To continue the upgrade, use `provision upgrade --cluster NAME --continue`.",
 	"reload":   "The daemon is reading the inventory now.",
+}
+
+// noticeOf returns the message that the query of a page asks for, or "".
+func noticeOf(query url.Values) string {
+	if kind, known := rollout.Find(query.Get("kind")); known && query.Get("done") == "halted" {
+		return "Stopped. To continue the " + kind.Noun + ", use `provision " + kind.Command + " --cluster NAME --continue`."
+	}
+	return notices[query.Get("done")]
 }
 
 // form accepts a form from a viewer who may act, and redirects to the next page.
@@ -85,7 +94,7 @@ func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
 		return "", err
 	}
 	if i := slices.IndexFunc(upgrades, func(u web.UpgradeInfo) bool { return u.ID == id && u.Active }); i >= 0 {
-		return runURL(id) + "?done=halted", s.opts.Control.StopUpgrade(r.Context(), upgrades[i].Cluster)
+		return runURL(id) + "?done=halted&kind=" + url.QueryEscape(upgrades[i].Software), s.opts.Control.StopUpgrade(r.Context(), upgrades[i].Cluster)
 	}
 	return "", web.NotFound("this run is not in progress")
 }

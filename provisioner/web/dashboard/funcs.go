@@ -30,6 +30,7 @@ func funcs(o Options, files checksums) template.FuncMap {
 		"bmcURL":      bmcURL,
 		"docs":        func(page string) string { return o.Docs + page },
 		"group":       groupOf,
+		"jobState":    jobState,
 		"health":      healthOutcome,
 		"healthEvent": func(h string) outcome { return healthOutcome(lifecycle.Health(h)) },
 		"sync":        syncOutcome,

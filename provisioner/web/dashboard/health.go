@@ -16,6 +16,9 @@ var (
 	groupDegraded = group{"degraded", "degraded", "▲"}
 	groupHealthy  = group{"healthy", "healthy", "●"}
 	groupUnknown  = group{"unknown", "of unknown health", "?"}
+
+	// groupJobFailed must not look like an outage.
+	groupJobFailed = group{"job-failed", "healthy with a failed job", "!"}
 )
 
 // healthGroups has the colour and the symbol of each health. Any other is groupNew.
@@ -49,6 +52,8 @@ func (n nodeRow) group() group {
 	switch job := groupOf(n.State()); {
 	case n.Health.Status.Failing():
 		return healthGroups[n.Health.Status]
+	case job == groupFailed && n.Health.Status == lifecycle.Healthy:
+		return groupJobFailed
 	case job == groupBusy && n.Rollout != nil && stopped(*n.Rollout): // nothing is in progress, so its health counts
 	case job != groupDone && job != groupNew:
 		return job

@@ -48,7 +48,7 @@ func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
 
 func TestNoNodeOfAStoppedRolloutIsInProgress(t *testing.T) {
 	t.Parallel()
-	if said := serve(t, dashboardtest.FailedRollout(moment), nil).says("/", "1 failed", "11 healthy"); strings.Contains(said, "in progress") {
+	if said := serve(t, dashboardtest.FailedRollout(moment), nil).says("/", "1 healthy with a failed job", "11 healthy"); strings.Contains(said, "in progress") {
 		t.Errorf("the first page says: %s", said)
 	}
 }
@@ -56,7 +56,7 @@ func TestNoNodeOfAStoppedRolloutIsInProgress(t *testing.T) {
 func TestThePageOfADeadNodeDoesNotSayThatItRuns(t *testing.T) {
 	t.Parallel()
 	said := serve(t, dashboardtest.DeadNode(moment), nil).says("/nodes/k8s-prod/node-05", "powered off")
-	if present, _, _ := strings.Cut(said, "What happened"); strings.Contains(present, "Talos is running") {
+	if present, _, _ := strings.Cut(said, "Events"); strings.Contains(present, "Talos is running") {
 		t.Errorf("the page says: %s", present)
 	}
 }
@@ -92,7 +92,7 @@ func TestThePageOfANodeHasOneVersionDuringItsUpgrade(t *testing.T) {
 	if said := p.says("/nodes/prod/n1", "Talos v1.14.2"); strings.Contains(said, "v1.14.1") {
 		t.Errorf("the page still has the old version: %s", said)
 	}
-	p.says("/clusters/prod", "1 node differs from git")
+	p.says("/clusters/prod", "1 node out of sync")
 }
 
 func TestAnOldComparisonDoesNotEqualGit(t *testing.T) {
@@ -100,4 +100,14 @@ func TestAnOldComparisonDoesNotEqualGit(t *testing.T) {
 	data := prod()
 	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Hour), Nodes: 6}}
 	serve(t, data, nil).says("/", "unknown: the comparison is out of date")
+}
+
+func TestAHealthyNodeWithAFailedJobDoesNotLookDownInTheBar(t *testing.T) {
+	t.Parallel()
+	data := prod(failedFor("power", "n1"))
+	data.Statuses = []web.NodeStatus{statusOf("n1", web.NodeHealth{Status: lifecycle.Healthy})}
+	page := serve(t, data, nil).get("/nodes?show=failed")
+	if got := found(`<rect class="b-(.*?)"`, page); !cmp.Equal(got, []string{"none", "job-failed"}) {
+		t.Errorf("the bar has the colours %q", got)
+	}
 }

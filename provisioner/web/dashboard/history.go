@@ -81,7 +81,7 @@ func (p pastRow) Outcome() outcome {
 	if p.Past.Outcome == store.PastRunning {
 		return outcome{groupBusy, "in progress"}
 	}
-	word, g := "ended", groupOver
+	word, g := "finished", groupOver
 	if p.Past.Outcome == store.PastStopped {
 		word = "stopped"
 	} else if p.Past.Outcome == store.PastFailed && p.Failed+p.Held == 0 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -13,13 +14,14 @@ import (
 func TestEveryRunOfTheHistoryOpens(t *testing.T) {
 	t.Parallel()
 	data, began := ofTwelve(), moment.Add(-time.Hour)
+	config := rollout.Of("config").Noun
 	headings := map[string]store.Past{
-		"Installation to ready in k8s-prod": {Target: "ready"},
-		"Upgrade to v1.13.9 in k8s-prod":    {Upgrade: true, Target: "v1.13.9"},
-		"Reboot in k8s-prod":                {Upgrade: true, Kind: "reboot"},
-		"Removal of node-03 in k8s-prod":    {Kind: "removal", Target: "node-03"},
-		"Defrag members a, b in k8s-prod":   {Kind: "defrag", Target: "members a, b"},
-		"Change of configs in k8s-prod":     {Upgrade: true, Kind: "config"},
+		"Installation to ready in k8s-prod":                       {Target: "ready"},
+		"Upgrade to v1.13.9 in k8s-prod":                          {Upgrade: true, Target: "v1.13.9"},
+		"Reboot in k8s-prod":                                      {Upgrade: true, Kind: "reboot"},
+		"Removal of node-03 in k8s-prod":                          {Kind: "removal", Target: "node-03"},
+		"Defrag members a, b in k8s-prod":                         {Kind: "defrag", Target: "members a, b"},
+		strings.ToUpper(config[:1]) + config[1:] + " in k8s-prod": {Upgrade: true, Kind: "config"},
 	}
 	data.History, data.Events = nil, nil
 	ids := map[string]string{}
@@ -57,7 +59,7 @@ func TestThePageOfARunSaysWhichEventsItLacks(t *testing.T) {
 		data.Events = append(data.Events, store.Event{Run: "u1-k8s-prod", Cluster: "k8s-prod", State: "Gated"})
 	}
 	p := serve(t, data, nil)
-	p.says("/runs/u1-k8s-prod", "3 earlier events are left out")
+	p.says("/runs/u1-k8s-prod", "3 earlier events")
 	p.says("/runs/u2-k8s-prod", "no events of this run")
 	p.says("/runs/20261130T203112Z-k8s-prod", "4f2a9c1 Add rack 12")
 }

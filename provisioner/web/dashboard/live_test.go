@@ -100,7 +100,7 @@ func TestEachPageIsFollowed(t *testing.T) {
 		d.Upgrades[0].Nodes = []web.UpgradeNode{{Node: "node-02", State: "Rebooting"}}
 	}, p.event(0, "Failed", ""))
 	for path, want := range map[string]string{
-		"/": "it burns", "/nodes": "it burns", "/nodes/k8s-prod/node-01": "it burns", "/runs": "ended", "/runs/20261130T203112Z-k8s-prod": "it burns",
+		"/": "it burns", "/nodes": "it burns", "/nodes/k8s-prod/node-01": "it burns", "/runs": "finished", "/runs/20261130T203112Z-k8s-prod": "it burns",
 		"/unknown": "unknown-rows", "/collisions": "collision-list", "/inventory": "77", "/runs/upgrade-1": "Rebooting",
 	} {
 		m := streams[path].news()

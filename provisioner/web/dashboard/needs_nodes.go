@@ -79,7 +79,7 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 		deadline, remedy, _ := strings.Cut(r.Message, ": ")
 		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Detail: deadline, Remedy: remedy, Places: n.with(action{})}
 	case n.Late():
-		return need{Kind: needLate, Cause: r.State + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "check the machine's console", Places: n.with(action{})}
+		return need{Kind: needLate, Cause: n.Job().Text + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "check the machine's console", Places: n.with(action{})}
 	}
 	return need{}
 }

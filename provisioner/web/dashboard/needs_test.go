@@ -94,7 +94,7 @@ func TestAFleetThatNeedsNobodySaysSo(t *testing.T) {
 	data.Upgrades = []web.UpgradeInfo{{ID: "u1", Cluster: "prod", Started: moment, Stopped: "the window has closed", Waits: "the next maintenance window"}}
 	p := serve(t, data, nil)
 	p.needs(nil, nil)
-	p.says("/", "Nothing needs you")
+	p.says("/", "Nothing needs attention")
 }
 
 func TestNodesThatWaitForAPersonAreListed(t *testing.T) {
@@ -105,7 +105,7 @@ func TestNodesThatWaitForAPersonAreListed(t *testing.T) {
 	data := prod(asking, forsaken, store.Node{Name: "n3", State: "Installed", Step: "no-network"})
 	data.Runs = []web.RunInfo{{ID: "r2", Cluster: "prod"}, {ID: "r1", Cluster: "prod", Finished: moment, Stopped: true, Error: "interrupted"}}
 	p := serve(t, data, nil)
-	p.needs([]string{"Waits for you no BMC can switch the machine on", "Waits for you the cluster has no network plug-in", "Held the run was stopped before these nodes were done"},
+	p.needs([]string{"Action required no BMC can power the machine on", "Action required the cluster has no CNI", "Held the run was stopped before these nodes were done"},
 		[]string{"provision install --cluster prod --node n3", "provision install --cluster prod --node n2"})
 	p.says("/", "until 22:30 UTC What to do: switch it on", "after the run:")
 }
@@ -231,7 +231,7 @@ func TestI14AComparisonWithAnOlderInventoryDoesNotEqualGit(t *testing.T) {
 	for _, inventory := range []web.InventoryInfo{{Loaded: moment}, {Refused: &web.Refusal{}}} {
 		data := prod()
 		data.Inventory, data.Comparisons = inventory, []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 6}}
-		if said := serve(t, data, nil).says("/", "unknown"); strings.Contains(said, "equals git") {
+		if said := serve(t, data, nil).says("/", "unknown"); strings.Contains(said, "in sync") {
 			t.Errorf("with %+v the page says: %s", inventory, said)
 		}
 	}

@@ -21,6 +21,8 @@ type nodeData struct {
 	Console, Command string
 	// Cure is what to do about the node's health. It may be empty.
 	Cure string
+	// Kinds has the kinds of jobs, by their IDs.
+	Kinds map[string]string
 }
 
 func (s *site) node(r *http.Request, v Viewer) (page, error) {
@@ -39,6 +41,7 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 		Row: nodeRow{Cluster: cluster, Node: node, Record: detail.Record, Inventory: detail.Inventory, Hold: detail.Hold, Frozen: detail.Conflict != ""},
 	}
 	slices.Reverse(d.Events)
+	d.Kinds, d.Row.jobKind = now.kinds, now.kinds[d.Row.record().Run]
 	if known := now.node(cluster, node); known != nil {
 		d.Row.machine, d.Row.Rollout, d.Row.Health, d.Row.Sync = known.machine, known.Rollout, known.Health, known.Sync
 	}

@@ -23,6 +23,7 @@ type nodeRow struct {
 	Sync          web.NodeSync
 	machine
 	Rollout *web.UpgradeInfo // nil unless Record is from the newest rollout of the cluster
+	jobKind string           // of the job that wrote Record
 	// ShowCluster is for tables with nodes of several clusters.
 	ShowCluster bool
 }
@@ -52,6 +53,9 @@ func (n nodeRow) HeldByHold() bool {
 
 // State returns the node's last known state, or noState.
 func (n nodeRow) State() string { return cmp.Or(n.record().State, noState) }
+
+// Job returns State as people see it.
+func (n nodeRow) Job() outcome { return jobState(n.jobKind, n.State()) }
 
 // Message returns why the node failed, or what it does.
 func (n nodeRow) Message() string {
@@ -98,7 +102,7 @@ func (n nodeRow) Attempts() int { return n.record().Attempts }
 // contains returns whether any name, state or number of the node contains a text in lower case.
 func (n nodeRow) contains(text string) bool {
 	r := n.record()
-	values := []string{n.ID(), n.State(), string(n.Health.Status), n.Health.Message, n.Message(), n.Address(), r.Vendor, r.Model, r.Cause, r.Run, n.Role(), n.talos.Value, n.kubernetes.Value}
+	values := []string{n.ID(), n.Job().Text, string(n.Health.Status), n.Health.Message, n.Message(), n.Address(), r.Vendor, r.Model, r.Cause, r.Run, n.Role(), n.talos.Value, n.kubernetes.Value}
 	facts := []identity.Facts{r.Facts}
 	if i := n.Inventory; i != nil {
 		values, facts = append(values, i.BMC, i.IP, i.TalosVersion), append(facts, i.Facts)

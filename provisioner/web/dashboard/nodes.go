@@ -72,7 +72,7 @@ func nodeFilters() []nodeFilter {
 var nodeOrders = map[string]func(a, b nodeRow) int{
 	"node": byName,
 	"state": func(a, b nodeRow) int {
-		return cmp.Or(cmp.Compare(groupRank(a), groupRank(b)), cmp.Compare(a.State(), b.State()))
+		return cmp.Or(cmp.Compare(groupRank(a), groupRank(b)), cmp.Compare(a.Job().Text, b.Job().Text))
 	},
 	"health": func(a, b nodeRow) int {
 		return cmp.Compare(slices.Index(groups, healthOutcome(a.Health.Status).group), slices.Index(groups, healthOutcome(b.Health.Status).group))
@@ -220,5 +220,5 @@ func (q nodeQuery) matches(n nodeRow, filters []nodeFilter) bool {
 			return false
 		}
 	}
-	return (q.State == "" || n.State() == q.State) && (q.Text == "" || n.contains(strings.ToLower(q.Text)))
+	return (q.State == "" || n.Job().Text == q.State) && (q.Text == "" || n.contains(strings.ToLower(q.Text)))
 }

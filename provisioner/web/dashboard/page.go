@@ -118,7 +118,7 @@ func (s *site) ofFleet(handle func(now *snapshot, r *http.Request, v Viewer) (pa
 func (s *site) show(w http.ResponseWriter, r *http.Request, p *page) {
 	l := layout{
 		Title: p.title, Section: p.section, Bare: p.bare, Viewer: s.opts.Viewer(r.Context()), Version: s.opts.Version,
-		Now: s.opts.Now(), Notice: notices[r.URL.Query().Get("done")], Search: firstOf(r.URL.Query().Get("q"), maxText),
+		Now: s.opts.Now(), Notice: noticeOf(r.URL.Query()), Search: firstOf(r.URL.Query().Get("q"), maxText),
 	}
 	if !p.bare {
 		l.Navigation = s.navigation(r.Context())

@@ -42,11 +42,11 @@ func TestAnUpgradeThatWaitsForItsWindowSaysSo(t *testing.T) {
 	data.Upgrades[0].Waits, data.Upgrades[0].Until = "the next maintenance window", moment.Add(30*time.Minute)
 	data.Upgrades = append(data.Upgrades, web.UpgradeInfo{Cluster: "k8s-prod", Waits: "the next maintenance window"}) // it has not begun
 	p := serve(t, data, nil)
-	const says = "upgrade to v1.14.0 by way of v1.13.9, step 1 of 2 waits for the next maintenance window, until 2026-11-30 22:00:00 UTC"
+	const says = "upgrade to v1.14.0 via v1.13.9, step 1 of 2 waiting for the next maintenance window, until 2026-11-30 22:00:00 UTC"
 	for path, want := range map[string][]string{
-		"/":                   {says, "upgrade waits for the next maintenance window"},
-		"/clusters/k8s-stage": {says + " · the upgrade"}, "/runs": {"upgrade to v1.14.0 by way of v1.13.9, step 1 of 2 ‖ waits", "not begun k8s-prod upgrade ‖ waits"},
-		"/runs/upgrade-1": {"waits for the next maintenance window, until 2026-11-30 22:00:00 UTC"},
+		"/":                   {says, "upgrade waiting for the next maintenance window"},
+		"/clusters/k8s-stage": {says + " · the upgrade"}, "/runs": {"upgrade to v1.14.0 via v1.13.9, step 1 of 2 ‖ waiting", "not started k8s-prod upgrade ‖ waiting"},
+		"/runs/upgrade-1": {"waiting for the next maintenance window, until 2026-11-30 22:00:00 UTC"},
 	} {
 		for _, text := range want {
 			if said := unescaped(words(p.get(path))); !strings.Contains(said, text) {
@@ -62,20 +62,20 @@ func TestEachPageSaysWhatIsKnown(t *testing.T) {
 	for path, want := range map[string][]string{
 		"/": {
 			"12 nodes", "✕ 2 failed", "‖ 1 held", "○ 1 not run yet", "Failed no DHCP seen no DHCP request of this machine", "What to do: check that the node's first network port",
-			"In conflict nothing distinguishes these nodes from others 2 nodes", "On hold memory is being replaced, ticket 4711 (user alice)", "2 machines asked for a boot script",
-			"✓ state the state store answers", "provision v1.2.3", "installation began 55 min ago",
+			"In conflict nothing distinguishes these nodes from others 2 nodes", "On hold memory is being replaced, ticket 4711 (user alice)", "2 machines requested a boot script",
+			"✓ state the state store is reachable", "provision v1.2.3", "installation started 55 min ago",
 		},
-		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "The BMC showed none"},
+		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "The BMC reported none"},
 		"/nodes/k8s-stage/node-04/log":      {"Kernel log of node-04", "NIC Link is Up 10 Gbps"},
-		"/clusters/k8s-prod": {"Fleet k8s-prod", "6 nodes", "node-05 ○ Not a member – ‖ Held", "already configured : to wipe and install it anew, name it with --reinstall", "10.20.0.6", "on hold", "installation under way", "2 min ago usually 4 min",
-			"2026-11-17 21:30 upgrade to v1.13.9 ✕ ended, 1 of 6 failed a node failed to upgrade 6 11 min user alice"},
-		"/nodes/k8s-stage/node-04":  {"✕ Failed since 2026-11-30 21:24:07 UTC 5 min ago", "no DHCP seen no DHCP request of this machine within 15 minutes", "What to do: check that the node's first network port", "Power cycles in this run 2", "k8s-stage/node-04.yaml", "It has not asked for one."},
-		"/nodes/k8s-prod/node-03":   {"BMC : it is the node's machine: board serial VM102S000002 agrees", "Serial VM102S000002 S166000000 S166000000 S166000000 = equal to its board serial", "Talos version v1.13.9 – – v1.13.9 = equal", "is claimed by k8s-prod/node-02 and k8s-prod/node-03", "Told to install : its run waits for it", "#!ipxe # node-03 of k8s-prod kernel http://10.20.0.1:8080/assets", "21:27:45 ◐ Booting asked for its boot script", "Hold this node"},
+		"/clusters/k8s-prod": {"Fleet k8s-prod", "6 nodes", "node-05 ○ Not a member – ‖ Held", "already configured : to wipe and reinstall it, pass it to --reinstall", "10.20.0.6", "on hold", "installation in progress", "2 min ago usually 4 min",
+			"2026-11-17 21:30 upgrade to v1.13.9 ✕ finished, 1 of 6 failed a node failed to upgrade 6 11 min user alice"},
+		"/nodes/k8s-stage/node-04":  {"✕ Failed since 2026-11-30 21:24:07 UTC 5 min ago", "no DHCP seen no DHCP request of this machine within 15 minutes", "What to do: check that the node's first network port", "Power cycles in this run 2", "k8s-stage/node-04.yaml", "It has not requested one."},
+		"/nodes/k8s-prod/node-03":   {"BMC : it is the node's machine: board serial VM102S000002 agrees", "Serial VM102S000002 S166000000 S166000000 S166000000 = equal to its board serial", "Talos version v1.13.9 – – v1.13.9 = equal", "is claimed by k8s-prod/node-02 and k8s-prod/node-03", "Told to install : its run waits for it", "#!ipxe # node-03 of k8s-prod kernel http://10.20.0.1:8080/assets", "21:27:45 ◐ Booting requested its boot script", "Hold this node"},
 		"/nodes/k8s-prod/node-04":   {"on hold memory is being replaced, ticket 4711 by user alice, 2026-11-30 18:30:00 UTC 3 h 0 min ago", "Release this node"},
-		"/unknown":                  {"S166009911", "52:54:00:12:34:56", "Asked 3 times, last from 10.20.9.88", "serial: S166009911 boardSerial: VM177S009911 uuid: 7a1effff-0000-4000-8000-0cc47affff01", "install: false"},
-		"/collisions":               {"board serial VM101S000001 ‖ 2 frozen k8s-prod/node-02 k8s-prod/node-03", "serial S166000000 ✓ told apart k8s-prod/node-01"},
+		"/unknown":                  {"S166009911", "52:54:00:12:34:56", "3 times, last from 10.20.9.88", "serial: S166009911 boardSerial: VM177S009911 uuid: 7a1effff-0000-4000-8000-0cc47affff01", "install: false"},
+		"/collisions":               {"board serial VM101S000001 ‖ 2 frozen k8s-prod/node-02 k8s-prod/node-03", "serial S166000000 ✓ distinguished k8s-prod/node-01"},
 		"/inventory":                {"/etc/provision/nodes", "9b1f6c2d0a47", "Marked install: true 12", "Reload now"},
-		"/runs":                     {"20261130T203112Z-k8s-prod k8s-prod installation ◐ under way", "upgrade-1 k8s-stage upgrade to v1.14.0 by way of v1.13.9, step 1 of 2 ◐ under way", "user root"},
+		"/runs":                     {"20261130T203112Z-k8s-prod k8s-prod installation ◐ in progress", "upgrade-1 k8s-stage upgrade to v1.14.0 via v1.13.9, step 1 of 2 ◐ in progress", "user root"},
 		"/runs/upgrade-1":           {"Upgrade of k8s-stage", "node-02 ◐ Draining 21:30:00", "v1.12.11 → v1.13.9", "3 pods are left", "v1.13.9"},
 		"/login":                    {"Sign in", "Token"},
 		"/nodes?q=0c:c4:7a:00:00:0": {"12 nodes", "node-05"},
@@ -103,12 +103,12 @@ func TestAnInventoryThatIsRefusedIsShownByFileAndLine(t *testing.T) {
 	t.Parallel()
 	p := serve(t, dashboardtest.Fleet(dashboardtest.Size{Clusters: 6, Nodes: 1000}, moment), nil)
 	said := words(p.get("/inventory"))
-	for _, want := range []string{"The newest inventory is refused", "k8s-prod/node-017.yaml:3:5 error ip : 10.20.0.17 is the address of k8s-prod/node-016 too"} {
+	for _, want := range []string{"The latest inventory was refused", "k8s-prod/node-017.yaml:3:5 error ip : 10.20.0.17 is the address of k8s-prod/node-016 too"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the page does not say %q: %s", want, said)
 		}
 	}
-	if said := words(p.get("/")); !strings.Contains(said, "Refused the newest inventory is not used") {
+	if said := words(p.get("/")); !strings.Contains(said, "Refused the latest inventory is not used") {
 		t.Errorf("the overview says nothing of it: %s", said)
 	}
 }
@@ -117,7 +117,7 @@ func TestAnEmptyFleetSaysHowToBegin(t *testing.T) {
 	t.Parallel()
 	p := serve(t, dashboardtest.Data{}, nil)
 	for path, want := range map[string]string{
-		"/": "Put a file for each server into the inventory", "/nodes": "No node matches.", "/runs": "There was no run yet", "/unknown": "No unknown machine has asked yet", "/collisions": "No two nodes share a value",
+		"/": "Put a file for each server into the inventory", "/nodes": "No node matches.", "/runs": "No runs yet", "/unknown": "No unknown machine", "/collisions": "No two nodes share a value",
 	} {
 		if said := words(p.get(path)); !strings.Contains(said, want) {
 			t.Errorf("%s does not say %q: %s", path, want, said)
@@ -244,7 +244,7 @@ func TestErrorsArePagesWithTheirStatus(t *testing.T) {
 		if response.StatusCode != want {
 			t.Errorf("GET %s: status %d, want %d", path, response.StatusCode, want)
 		}
-		if want == 404 && !strings.HasPrefix(path, "/static") && !strings.HasPrefix(path, "/live") && !strings.Contains(body, "There is nothing here") {
+		if want == 404 && !strings.HasPrefix(path, "/static") && !strings.HasPrefix(path, "/live") && !strings.Contains(body, "Not found") {
 			t.Errorf("GET %s is no page: %s", path, body)
 		}
 	}
@@ -253,7 +253,7 @@ func TestErrorsArePagesWithTheirStatus(t *testing.T) {
 		status int
 		says   string
 	}{
-		{web.Unavailable(errors.New("etcd is out of reach"), "wait for it"), 503, "Not available now etcd is out of reach What to do: wait for it."},
+		{web.Unavailable(errors.New("etcd is out of reach"), "wait for it"), 503, "Unavailable etcd is out of reach What to do: wait for it."},
 		{errors.New("the disk is torn"), 500, "the disk is torn"},
 	} {
 		p.control.Change(func(d *dashboardtest.Data) { d.Err = tc.err }, store.Event{})

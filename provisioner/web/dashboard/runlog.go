@@ -20,6 +20,7 @@ const (
 
 // runLog is what the events say about a run. It is the only record of the nodes of an earlier run.
 type runLog struct {
+	Kind    string        // as it is stored
 	Events  []store.Event // the newest first
 	Earlier int           // events that are not in Events
 	// Nodes has the last event of each node, those that need a person first.
@@ -32,6 +33,7 @@ type runLog struct {
 var errRunEnded = errors.New("the events of the run have ended")
 
 func readRunLog(ctx context.Context, c Controller, run store.Past) (log runLog, err error) {
+	log.Kind = run.Kind
 	last := map[string]store.Event{}
 	err = c.Events(ctx, run.After, false, func(_ uint64, e store.Event) error {
 		if !run.Finished.IsZero() && e.Time.After(run.Finished.Add(clockSkew)) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -16,6 +17,7 @@ import (
 type runRow struct {
 	ID, Cluster       string
 	Kind              string // for people, such as installation or reboot
+	Software          string // the stored kind of a rollout
 	Rolling           bool   // it changes running nodes
 	Target            string // goal of a run, or version of an upgrade
 	Via               string // version to which nodes are upgraded before Target, if any
@@ -55,12 +57,12 @@ func (r runRow) Active() bool { return r.Finished.IsZero() && r.Stopped == "" }
 // Outcome returns the state in words, with its colour and symbol.
 func (r runRow) Outcome() outcome {
 	if r.Active() && r.Waits != "" {
-		return outcome{groupHeld, "waits"}
+		return outcome{groupHeld, "waiting"}
 	}
 	if r.Active() {
 		return outcome{groupBusy, "in progress"}
 	}
-	word, g := "ended", groupOver
+	word, g := "finished", groupOver
 	if r.Stopped != "" {
 		word = "stopped"
 	}
@@ -107,7 +109,7 @@ func rowOfRun(r web.RunInfo) runRow {
 func rowOfUpgrade(u web.UpgradeInfo) runRow {
 	row := runRow{
 		ID: u.ID, Cluster: u.Cluster, Kind: store.Past{Upgrade: true, Kind: u.Software}.What(), Rolling: true, Target: u.Target, Started: u.Started, Finished: u.Finished,
-		Stopped: u.Stopped, Waits: u.Waits, Until: u.Until, Blocked: u.Blocked != "", By: u.By, Total: len(u.Nodes), Steps: len(u.Stops), Stoppable: u.Active,
+		Stopped: u.Stopped, Waits: u.Waits, Until: u.Until, Blocked: u.Blocked != "", By: u.By, Total: len(u.Nodes), Steps: len(u.Stops), Stoppable: u.Active, Software: u.Software,
 	}
 	states, version := map[string]int{}, ""
 	for _, n := range u.Nodes {
@@ -120,6 +122,9 @@ func rowOfUpgrade(u web.UpgradeInfo) runRow {
 	}
 	row.Step = slices.Index(u.Stops, cmp.Or(row.Via, version)) + 1
 	row.Bar, row.Failed, row.Held = barOf(states), states[string(provisioner.Failed)], states[string(provisioner.Held)]
+	if i := slices.IndexFunc(row.Bar.Shares, func(s share) bool { return s.group == groupDone }); i >= 0 {
+		row.Bar.Shares[i].Name = rollout.Of(u.Software).Done
+	}
 	return row
 }
 
@@ -169,14 +174,14 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 		d.Stopped = cmp.Or(d.Stopped, past.Error)
 	}
 	if !isLive(r) { // a large run has too many events to read them for each update
-		if d.Log, err = readRunLog(r.Context(), s.opts.Control, store.Past{ID: id, Cluster: d.Cluster, After: past.After, Finished: d.Finished}); err != nil {
+		if d.Log, err = readRunLog(r.Context(), s.opts.Control, store.Past{ID: id, Kind: d.Software, Cluster: d.Cluster, After: past.After, Finished: d.Finished}); err != nil {
 			return page{}, err
 		}
 		d.Log.Static = d.Active()
 	}
 	parts := []part{{template: "run-state", data: d}, {template: "run-counts", data: d, every: announceEvery}, {template: "run-skipped", data: d}}
 	if d.Rolling {
-		parts = append(parts, part{template: "upgrade-rows", data: d.Upgrade})
+		parts = append(parts, part{template: "upgrade-rows", data: d})
 	} else {
 		parts = append(parts, rowsOf("node-rows", d.Nodes, "node-row", d.Nodes), part{template: "run-more", data: d})
 	}

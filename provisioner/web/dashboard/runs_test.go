@@ -16,10 +16,10 @@ func TestARunWithFailedNodesDoesNotLookLikeAGoodOne(t *testing.T) {
 		summary web.RunSummary
 		want    string
 	}{
-		"all done":        {web.RunSummary{Done: nodes(24)}, `g-done"><span class="glyph" aria-hidden="true">✓</span>ended</span>`},
-		"some failed":     {web.RunSummary{Done: nodes(17), Failed: nodes(7)}, `g-failed"><span class="glyph" aria-hidden="true">✕</span>ended, 7 of 24 failed</span>`},
-		"failed and held": {web.RunSummary{Done: nodes(16), Failed: nodes(7), Held: nodes(1)}, `g-failed"><span class="glyph" aria-hidden="true">✕</span>ended, 7 of 24 failed, 1 held</span>`},
-		"some held":       {web.RunSummary{Done: nodes(22), Held: nodes(2)}, `g-held"><span class="glyph" aria-hidden="true">‖</span>ended, 2 held</span>`},
+		"all done":        {web.RunSummary{Done: nodes(24)}, `g-done"><span class="glyph" aria-hidden="true">✓</span>finished</span>`},
+		"some failed":     {web.RunSummary{Done: nodes(17), Failed: nodes(7)}, `g-failed"><span class="glyph" aria-hidden="true">✕</span>finished, 7 of 24 failed</span>`},
+		"failed and held": {web.RunSummary{Done: nodes(16), Failed: nodes(7), Held: nodes(1)}, `g-failed"><span class="glyph" aria-hidden="true">✕</span>finished, 7 of 24 failed, 1 held</span>`},
+		"some held":       {web.RunSummary{Done: nodes(22), Held: nodes(2)}, `g-held"><span class="glyph" aria-hidden="true">‖</span>finished, 2 held</span>`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

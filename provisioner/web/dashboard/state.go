@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -32,7 +33,7 @@ var (
 )
 
 // groups has the order of bars and legends. Groups that need a person come first.
-var groups = []group{groupDown, groupDegraded, groupFailed, groupHeld, groupBusy, groupUp, groupDone, groupHealthy, groupUnknown, groupNew}
+var groups = []group{groupDown, groupDegraded, groupFailed, groupJobFailed, groupHeld, groupBusy, groupUp, groupDone, groupHealthy, groupUnknown, groupNew}
 
 func groupOf(state string) group {
 	switch s := lifecycle.State(state); {
@@ -102,7 +103,7 @@ func barOfNodes(nodes []nodeRow) bar {
 func countStates(nodes []nodeRow) map[string]int {
 	counts := map[string]int{}
 	for _, n := range nodes {
-		counts[n.State()]++
+		counts[n.Job().Text]++
 	}
 	return counts
 }
@@ -131,4 +132,9 @@ func stateCounts(nodes []nodeRow) []stateCount {
 	}
 	slices.SortFunc(list, func(a, b stateCount) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.State, b.State)) })
 	return list
+}
+
+// jobState returns a stored node state in the words of the kind of job that it belongs to.
+func jobState(kind, state string) outcome {
+	return outcome{groupOf(state), rollout.Of(kind).Label(state)}
 }
