@@ -29,7 +29,7 @@ func Told(records []store.Node, holds []store.Hold) *Known {
 }
 
 // stillRecorded reports whether the removal behind a hold has not reached its end, which deletes the node's record.
-// A record with a cause is from a later installation that the hold has refused.
+// A newer record is from an installation that the hold has refused.
 func stillRecorded(records []store.Node, h store.Hold) bool {
-	return slices.ContainsFunc(records, func(r store.Node) bool { return r.Cluster == h.Cluster && r.Name == h.Node && r.Cause == "" })
+	return slices.ContainsFunc(records, func(r store.Node) bool { return r.Cluster == h.Cluster && r.Name == h.Node && r.Since.Before(h.Since) })
 }

@@ -56,9 +56,9 @@ func TestI14AnInterruptedRemovalIsNotTakenForAFinishedOne(t *testing.T) {
 		removed bool
 	}{
 		"finished":                     {store.Node{Name: "n2", Machine: "m2", State: "Ready"}, true},
-		"finished, then not installed": {store.Node{Name: "n1", Machine: "m1", State: "Held", Cause: "held by a person"}, true},
-		"interrupted":                  {store.Node{Name: "n1", Machine: "m1", State: "Drained"}, false},
-		"failed on an adopted node":    {store.Node{Name: "n1", State: "Failed"}, false},
+		"finished, then not installed": {store.Node{Name: "n1", Machine: "m1", State: "Held", Since: time.Unix(2000, 0)}, true},
+		"interrupted":                  {store.Node{Name: "n1", Machine: "m1", State: "Ready", Since: time.Unix(500, 0)}, false},
+		"interrupted, only upgraded":   {store.Node{Name: "n1", State: "Upgraded", Since: time.Unix(500, 0)}, false},
 	} {
 		tt.record.Cluster = "lab"
 		found := machines.Told([]store.Node{tt.record}, []store.Hold{hold}).Find(node("n1", ""), nobody)

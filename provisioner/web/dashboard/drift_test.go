@@ -92,7 +92,7 @@ func TestOpenPagesFollowANewComparison(t *testing.T) {
 
 func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for kind, name := range map[string]string{"reboot": "reboot", "config": "change of configs"} {
+	for kind, name := range map[string]string{"reboot": "reboot", "config": "config change"} {
 		data := ofTwelve()
 		data.Upgrades = []web.UpgradeInfo{{
 			ID: "r-1", Cluster: "k8s-prod", Software: kind, Active: true, Started: moment, Stops: []string{""},
