@@ -53,6 +53,7 @@ func TestWhatSpeaksAgainstABootIsFoundBeforehand(t *testing.T) {
 		"an HPE without a port":     {profile: withBIOS(redfishtest.HPE(), properties{"Slot1NicBoot1": "Disabled"}), names: "Slot1NicBoot1"},
 		"a Lenovo":                  {profile: withBIOS(redfishtest.Lenovo(), properties{"NetworkStackSettings_IPv4PXESupport": "Disabled"}), names: "IPv4PXESupport", certain: true},
 		"a Supermicro":              {profile: withBIOS(redfishtest.Supermicro(), properties{"NetworkStack_00F3": "Disabled"}), names: "NetworkStack_00F3", certain: true},
+		"a Supermicro with #":       {profile: withBIOS(redfishtest.Supermicro(), properties{"IPv4PXESupport#00F6": "Disabled", "IPv6PXESupport#00F8": "Enabled"}), names: "IPv4PXESupport#00F6", certain: true},
 		"a number is not guessed":   {profile: withBIOS(redfishtest.AMI(), properties{"Ipv4Pxe": 0})},
 		"no override":               {profile: withSystem(generic, "Boot", properties{"BootOrder": []string{"Boot0001"}}), names: "no boot override", certain: true},
 		"other targets":             {profile: withSystem(generic, "Boot", properties{"BootSourceOverrideTarget@Redfish.AllowableValues": []string{"Hdd", "Cd"}}), names: "Hdd, Cd"},

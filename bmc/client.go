@@ -67,6 +67,10 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure BMC %s: %w", endpoint, err)
 	}
+	level, err := parsePrivilege(cfg.IPMIPrivilege)
+	if err != nil {
+		return nil, fmt.Errorf("configure BMC %s: %w", endpoint, err)
+	}
 	shared, err := p.account(endpoint, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("configure BMC %s: %w", endpoint, err)
@@ -78,7 +82,7 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 	log = log.With("bmc", endpoint.Host)
 	c := &Client{account: shared, cfg: cfg, mode: mode, boot: boot, endpoint: endpoint.String(), log: log}
 	if endpoint.Scheme == schemeIPMI {
-		c.driver = newLAN(c, hostPort(endpoint), p)
+		c.driver = newLAN(c, hostPort(endpoint), level, p)
 		return c, nil
 	}
 	if endpoint.Scheme == "http" {

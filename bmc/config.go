@@ -21,6 +21,9 @@ type Config struct {
 	// Username and Password belong to a BMC account that may configure boot and power.
 	Username string
 	Password string
+	// IPMIPrivilege is the privilege level of an IPMI session: "operator" or "administrator". Empty means
+	// operator, which RecordConsole raises if the BMC demands it. Redfish ignores it.
+	IPMIPrivilege string
 	// CAFile is a PEM file with the authorities for this BMC only. Empty means those of the system.
 	CAFile string
 	// Fingerprint pins the BMC's public key. It is the SHA-256 of the SubjectPublicKeyInfo in its

@@ -44,7 +44,7 @@ func (c lan) identify(ctx context.Context) (Identity, error) {
 	}
 	id := Identity{System: onlySystem, PowerState: powerState(sys.PowerState), Sources: map[string]string{"powerState": "Get Chassis Status"}}
 	guid, err := c.bmc().GUID(ctx)
-	if err != nil && !ipmi.Absent(err) {
+	if err != nil && !ipmi.Rejected(err) {
 		return Identity{}, err
 	}
 	if identity.NormalizeUUID(guid) != "" {
@@ -67,7 +67,7 @@ func (c lan) identify(ctx context.Context) (Identity, error) {
 	}
 	if id.Boot, err = c.override(ctx); err == nil {
 		id.Sources["boot"] = "Get System Boot Options"
-	} else if !ipmi.Absent(err) {
+	} else if !ipmi.Rejected(err) {
 		return Identity{}, err
 	}
 	return id, nil
@@ -120,7 +120,7 @@ func (c lan) arm(ctx context.Context, want aim, _ BootRequest) (BootOverride, er
 	if err != nil {
 		return BootOverride{}, err
 	}
-	if err := c.bmc().KeepFlags(ctx); ipmi.Absent(err) {
+	if err := c.bmc().KeepFlags(ctx); ipmi.Rejected(err) {
 		c.log.WarnContext(ctx, "the BMC may forget the one-time boot unless the machine is powered on within a minute", "reason", err)
 	} else if err != nil {
 		return BootOverride{}, err
@@ -156,7 +156,7 @@ func (c lan) flagsFor(ctx context.Context, want aim) (ipmi.Flags, error) {
 
 // writeFlags writes the flags and returns what the BMC shows then.
 func (c lan) writeFlags(ctx context.Context, flags ipmi.Flags) (ipmi.Flags, error) {
-	if err := c.bmc().SetFlags(ctx, flags); ipmi.Absent(err) {
+	if err := c.bmc().SetFlags(ctx, flags); ipmi.Rejected(err) {
 		return flags, fmt.Errorf("%w: %w", ErrOverrideRefused, err)
 	} else if err != nil {
 		return flags, err
@@ -200,7 +200,7 @@ func (b *chassisControl) press(ctx context.Context, _ *systemDocument) (yes bool
 	if _, unsent := errors.AsType[*notSent](err); unsent {
 		return false, err
 	}
-	if ipmi.Absent(err) {
+	if ipmi.Rejected(err) {
 		if b.refused++; b.refused == maxFailed {
 			return false, fmt.Errorf("%w: %w", ErrPowerRefused, err)
 		}

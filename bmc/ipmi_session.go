@@ -14,7 +14,7 @@ import (
 const schemeIPMI = "ipmi"
 
 // errNoRedfish is the error of everything that only Redfish can do.
-var errNoRedfish = errors.New("IPMI has neither virtual media nor HTTP boot")
+var errNoRedfish = errors.New("IPMI supports neither virtual media nor HTTP boot")
 
 // lan is the driver for addresses with ipmi://, which speaks IPMI 2.0 over LAN.
 type lan struct {
@@ -22,10 +22,20 @@ type lan struct {
 	to ipmi.Config
 }
 
-func newLAN(c *Client, address string, p *Pool) lan {
+// parsePrivilege returns zero if no level is set.
+func parsePrivilege(name string) (ipmi.Level, error) {
+	for _, level := range []ipmi.Level{0, ipmi.Operator, ipmi.Administrator} {
+		if name == level.String() {
+			return level, nil
+		}
+	}
+	return 0, fmt.Errorf("unknown privilege level %q; set bmc.ipmiPrivilege to %s or %s", name, ipmi.Operator, ipmi.Administrator)
+}
+
+func newLAN(c *Client, address string, level ipmi.Level, p *Pool) lan {
 	t := c.cfg.Timeouts
 	// A lost datagram shows only by silence, so the long limit of a request would be paid for each.
-	to := ipmi.Config{Address: address, Username: c.cfg.Username, Password: c.cfg.Password, Timeout: min(t.Dial, t.Request)}
+	to := ipmi.Config{Address: address, Username: c.cfg.Username, Password: c.cfg.Password, Level: level, Timeout: min(t.Dial, t.Request)}
 	if p != nil {
 		to.Dial = p.DialContext
 	}
@@ -77,7 +87,7 @@ func (c lan) persist(ctx context.Context, do func() error) error {
 		switch r, refused := errors.AsType[*ipmi.Refusal](err); {
 		case refused && r.Busy(), errors.Is(err, ipmi.ErrFull):
 			tries = readTries
-		case errors.Is(err, ipmi.ErrNoAnswer), errors.Is(err, ipmi.ErrNobody) && c.connected.Load():
+		case errors.Is(err, ipmi.ErrNoAnswer), errors.Is(err, ipmi.ErrGarbled), errors.Is(err, ipmi.ErrNobody) && c.connected.Load():
 			tries = silentTries
 		}
 		if try >= tries || ctx.Err() != nil {
@@ -102,11 +112,7 @@ func (c lan) inSession(ctx context.Context, do func(*ipmi.Session) error) error 
 		return err
 	}
 	if login {
-		_ = c.logout(ctx) // it cannot fail
-		err := c.observed(ctx, OperationSession, "log in", func() (err error) {
-			c.lanSession, err = ipmi.Open(ctx, c.to)
-			return err
-		})
+		err := c.reopen(ctx, c.to)
 		if errors.Is(err, ErrUnauthorized) {
 			c.deny(err)
 		}
@@ -116,6 +122,15 @@ func (c lan) inSession(ctx context.Context, do func(*ipmi.Session) error) error 
 		c.connected.Store(true)
 	}
 	return do(c.lanSession)
+}
+
+// reopen replaces the session. The caller must hold the gate.
+func (c lan) reopen(ctx context.Context, to ipmi.Config) error {
+	_ = c.logout(ctx) // it cannot fail
+	return c.observed(ctx, OperationSession, "log in", func() (err error) {
+		c.lanSession, err = ipmi.Open(ctx, to)
+		return err
+	})
 }
 
 // notSent is the error of a login that a command needed.
@@ -174,7 +189,7 @@ func outcomeOfIPMI(ctx context.Context, err error) (Outcome, error) {
 		return OutcomeOK, nil
 	case errors.Is(err, ipmi.ErrPassword):
 		return OutcomeUnauthorized, ErrUnauthorized
-	case errors.Is(err, ipmi.ErrPrivilege), refused && r.Forbidden():
+	case errors.Is(err, ipmi.ErrPrivilege), ipmi.Forbidden(err):
 		return OutcomeForbidden, ErrForbidden
 	case errors.Is(err, ipmi.ErrFull):
 		return OutcomeRefused, ErrSessionLimit
@@ -182,7 +197,7 @@ func outcomeOfIPMI(ctx context.Context, err error) (Outcome, error) {
 		return OutcomeServerError, nil
 	case errors.Is(err, ipmi.ErrNoAnswer) && ctx.Err() == nil:
 		return OutcomeTimeout, ErrUnreachable
-	case errors.Is(err, ipmi.ErrNoAnswer), errors.Is(err, ipmi.ErrNobody):
+	case errors.Is(err, ipmi.ErrNoAnswer), errors.Is(err, ipmi.ErrNobody), errors.Is(err, ipmi.ErrGarbled):
 		return failureOf(ctx, err), ErrUnreachable
 	}
 	return OutcomeRefused, nil

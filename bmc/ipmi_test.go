@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/bmc/internal/ipmi"
 	"github.com/talos-provision/provision/e2e/ipmisim"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -119,7 +120,7 @@ func TestIPMIStopsTheTimerAndWritesTheFlagsOfTheBootMode(t *testing.T) {
 		c := dialIPMI(t, nil, cfg)
 		_, err := c.Arm(t.Context(), BootRequest{Kind: tc.kind})
 		log := s.logged(t, c)
-		if timer, flags := strings.Index(log, " 03 08 "), strings.Index(log, tc.flags); timer < 0 || flags < timer {
+		if timer, flags := strings.Index(log, " 03 0b "), strings.Index(log, tc.flags); timer < 0 || flags < timer {
 			t.Errorf("%+v: %v: %s", tc, err, log)
 		}
 		if err != nil && tc.flags != "05 a0 24 00 00 00" { // ipmi_sim does not know the device of Supermicro
@@ -311,7 +312,7 @@ func TestARecordingNeverTakesTheConsoleAndGivesItBack(t *testing.T) {
 	stop()
 	_, _ = fmt.Fprint(line, "still mine\n")
 	awaitWords(t, person, "still mine")
-	if words := run.LastWords(t.Context()); len(words) != 1 || !strings.Contains(words[0], "somebody else") {
+	if words := run.LastWords(t.Context()); len(words) != 1 || !strings.Contains(words[0], ipmi.ErrTaken.Error()) {
 		t.Errorf("the run has %q", words)
 	}
 	leave()

@@ -60,6 +60,7 @@ type refused struct {
 type accountKey struct {
 	scheme              string
 	credentials         credentials
+	privilege           string
 	caFile, fingerprint string
 	insecure, legacyTLS bool
 	timeouts            Timeouts
@@ -181,7 +182,7 @@ func (p *Pool) account(address *url.URL, cfg Config) (*account, error) {
 
 	key := accountKey{
 		scheme: address.Scheme, credentials: newCredentials(cfg), caFile: cfg.CAFile, fingerprint: cfg.Fingerprint,
-		insecure: cfg.Insecure, legacyTLS: cfg.LegacyTLS, timeouts: cfg.Timeouts,
+		insecure: cfg.Insecure, legacyTLS: cfg.LegacyTLS, timeouts: cfg.Timeouts, privilege: cfg.IPMIPrivilege,
 	}
 	at.mu.Lock()
 	defer at.mu.Unlock()

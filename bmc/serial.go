@@ -57,19 +57,20 @@ type recorder struct {
 	tape    *tape
 	running sync.WaitGroup
 	holder  *ipmi.Session // the session that asked for the console; protected by the gate
+	barred  bool          // a login as administrator has failed; protected by the gate
 }
 
 // tend keeps the session alive, and asks for the console once in each session.
 func (r *recorder) tend(ctx, life context.Context) error {
 	return r.inSession(ctx, func(s *ipmi.Session) error {
-		send := ipmi.BMC(func(ctx context.Context, c ipmi.Command) ([]byte, error) { return r.command(ctx, s, c) })
 		if s == r.holder {
-			_, err := send.Powered(ctx)
+			_, err := r.once().Powered(ctx)
 			return err
 		}
-		if err := send.ActivateSerial(ctx); err != nil {
+		if err := r.activate(ctx); err != nil {
 			return err
 		}
+		s = r.lanSession
 		r.holder = s
 		r.running.Go(func() {
 			if err := s.Listen(life, r.tape); errors.Is(err, ipmi.ErrTaken) {
@@ -78,6 +79,28 @@ func (r *recorder) tend(ctx, life context.Context) error {
 		})
 		return nil
 	})
+}
+
+// once returns the commands without retries. The caller must hold the gate and have a session.
+func (r *recorder) once() ipmi.BMC {
+	s := r.lanSession
+	return func(ctx context.Context, c ipmi.Command) ([]byte, error) { return r.command(ctx, s, c) }
+}
+
+// activate requests the console. An iDRAC may reserve it for administrators (IPMISOL.1.MinPrivilege), so
+// the session is raised to that level if the user has it and no level is configured.
+func (r *recorder) activate(ctx context.Context) error {
+	err := r.once().ActivateSerial(ctx)
+	if !ipmi.Forbidden(err) || r.to.Level != 0 || r.barred || !r.once().MayAdminister(ctx) {
+		return err
+	}
+	raised := r.to
+	raised.Level = ipmi.Administrator
+	if err := r.reopen(ctx, raised); err != nil {
+		r.barred = true // the next command logs in as an operator again
+		return err
+	}
+	return r.once().ActivateSerial(ctx)
 }
 
 func (r *recorder) keepAlive(life context.Context) {

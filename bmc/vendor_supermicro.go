@@ -14,12 +14,12 @@ func supermicro() vendor {
 		boardBox: []string{"BMC_0"},
 		mode:     modeWhenShown,
 		kept:     []string{"UefiBootNext"},
-		bios: biosNames{ // the names end in a number that differs between boards
-			secureBoot: "SecureBootEnable_*",
+		bios: biosNames{ // the names end in _ or # and a number that differs between boards
+			secureBoot: "SecureBootEnable*",
 			switches: []biosSwitch{
-				{name: "NetworkStack_*"},
-				{name: "IPv4PXESupport_*", kind: BootPXE},
-				{name: "IPv4HTTPSupport_*", kind: BootHTTP},
+				{name: "NetworkStack*"},
+				{name: "IPv4PXESupport*", kind: BootPXE},
+				{name: "IPv4HTTPSupport*", kind: BootHTTP},
 			},
 		},
 		eventLog: "Log1",

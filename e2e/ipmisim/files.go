@@ -48,7 +48,7 @@ user 2 true "%s" "%s" admin 10 md5
 	if c.Console != "" {
 		settings += fmt.Sprintf("sol \"tcp:%s\" 115200\n", c.Console)
 	}
-	image := c.fru()
+	image := c.FRU()
 	commands := fmt.Sprintf(`mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 1 3 0x88 0x8f 0x2a7c 0x0001
 sel_enable 0x20 100 0x0a
@@ -64,8 +64,8 @@ debug msg
 	return nil
 }
 
-// fru returns the image of the FRU (FRU Information Storage Definition 1.0).
-func (c Config) fru() []byte {
+// FRU returns the image of the FRU (FRU Information Storage Definition 1.0).
+func (c Config) FRU() []byte {
 	chassis := area([]byte{0x17}, "", c.ChassisSerial)
 	board := area([]byte{0, 0, 0, 0}, c.Maker, c.Model, c.BoardSerial, "", "")
 	product := area([]byte{0}, c.Maker, c.Model, "", "", c.Serial, "", "")

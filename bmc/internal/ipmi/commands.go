@@ -42,15 +42,21 @@ type Refusal struct {
 
 // Error implements error.
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("%s answered %#02x (%s)", r.Command, r.Code, types.StrCC(types.Command{}, r.Code))
+	return fmt.Sprintf("%s returned %#02x (%s)", r.Command, r.Code, types.StrCC(types.Command{}, r.Code))
 }
 
 // Busy reports whether the BMC may take the command later: it is busy, timed out, is out of space, or
 // is starting. Ironic repeats a command after the same codes.
-func (r *Refusal) Busy() bool { return slices.Contains([]byte{0xc0, 0xc3, 0xc4, 0xd2}, r.Code) }
+func (r *Refusal) Busy() bool {
+	return slices.Contains([]byte{0xc0, 0xc3, 0xc4, 0xd2}, r.Code) || r.Command == readFRUData && r.Code == fruBusy
+}
 
-// Forbidden reports whether the account lacks the privilege.
-func (r *Refusal) Forbidden() bool { return r.Code == 0xd4 }
+// Rejected reports whether the BMC has refused a command for good. Silence, a busy BMC and a
+// missing privilege say nothing about that.
+func Rejected(err error) bool {
+	r, refused := errors.AsType[*Refusal](err)
+	return refused && !r.Busy() && !Forbidden(err)
+}
 
 // BMC sends a command and returns the data of its answer. Its methods are the commands.
 type BMC func(context.Context, Command) ([]byte, error)
@@ -59,7 +65,7 @@ type BMC func(context.Context, Command) ([]byte, error)
 func (send BMC) ask(ctx context.Context, size int, c Command) ([]byte, error) {
 	data, err := send(ctx, c)
 	if err == nil && len(data) < size {
-		return nil, fmt.Errorf("%s answered %d bytes, and not %d", c.Name, len(data), size)
+		return nil, fmt.Errorf("%s returned %d bytes, expected %d", c.Name, len(data), size)
 	}
 	return data, err
 }
@@ -163,9 +169,15 @@ func (send BMC) SetFlags(ctx context.Context, f Flags) error {
 	return send.setBootOption(ctx, flagsParameter, bits, byte(f.Device), 0, 0, 0)
 }
 
-// KeepFlags stops the timer that clears the flags if no power order follows within 60 s.
+// KeepFlags stops the BMC from clearing the flags after 60 s, and at a restart that no Chassis Control
+// has ordered (IPMI 2.0, 28.12). If the BMC rejects that, only the timer is stopped.
 func (send BMC) KeepFlags(ctx context.Context) error {
-	return send.setBootOption(ctx, timerParameter, 0x08)
+	const powerButton, softReset, timer = 0x01, 0x02, 0x08
+	err := send.setBootOption(ctx, timerParameter, powerButton|softReset|timer)
+	if Rejected(err) {
+		return send.setBootOption(ctx, timerParameter, timer)
+	}
+	return err
 }
 
 func (send BMC) setBootOption(ctx context.Context, data ...byte) error {

@@ -49,18 +49,17 @@ func (send BMC) FRU(ctx context.Context) (FRU, error) {
 	return f, nil
 }
 
-// Absent reports whether the BMC has answered that it does not have something. Silence and a busy
-// BMC say nothing about that.
-func Absent(err error) bool {
-	r, refused := errors.AsType[*Refusal](err)
-	return refused && !r.Busy() && !r.Forbidden() && r.Code != fruBusy || errors.Is(err, errDamaged)
-}
+const readFRUData = "Read FRU Data"
 
 // fruBusy is the completion code of a FRU device that somebody else is reading.
 const fruBusy = 0x81
 
+// notPresent are the completion codes for no such command, LUN, offset, data or device (IPMI 2.0, table 5-2).
+var notPresent = []byte{0xc1, 0xc2, 0xc9, 0xcb, 0xcc}
+
+// unlessAbsent drops an error that says that there is nothing to read. After any other, the serials are unknown (I14).
 func unlessAbsent(err error) error {
-	if Absent(err) {
+	if r, refused := errors.AsType[*Refusal](err); refused && slices.Contains(notPresent, r.Code) || errors.Is(err, errDamaged) {
 		return nil
 	}
 	return err
@@ -85,14 +84,20 @@ func (send BMC) readArea(ctx context.Context, offset int) ([]byte, error) {
 	return area, nil
 }
 
-// readFRU reads in pieces that fit into the smallest message that a BMC must take.
+// readFRU reads in pieces that fit into the smallest message that a BMC must take. Some take less,
+// and several codes can say so (IPMI 2.0, 34.2), so every rejected read is halved.
 func (send BMC) readFRU(ctx context.Context, offset, size int) ([]byte, error) {
-	const piece = 16
+	piece := 16
 	var all []byte
 	for len(all) < size {
 		at := offset + len(all)
-		request := []byte{0, byte(at & 0xff), byte(at >> 8 & 0xff), byte(min(piece, size-len(all)) & 0xff)}
-		data, err := send(ctx, Command{Name: "Read FRU Data", Function: fnStorage, Code: 0x11, Data: request})
+		piece = min(piece, size-len(all))
+		request := []byte{0, byte(at & 0xff), byte(at >> 8 & 0xff), byte(piece & 0xff)}
+		data, err := send(ctx, Command{Name: readFRUData, Function: fnStorage, Code: 0x11, Data: request})
+		if Rejected(err) && piece > 1 {
+			piece /= 2
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func TestADamagedPartOfTheFRULosesOnlyItsOwnValues(t *testing.T) {
 }
 
 func TestI14AFRUThatCannotBeReadIsNotEmpty(t *testing.T) {
-	for _, want := range []error{ErrNoAnswer, &Refusal{Code: 0xc0}, &Refusal{Code: fruBusy}} {
+	for _, want := range []error{ErrNoAnswer, &Refusal{Code: 0xc0}, &Refusal{Command: readFRUData, Code: fruBusy}, &Refusal{Code: 0xca}, &Refusal{Code: 0xff}} {
 		send := BMC(func(context.Context, Command) ([]byte, error) { return nil, want })
 		if _, err := send.FRU(t.Context()); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/bougou/go-ipmi/pkg/types"
 )
 
 // line is the socket of a session. It sorts what arrives into answers and serial output, so that
@@ -18,6 +20,8 @@ type line struct {
 	ended           chan struct{} // closed when nothing more arrives
 	err             error         // why; set before ended is closed
 	deadline        atomic.Pointer[time.Time]
+	handshake       handshake
+	decodable       func(datagram []byte) bool // set before the first Read
 }
 
 // Dialer opens a socket, like net.Dialer.DialContext.
@@ -39,6 +43,7 @@ func dial(ctx context.Context, cfg Config) (*line, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNobody, err)
 	}
 	l := &line{Conn: conn, answers: make(chan []byte, backlog), serial: make(chan []byte, backlog), ended: make(chan struct{})}
+	l.handshake.level = cfg.Level
 	go l.sort()
 	if err := l.greet(ctx); err != nil {
 		_ = l.Close() // the first error says more
@@ -71,6 +76,12 @@ func (l *line) greet(ctx context.Context) error {
 	}
 }
 
+// isGreeting reports whether a datagram has the format and the command of the greeting.
+func isGreeting(datagram []byte) bool {
+	const commandAt = 19
+	return len(datagram) > commandAt && datagram[formatAt] == greeting[formatAt] && datagram[commandAt] == greeting[commandAt]
+}
+
 // speaksVersion2 reads the answer to the greeting (IPMI 2.0, table 22-15).
 func speaksVersion2(answer []byte) error {
 	const completion, extended, versions = 20, 22, 24
@@ -83,19 +94,20 @@ func speaksVersion2(answer []byte) error {
 // sort runs until the socket is closed or fails.
 func (l *line) sort() {
 	defer close(l.ended)
-	const format, payload, version2, serialPayload = 4, 5, 0x06, 0x01 // IPMI 2.0, table 13-8
 	buffer := make([]byte, 1024)
-	for greeted := false; ; greeted = true {
+	for greeted := false; ; {
 		n, err := l.Conn.Read(buffer)
 		if err != nil {
 			l.err = err
 			return
 		}
 		to := l.answers
-		switch {
-		case n <= payload, greeted && buffer[format] != version2: // a slow BMC answers each greeting
+		switch kind := payloadType(buffer[:n]); {
+		case !greeted && isGreeting(buffer[:n]):
+			greeted = true
+		case !greeted, kind == noPayload, l.handshake.foreign(buffer[:n]): // a slow BMC answers each greeting
 			continue
-		case buffer[format] == version2 && buffer[payload]&0x3f == serialPayload:
+		case kind == types.PayloadTypeSOL:
 			to = l.serial
 		}
 		select {
@@ -114,16 +126,45 @@ func (l *line) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// Read returns the next answer. The library always sets a deadline first.
+// Write sends a request.
+func (l *line) Write(datagram []byte) (int, error) {
+	return l.Conn.Write(l.handshake.request(datagram))
+}
+
+// duplicateWait is how long the second challenge may take on a network that duplicates datagrams.
+const duplicateWait = 250 * time.Millisecond
+
+// Read returns the next response to the last request. The library always sets a deadline first.
 func (l *line) Read(into []byte) (int, error) {
-	limit := time.NewTimer(time.Until(*l.deadline.Load()))
+	response, err := l.await(time.Until(*l.deadline.Load()))
+	if payloadType(response) == types.PayloadTypeRAKPMessage2 && l.handshake.progress().doubled {
+		// A BMC draws a new challenge for each copy of RAKP 1, and only the last one counts.
+		for end := time.Now().Add(duplicateWait); time.Now().Before(end); {
+			newer, err := l.await(time.Until(end))
+			if err != nil {
+				break
+			}
+			if len(newer) > statusAt && newer[statusAt] == 0 {
+				response = newer
+			}
+		}
+	}
+	return copy(into, response), err
+}
+
+func (l *line) await(timeout time.Duration) ([]byte, error) {
+	limit := time.NewTimer(timeout)
 	defer limit.Stop()
-	select {
-	case answer := <-l.answers:
-		return copy(into, answer), nil
-	case <-l.ended:
-		return 0, l.err
-	case <-limit.C:
-		return 0, os.ErrDeadlineExceeded
+	for {
+		select {
+		case datagram := <-l.answers:
+			if l.handshake.accepts(datagram) && l.decodable(datagram) {
+				return datagram, nil
+			}
+		case <-l.ended:
+			return nil, l.err
+		case <-limit.C:
+			return nil, os.ErrDeadlineExceeded
+		}
 	}
 }

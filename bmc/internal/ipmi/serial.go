@@ -2,6 +2,7 @@ package ipmi
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // ErrTaken means that somebody else has the serial console.
-var ErrTaken = errors.New("somebody else has the console")
+var ErrTaken = errors.New("the console is in use by another session")
 
 // ActivateSerial asks for the serial console, signed and encrypted. The session has it until it ends.
 // Deactivate Payload is never sent, because it takes the console from whoever has it.
@@ -27,6 +28,7 @@ func (send BMC) ActivateSerial(ctx context.Context) error {
 func (s *Session) Listen(ctx context.Context, to io.Writer) error {
 	const deactivated = 0x10
 	var last types.SOLPayloadPacket
+	var newest uint32
 	for {
 		var packet types.SOLPayloadResponse
 		select {
@@ -35,9 +37,14 @@ func (s *Session) Listen(ctx context.Context, to io.Writer) error {
 		case <-s.line.ended:
 			return s.line.err
 		case datagram := <-s.line.serial:
-			if s.client.ParseRmcpResponse(ctx, datagram, types.CommandSOLPayload, &packet) != nil {
+			if !s.decodable(datagram) || s.client.ParseRmcpResponse(ctx, datagram, types.CommandSOLPayload, &packet) != nil {
 				continue
 			}
+			sequence := binary.LittleEndian.Uint32(datagram[sequenceAt:])
+			if sequence < newest { // a late copy of text that was recorded
+				continue
+			}
+			newest = sequence
 		}
 		if packet.SequenceNumber != 0 {
 			text := packet.CharacterData

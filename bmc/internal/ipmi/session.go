@@ -4,6 +4,7 @@
 package ipmi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,25 +18,27 @@ import (
 
 // Kinds of errors, for errors.Is.
 var (
-	ErrNobody    = errors.New("nothing answers IPMI")
-	ErrNoAnswer  = errors.New("no answer came")
-	ErrVersion   = errors.New("the BMC does not speak IPMI 2.0")
+	ErrNobody    = errors.New("no IPMI service responds")
+	ErrNoAnswer  = errors.New("no response")
+	ErrVersion   = errors.New("the BMC does not support IPMI 2.0")
 	ErrSuite     = errors.New("the BMC accepts neither cipher suite 17 nor 3")
 	ErrPassword  = errors.New("the login failed")
-	ErrPrivilege = errors.New("the account is no operator")
+	ErrPrivilege = errors.New("the BMC refused the IPMI privilege level")
 	ErrFull      = errors.New("all IPMI sessions are in use")
-	ErrTooLong   = errors.New("IPMI allows 16 bytes for a user name and 20 for a password")
+	ErrGarbled   = errors.New("a datagram of the login was duplicated or damaged")
+	ErrTooLong   = errors.New("IPMI allows 16 bytes for a username and 20 for a password")
 )
 
 // Config describes a BMC and an account.
 type Config struct {
 	Address            string // host:port
 	Username, Password string
+	Level              Level         // zero means Operator, which suffices for power and boot
 	Timeout            time.Duration // for each answer
 	Dial               Dialer        // nil means UDP
 }
 
-// Session is a login with the rights of an operator, which suffice for power and boot.
+// Session is a login.
 type Session struct {
 	line    *line
 	timeout time.Duration
@@ -57,16 +60,22 @@ func Ping(ctx context.Context, cfg Config) error {
 
 // Open logs in. It uses only the suites that sign and encrypt. The second is tried only if the BMC
 // has refused the first before it saw the account.
-func Open(ctx context.Context, cfg Config) (s *Session, err error) {
+func Open(ctx context.Context, cfg Config) (*Session, error) {
 	if len(cfg.Username) > 16 || len(cfg.Password) > 20 {
 		return nil, ErrTooLong
 	}
+	cfg.Level = cmp.Or(cfg.Level, Operator)
+	var refusal error
 	for _, suite := range []types.CipherSuiteID{types.CipherSuiteID17, types.CipherSuiteID3} {
-		if s, err = open(ctx, cfg, suite); !errors.Is(err, ErrSuite) {
-			break
+		s, err := open(ctx, cfg, suite)
+		if !errors.Is(err, ErrSuite) {
+			return s, err
+		}
+		if !errors.Is(refusal, ErrNoAnswer) { // silence may be a lost datagram, which is worth a retry
+			refusal = err
 		}
 	}
-	return s, err
+	return nil, refusal
 }
 
 func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session, error) {
@@ -78,15 +87,16 @@ func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session,
 	if err != nil {
 		return nil, err
 	}
-	c.WithUDPProxy(l).WithRetry(0).WithTimeout(cfg.Timeout).WithCipherSuiteID(suite).WithMaxPrivilegeLevel(types.PrivilegeLevelOperator)
+	c.WithUDPProxy(l).WithRetry(0).WithTimeout(cfg.Timeout).WithCipherSuiteID(suite).WithMaxPrivilegeLevel(types.PrivilegeLevel(cfg.Level))
 	s := &Session{line: l, timeout: cfg.Timeout, client: c}
+	l.decodable = s.decodable
 	if err := s.login(ctx, suite); err != nil {
 		_ = l.Close() // the BMC forgets half a login by itself
 		return nil, err
 	}
-	if _, err := s.Send(ctx, Command{Name: "Set Session Privilege Level", Function: fnApp, Code: 0x3b, Data: []byte{byte(types.PrivilegeLevelOperator)}}); err != nil {
+	if _, err := s.Send(ctx, Command{Name: "Set Session Privilege Level", Function: fnApp, Code: 0x3b, Data: []byte{byte(cfg.Level)}}); err != nil {
 		s.Close(ctx)
-		if _, refused := errors.AsType[*Refusal](err); refused {
+		if r, refused := errors.AsType[*Refusal](err); refused && !r.Busy() {
 			err = fmt.Errorf("%w: %w", ErrPrivilege, err)
 		}
 		return nil, err
@@ -94,11 +104,19 @@ func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session,
 	return s, nil
 }
 
+// decodable reports whether the library survives a datagram. It panics on a payload with a wrong length
+// or padding, in a goroutine of its own, which would end the process.
+func (s *Session) decodable(datagram []byte) (ok bool) {
+	defer func() { ok = recover() == nil }()
+	_ = s.client.ParseRmcpResponse(context.Background(), datagram, types.Command{}, new(client.CommandRawResponse)) // the real reader gets this error too
+	return true
+}
+
 // login makes the steps of the library's Connect, which hides the kinds of their errors.
 func (s *Session) login(ctx context.Context, suite types.CipherSuiteID) error {
 	opened, err := s.client.OpenSession(ctx)
 	if err != nil {
-		if err = loginError(err); errors.Is(err, ErrFull) {
+		if err = s.loginError(err); errors.Is(err, ErrFull) {
 			return err
 		}
 		// BMCs refuse a suite with all kinds of statuses, or by silence (ipmitool#363).
@@ -113,23 +131,27 @@ func (s *Session) login(ctx context.Context, suite types.CipherSuiteID) error {
 	}
 	s.id = opened.ManagedSystemSessionID
 	if _, err := s.client.RAKPMessage1(ctx); err != nil {
-		return loginError(err)
+		return s.loginError(err)
 	}
 	if _, err := s.client.RAKPMessage3(ctx); err != nil {
-		return loginError(err)
+		return s.loginError(err)
 	}
 	return nil
 }
 
 // loginError gives an error of a login its kind. An unknown refusal counts as a wrong password,
 // because it is then not tried again.
-func loginError(err error) error {
+func (s *Session) loginError(err error) error {
 	status, refused := errors.AsType[*types.RmcpStatusError](err)
-	if !refused {
-		if errors.Is(err, client.ErrRAKPAuthentication) {
-			return fmt.Errorf("%w: the BMC has another password", ErrPassword)
-		}
+	switch seen := s.line.handshake.progress(); {
+	case !seen.responded:
 		return fmt.Errorf("%w to the login", ErrNoAnswer)
+	case seen.superseded: // RAKP 2 has proven the password, so a retry is safe
+		return ErrGarbled
+	case errors.Is(err, client.ErrRAKPAuthentication):
+		return fmt.Errorf("%w: wrong password", ErrPassword)
+	case !refused:
+		return ErrGarbled
 	}
 	kind, known := map[types.RmcpStatusCode]error{
 		types.RmcpStatusCodeNoResToCreateSess: ErrFull, types.RmcpStatusCodeNoResToCreateSessAtRole: ErrFull,
