@@ -139,7 +139,7 @@ func (c *Client) takeBack(ctx context.Context, uri string, reason error) error {
 		err = c.eject(ctx, uri)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the medium %s stays inserted: %w", reason, uri, err)
+		return fmt.Errorf("%w; the medium %s is still inserted: %w", reason, uri, err)
 	}
 	return reason
 }

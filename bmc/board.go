@@ -33,7 +33,7 @@ func (c *Client) vendorBoard(ctx context.Context, v vendor, chassis []*chassisDo
 func (c *Client) boardsIn(ctx context.Context, collection string, names []string) []string {
 	members, err := c.members(ctx, collection)
 	if err != nil {
-		c.log.DebugContext(ctx, "guess the board", "collection", collection, "reason", err)
+		c.log.DebugContext(ctx, "guessing the board", "collection", collection, "reason", err)
 		guesses := make([]string, 0, len(names))
 		for _, name := range names {
 			guesses = append(guesses, strings.TrimRight(collection, "/")+"/"+name)
@@ -63,7 +63,7 @@ func (c *Client) boxBoard(ctx context.Context, v vendor, _ []*chassisDocument) (
 func (c *Client) serialAt(ctx context.Context, path string) (serial, where string) {
 	var raw json.RawMessage
 	if _, err := c.fetch(ctx, request{method: http.MethodGet, path: path}, 2, &raw); err != nil {
-		c.log.DebugContext(ctx, "skip a board", "path", path, "reason", err)
+		c.log.DebugContext(ctx, "skipping a board", "path", path, "reason", err)
 		return "", ""
 	}
 	if s := lookup(raw, "SerialNumber"); !identity.IsPlaceholder(s) {

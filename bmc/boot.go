@@ -180,4 +180,4 @@ func notKept(now BootOverride, mode string, modeRefused error) error {
 	return fmt.Errorf("%w: it shows %s", ErrOverrideNotKept, now)
 }
 
-var errNothingToWrite = errors.New("no resource takes a boot override")
+var errNothingToWrite = errors.New("no resource accepts a boot override")

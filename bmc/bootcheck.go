@@ -61,7 +61,7 @@ func (k bootCheck) read(ctx context.Context, path string) (raw json.RawMessage) 
 		return nil
 	}
 	if _, err := k.c.fetch(ctx, request{method: http.MethodGet, path: path}, 1, &raw); err != nil {
-		k.c.log.DebugContext(ctx, "skip a check of the boot", "path", path, "reason", err)
+		k.c.log.DebugContext(ctx, "skipping a boot check", "path", path, "reason", err)
 	}
 	return raw
 }
@@ -77,13 +77,13 @@ func (k bootCheck) override(ctx context.Context) []Finding {
 	case k.kind == BootMedia && k.vendor.mediaBoot != nil, slices.ContainsFunc(wanted, offered):
 	case len(boot.Targets) > 0:
 		return []Finding{{
-			Text:   fmt.Sprintf("its BMC offers no one-time boot by %s, but only %s", k.kind, oneLine(joined(boot.Targets), maxWords)),
-			Remedy: "enable this way of booting in the BIOS set-up, or choose another one with bmc.boot",
+			Text:   fmt.Sprintf("its BMC does not offer a one-time %s boot, only %s", k.kind, oneLine(joined(boot.Targets), maxWords)),
+			Remedy: "enable this boot method in the BIOS setup, or choose another one with bmc.boot",
 		}}
 	case boot.Target == nil && boot.Enabled == nil && k.sys.settings() == "" && k.lacksFutureState(ctx):
 		return []Finding{{
 			Text: "its BMC has no boot override, so it offers no target for a one-time boot", Certain: true,
-			Remedy: "update the BMC's firmware, or write bmc.address as ipmi://HOST, or take bmc.address out and boot the machine by hand",
+			Remedy: "update the BMC's firmware, set bmc.address to ipmi://HOST, or remove bmc.address and boot the machine manually",
 		}}
 	}
 	return nil
@@ -109,12 +109,12 @@ func (k bootCheck) mode(bios biosSettings) []Finding {
 	case legacy && (k.kind == BootHTTP || k.signed):
 		return []Finding{{
 			Text: "it would boot in legacy mode, and an HTTP boot or Secure Boot needs UEFI", Certain: true,
-			Remedy: "set bmc.bootMode to uefi and the BIOS to UEFI mode, or boot it by PXE without secureBoot; a system that was installed in legacy mode will not start in UEFI mode",
+			Remedy: "set bmc.bootMode to uefi and the BIOS to UEFI mode, or boot it by PXE without secureBoot; a system that was installed in legacy mode will not boot in UEFI mode",
 		}}
 	case !k.vendor.modeIsBIOS && otherMode(bios.mode(name), mode):
 		return []Finding{{
-			Text:   fmt.Sprintf("the BIOS has %s=%s, and the boot is to be in the mode %s", name, bios.text(name), mode),
-			Remedy: "make bmc.bootMode and the BIOS agree, or the installed system may not start",
+			Text:   fmt.Sprintf("the BIOS has %s=%s, but the requested boot mode is %s", name, bios.text(name), mode),
+			Remedy: "make bmc.bootMode match the BIOS, or the installed system may not boot",
 		}}
 	}
 	return nil
@@ -132,13 +132,13 @@ func (k bootCheck) secureBoot(ctx context.Context, bios biosSettings) []Finding 
 	switch {
 	case state.SecureBootEnable && !lenient && !k.signed:
 		return []Finding{{
-			Text: "Secure Boot is on (SecureBootEnable), and the firmware refuses an image that is not signed", Certain: true,
-			Remedy: "switch Secure Boot off in the BIOS set-up, or give the node secureBoot: true",
+			Text: "Secure Boot is on (SecureBootEnable), and the firmware rejects unsigned images", Certain: true,
+			Remedy: "disable Secure Boot in the BIOS setup, or set secureBoot: true on the node",
 		}}
 	case k.signed && (lenient || lookup(raw, "SecureBootEnable") == "false"):
 		return []Finding{{
-			Text:   "it has secureBoot: true, and its firmware checks no signature, because Secure Boot is off or has no keys",
-			Remedy: "enrol the keys of the image, and switch Secure Boot on in the BIOS set-up",
+			Text:   "it has secureBoot: true, but its firmware does not verify signatures, because Secure Boot is off or has no keys",
+			Remedy: "enrol the image's keys, and enable Secure Boot in the BIOS setup",
 		}}
 	}
 	return nil
@@ -150,7 +150,7 @@ func (k bootCheck) health() []Finding {
 	if json.Unmarshal(k.sys.raw, &d) != nil || !strings.EqualFold(healthOf(d.Status.value), string(schemas.CriticalHealth)) {
 		return nil
 	}
-	return []Finding{{Text: "its BMC shows the health Critical", Remedy: "look at the BMC's event log"}}
+	return []Finding{{Text: "its BMC reports Critical health", Remedy: "check the BMC's event log"}}
 }
 
 // healthOf returns the worse of a resource's own health and that of its parts, or "".

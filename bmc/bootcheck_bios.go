@@ -102,7 +102,7 @@ func (k bootCheck) switches(ctx context.Context, bios biosSettings) []Finding {
 	if left := k.disabledIn(bios); len(left) > 0 {
 		return left
 	}
-	return []Finding{{Text: found[0].Text + ", and a change of that is pending", Remedy: "if the boot fails, see whether the BIOS has applied the change"}}
+	return []Finding{{Text: found[0].Text + ", but a change is pending", Remedy: "if the boot fails, check whether the BIOS has applied the change"}}
 }
 
 func (k bootCheck) disabledIn(bios biosSettings) (found []Finding) {
@@ -112,13 +112,13 @@ func (k bootCheck) disabledIn(bios biosSettings) (found []Finding) {
 		}
 		if names := bios.allDisabled(s.name); len(names) > 0 {
 			found = append(found, Finding{
-				Text:   fmt.Sprintf("a boot by %s is disabled in the BIOS (%s)", k.kind, oneLine(strings.Join(names, ", "), maxWords)),
-				Remedy: "enable the setting in the BIOS set-up or on the BMC's own page, for the port that is in the provisioning network", Certain: !s.unsure,
+				Text:   fmt.Sprintf("%s boot is disabled in the BIOS (%s)", k.kind, oneLine(strings.Join(names, ", "), maxWords)),
+				Remedy: "enable the setting in the BIOS setup or in the BMC's web UI, for the port on the provisioning network", Certain: !s.unsure,
 			})
 		} else if ports := bios.ports(s); len(ports) > 0 && k.usesOtherPorts(ports) {
 			found = append(found, Finding{
-				Text:   fmt.Sprintf("the BIOS boots by %s only from %s (%s), and the node's mac is that of another port", k.kind, strings.Join(ports, ", "), s.port),
-				Remedy: "choose the port that is in the provisioning network in the BIOS set-up",
+				Text:   fmt.Sprintf("the BIOS boots by %s only from %s (%s), but the node's mac belongs to another port", k.kind, strings.Join(ports, ", "), s.port),
+				Remedy: "choose the port on the provisioning network in the BIOS setup",
 			})
 		}
 	}

@@ -60,7 +60,7 @@ func TestWhatSpeaksAgainstABootIsFoundBeforehand(t *testing.T) {
 		"Secure Boot and iPXE":      {profile: secure(true, "UserMode"), names: "SecureBootEnable", certain: true},
 		"Secure Boot without keys":  {profile: secure(true, "SetupMode")},
 		"Secure Boot as wanted":     {profile: secure(true, "UserMode"), kind: BootHTTP, signed: true},
-		"Secure Boot is off":        {profile: secure(false, "UserMode"), kind: BootHTTP, signed: true, names: "checks no signature"},
+		"Secure Boot is off":        {profile: secure(false, "UserMode"), kind: BootHTTP, signed: true, names: "signatures"},
 		"Secure Boot is not stated": {profile: secure(nil, ""), kind: BootHTTP, signed: true},
 		"critical health":           {profile: withSystem(generic, "Status", properties{"Health": "OK", "HealthRollup": "Critical"}), names: "Critical"},
 	} {

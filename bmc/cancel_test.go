@@ -89,16 +89,16 @@ func cancelledAt(t *testing.T, p redfishtest.Profile, kind BootKind, n int, late
 		}
 		return false
 	}
-	if o := s.Override(); where == "arm" && o.Enabled == "Once" && !says("may be in force") {
+	if o := s.Override(); where == "arm" && o.Enabled == "Once" && !says("may be in effect") {
 		fail("%v is in force", o)
 	}
-	if where == "arm" && s.Media() != "" && !says("stays inserted", "may have been changed", "was made nevertheless") {
+	if where == "arm" && s.Media() != "" && !says("still inserted", "may have been changed", "still applied") {
 		fail("%s is in the drive", s.Media())
 	}
 	if where == "arm" && len(s.Resets()) != 0 {
 		fail("resets %v", s.Resets())
 	}
-	if where == "cycle" && len(s.Resets()) != 0 && !says("wanted,") {
+	if where == "cycle" && len(s.Resets()) != 0 && !says("expected O") {
 		fail("resets %v", s.Resets())
 	}
 	select {
@@ -117,7 +117,7 @@ func TestCancelledAfterALostAnswerSaysWhatMayBe(t *testing.T) {
 		method, path string
 		says         string
 	}{
-		{BootPXE, http.MethodPatch, "/redfish/v1/Systems/1", "the override may be in force"},
+		{BootPXE, http.MethodPatch, "/redfish/v1/Systems/1", "the override may be in effect"},
 		{BootMedia, http.MethodPost, "/redfish/v1/Managers/1/**", "may have been changed"},
 	} {
 		s, cfg, _ := faulty(t, redfishtest.Generic())

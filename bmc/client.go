@@ -86,7 +86,7 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 		return c, nil
 	}
 	if endpoint.Scheme == "http" {
-		log.WarnContext(ctx, "the BMC's password is sent unencrypted; write its address as https://")
+		log.WarnContext(ctx, "the BMC password is sent unencrypted; use an https:// address")
 	}
 	api, err := gofish.ConnectContext(context.WithValue(ctx, offlineKey{}, true), gofish.ClientConfig{
 		Endpoint:          endpoint.String(),

@@ -132,15 +132,15 @@ func parseAddress(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil {
 		// The error of url.Parse contains its input, which may contain credentials (I9).
-		return nil, errors.New("the BMC address is not a URL; write bmc.address as https://host[:port]")
+		return nil, errors.New("the BMC address is not a URL; set bmc.address to https://host[:port]")
 	}
 	switch {
 	case u.User != nil:
-		return nil, fmt.Errorf("the BMC address of host %q holds a user name; move it to bmc.username and the password to bmc.passwordEnv or bmc.passwordFile", u.Hostname())
+		return nil, fmt.Errorf("the BMC address of host %q contains a username; move it to bmc.username and the password to bmc.passwordEnv or bmc.passwordFile", u.Hostname())
 	case u.Scheme != "https" && u.Scheme != "http" && u.Scheme != schemeIPMI:
-		return nil, fmt.Errorf("the BMC address of host %q has the scheme %q; write https://host[:port] or ipmi://host[:port]", u.Hostname(), u.Scheme)
+		return nil, fmt.Errorf("the BMC address of host %q has the unsupported scheme %q; use https://host[:port] or ipmi://host[:port]", u.Hostname(), u.Scheme)
 	case u.Hostname() == "":
-		return nil, errors.New("the BMC address has no host; write bmc.address as https://host[:port]")
+		return nil, errors.New("the BMC address has no host; set bmc.address to https://host[:port]")
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }

@@ -20,9 +20,9 @@ func TestConfigMistakesAreExplained(t *testing.T) {
 		says   string
 	}{
 		"no address":           {func(c *Config) { c.Address = " " }, "set bmc.address"},
-		"a strange scheme":     {func(c *Config) { c.Address = "ssh://127.0.0.1" }, "write https://host"},
+		"a strange scheme":     {func(c *Config) { c.Address = "ssh://127.0.0.1" }, `scheme "ssh"`},
 		"no host":              {func(c *Config) { c.Address = "https:///redfish" }, "has no host"},
-		"not a URL":            {func(c *Config) { c.Address = "https://[::1" }, "write bmc.address"},
+		"not a URL":            {func(c *Config) { c.Address = "https://[::1" }, "bmc.address to https://"},
 		"no user":              {func(c *Config) { c.Username = "" }, "set bmc.username"},
 		"no password":          {func(c *Config) { c.Password = "" }, "bmc.passwordEnv"},
 		"an unknown boot mode": {func(c *Config) { c.BootMode = "csm" }, "uefi or legacy"},

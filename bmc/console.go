@@ -145,7 +145,7 @@ func (c *Client) managerConsoles(ctx context.Context, m *machine, sys *systemDoc
 	if at := below(manager.path, string(manager.Protocols)); at != "" {
 		var document map[string]json.RawMessage
 		if _, err := c.get(ctx, at, &document); err != nil && !absent(err) {
-			return manager, nil, fmt.Errorf("read the protocols of the manager: %w", err)
+			return manager, nil, fmt.Errorf("read the manager's protocols: %w", err)
 		}
 		protocols = map[string]protocolDocument{}
 		for name, raw := range document {

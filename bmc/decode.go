@@ -142,7 +142,7 @@ func lastElement(path string) string {
 	return path[strings.LastIndexByte(path, '/')+1:]
 }
 
-var errEmptyDocument = errors.New("the answer is empty")
+var errEmptyDocument = errors.New("the response is empty")
 
 // decode parses a document, and repairs it if necessary.
 func decode(body []byte, into any) error {

@@ -16,46 +16,46 @@ import (
 var (
 	// ErrUnauthorized: the BMC refused the user name or password, or dropped the session twice.
 	// There is no further log-in, because BMCs lock accounts.
-	ErrUnauthorized = errors.New("the BMC refused the user name or password")
+	ErrUnauthorized = errors.New("the BMC rejected the credentials")
 	// ErrNotTried: the BMC refused this user name and password a short time ago, and was not asked
 	// again. The error is also ErrUnauthorized.
-	ErrNotTried = errors.New("the password was refused before")
+	ErrNotTried = errors.New("the password was already rejected")
 	// ErrNoAccount: Config has no user name or no password. The BMC was not asked.
-	ErrNoAccount = errors.New("there is no user name or password for the BMC")
+	ErrNoAccount = errors.New("the BMC username or password is missing")
 	// ErrPasswordChange: the BMC accepts the password, but it must be changed before anything else
 	// is allowed (DSP0266, "Password change required handling").
-	ErrPasswordChange = errors.New("the password of the BMC's account must be changed first")
+	ErrPasswordChange = errors.New("the BMC password must be changed first")
 	// ErrForbidden: the account lacks the right for this request (403).
-	ErrForbidden = errors.New("the BMC's account lacks the right to do this")
+	ErrForbidden = errors.New("the BMC user has insufficient privileges")
 	// ErrUnreachable: there was no answer from the BMC.
-	ErrUnreachable = errors.New("the BMC cannot be reached")
+	ErrUnreachable = errors.New("the BMC is unreachable")
 	// ErrOverrideNotKept: the BMC accepted a boot override, but does not show it (I4).
 	ErrOverrideNotKept = errors.New("the BMC accepted the boot override but did not keep it")
 	// ErrOverrideRefused: every way to write the boot override was refused.
 	ErrOverrideRefused = errors.New("the BMC refused the boot override")
 	// ErrMustBeOff: the machine is in its firmware, and the BMC takes no boot override until it is off
 	// or runs an operating system. The error is also ErrOverrideRefused.
-	ErrMustBeOff = errors.New("the machine is in its firmware and must be off")
+	ErrMustBeOff = errors.New("the machine is in POST or firmware setup and must be powered off")
 	// ErrNoMedia: the BMC shows no virtual CD.
-	ErrNoMedia = errors.New("the BMC shows no virtual CD")
+	ErrNoMedia = errors.New("the BMC has no virtual CD")
 	// ErrMediaRefused: the BMC refused all requests to insert or eject a medium, or accepted one
 	// and does not show the result.
-	ErrMediaRefused = errors.New("the BMC did not take the virtual medium")
+	ErrMediaRefused = errors.New("the BMC did not accept the virtual medium")
 	// ErrNoSystem: the BMC shows no ComputerSystem, or not the requested one.
-	ErrNoSystem = errors.New("the BMC shows no such system")
+	ErrNoSystem = errors.New("the BMC has no such system")
 	// ErrAmbiguousSystem: the BMC has several systems, and nothing says which one is meant.
 	ErrAmbiguousSystem = errors.New("the BMC has several systems")
 	// ErrLicence: the BMC needs a licence for this request (403). The password is right.
 	ErrLicence = errors.New("the BMC has no licence for this")
 	// ErrPowerTimeout: the machine did not reach the power state in time.
-	ErrPowerTimeout = errors.New("the power state was not reached in time")
+	ErrPowerTimeout = errors.New("timed out waiting for the power state")
 	// ErrPowerRefused: every reset type was refused.
 	ErrPowerRefused = errors.New("the BMC refused to change the power state")
 	// ErrSessionLimit: all sessions of the BMC are in use (RAC0218 on iDRAC), and it does not
 	// accept Basic authentication.
-	ErrSessionLimit = errors.New("the BMC has no session left")
+	ErrSessionLimit = errors.New("the BMC has no free session")
 	// ErrNotPermitted: Config.Permit refused a request, and it was not sent.
-	ErrNotPermitted = errors.New("the BMC was not asked")
+	ErrNotPermitted = errors.New("the request was not sent to the BMC")
 	// ErrClosed: the Client was closed.
 	ErrClosed = errors.New("the BMC client is closed")
 )
@@ -65,51 +65,51 @@ var hints = []struct {
 	kind error
 	text string
 }{
-	{ErrUnauthorized, "check bmc.username (now %q) and the variable or file its password comes from; one attempt was made and no more, so that the account is not locked"},
+	{ErrUnauthorized, "check bmc.username (now %q) and the variable or file its password comes from; the login was not retried, to avoid a lockout"},
 	{ErrNoAccount, "set bmc.username, and bmc.passwordEnv or bmc.passwordFile"},
-	{ErrPasswordChange, "give %q another password, on the BMC's own page or by a PATCH of Password to the account that the BMC names, and then correct the variable or file of bmc.passwordEnv or bmc.passwordFile"},
+	{ErrPasswordChange, "change the password of %q in the BMC's web UI or by a PATCH of Password to the account that the BMC names, then update the variable or file of bmc.passwordEnv or bmc.passwordFile"},
 	{ipmi.ErrPrivilege, "grant %q that level for IPMI over LAN in the BMC's web UI, or change bmc.ipmiPrivilege (default: operator)"},
-	{ErrForbidden, "give %q the rights to read, to configure boot and to control power on the BMC's own page, or use another account; the password is fine"},
+	{ErrForbidden, "allow %q to read, configure boot and control power in the BMC's web UI, or use other credentials; the password is valid"},
 	{ErrNotPermitted, "another controller may be working on the machine now"},
-	{ErrMustBeOff, "its power was left alone; switch it off with `provision bmc power off` and try again"},
+	{ErrMustBeOff, "its power state is unchanged; power it off with `provision bmc power off` and retry"},
 	{ErrOverrideNotKept, "the machine was not reset; set bmc.bootMode to the mode its BIOS uses, or check its boot settings and BMC firmware version"},
-	{ErrOverrideRefused, "the machine was not reset; check that the account may configure boot and that PXE is enabled in the BIOS"},
-	{errNoRedfish, "use bmc.boot: pxe, or write bmc.address as https://host if the BMC has Redfish"},
+	{ErrOverrideRefused, "the machine was not reset; check that the BMC user may configure boot and that PXE is enabled in the BIOS"},
+	{errNoRedfish, "use bmc.boot: pxe, or set bmc.address to https://host if the BMC has Redfish"},
 	{ErrNoMedia, "virtual media may need a licence on this BMC (HPE iLO Advanced, Supermicro DCMS, Dell Enterprise); use bmc.boot: pxe otherwise"},
-	{ErrMediaRefused, "the machine was not reset; check that the BMC reaches the image's host and port, and that no other medium is mounted on the BMC's own page"},
+	{ErrMediaRefused, "the machine was not reset; check that the BMC reaches the image's host and port, and that no other medium is mounted in the BMC's web UI"},
 	{ErrNoSystem, "check that bmc.address is a server's own BMC and that bmc.system, if set, is one of its systems"},
 	{ErrAmbiguousSystem, "set bmc.system to one of them"},
-	{errTooMany, "check that bmc.address is a server's own BMC, and not the manager of many"},
-	{ErrLicence, "install the licence on the BMC, which some need for all of Redfish, or write bmc.address as ipmi://HOST, because IPMI needs no licence for power and PXE; the password is fine"},
-	{errNoShutdown, "the power was not cut; shut the machine down from its operating system, or leave out --graceful"},
-	{errLegacyBIOS, "boot it by PXE, or set bmc.bootMode to uefi, which changes the BIOS: a system that was installed in legacy mode will not start then"},
-	{ErrPowerTimeout, "look at the machine's console and at the BMC's event log"},
-	{ErrPowerRefused, "check that the account may control power and that the BMC's own page can do it"},
-	{ipmi.ErrFull, "close other programs that use IPMI; a BMC ends an idle session after a minute"},
-	{ipmi.ErrTooLong, "give the BMC's account a shorter one, or write bmc.address as https://host if the BMC has Redfish"},
-	{ipmi.ErrVersion, "update the BMC's firmware, or leave bmc out and switch the machine on by hand"},
-	{ipmi.ErrSuite, "enable one of them on the BMC's own page; the password was not tried"},
+	{errTooMany, "check that bmc.address is a server's own BMC, and not an aggregator"},
+	{ErrLicence, "install the licence on the BMC, which some need for all of Redfish, or set bmc.address to ipmi://HOST, because IPMI needs no licence for power and PXE; the password is valid"},
+	{errNoShutdown, "the power was not cut; shut the machine down from its operating system, or omit --graceful"},
+	{errLegacyBIOS, "boot it by PXE, or set bmc.bootMode to uefi, which changes the BIOS: a system that was installed in legacy mode will no longer boot"},
+	{ErrPowerTimeout, "check the machine's console and the BMC's event log"},
+	{ErrPowerRefused, "check that the BMC user may control power and that power control works in the BMC's web UI"},
+	{ipmi.ErrFull, "close other IPMI clients; a BMC closes an idle session after a minute"},
+	{ipmi.ErrTooLong, "use shorter credentials, or set bmc.address to https://host if the BMC has Redfish"},
+	{ipmi.ErrVersion, "update the BMC's firmware, or omit bmc and power on the machine manually"},
+	{ipmi.ErrSuite, "enable one of them in the BMC's web UI, for the level of bmc.ipmiPrivilege (default: operator); the password was not tried"},
 	{ipmi.ErrNobody, "check bmc.address, that UDP reaches its port, and that IPMI over LAN is enabled"},
 	{ipmi.ErrNoAnswer, "check the network to the BMC, or reset the BMC; the machine keeps running"},
 	{ipmi.ErrGarbled, "check the network to the BMC and retry, or update the BMC's firmware"},
-	{ErrSessionLimit, "close sessions on the BMC, or wait some 30 minutes until they time out"},
-	{errFingerprint, "if the BMC was replaced or its certificate renewed, read the new fingerprint on the BMC's own page and correct bmc.fingerprint; otherwise somebody intercepts the connection to the BMC"},
-	{errCertificate, "set bmc.caFile to the authority that signed the BMC's certificate, or bmc.fingerprint to the key's fingerprint after comparing it with the BMC's own page, or bmc.insecure: true"},
-	{errBadCertificate, "give the BMC a new certificate; if the serial number of this one is negative, GODEBUG=x509negativeserial=1 in the environment of this program accepts it"},
+	{ErrSessionLimit, "close sessions on the BMC, or wait about 30 minutes until they time out"},
+	{errFingerprint, "if the BMC was replaced or its certificate renewed, read the new fingerprint in the BMC's web UI and update bmc.fingerprint; otherwise the connection to the BMC is being intercepted"},
+	{errCertificate, "set bmc.caFile to the CA that signed the BMC's certificate, or bmc.fingerprint to the key's fingerprint after comparing it with the BMC's web UI, or bmc.insecure: true"},
+	{errBadCertificate, "give the BMC a new certificate; if the serial number of this one is negative, GODEBUG=x509negativeserial=1 in the environment of provision accepts it"},
 	{errOldTLS, "update the BMC's firmware, or set bmc.legacyTLS: true"},
-	{errBodyTooLarge, "check that bmc.address is a server's own BMC, and the version of its firmware"},
+	{errBodyTooLarge, "check that bmc.address is a server's own BMC, and its firmware version"},
 	{errSilent, "its web server seems to hang: reset the BMC, for example with `ipmitool mc reset cold`; the machine keeps running; if the BMC is only slow, raise bmc.timeout"},
-	{ErrUnreachable, "check bmc.address, the network to it and that Redfish is enabled" + tryIt + "; write ipmi://host for a BMC without Redfish"},
+	{ErrUnreachable, "check bmc.address, the network to it and that Redfish is enabled" + tryIt + "; use ipmi://host for a BMC without Redfish"},
 }
 
 // tryIt is the part of a hint that shows how to ask a BMC by hand. explain fills in its address.
-const tryIt = ", so that `curl -k ADDRESS/redfish/v1/` answers"
+const tryIt = ", so that `curl -k ADDRESS/redfish/v1/` responds"
 
 // errGaveUp ends an operation that has used its own time, and not that of its caller.
-var errGaveUp = errors.New("gave up")
+var errGaveUp = errors.New("timed out")
 
 // errSilent means that the web server of a BMC hangs.
-var errSilent = errors.New("it accepts connections but does not answer")
+var errSilent = errors.New("it accepts connections but does not respond")
 
 // Error is an error of a BMC, for a person.
 type Error struct {
@@ -262,9 +262,9 @@ func (r *refusal) Error() string {
 		message = "no reason given"
 	}
 	if r.task != "" {
-		return r.scrub(fmt.Sprintf("the task %s ended as %s (%s)", r.path, r.task, message))
+		return r.scrub(fmt.Sprintf("the task %s finished as %s (%s)", r.path, r.task, message))
 	}
-	return r.scrub(fmt.Sprintf("%s %s answered HTTP %d (%s)", r.method, r.path, r.status, message))
+	return r.scrub(fmt.Sprintf("%s %s returned HTTP %d (%s)", r.method, r.path, r.status, message))
 }
 
 // Unwrap returns the kinds that follow from the answer.

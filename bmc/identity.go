@@ -72,7 +72,7 @@ func (c *Client) addBoot(ctx context.Context, m *machine, sys *systemDocument, i
 		if ctx.Err() != nil || errors.Is(err, ErrUnauthorized) {
 			return err
 		}
-		c.log.DebugContext(ctx, "skip the settings of the system", "reason", err)
+		c.log.DebugContext(ctx, "skipping the system settings", "reason", err)
 	}
 	if id.Boot != (BootOverride{}) {
 		id.Sources["boot"] = at + "#/Boot"
@@ -155,7 +155,7 @@ func (c *Client) chassisOf(ctx context.Context, sys *systemDocument) ([]*chassis
 		case err == nil:
 			all = append(all, d)
 		case absent(err):
-			c.log.DebugContext(ctx, "skip a chassis", "path", p, "reason", err)
+			c.log.DebugContext(ctx, "skipping a chassis", "path", p, "reason", err)
 		default:
 			return nil, err
 		}
@@ -178,7 +178,7 @@ func (c *Client) enclosuresOf(ctx context.Context, v vendor) []*chassisDocument 
 	for _, name := range v.enclosureBox {
 		d, err := c.readChassis(ctx, strings.TrimRight(string(c.root.Chassis), "/")+"/"+name)
 		if err != nil {
-			c.log.DebugContext(ctx, "skip an enclosure", "name", name, "reason", err)
+			c.log.DebugContext(ctx, "skipping an enclosure", "name", name, "reason", err)
 			continue
 		}
 		out = append(out, d)

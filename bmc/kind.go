@@ -33,7 +33,7 @@ func ParseBootKind(s string) (BootKind, error) {
 		return k, nil
 	case BootDisk: // this does not install a node
 	}
-	return "", fmt.Errorf("the boot kind %q is unknown; write bmc.boot as %s, %s or %s", s, BootPXE, BootHTTP, BootMedia)
+	return "", fmt.Errorf("unknown boot method %q; set bmc.boot to %s, %s or %s", s, BootPXE, BootHTTP, BootMedia)
 }
 
 // BootRequest describes the next boot of a machine.
@@ -74,19 +74,19 @@ func aimOf(r BootRequest, mode string) (aim, error) {
 		a.targets = []string{targetHdd}
 	case BootHTTP:
 		if otherMode(mode, modeUEFI) {
-			return aim{}, fmt.Errorf("boot kind %s needs the boot mode UEFI, and bmc.bootMode is %s; set bmc.bootMode to uefi", BootHTTP, strings.ToLower(mode))
+			return aim{}, fmt.Errorf("boot method %s requires UEFI, but bmc.bootMode is %s; set bmc.bootMode to uefi", BootHTTP, strings.ToLower(mode))
 		}
 		if r.HTTPBootURI != "" && !webURI(r.HTTPBootURI) {
-			return aim{}, fmt.Errorf("the HTTP boot URI %q is none; write http://host/path", r.HTTPBootURI)
+			return aim{}, fmt.Errorf("the HTTP boot URI %q is invalid; use http://host/path", r.HTTPBootURI)
 		}
 		a.targets, a.uri = httpTargets, r.HTTPBootURI
 	case BootMedia:
 		if !webURI(r.MediaURI) {
-			return aim{}, fmt.Errorf("the medium %q is no URI; write http://host/image.iso, at an address that the BMC can reach", r.MediaURI)
+			return aim{}, fmt.Errorf("the medium %q is not a valid URI; use http://host/image.iso, at an address that the BMC can reach", r.MediaURI)
 		}
 		a.targets = cdTargets
 	default:
-		return aim{}, fmt.Errorf("the boot kind %q is unknown; use %s, %s, %s or %s", r.Kind, BootPXE, BootHTTP, BootMedia, BootDisk)
+		return aim{}, fmt.Errorf("unknown boot method %q; use %s, %s, %s or %s", r.Kind, BootPXE, BootHTTP, BootMedia, BootDisk)
 	}
 	return a, nil
 }

@@ -22,7 +22,7 @@ func TestBootKindsOfAnInventory(t *testing.T) {
 		}
 	}
 	for _, in := range []string{"cd", "disk", "http"} {
-		if _, err := ParseBootKind(in); err == nil || !strings.Contains(err.Error(), "write bmc.boot as pxe, uefi-http or virtual-media") {
+		if _, err := ParseBootKind(in); err == nil || !strings.Contains(err.Error(), "bmc.boot to pxe, uefi-http or virtual-media") {
 			t.Errorf("%q: error is %v", in, err)
 		}
 	}
@@ -39,9 +39,9 @@ func TestBootRequestsThatMakeNoSense(t *testing.T) {
 		mode    string
 		says    string
 	}{
-		"a medium without URI":   {BootRequest{Kind: BootMedia}, "", "no URI"},
+		"a medium without URI":   {BootRequest{Kind: BootMedia}, "", "valid URI"},
 		"a medium that is local": {BootRequest{Kind: BootMedia, MediaURI: "/tmp/talos.iso"}, "", "at an address that the BMC can reach"},
-		"a medium with password": {BootRequest{Kind: BootMedia, MediaURI: "http://u:p@h/x.iso"}, "", "no URI"},
+		"a medium with password": {BootRequest{Kind: BootMedia, MediaURI: "http://u:p@h/x.iso"}, "", "valid URI"},
 		"a strange boot URI":     {BootRequest{Kind: BootHTTP, HTTPBootURI: "tftp://h/x"}, "", "http://host/path"},
 		"HTTP boot in a BIOS":    {BootRequest{Kind: BootHTTP}, "legacy", "set bmc.bootMode to uefi"},
 		"an unknown kind":        {BootRequest{Kind: "floppy"}, "", "use pxe, uefi-http"},

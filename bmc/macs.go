@@ -132,7 +132,7 @@ func (c *Client) list(ctx context.Context, collection string, most int) []string
 	}
 	members, err := c.members(ctx, collection)
 	if err != nil {
-		c.log.DebugContext(ctx, "skip a collection", "path", collection, "reason", err)
+		c.log.DebugContext(ctx, "skipping a collection", "path", collection, "reason", err)
 	}
 	return members[:min(len(members), most)]
 }
@@ -144,7 +144,7 @@ func (c *Client) glance(ctx context.Context, path string, into any) bool {
 	}
 	_, err := c.fetch(ctx, request{method: http.MethodGet, path: path}, 2, into)
 	if err != nil {
-		c.log.DebugContext(ctx, "skip a resource", "path", path, "reason", err)
+		c.log.DebugContext(ctx, "skipping a resource", "path", path, "reason", err)
 	}
 	return err == nil
 }

@@ -223,7 +223,7 @@ func (c *Client) unsure(ctx context.Context, d *driveDocument, err error, done f
 	grace, cancel := within(context.WithoutCancel(ctx), c.cfg.Timeouts.Logout)
 	defer cancel()
 	if shown, _, _ := c.lookAtDrive(grace, d.path, 1, done); shown {
-		return fmt.Errorf("%w; the change of the virtual medium in %s was made nevertheless", err, d.path)
+		return fmt.Errorf("%w; the change of the virtual medium in %s was still applied", err, d.path)
 	}
 	return fmt.Errorf("%w; the virtual medium in %s may have been changed", err, d.path)
 }
@@ -233,7 +233,7 @@ func (c *Client) lookAtDrive(ctx context.Context, path string, looks int, done f
 	for look := range looks {
 		if look > 0 {
 			if err := sleep(ctx, c.cfg.Timeouts.Poll); err != nil {
-				return false, d, fmt.Errorf("the virtual medium was sent and is not shown: %w", err)
+				return false, d, fmt.Errorf("the virtual medium was sent, but the BMC does not report it: %w", err)
 			}
 		}
 		now, err := c.readDrive(ctx, path)

@@ -213,7 +213,7 @@ func TestMediumIsTakenBackWhenTheOverrideIsRefused(t *testing.T) {
 		s := service(t, hardware(p))
 		s.Inject(redfishtest.Fault{Method: http.MethodPatch, Path: "/redfish/v1/Systems/*", Action: redfishtest.IgnoreWrite()})
 		_, err := dial(t, configFor(t, s)).Arm(t.Context(), BootRequest{Kind: BootMedia, MediaURI: isoURI})
-		if !errors.Is(err, ErrOverrideNotKept) || strings.Contains(err.Error(), "stays inserted") {
+		if !errors.Is(err, ErrOverrideNotKept) || strings.Contains(err.Error(), "still inserted") {
 			t.Errorf("%s: error is %v", p.Name, err)
 		}
 		if s.Media() != "" {

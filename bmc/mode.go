@@ -14,7 +14,7 @@ const (
 	modeLegacy = string(schemas.LegacyBootSourceOverrideMode)
 )
 
-var errLegacyBIOS = errors.New("an HTTP boot needs UEFI, and the BIOS is in legacy mode")
+var errLegacyBIOS = errors.New("an HTTP boot requires UEFI, but the BIOS is in legacy mode")
 
 // ModeChange is a lasting change of the BIOS's boot mode. A system that was installed in the old
 // mode does not start in the new one. The zero value means that the mode stays.
@@ -28,7 +28,7 @@ func (m ModeChange) String() string {
 	if m.To == "" {
 		return ""
 	}
-	return fmt.Sprintf("the boot mode of the BIOS changes from %s to %s, as bmc.bootMode asks", cmp.Or(m.From, "an unknown one"), m.To)
+	return fmt.Sprintf("the BIOS boot mode changes from %s to %s, to match bmc.bootMode", cmp.Or(m.From, "an unknown mode"), m.To)
 }
 
 // parseBootMode returns the Redfish name of a boot mode, or "" if none is given.
@@ -41,7 +41,7 @@ func parseBootMode(mode string) (string, error) {
 	case "legacy", "bios":
 		return modeLegacy, nil
 	}
-	return "", fmt.Errorf("the boot mode %q is unknown; write bmc.bootMode as uefi or legacy", mode)
+	return "", fmt.Errorf("unknown boot mode %q; set bmc.bootMode to uefi or legacy", mode)
 }
 
 // modeFor returns the mode that an override must have. "" means the one that the machine has.

@@ -116,9 +116,9 @@ func (a *attempt) interrupted(err error) error {
 	case a.writes == 0 && a.last == nil:
 		return err
 	case a.last == nil:
-		return fmt.Errorf("it was sent, but could not be read back and may be in force: %w", err)
+		return fmt.Errorf("it was sent, but could not be read back and may be in effect: %w", err)
 	case errors.Is(err, errGaveUp):
 		return fmt.Errorf("%w: %w; last: %w", ErrOverrideRefused, err, a.last)
 	}
-	return fmt.Errorf("%w; last: %w; the override may be in force", err, a.last)
+	return fmt.Errorf("%w; last: %w; the override may be in effect", err, a.last)
 }

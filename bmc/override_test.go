@@ -157,7 +157,7 @@ func TestCancelledDuringTheWriteSaysSo(t *testing.T) {
 	defer cancel()
 	s.Inject(redfishtest.Fault{Method: "PATCH", Times: 1, Action: redfishtest.Call(func(*redfishtest.Service) { cancel() })})
 	_, err := c.ArmNetworkBoot(ctx)
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "it was sent, but could not be read back and may be in force") {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "read back and may be in effect") {
 		t.Errorf("error is %v", err)
 	}
 	if s.Override().Target != "Pxe" {

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	errNoShutdown   = errors.New("the operating system cannot be asked to shut down")
+	errNoShutdown   = errors.New("a graceful shutdown is not available")
 	errNoneAccepted = errors.New("the BMC accepted no reset")
 )
 
@@ -94,7 +94,7 @@ func (c *Client) shutDown(ctx context.Context, patience time.Duration) error {
 	case ctx.Err() != nil || !errors.Is(err, ErrPowerTimeout):
 		return err
 	}
-	c.log.InfoContext(ctx, "the operating system did not shut down; power off", "reason", c.secrets.scrub(err.Error()))
+	c.log.InfoContext(ctx, "the operating system did not shut down; forcing power off", "reason", c.secrets.scrub(err.Error()))
 	_, err = c.reach(ctx, way(Off), sys)
 	return err
 }
@@ -249,12 +249,12 @@ func final(err error) bool {
 
 // gaveUp says which state the BMC shows instead, and why that may be.
 func (j *journey) gaveUp(parent context.Context, cause error) error {
-	err := fmt.Errorf("%w: %s wanted, %s shown after %s", ErrPowerTimeout, j.want, j.state, j.budget)
+	err := fmt.Errorf("%w: expected %s, got %s after %s", ErrPowerTimeout, j.want, j.state, j.budget)
 	if j.count == 0 && !j.moved {
 		err = fmt.Errorf("%w; %w", err, errNoneAccepted)
 	}
 	if parent.Err() != nil { // the caller stopped, and not this operation
-		err = fmt.Errorf("%s wanted, %s shown: %w", j.want, j.state, cause)
+		err = fmt.Errorf("expected %s, got %s: %w", j.want, j.state, cause)
 		if j.count > 0 {
 			err = fmt.Errorf("%w; the reset was sent", err)
 		}

@@ -249,7 +249,7 @@ func TestMachineThatNeverReactsIsATimeout(t *testing.T) {
 	cfg := configFor(t, s)
 	cfg.Timeouts.Power = 2 * time.Second
 	err := dial(t, cfg).PowerOn(t.Context())
-	if !errors.Is(err, ErrPowerTimeout) || !strings.Contains(err.Error(), "On wanted, Off shown after 2s") {
+	if !errors.Is(err, ErrPowerTimeout) || !strings.Contains(err.Error(), "On, got Off after 2s") {
 		t.Errorf("error is %v", err)
 	}
 	if n := len(s.Resets()); n > maxPresses {
@@ -277,7 +277,7 @@ func TestCancelledPowerOnSaysWhatIsShown(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	err := c.PowerOn(ctx)
-	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrPowerTimeout) || !strings.Contains(err.Error(), "On wanted, PoweringOn shown") {
+	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrPowerTimeout) || !strings.Contains(err.Error(), "On, got PoweringOn") {
 		t.Errorf("error is %v", err)
 	}
 }

@@ -21,18 +21,18 @@ const referencePage = `# BMC vendors and errors
 
 ## Support matrix
 
-Each row shows what the program does with one emulated BMC. The paths are below /redfish/v1.
+Each row shows what provision does with one emulated BMC. The paths are below /redfish/v1.
 
 %s
 ## Board serials
 
-The program looks for the serial of the mainboard in these places, and then in the standard ones: an
+provision looks for the board serial in these places, and then in the standard ones: an
 entry of the Assembly, or a chassis that is a board.
 
 %s
 ## BIOS settings that the plan reads
 
-A boot from the network in UEFI mode needs these settings. In a name, # stands for a number and * for
+A network boot in UEFI mode needs these settings. In a name, # stands for a number and * for
 any text. If several settings have such a name, one that is enabled is enough.
 
 %s

@@ -131,7 +131,7 @@ func TestMissingRightsAreToldAsThat(t *testing.T) {
 			if !errors.Is(err, ErrForbidden) || errors.Is(err, ErrNoSystem) || errors.Is(err, ErrUnauthorized) {
 				t.Fatalf("error is %v", err)
 			}
-			for _, want := range []string{"lacks the right", `"` + testUser + `"`, "insufficient privileges"} {
+			for _, want := range []string{ErrForbidden.Error(), `"` + testUser + `"`, "insufficient privileges"} {
 				if !strings.Contains(err.Error(), want) {
 					t.Errorf("error does not say %q: %v", want, err)
 				}

@@ -69,7 +69,7 @@ func (c *Client) fetch(ctx context.Context, r request, tries int, into any) (str
 		if try >= tries || !transient(err) || neverConnected(err) && !c.connected.Load() {
 			return "", err
 		}
-		c.log.DebugContext(ctx, "read again", "path", r.path, "try", try, "reason", c.secrets.scrub(err.Error()))
+		c.log.DebugContext(ctx, "retrying the read", "path", r.path, "try", try, "reason", c.secrets.scrub(err.Error()))
 		if wait := c.pauseFor(ctx, try, err); wait != nil {
 			return "", fmt.Errorf("%w (last: %w)", wait, err)
 		}
@@ -87,7 +87,7 @@ func (c *Client) usable(ctx context.Context, r request, a answer) bool {
 		return false
 	}
 	if _, told := c.warned.LoadOrStore(r.path, true); !told {
-		c.log.WarnContext(ctx, "the BMC answers with an error and a complete document, which is used", "reason", c.refuse(r, a).Error(), "path", r.path)
+		c.log.WarnContext(ctx, "the BMC returned an error with a complete document; using the document", "reason", c.refuse(r, a).Error(), "path", r.path)
 	}
 	return true
 }
@@ -108,7 +108,7 @@ type badDocument struct {
 }
 
 func (b *badDocument) Error() string {
-	return fmt.Sprintf("GET %s answered no usable document: %v", b.path, b.err)
+	return fmt.Sprintf("GET %s returned no usable document: %v", b.path, b.err)
 }
 func (b *badDocument) Unwrap() error { return b.err }
 
@@ -271,7 +271,7 @@ func (c *Client) send(ctx context.Context, r request) (answer, error) {
 		return rec.answer, nil
 	}
 	if err == nil {
-		err = errors.New("no answer")
+		err = errors.New("no response")
 	}
 	if rec.reused && ctx.Err() == nil {
 		err = fmt.Errorf("%w: %w", errStale, err)

@@ -106,7 +106,7 @@ func (r *recorder) activate(ctx context.Context) error {
 func (r *recorder) keepAlive(life context.Context) {
 	for sleep(life, ipmi.KeepAlive) == nil {
 		if err := r.tend(life, life); err != nil {
-			r.log.DebugContext(life, "the serial console is not recorded at the moment", "reason", err)
+			r.log.DebugContext(life, "the serial console is currently not being recorded", "reason", err)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func (c *Client) firstLogin(ctx context.Context) error {
 		err := c.login(ctx)
 		c.release()
 		if errors.Is(err, errStale) && try == 1 {
-			c.log.WarnContext(ctx, "the connection broke during the log-in; log in over a new one")
+			c.log.WarnContext(ctx, "the connection broke during login; reconnecting")
 			continue
 		}
 		// Only a BMC that says that it is starting is asked again. Any other error may have counted
@@ -117,7 +117,7 @@ func (c *Client) login(ctx context.Context) error {
 	}
 	switch {
 	case refused.says(sessionsFull...) || refused.mentions("maximum number of user sessions"):
-		c.useBasic(ctx, "the BMC has no session left")
+		c.useBasic(ctx, "the BMC has no free session")
 		c.full = true
 		return nil
 	case a.status == http.StatusNotFound || a.status == http.StatusMethodNotAllowed || a.status == http.StatusNotImplemented:
@@ -147,11 +147,11 @@ func (c *Client) adopt(ctx context.Context, a answer) error {
 	c.secrets.learn(token)
 	if token == "" {
 		// A session without its token cannot be used, but it is still open.
-		c.useBasic(ctx, "the BMC gave no session token")
+		c.useBasic(ctx, "the BMC returned no session token")
 		return nil
 	}
 	if session == "" {
-		c.log.WarnContext(ctx, "the BMC did not say where its session is; it stays open until it times out")
+		c.log.WarnContext(ctx, "the BMC returned no session location; the session stays open until it times out")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (c *Client) adopt(ctx context.Context, a answer) error {
 func (c *Client) useBasic(ctx context.Context, why string) {
 	c.basic = true
 	c.token = ""
-	c.log.DebugContext(ctx, "use Basic authentication", "reason", why)
+	c.log.DebugContext(ctx, "using Basic authentication", "reason", why)
 }
 
 // probeBasic checks whether the BMC accepts the account, because Basic authentication has no
@@ -189,7 +189,7 @@ func (c *Client) probeBasic(ctx context.Context) error {
 func (c *Client) relogin(ctx context.Context) error {
 	old := c.session
 	c.session = ""
-	c.log.InfoContext(ctx, "the BMC dropped the session; log in again")
+	c.log.InfoContext(ctx, "the BMC dropped the session; logging in again")
 	if err := c.login(ctx); err != nil {
 		c.session = old // Close tries to delete it
 		return fmt.Errorf("log in again after the session was dropped: %w", err)
@@ -219,7 +219,7 @@ func (c redfish) logout(ctx context.Context) error {
 			c.token = ""
 			return nil
 		default:
-			last = fmt.Errorf("the session's deletion answered HTTP %d", a.status)
+			last = fmt.Errorf("deleting the session returned HTTP %d", a.status)
 		}
 	}
 	return fmt.Errorf("the session stays open until it times out: %w", last)

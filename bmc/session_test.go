@@ -23,7 +23,7 @@ func TestWrongPasswordIsTriedOnce(t *testing.T) {
 			if !errors.Is(err, ErrUnauthorized) {
 				t.Fatalf("error is %v", err)
 			}
-			for _, want := range []string{s.URL(), `"` + testUser + `"`, "check bmc.username", "one attempt"} {
+			for _, want := range []string{s.URL(), `"` + testUser + `"`, "check bmc.username", "lockout"} {
 				if !strings.Contains(err.Error(), want) {
 					t.Errorf("error does not say %q: %v", want, err)
 				}

@@ -128,7 +128,7 @@ func (c *Client) choose(ctx context.Context) (*systemDocument, error) {
 		return nil, fmt.Errorf("list the systems: %w", err)
 	}
 	if len(members) == 0 {
-		return nil, fmt.Errorf("%w: it has no systems at all, as an enclosure's manager may", ErrNoSystem)
+		return nil, fmt.Errorf("%w: it has no systems at all, so it may be an enclosure manager", ErrNoSystem)
 	}
 	if c.cfg.System != "" {
 		return c.named(ctx, members)
@@ -189,7 +189,7 @@ func (c *Client) readAll(ctx context.Context, members []string, tries int) (syst
 		case errors.Is(err, ErrUnauthorized) || ctx.Err() != nil:
 			return nil, nil, err
 		default:
-			c.log.DebugContext(ctx, "skip a system", "path", m, "reason", err)
+			c.log.DebugContext(ctx, "skipping a system", "path", m, "reason", err)
 			failed = append(failed, m)
 		}
 	}

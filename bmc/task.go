@@ -55,7 +55,7 @@ func (c *Client) follow(ctx context.Context, a answer, there func(context.Contex
 	if monitor == "" {
 		return nil
 	}
-	said := "tells nothing"
+	said := "reports no status"
 	for {
 		if err := sleep(ctx, max(after, c.cfg.Timeouts.Poll)); err != nil {
 			return fmt.Errorf("%w; the task %s %s", err, monitor, said)
@@ -122,7 +122,7 @@ func (c *Client) taskEnded(monitor string, now answer) (bool, taskDocument, erro
 // String describes a task that has not ended, for an error.
 func (t taskDocument) String() string {
 	if t.State == "" {
-		return "has not ended"
+		return "has not finished"
 	}
 	said := "is " + string(t.State)
 	for _, n := range t.Messages {

@@ -66,7 +66,7 @@ func TestFailedTaskIsARefusal(t *testing.T) {
 		reply{status: 200, body: `{"TaskState":"Exception","Messages":[{"MessageId":"Base.1.8.GeneralError","Message":"The job failed."}]}`},
 		reply{})
 	err := s.armed(t)
-	if !errors.Is(err, ErrOverrideRefused) || !strings.Contains(err.Error(), "ended as Exception (GeneralError: The job failed.)") {
+	if !errors.Is(err, ErrOverrideRefused) || !strings.Contains(err.Error(), "Exception (GeneralError: The job failed.)") {
 		t.Errorf("error is %v", err)
 	}
 	wantWrites(t, s, fullBody, shortBody)

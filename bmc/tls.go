@@ -33,11 +33,11 @@ func tlsConfig(cfg Config) (*tls.Config, error) {
 	}
 	pem, err := os.ReadFile(cfg.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("read bmc.caFile: %w; correct the path or remove it", err)
+		return nil, fmt.Errorf("read bmc.caFile: %w; fix the path or remove it", err)
 	}
 	out.RootCAs = x509.NewCertPool()
 	if !out.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("bmc.caFile %s holds no PEM certificate; give it the authority's certificate", cfg.CAFile)
+		return nil, fmt.Errorf("bmc.caFile %s contains no PEM certificate; point it to the CA certificate", cfg.CAFile)
 	}
 	return out, nil
 }
@@ -55,7 +55,7 @@ func allowLegacy(c *tls.Config) {
 type wrongKey struct{ want, got string }
 
 func (w *wrongKey) Error() string {
-	return fmt.Sprintf("its key has the fingerprint %s, and %s is expected", w.got, w.want)
+	return fmt.Sprintf("its key has the fingerprint %s, expected %s", w.got, w.want)
 }
 
 func (w *wrongKey) Unwrap() error { return errFingerprint }
@@ -109,7 +109,7 @@ func parseFingerprint(s string) (string, error) {
 			return fingerprintPrefix + base64.StdEncoding.EncodeToString(sum), nil
 		}
 	}
-	return "", fmt.Errorf("bmc.fingerprint %q is no SHA-256 of a public key; write sha256/ and 44 characters of base64, or 64 hex digits", s)
+	return "", fmt.Errorf("bmc.fingerprint %q is not a valid SHA-256 of a public key; use sha256/ and 44 characters of base64, or 64 hex digits", s)
 }
 
 // Kinds of ErrUnreachable that are caused by TLS.

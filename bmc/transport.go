@@ -23,7 +23,7 @@ var errBodyTooLarge error = bodyTooLarge{}
 type bodyTooLarge struct{}
 
 func (bodyTooLarge) Error() string {
-	return fmt.Sprintf("the answer is larger than %d MiB", maxBody>>20)
+	return fmt.Sprintf("the response is larger than %d MiB", maxBody>>20)
 }
 
 func (bodyTooLarge) Unwrap() error { return ErrUnreachable }
@@ -168,7 +168,7 @@ func (g *guard) send(req *http.Request, rec *recording) (*http.Response, error) 
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
 	_ = resp.Body.Close()
 	if err != nil {
-		return nil, fmt.Errorf("read the answer: %w", err)
+		return nil, fmt.Errorf("read the response: %w", err)
 	}
 	if len(body) > maxBody {
 		return nil, errBodyTooLarge

@@ -145,7 +145,7 @@ func TestEndlessBodyIsCutOff(t *testing.T) {
 	}))
 	defer server.Close()
 	_, err := Dial(t.Context(), Config{Address: server.URL, Username: testUser, Password: testPassword, Insecure: true, Timeouts: quick()})
-	if !errors.Is(err, errBodyTooLarge) || !errors.Is(err, ErrUnreachable) || strings.Contains(err.Error(), "cannot be reached") || strings.Contains(err.Error(), "network") {
+	if !errors.Is(err, errBodyTooLarge) || !errors.Is(err, ErrUnreachable) || strings.Contains(err.Error(), ErrUnreachable.Error()) || strings.Contains(err.Error(), "network") {
 		t.Errorf("error is %v; want that the answer is too large, and nothing of the network", err)
 	}
 }

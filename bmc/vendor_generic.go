@@ -71,7 +71,7 @@ func (c *Client) genericBoard(ctx context.Context, v vendor, chassis []*chassisD
 		}
 		var a assemblyDocument
 		if _, err := c.fetch(ctx, request{method: http.MethodGet, path: string(d.Assembly)}, 2, &a); err != nil {
-			c.log.DebugContext(ctx, "skip an assembly", "path", string(d.Assembly), "reason", err)
+			c.log.DebugContext(ctx, "skipping an assembly", "path", string(d.Assembly), "reason", err)
 			continue
 		}
 		if s, i := a.boardOf(v); s != "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/pxe/bootfile"
 )
 
-const getIPXE = "run `provision assets ipxe`, or let ipxeDir name a folder with your own binaries"
+const getIPXE = "run `provision assets ipxe`, or set ipxeDir to a directory with your own binaries"
 
 // autoexecMarker is in EFI binaries that load autoexec.ipxe by themselves. Builds from before 2022,
 // such as Debian 12's, do not, and a UEFI machine would stop in iPXE without a script. BIOS
@@ -27,7 +27,7 @@ const maxBinary = 16 << 20
 // arm64 binaries are optional.
 func CheckIPXEDir(dir string) error {
 	if dir == "" {
-		return fmt.Errorf("check the iPXE binaries: no folder is configured; %s", getIPXE)
+		return fmt.Errorf("check the iPXE binaries: no directory is configured; %s", getIPXE)
 	}
 	if err := checkNeeded(dir); err != nil {
 		return fmt.Errorf("check the iPXE binaries in %s: %w; %s", dir, err, getIPXE)
@@ -47,7 +47,7 @@ func CheckIPXEDir(dir string) error {
 		}
 	}
 	if len(old) > 0 {
-		return fmt.Errorf("check the iPXE binaries in %s: %s: too old to load autoexec.ipxe (an iPXE of before 2022, such as Debian 12's); %s", dir, strings.Join(old, ", "), getIPXE)
+		return fmt.Errorf("check the iPXE binaries in %s: %s: too old to load autoexec.ipxe (an iPXE from before 2022, such as Debian 12's); %s", dir, strings.Join(old, ", "), getIPXE)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	orDefault(&o.HTTP.Listen, defaultHTTP)
 	if _, _, err := net.SplitHostPort(o.HTTP.Listen); err != nil {
-		return o, fmt.Errorf("listen address of HTTP: %w; write it as ADDRESS:PORT, or :PORT for every address", err)
+		return o, fmt.Errorf("HTTP listen address: %w; use the form ADDRESS:PORT, or :PORT for every address", err)
 	}
 	if o.HTTP.Log == nil {
 		o.HTTP.Log = o.Log
@@ -89,7 +89,7 @@ func (o *Options) useBaseURL() error {
 	}
 	// A BIOS iPXE has no TLS, and scripts contain the URL without quotes. The error does not repeat it, because it may hold a password.
 	if u, err := url.Parse(base); err != nil || u.Scheme != "http" || u.Host == "" || u.User != nil || strings.ContainsAny(base, " \t\r\n?$#;|&") {
-		return errors.New("the base URL is not a plain http URL; write it as http://ADDRESS:PORT")
+		return errors.New("the base URL is not a plain http URL; use the form http://ADDRESS:PORT")
 	}
 	if o.HTTP.BaseURL == nil {
 		o.HTTP.BaseURL = func(*http.Request) string { return base }

@@ -223,7 +223,7 @@ func (s *Services) serveHTTP(ctx context.Context, listener net.Listener) error {
 			_ = srv.Close() // ends the transfers that are still running
 		}
 	})
-	s.opts.Log.Info("HTTP is served", "address", addr)
+	s.opts.Log.Info("serving HTTP", "address", addr)
 	err := srv.Serve(httpboot.Limit(listener))
 	if stop() {
 		_ = srv.Close() // it has failed already; this closes its connections

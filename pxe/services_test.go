@@ -251,7 +251,7 @@ func TestNewSaysWhatIsWrong(t *testing.T) {
 		want   string
 	}{
 		"no subnet":   {func(o *Options) { o.DHCP.Subnets = nil }, "DHCP"},
-		"no binaries": {func(o *Options) { o.HTTP.IPXEDir = "" }, "iPXE binaries"},
+		"no binaries": {func(o *Options) { o.HTTP.IPXEDir = "" }, "iPXE directory"},
 	} {
 		o := all(t)
 		tc.change(&o)

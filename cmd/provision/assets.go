@@ -17,8 +17,8 @@ import (
 func assetsCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "assets",
-		Short: "Manage the boot files of the Image Factory: fetch, list, check, import, remove",
-		Long: `The program fetches boot files from the Image Factory once, checks them, and keeps them
+		Short: "Manage Image Factory boot files: fetch, list, verify, import, remove",
+		Long: `provision fetches boot files from the Image Factory once, verifies them, and keeps them
 in a cache. Nodes get them from there (docs/assets.md).`,
 		Example: `  provision assets list --cluster k8s-prod`,
 	}, assetsPull(a), assetsList(a), assetsVerify(a), assetsImport(a), assetsPrune(a), assetsIPXE(a))
@@ -93,8 +93,8 @@ func assetsList(a *app) *cobra.Command {
 		Short: "List the boot files in the cache, or the files that a cluster needs",
 		Long: `Without --cluster, list shows every file in the cache. With --cluster, it shows the
 files for the nodes marked install: true, and whether they are in the cache. --urls
-prints only the addresses of these files. Use them to fetch the files on a host that
-can reach the Image Factory, and carry them to one that cannot (docs/assets.md).
+prints only the URLs of these files. Use them to fetch the files on a host that
+can reach the Image Factory, and copy them to one that cannot (docs/assets.md).
 
 Exit status: 0 done; 1 the cache cannot be read; 2 usage, configuration or inventory
 error.`,
@@ -109,7 +109,7 @@ error.`,
 			return r.list(cmd.Context(), image, urls)
 		},
 	}
-	c.Flags().BoolVar(&urls, "urls", false, "print only the URLs of the files, one on each line")
+	c.Flags().BoolVar(&urls, "urls", false, "print only the URLs of the files, one per line")
 	image.register(c)
 	return c
 }
@@ -197,7 +197,7 @@ func (r *assetsRun) neededByNodes() ([]assets.Ref, error) {
 	}
 	nodes = slices.DeleteFunc(nodes, func(n inventory.Node) bool { return !n.Install })
 	if len(nodes) == 0 {
-		return nil, usageError("no node of this selection is marked install: true, so no boot file is needed")
+		return nil, usageError("no selected node is marked install: true, so no boot file is needed")
 	}
 	if err := host.Know(r.cache, nodes); err != nil {
 		return nil, err
@@ -211,7 +211,7 @@ func assetsVerify(a *app) *cobra.Command {
 		Short: "Compare every file in the cache with its recorded SHA-256; exits 1 if one is damaged",
 		Long: `verify compares every file in the cache with its recorded SHA-256. It changes no file.
 
-Exit status: 0 every file is sound; 1 a file is damaged; 2 usage or configuration error.`,
+Exit status: 0 every file is intact; 1 a file is damaged; 2 usage or configuration error.`,
 		Example: `  provision assets verify`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

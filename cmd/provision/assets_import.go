@@ -15,10 +15,10 @@ func assetsImport(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import PATH...",
 		Short: "Copy boot files into the cache, for sites that cannot reach the Image Factory",
-		Long: `import copies files and folders into the cache. A folder may be the cache of another
+		Long: `import copies files and directories into the cache. A directory may be the cache of another
 host, or the result of wget with the list of ` + "`provision assets list --urls`" + `. Its files
 are SCHEMATIC/VERSION/NAME. For other files, such as those of a Talos release, use
---schematic and --talos-version to say what they are. import compares the files with
+--schematic and --talos-version to identify them. import compares the files with
 the hashes in FILE.sha256, sha256sum.txt or SHA256SUMS.
 
 Exit status: 0 done; 1 not everything was imported; 2 usage or configuration error.`,
@@ -40,7 +40,7 @@ Exit status: 0 done; 1 not everything was imported; 2 usage or configuration err
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&image.schematic, "schematic", "", "id of the files' schematic, or YAML file with it")
+	f.StringVar(&image.schematic, "schematic", "", "schematic of the files: an ID or a YAML file")
 	f.StringVar(&image.version, "talos-version", "", "Talos version of the files, such as v1.14.1")
 	f.BoolVar(&replace, "replace", false, "replace a different file with the same name in the cache")
 	return c
@@ -89,7 +89,7 @@ func (r *assetsRun) importFiles(ctx context.Context, paths []string, o assets.Im
 			return err
 		}
 	} else {
-		say(r.out, "imported: %d, already there: %d, skipped: %d, failed: %d\n", count["imported"], count["present"], count["skipped"], count["failed"])
+		say(r.out, "imported: %d, already cached: %d, skipped: %d, failed: %d\n", count["imported"], count["present"], count["skipped"], count["failed"])
 	}
 	if count["failed"] > 0 || count["imported"]+count["present"] == 0 {
 		return &statusError{exitFailed, "not everything was imported, see above"}

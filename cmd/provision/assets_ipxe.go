@@ -14,12 +14,12 @@ import (
 func assetsIPXE(a *app) *cobra.Command {
 	var from, out string
 	c := &cobra.Command{
-		Use:   "ipxe [--from URL|FILE|FOLDER] [--out DIR]",
+		Use:   "ipxe [--from URL|FILE|DIR] [--out DIR]",
 		Short: "Fetch the iPXE binaries that machines load first",
 		Long: `ipxe downloads a pinned build of iPXE from Debian's archive, checks its hashes, and
-writes the binaries to ipxeDir, or else to the folder ipxe beside provision.yaml. It
-works on every distribution. --from names a copy of the package, or a folder with its
-binaries. The URL of a folder ends with a slash.
+writes the binaries to ipxeDir, or else to the directory ipxe beside provision.yaml. It
+works on every distribution. --from names a copy of the package, or a directory with its
+binaries. The URL of a directory ends with a slash.
 
 Exit status: 0 done; 1 the binaries could not be fetched or written; 2 usage or
 configuration error; 130 interrupted.`,
@@ -28,8 +28,8 @@ configuration error; 130 interrupted.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.installIPXE(cmd.Context(), from, out) },
 	}
-	c.Flags().StringVar(&from, "from", "", "URL or path of the package, or of a folder with the binaries (PROVISION_IPXE_FROM)")
-	c.Flags().StringVar(&out, "out", "", "folder to write the binaries to")
+	c.Flags().StringVar(&from, "from", "", "URL or path of the package, or of a directory with the binaries (PROVISION_IPXE_FROM)")
+	c.Flags().StringVar(&out, "out", "", "directory to write the binaries to")
 	return c
 }
 
@@ -49,7 +49,7 @@ func (a *app) installIPXE(ctx context.Context, from, out string) error {
 		return err
 	}
 	if served, _ := filepath.Abs(config.IPXEDir); served != dir {
-		a.note("machines get their iPXE from %s: write `ipxeDir: %s` into provision.yaml to change that", served, dir)
+		a.note("machines get their iPXE from %s: set `ipxeDir: %s` in provision.yaml to change that", served, dir)
 	}
 	if !asJSON {
 		return nil
@@ -71,6 +71,6 @@ func (a *app) fetchIPXE(ctx context.Context, from, dir string) error {
 	if err != nil {
 		return cmp.Or[error](ctx.Err(), &statusError{exitFailed, err.Error()})
 	}
-	a.note("iPXE %s is in %s, and its hashes are right", release.Version, dir)
+	a.note("iPXE %s is in %s (checksums verified)", release.Version, dir)
 	return nil
 }

@@ -41,7 +41,7 @@ error.`,
 		},
 	}
 	f := c.Flags()
-	f.DurationVar(&flags.unusedFor, "unused-for", 0, "keep files that were used within this time, such as 720h")
+	f.DurationVar(&flags.unusedFor, "unused-for", 0, "keep files that were used within this duration, such as 720h")
 	f.BoolVar(&flags.all, "all", false, "also remove files that nodes of the inventory need")
 	f.BoolVar(&flags.dryRun, "dry-run", false, "only show what would be removed")
 	return c
@@ -49,7 +49,7 @@ error.`,
 
 func (r *assetsRun) prune(ctx context.Context, flags pruneFlags) error {
 	if flags.unusedFor < 0 {
-		return usageError("--unused-for %v: give a time such as 720h", flags.unusedFor)
+		return usageError("--unused-for %v: use a duration such as 720h", flags.unusedFor)
 	}
 	o := assets.PruneOptions{UnusedFor: flags.unusedFor, DryRun: flags.dryRun}
 	if !flags.all {
@@ -58,7 +58,7 @@ func (r *assetsRun) prune(ctx context.Context, flags pruneFlags) error {
 			return err
 		}
 		if len(tree.Nodes) == 0 {
-			return usageError("the inventory %s has no nodes, so every file would be removed; give --all if you want that", r.config.Inventory)
+			return usageError("the inventory %s has no nodes, so every file would be removed; pass --all to confirm", r.config.Inventory)
 		}
 		needed := host.Images(tree.Nodes)
 		o.Keep = func(ref assets.Ref) bool { return slices.Contains(needed, ref) }

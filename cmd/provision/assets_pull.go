@@ -22,7 +22,7 @@ type imageFlags struct {
 
 func (i *imageFlags) register(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&i.schematic, "schematic", "", "instead of a cluster: id of a schematic, or YAML file with one")
+	f.StringVar(&i.schematic, "schematic", "", "instead of a cluster: a schematic ID or YAML file")
 	f.StringVar(&i.version, "talos-version", "", "Talos version of that image, such as v1.14.1")
 	f.StringVar(&i.arch, "arch", "amd64", "architecture of that image: amd64 or arm64")
 	f.BoolVar(&i.secureBoot, "secure-boot", false, "fetch that image as a signed UKI")
@@ -54,7 +54,7 @@ func (i *imageFlags) id(cache *assets.Cache) (string, error) {
 // refs returns the files of the image.
 func (i *imageFlags) refs(cache *assets.Cache) ([]assets.Ref, error) {
 	if i.schematic == "" || i.version == "" {
-		return nil, usageError("--schematic and --talos-version go together")
+		return nil, usageError("--schematic and --talos-version must be used together")
 	}
 	id, err := i.id(cache)
 	if err != nil {
@@ -70,7 +70,7 @@ func assetsPull(a *app) *cobra.Command {
 		Short: "Fetch the boot files for a cluster from the Image Factory",
 		Long: `pull fetches the files for the nodes marked install: true, so that a run finds them
 in the cache. A run does the same before it touches a machine. Files in the cache are
-checked and not fetched again. An interrupted download continues where it stopped.
+checked and not fetched again. An interrupted download is resumed.
 
 Exit status: 0 done; 1 a file could not be fetched; 2 usage, configuration or inventory
 error; 130 interrupted.`,

@@ -33,10 +33,10 @@ func bmcCommand(a *app) *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "bmc",
 		Short: "Inspect and control BMCs: identity, power, one-time boot, virtual media",
-		Long: `bmc speaks Redfish or IPMI to the BMCs of nodes (--node, --cluster, --selector) or to any BMC
+		Long: `bmc connects over Redfish or IPMI to the BMCs of nodes (--node, --cluster, --selector) or to any BMC
 (--address). Before it changes a node, it checks that the BMC belongs to that node and
-to no other. A machine on hold (` + "`provision hold`" + `) is only changed after a person has
-confirmed it. With --yes, it is refused.` + exitOfBMC,
+to no other. A machine on hold (` + "`provision hold`" + `) is only changed after interactive
+confirmation. With --yes, the change is refused.` + exitOfBMC,
 		Example: `  provision bmc info node-01
   provision bmc info --address https://10.99.0.11 --username admin --password-env BMC_PASSWORD --insecure -o json
   provision bmc power cycle --cluster k8s-prod --node 'node-[01-04]'`,
@@ -47,16 +47,16 @@ confirmed it. With --yes, it is refused.` + exitOfBMC,
 
 func (c *bmcCommands) bindFlags(root *cobra.Command) {
 	f, b := root.PersistentFlags(), &c.given.adHoc
-	f.StringArrayVar(&c.given.addresses, "address", nil, "a BMC outside of the inventory: https://host[:port] or a bare host; may be repeated")
-	f.StringVar(&b.Username, "username", "", "with --address: account at the BMC")
+	f.StringArrayVar(&c.given.addresses, "address", nil, "a BMC outside the inventory: https://host[:port], ipmi://host[:port] or a bare host; may be repeated")
+	f.StringVar(&b.Username, "username", "", "with --address: BMC username")
 	f.StringVar(&b.PasswordEnv, "password-env", "", "with --address: environment variable that holds the password")
 	f.StringVar(&b.PasswordFile, "password-file", "", "with --address: file that holds the password")
-	f.StringVar(&c.given.passwordCommand, "password-command", "", "with --address: program that prints the password; split at spaces, and run without a shell")
+	f.StringVar(&c.given.passwordCommand, "password-command", "", "with --address: command that prints the password; split at spaces, and run without a shell")
 	f.BoolVar(&b.Insecure, "insecure", false, "with --address: accept any certificate")
-	f.StringVar(&b.CAFile, "ca-file", "", "with --address: PEM file of the authority that signed the certificate")
+	f.StringVar(&b.CAFile, "ca-file", "", "with --address: PEM file of the CA that signed the certificate")
 	f.StringVar(&b.Fingerprint, "fingerprint", "", "with --address: SHA-256 of the certificate's public key, in base64 or hex; only that key is accepted")
 	f.BoolVar(&b.LegacyTLS, "legacy-tls", false, "with --address: accept TLS 1.0 and 1.1 and RSA key exchange")
-	f.Func("bmc-timeout", "with --address: `duration` that a slow BMC may take for the TLS handshake and its first answer, if 10s are too short", func(v string) error {
+	f.Func("bmc-timeout", "with --address: `duration` that a slow BMC may take for the TLS handshake and its first response, if 10s is too short", func(v string) error {
 		b.Timeout = v
 		_, err := time.ParseDuration(v)
 		return err
@@ -68,7 +68,7 @@ func (c *bmcCommands) bindFlags(root *cobra.Command) {
 
 // exitOfBMC says what the exit statuses of the commands of `provision bmc` mean.
 const exitOfBMC = "\n\n" + exitHeading + ` 0 done; 1 a BMC failed; 2 usage, configuration or inventory error;
-3 a change was refused: nobody confirmed it, the machine is on hold, or the BMC belongs
+3 a change was refused: it was not confirmed, the machine is on hold, or the BMC belongs
 to another node; 130 interrupted.`
 
 // command completes a command that does the same job with every selected BMC.
@@ -86,7 +86,7 @@ func (c *bmcCommands) command(cmd *cobra.Command, job func(args []string) outofb
 
 // changeCommand completes a command that changes machines. It has the flag --yes.
 func (c *bmcCommands) changeCommand(cmd *cobra.Command, job func(args []string) outofband.Job) *cobra.Command {
-	c.addYes(cmd, "change machines without asking; machines on hold are left alone")
+	c.addYes(cmd, "do not prompt for confirmation; machines on hold are skipped")
 	return c.command(cmd, job, c.printResults)
 }
 
@@ -102,30 +102,30 @@ func (c *bmcCommands) infoCommand() *cobra.Command {
 func (c *bmcCommands) powerCommand() *cobra.Command {
 	status := c.command(&cobra.Command{
 		Use:     "status",
-		Short:   "Show whether machines are on",
+		Short:   "Show the power state of machines",
 		Example: `  provision bmc power status --cluster k8s-prod`,
 	}, func([]string) outofband.Job { return outofband.PowerStatus() }, c.printResults)
 	on := c.changeCommand(&cobra.Command{
 		Use:     "on",
-		Short:   "Switch machines on; machines that are on are left alone",
+		Short:   "Power on machines that are off",
 		Example: `  provision bmc power on --node 'node-[01-03]'`,
 	}, func([]string) outofband.Job { return outofband.PowerOn() })
 	off := c.changeCommand(&cobra.Command{
 		Use:     "off",
-		Short:   "Switch machines off at once; with --graceful the operating system stops first",
+		Short:   "Power off machines immediately; with --graceful the operating system shuts down first",
 		Example: `  provision bmc power off --node node-02 --graceful 2m`,
 	}, func([]string) outofband.Job { return outofband.PowerOff(c.given.graceful) })
 	cycle := c.changeCommand(&cobra.Command{
 		Use:     "cycle",
-		Short:   "Switch machines off and on again; machines that are off are switched on",
+		Short:   "Power cycle machines; machines that are off are powered on",
 		Example: `  provision bmc power cycle --node node-02`,
 	}, func([]string) outofband.Job { return outofband.PowerCycle(c.given.graceful) })
 	for _, cmd := range []*cobra.Command{off, cycle} {
-		cmd.Flags().DurationVar(&c.given.graceful, "graceful", 0, "give the operating system this time to shut down before the power is cut, such as 2m")
+		cmd.Flags().DurationVar(&c.given.graceful, "graceful", 0, "how long to wait for the operating system to shut down before the power is cut, such as 2m")
 	}
 	return group(&cobra.Command{
 		Use:     "power",
-		Short:   "Show and switch the power of machines",
+		Short:   "Show and control machine power",
 		Example: `  provision bmc power status --cluster k8s-prod`,
 	}, status, on, off, cycle)
 }
@@ -142,7 +142,7 @@ func (c *bmcCommands) bootCommand() *cobra.Command {
 	}
 	return group(&cobra.Command{
 		Use:     "boot",
-		Short:   "Set the one-time boot of machines and read it back; the power is not touched",
+		Short:   "Set the one-time boot override and read it back, without changing the power state",
 		Example: `  provision bmc boot pxe --node node-01`,
 	},
 		c.changeCommand(&cobra.Command{
@@ -152,7 +152,7 @@ func (c *bmcCommands) bootCommand() *cobra.Command {
 		}, arm(bmc.BootPXE)),
 		c.changeCommand(&cobra.Command{
 			Use:   "http [URI]",
-			Short: "Boot by UEFI HTTP boot at the next boot only, from this URI or from the one that DHCP gives",
+			Short: "Boot by UEFI HTTP boot at the next boot only, from this URI or from the one that DHCP provides",
 			Example: `  provision bmc boot http --node node-01
   provision bmc boot http http://192.168.42.10:8080/ipxe.efi --node node-01`,
 			Args: cobra.MaximumNArgs(1),

@@ -41,7 +41,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	case c.terminal:
 		o.Confirm = func(ctx context.Context, asked []*outofband.Machine) error { return c.confirm(ctx, r, asked) }
 	case asked > 0:
-		return &statusError{exitRefused, fmt.Sprintf("%s would be %s and nobody is here to ask: give --yes", countMachines(asked), job.WillBe)}
+		return &statusError{exitRefused, fmt.Sprintf("%s would be %s, but there is no terminal to confirm: pass --yes", countMachines(asked), job.WillBe)}
 	}
 	closeTrace, err := c.openTrace(&o)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *session) knownMachines(ctx context.Context) (known *machines.Known, err
 func (c *bmcCommands) confirm(ctx context.Context, r *bmcRun, asked []*outofband.Machine) error {
 	for _, m := range r.Machines {
 		if m.Result.Error != "" {
-			say(c.errOut, "%s left out: %s\n", m.Name(), m.Result.Error)
+			say(c.errOut, "%s skipped: %s\n", m.Name(), m.Result.Error)
 		}
 	}
 	these := "This machine"
@@ -104,7 +104,7 @@ func (c *bmcCommands) confirm(ctx context.Context, r *bmcRun, asked []*outofband
 			say(c.errOut, "  %s\n", line)
 		}
 	}
-	say(c.errOut, "Go on? Type yes: ")
+	say(c.errOut, "Continue? Type yes: ")
 	return c.askYes(ctx)
 }
 

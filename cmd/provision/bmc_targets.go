@@ -24,7 +24,7 @@ func (c *bmcCommands) targets(ctx context.Context, conf settings.File) ([]outofb
 	}
 	for _, flag := range adHocFlags {
 		if c.changed(flag) {
-			return nil, nil, usageError("--%s belongs to --address; the BMC of a node is described in the inventory", flag)
+			return nil, nil, usageError("--%s requires --address; a node's BMC is configured in the inventory", flag)
 		}
 	}
 	if c.readsOnly && !c.selects() {
@@ -33,7 +33,7 @@ func (c *bmcCommands) targets(ctx context.Context, conf settings.File) ([]outofb
 		}
 	}
 	if !c.selects() { // otherwise a command could change the whole inventory by accident
-		return nil, nil, usageError("name the machines: --node LIST, --cluster NAME, --selector LABELS or --address URL")
+		return nil, nil, usageError("select the machines: --node LIST, --cluster NAME, --selector LABELS or --address URL")
 	}
 	tree, err := c.loadInventory(conf)
 	if err != nil {
@@ -57,7 +57,7 @@ func (c *bmcCommands) selects() bool {
 
 func (c *bmcCommands) adHocTargets() ([]outofband.Target, error) {
 	if c.selects() || c.flags.exclude != "" {
-		return nil, usageError("--address is a BMC outside of the inventory: leave out --node, --cluster, --selector and --exclude, or --address")
+		return nil, usageError("--address is a BMC outside the inventory: omit --node, --cluster, --selector and --exclude, or --address")
 	}
 	given := c.given.adHoc
 	given.PasswordCommand = strings.Fields(c.given.passwordCommand)
@@ -69,14 +69,14 @@ func (c *bmcCommands) adHocTargets() ([]outofband.Target, error) {
 	}
 	switch {
 	case given.Username == "":
-		return nil, usageError("name the account of the BMC: --username NAME")
+		return nil, usageError("specify the BMC username: --username NAME")
 	case sources != 1:
-		return nil, usageError("say where the password is, in one way: --password-env NAME, --password-file FILE or --password-command 'PROGRAM ARGUMENT'")
+		return nil, usageError("specify exactly one password source: --password-env NAME, --password-file FILE or --password-command 'PROGRAM ARGUMENT'")
 	}
 	targets := make([]outofband.Target, 0, len(c.given.addresses))
 	for i, address := range c.given.addresses {
 		if strings.Contains(address, "@") {
-			return nil, usageError("an --address contains a user name: give --username, and the password with --password-env or --password-file")
+			return nil, usageError("an --address contains a username: use --username, and --password-env or --password-file")
 		}
 		if slices.Contains(c.given.addresses[:i], address) {
 			continue // a BMC gets only one request at a time (I10)

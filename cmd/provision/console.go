@@ -24,10 +24,10 @@ func consoleCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "console",
 		Short: "Show how to open a node's console through its BMC, or open it",
-		Long: `console asks the BMC of a node how to reach the machine's serial line and its screen. For
-each of them, it prints the command or the link that opens it. If one is switched off at
-the BMC, console also prints the command that switches it on. It prints no password: each
-command asks for the password of the BMC's account. console changes nothing.
+		Long: `console queries a node's BMC for the machine's serial and graphical consoles. For
+each, it prints the command or the link that opens it. If one is disabled on
+the BMC, console also prints the command that enables it. It prints no password: each
+command prompts for the BMC password. console changes nothing.
 
 Exit status: 0 done; 1 a BMC failed; 2 usage, configuration or inventory error;
 130 interrupted.`,
@@ -43,7 +43,7 @@ Exit status: 0 done; 1 a BMC failed; 2 usage, configuration or inventory error;
 			return b.run(cmd.Context(), outofband.Consoles(), show)
 		},
 	}
-	c.Flags().BoolVar(&open, "open", false, "open the first console that a terminal can show, with ssh or ipmitool")
+	c.Flags().BoolVar(&open, "open", false, "open the first text console, with ssh or ipmitool")
 	return c
 }
 
@@ -138,34 +138,34 @@ func (c *bmcCommands) printAccess(m *outofband.Machine) {
 	}
 	serial := false
 	for _, access := range consolesOf(m) {
-		what, state := "serial line, by "+access.Via, ""
+		what, state := "serial console, via "+access.Via, ""
 		if access.Graphical {
-			what = "screen, in a browser"
+			what = "graphical console, in a browser"
 		}
 		if !access.Enabled {
-			state = " (SWITCHED OFF at the BMC)"
+			state = " (DISABLED on the BMC)"
 		}
 		say(c.out, "%s: %s%s\n  %s%s\n", m.Name(), what, state, access.Command, access.Link)
 		if access.Enter != "" {
 			say(c.out, "  log in, then type: %s\n", access.Enter)
 		}
 		if access.Leave != "" && access.Enabled {
-			say(c.out, "  to leave it: %s\n", access.Leave)
+			say(c.out, "  to exit: %s\n", access.Leave)
 		}
 		if access.SwitchOnCommand != "" {
-			say(c.out, "  to switch it on: %s\n", access.SwitchOnCommand)
+			say(c.out, "  to enable it: %s\n", access.SwitchOnCommand)
 		}
 		serial = serial || !access.Graphical
 	}
 	if args := m.Node.KernelArgs; serial && !strings.Contains(args, "console=ttyS") && !strings.Contains(args, "console=ttyAMA") {
-		say(c.out, "\nThe serial line shows only the firmware. For Talos, add console=ttyS0 to the kernelArgs of %s, or ttyS1 if the BIOS uses it.\n", m.Name())
+		say(c.out, "\nThe serial console shows only the firmware. For Talos, add console=ttyS0 to the kernelArgs of %s, or ttyS1 if the BIOS uses it.\n", m.Name())
 	}
 }
 
 // openConsole runs ssh or ipmitool in this terminal.
 func (c *bmcCommands) openConsole(ctx context.Context, r *bmcRun) error {
 	if len(r.Machines) != 1 {
-		return usageError("--open opens the console of one node, and %d are named", len(r.Machines))
+		return usageError("--open opens the console of one node, but %d are selected", len(r.Machines))
 	}
 	m := r.Machines[0]
 	if m.Result.Outcome != outofband.Done {
@@ -175,11 +175,11 @@ func (c *bmcCommands) openConsole(ctx context.Context, r *bmcRun) error {
 	i := slices.IndexFunc(consolesOf(m), func(w consoleAccess) bool { return w.Enabled && len(w.words) > 0 })
 	if i < 0 {
 		c.printAccess(m)
-		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: no console that a terminal can show is switched on at its BMC", m.Name())}
+		return &statusError{exitFailed, fmt.Sprintf("open the console of %s: no text console is enabled on its BMC", m.Name())}
 	}
 	access := consolesOf(m)[i]
 	say(c.errOut, "%s\n", access.Command)
-	for _, hint := range []struct{ before, what string }{{"log in, then type: ", access.Enter}, {"to leave it: ", access.Leave}} {
+	for _, hint := range []struct{ before, what string }{{"log in, then type: ", access.Enter}, {"to exit: ", access.Leave}} {
 		if hint.what != "" {
 			say(c.errOut, "  %s%s\n", hint.before, hint.what)
 		}

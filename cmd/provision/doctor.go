@@ -21,7 +21,7 @@ func doctorCommand(a *app) *cobra.Command {
 		Short: "Check whether this host and its networks are ready; changes nothing",
 		Long: `doctor checks the configuration as serve does, and whether the DHCP ranges have room
 for the nodes. It checks the interface and its addresses, and which programs hold the
-boot ports. It asks the network whether another DHCP server answers. It checks the iPXE
+boot ports. It probes the network for other DHCP servers. It checks the iPXE
 binaries, the Image Factory, the cache, the clock, and that only you can read the files
 with secrets. It checks the machine configs as a run does. It connects to every BMC of
 the inventory, or of one cluster. It changes nothing. As root it can check more.
@@ -54,7 +54,7 @@ func (a *app) doctor(ctx context.Context) error {
 	}
 	options.Pool = s.bmcs
 	found := append([]doctor.Finding{diagnosis(&s.config)}, s.checkInventory(&options)...)
-	a.meanwhile(func() string { return "still asking the network, the BMCs and the Image Factory" }, func() { found = append(found, doctor.Run(ctx, options)...) })
+	a.meanwhile(func() string { return "still checking the network, the BMCs and the Image Factory" }, func() { found = append(found, doctor.Run(ctx, options)...) })
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -73,10 +73,10 @@ func diagnosis(c *settings.File) doctor.Finding {
 	finding := doctor.Finding{Check: "configuration", Result: doctor.OK, Message: "machines can boot with it"}
 	if err := c.Works(); err != nil {
 		finding.Result, finding.Message = doctor.Fail, err.Error()
-		finding.Hint = "correct provision.yaml: `provision serve` and runs refuse it for the same reason"
+		finding.Hint = "fix provision.yaml: `provision serve` and runs refuse it for the same reason"
 	} else if err := c.HasAddress(); err != nil { // another controller may have the address
 		finding.Result, finding.Message = doctor.Warn, err.Error()
-		finding.Hint = "do nothing if another controller leads and has this address, but it must move here when this controller leads"
+		finding.Hint = "ignore this if another controller is the leader and has this address, but it must move here on failover"
 	}
 	return finding
 }
@@ -125,7 +125,7 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 	}
 	tree, findings, err := s.readInventory(c)
 	if err != nil {
-		return failed(err, "name the folder with --inventory or inventory in provision.yaml")
+		return failed(err, "set the directory with --inventory or inventory in provision.yaml")
 	}
 	nodes, err := s.chosen(tree)
 	if err != nil {
@@ -189,8 +189,8 @@ func (a *app) printReport(report doctorReport, asJSON bool) error {
 	}
 	conclusion := map[doctor.Result]string{
 		doctor.OK:   "ready",
-		doctor.Warn: "ready; look at the warnings",
-		doctor.Fail: "not ready: the hints above say what to do",
+		doctor.Warn: "ready; review the warnings",
+		doctor.Fail: "not ready: see the hints above",
 	}
 	say(a.out, "\n%s\n", conclusion[report.Result])
 	return nil

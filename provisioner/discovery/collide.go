@@ -93,7 +93,7 @@ func (d *decider) collide() []Chassis {
 		case identity.KeyBoardSerial:
 			for _, name := range c.Names {
 				if p := byLabel[name]; p != nil && p.Action != Conflict {
-					p.conflict("board serial %s is that of %s: a board is one machine, so correct the wrong one, or leave an address out if both lead to one BMC",
+					p.conflict("board serial %s is shared by %s: a board is one machine, so fix the wrong one, or omit an address if both lead to one BMC",
 						c.Value, strings.Join(c.Names, " and "))
 				}
 			}
@@ -116,7 +116,7 @@ func (d *decider) collide() []Chassis {
 		}
 		for _, name := range c.Nodes {
 			if p := byLabel[name]; p != nil && p.Action != Conflict {
-				p.conflict("%s is that of %s, and no board serial, UUID or MAC tells them apart: look at the machines, and give each node its boardSerial by hand",
+				p.conflict("%s is shared by %s, and no board serial, UUID or MAC tells them apart: check the machines, and set each node's boardSerial manually",
 					c, strings.Join(c.Nodes, " and "))
 			}
 		}

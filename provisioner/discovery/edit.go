@@ -35,7 +35,7 @@ func (e *editor) add(f Field) error {
 	case isEmpty(value):
 		return e.fill(key, flow(f))
 	}
-	return fmt.Errorf("it has a value for %s already", f.Name)
+	return fmt.Errorf("it already has a value for %s", f.Name)
 }
 
 // isEmpty reports whether there is nothing after a key's colon. "null" does not count as empty,
@@ -51,7 +51,7 @@ func (e *editor) addToSection(title string, fields []Field) error {
 	for i, f := range fields {
 		name := strings.TrimPrefix(f.Name, title+".")
 		if known, _ := find(section, name); known != nil {
-			return fmt.Errorf("it has a value for %s already", f.Name)
+			return fmt.Errorf("it already has a value for %s", f.Name)
 		}
 		pairs[i] = name + ": " + flow(f)
 	}
@@ -97,7 +97,7 @@ func (e *editor) insert(offset int, text string) {
 func (e *editor) insertFlow(mapping *yaml.Node, pair string) error {
 	offset := e.line(mapping.Line) + mapping.Column - 1
 	if offset >= len(e.content) || e.content[offset] != '{' {
-		return errors.New("its braces cannot be told")
+		return errors.New("its braces cannot be located")
 	}
 	e.insert(offset+1, pair+", ")
 	return nil
@@ -107,7 +107,7 @@ func (e *editor) insertFlow(mapping *yaml.Node, pair string) error {
 func (e *editor) fill(key *yaml.Node, value string) error {
 	offset := e.line(key.Line) + key.Column - 1 + len(key.Value)
 	if offset >= len(e.content) || e.content[offset] != ':' {
-		return fmt.Errorf("its key %s is written in a way that cannot be filled", key.Value)
+		return fmt.Errorf("its key %s uses YAML syntax that cannot be edited automatically", key.Value)
 	}
 	e.insert(offset+1, " "+value)
 	return nil

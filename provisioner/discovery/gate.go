@@ -8,7 +8,7 @@ import (
 
 // ErrStopped means that the scan ended early, because several BMCs in a row refused the
 // credentials.
-var ErrStopped = errors.New("not asked: the scan was stopped")
+var ErrStopped = errors.New("not queried: the scan was stopped")
 
 // maxRefusals is how many refusals in a row end the scan.
 const maxRefusals = 3

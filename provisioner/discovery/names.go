@@ -24,7 +24,7 @@ var (
 func newNames(format, cluster string, nodes []inventory.Node) (*names, error) {
 	parts := nameFormat.FindStringSubmatch(format)
 	if parts == nil || !label.MatchString(fmt.Sprintf(format, 1)) {
-		return nil, fmt.Errorf("name format %q does not make hostnames: write it like node-%%02d, in lower case", format)
+		return nil, fmt.Errorf("name format %q does not produce valid hostnames: use a format like node-%%02d, in lower case", format)
 	}
 	n := &names{format: format, taken: map[string]bool{}}
 	for _, node := range nodes {

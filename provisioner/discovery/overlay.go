@@ -17,7 +17,7 @@ import (
 func loadChanged(dir string, changed map[string][]byte, keep func(name string) bool) (tree *inventory.Tree, findings inventory.Findings, err error) {
 	copied, err := os.MkdirTemp("", "provision-discover-")
 	if err != nil {
-		return nil, nil, fmt.Errorf("try the changed inventory: %w", err)
+		return nil, nil, fmt.Errorf("validate the changed inventory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(copied)) }()
 	put := func(name string, content []byte) error {
@@ -33,11 +33,11 @@ func loadChanged(dir string, changed map[string][]byte, keep func(name string) b
 		}
 		return put(name, content)
 	}); err != nil {
-		return nil, nil, fmt.Errorf("try the changed inventory: %w", err)
+		return nil, nil, fmt.Errorf("validate the changed inventory: %w", err)
 	}
 	for name, content := range changed {
 		if err := put(name, content); err != nil {
-			return nil, nil, fmt.Errorf("try the changed inventory: %w", err)
+			return nil, nil, fmt.Errorf("validate the changed inventory: %w", err)
 		}
 	}
 	return inventory.LoadWith(copied, inventory.SchematicsOf(dir))
@@ -90,5 +90,5 @@ func Defaults(dir, cluster string) (inventory.BMC, error) {
 			return n.BMC, nil
 		}
 	}
-	return inventory.BMC{}, fmt.Errorf("read the defaults of cluster %s: they cannot be told; run `provision inventory validate`", cluster)
+	return inventory.BMC{}, fmt.Errorf("read the defaults of cluster %s: they cannot be determined; run `provision inventory validate`", cluster)
 }

@@ -240,14 +240,14 @@ func attach(n inventory.Node, machines []*Proposal) {
 			addresses[i] = p.Address
 		}
 		for _, p := range machines {
-			p.conflict("the machines behind %s all show what %s is known by: give %s its boardSerial, or bmc.address, by hand",
+			p.conflict("the machines behind %s all match the identity of %s: give %s a boardSerial or bmc.address manually",
 				strings.Join(addresses, ", "), n.ID(), n.ID())
 		}
 		return
 	}
 	p := machines[0]
 	if n.BMC.Address != "" {
-		p.conflict("this is the machine of %s, whose bmc.address is %s: if that BMC has moved, correct bmc.address; if both addresses lead to it, leave this one out",
+		p.conflict("this is the machine of %s, whose bmc.address is %s: if that BMC has moved, fix bmc.address; if both addresses lead to it, omit this one",
 			n.ID(), n.BMC.Address)
 		return
 	}
@@ -304,7 +304,7 @@ func usable(value, normalised string) string {
 // unshared returns "" for a value that several machines have.
 func (d *decider) unshared(p *Proposal, field, value, normalised string) string {
 	if normalised != "" && d.shared[normalised] {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s %s is left out: other machines show it, too", field, strings.TrimSpace(value)))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s %s is omitted: other machines report it too", field, strings.TrimSpace(value)))
 		return ""
 	}
 	return usable(value, normalised)

@@ -122,17 +122,17 @@ func TestConflictsAreReportedAndNotWritten(t *testing.T) {
 		want   string
 	}{
 		{"one board behind two BMCs (I1)", nil, []Sighting{saw("10.9.0.1", facts(1)), saw("10.9.0.2", same), saw("10.9.0.3", facts(3))},
-			map[Action]int{Conflict: 2, Add: 1}, "board serial ZM4BOARD01 is that of"},
+			map[Action]int{Conflict: 2, Add: 1}, "board serial ZM4BOARD01 is shared"},
 		{"a BMC of another machine than the node's", map[string]string{"prod/a.yaml": "boardSerial: OTHER9\nbmc: {address: 10.9.0.1}\n"}, []Sighting{saw("10.9.0.1", facts(1))},
 			map[Action]int{Conflict: 1}, "expected OTHER9"},
 		{"a node's machine behind another address", map[string]string{"prod/a.yaml": "boardSerial: ZM4BOARD01\nbmc: {address: 10.9.0.77}\n"}, []Sighting{saw("10.9.0.1", facts(1))},
 			map[Action]int{Conflict: 1}, "whose bmc.address is 10.9.0.77"},
 		{"a serial of one node on two machines", map[string]string{"prod/a.yaml": "serial: S4CHASSIS\n"}, []Sighting{saw("10.9.0.1", facts(1)), saw("10.9.0.2", facts(2))},
-			map[Action]int{Conflict: 2}, "all show what prod/a is known by"},
+			map[Action]int{Conflict: 2}, "identity of prod/a"},
 		{"nothing tells them apart", nil, []Sighting{saw("10.9.0.1", nothing), saw("10.9.0.2", nothing)},
 			map[Action]int{Conflict: 2}, "tells them apart"},
 		{"a file that cannot be added to", map[string]string{"prod/a.yaml": "boardSerial: null\nbmc: {address: 10.9.0.1}\n"}, []Sighting{saw("10.9.0.1", facts(1))},
-			map[Action]int{Conflict: 1}, "by hand"},
+			map[Action]int{Conflict: 1}, "manually"},
 	} {
 		report, _ := propose(t, tc.files, tc.seen...)
 		for action, count := range tc.counts {

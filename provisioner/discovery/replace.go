@@ -22,7 +22,7 @@ func SetFields(dir, file string, fields []Field) (Change, error) {
 	}
 	after, err := setFields(before, fields)
 	if err != nil {
-		return Change{}, fmt.Errorf("change %s: %w; write %s into it by hand", path, err, describe(fields))
+		return Change{}, fmt.Errorf("change %s: %w; set %s manually", path, err, describe(fields))
 	}
 	return Change{File: file, Before: before, After: after}, nil
 }
@@ -31,7 +31,7 @@ func SetFields(dir, file string, fields []Field) (Change, error) {
 func (c Change) With(fields []Field) (Change, error) {
 	after, err := setFields(c.After, fields)
 	if err != nil {
-		return c, fmt.Errorf("change %s: %w; write %s into it by hand", c.File, err, describe(fields))
+		return c, fmt.Errorf("change %s: %w; set %s manually", c.File, err, describe(fields))
 	}
 	if c.After = after; c.IsNew() && slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "ip" }) {
 		c.After = bytes.Replace(after, []byte(waitsForIP), []byte(waitsForMark), 1)
@@ -86,5 +86,5 @@ func replaceField(content []byte, f Field) (replaced []byte, found bool, err err
 			return replaced, true, nil
 		}
 	}
-	return nil, true, fmt.Errorf("its value of %s is written in a way that cannot be replaced", f.Name)
+	return nil, true, fmt.Errorf("its value of %s uses YAML syntax that cannot be edited automatically", f.Name)
 }

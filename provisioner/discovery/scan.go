@@ -86,7 +86,7 @@ func (s Scanner) Scan(ctx context.Context, jobs []Job) (seen []Sighting, stopped
 		seen = joined(seen, run.askAll(ctx, more))
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, run.isStopped(), fmt.Errorf("ask the BMCs: %w", context.Cause(ctx))
+		return nil, run.isStopped(), fmt.Errorf("query the BMCs: %w", context.Cause(ctx))
 	}
 	return seen, run.isStopped(), nil
 }

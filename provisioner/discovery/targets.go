@@ -64,7 +64,7 @@ func ParseTargets(spec string, port uint16, isFile func(string) bool, readFile f
 		}
 	}
 	if len(t.list) == 0 {
-		return nil, errors.New("no BMC is named: give a CIDR like 10.0.0.0/28, a list of addresses, or a file with one a line")
+		return nil, errors.New("no BMC specified: pass a CIDR like 10.0.0.0/28, a list of addresses, or a file with one per line")
 	}
 	return t.list, nil
 }
@@ -109,12 +109,12 @@ func (t *targets) add(item string) error {
 func (t *targets) addPrefix(item string, ipmi bool) error {
 	prefix, err := netip.ParsePrefix(item)
 	if err != nil {
-		return fmt.Errorf("%q is neither a CIDR like 10.0.0.0/28 nor a file that exists: correct it", item)
+		return fmt.Errorf("%q is neither a CIDR like 10.0.0.0/28 nor an existing file", item)
 	}
 	prefix = prefix.Masked()
 	const bits = 16
 	if size := prefix.Addr().BitLen() - prefix.Bits(); size > bits {
-		return fmt.Errorf("%s has %s addresses, at most %d are scanned at once: give a smaller network", prefix, new(big.Int).Lsh(big.NewInt(1), uint(size)), maxTargets)
+		return fmt.Errorf("%s has %s addresses, at most %d are scanned at once: use a smaller network", prefix, new(big.Int).Lsh(big.NewInt(1), uint(size)), maxTargets)
 	}
 	for a := prefix.Addr(); prefix.Contains(a); a = a.Next() {
 		address := a.String()
@@ -136,7 +136,7 @@ func (t *targets) append(target Target) error {
 		return nil
 	}
 	if len(t.list) == maxTargets {
-		return fmt.Errorf("more than %d BMCs are named: scan them in parts", maxTargets)
+		return fmt.Errorf("more than %d BMCs are specified: scan them in batches", maxTargets)
 	}
 	t.seen[target.Endpoint] = true
 	t.list = append(t.list, target)
@@ -159,12 +159,12 @@ func Endpoint(address string, port uint16) (string, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		host = ip.Unmap().String()
 	} else if host = strings.TrimSuffix(strings.ToLower(host), "."); !hostname.MatchString(host) {
-		return "", errors.New("a BMC's address has no usable host: write it like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
+		return "", errors.New("a BMC address has no usable host: use a form like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
 	}
 	if u.Port() != "" {
 		number, err := strconv.ParseUint(u.Port(), 10, 16)
 		if err != nil || number == 0 {
-			return "", fmt.Errorf("the BMC's address %s has the port %s: give 1 to 65535", host, u.Port())
+			return "", fmt.Errorf("the BMC address %s has the invalid port %s: use 1 to 65535", host, u.Port())
 		}
 		port = uint16(number)
 	}
@@ -183,13 +183,13 @@ func parse(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	switch {
 	case err != nil:
-		return nil, errors.New("a BMC's address cannot be read: write it like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
+		return nil, errors.New("a BMC address is invalid: use a form like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
 	case u.User != nil:
-		return nil, fmt.Errorf("the BMC's address of %s holds a user or a password: give --username, and --password-env or --password-file", u.Hostname())
+		return nil, fmt.Errorf("the BMC address of %s contains credentials: use --username, and --password-env or --password-file", u.Hostname())
 	case u.Scheme != "https" && u.Scheme+"://" != ipmiPrefix:
-		return nil, fmt.Errorf("the BMC's address of %s does not use HTTPS, so the password would be sent unencrypted: write https://%s", u.Hostname(), u.Host)
+		return nil, fmt.Errorf("the BMC address of %s does not use HTTPS, so the password would be sent unencrypted: use https://%s", u.Hostname(), u.Host)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("the BMC's address of %s has a path after the host: leave it out", u.Hostname())
+		return nil, fmt.Errorf("the BMC address of %s has a path after the host: remove it", u.Hostname())
 	}
 	return u, nil
 }

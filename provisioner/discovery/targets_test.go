@@ -67,18 +67,18 @@ func TestTargetsFromAFile(t *testing.T) {
 func TestTargetsThatAreRefused(t *testing.T) {
 	t.Parallel()
 	for spec, want := range map[string]string{
-		"":                      "no BMC is named",
-		" , ":                   "no BMC is named",
+		"":                      "no BMC",
+		" , ":                   "no BMC",
 		"10.0.0.0/15":           "131072 addresses",
 		"fd00::/64":             "18446744073709551616 addresses",
 		"10.0.0.0/33":           "neither a CIDR",
-		"racks/one.txt":         "nor a file that exists",
+		"racks/one.txt":         "existing file",
 		"http://10.0.0.1":       "does not use HTTPS",
-		"https://u:pw@1.2.3.4":  "holds a user or a password",
+		"https://u:pw@1.2.3.4":  "--username",
 		"https://10.0.0.1/x":    "path",
 		"10.0.0.1:0":            "port",
 		"10.0.0.1:70000":        "port",
-		"a b":                   "BMC's address",
+		"a b":                   "BMC address",
 		"1.0.0.0/16,2.0.0.0/32": "more than 65536",
 	} {
 		_, err := ParseTargets(spec, 0, noFile, nil)

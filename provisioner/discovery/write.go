@@ -44,7 +44,7 @@ func (d *decider) changes() ([]Change, error) {
 			}
 			after, err := addFields(before, p.Fields)
 			if err != nil {
-				p.conflict("%s cannot be added to: %v; add %s by hand", p.File, err, describe(p.Fields))
+				p.conflict("%s cannot be edited: %v; add %s manually", p.File, err, describe(p.Fields))
 				continue
 			}
 			changes = append(changes, Change{File: p.File, Before: before, After: after})
@@ -69,7 +69,7 @@ func describe(fields []Field) string {
 
 // The lines of a new node that is not to be installed.
 const (
-	waitsForMark = "install: false # true has the next run of the cluster install it\n"
+	waitsForMark = "install: false # set to true to install it in the cluster's next run\n"
 	waitsForIP   = "install: false # set ip first, then true\n"
 )
 
@@ -173,7 +173,7 @@ func (c Change) write(dir string) error {
 		return err
 	}
 	if !bytes.Equal(now, c.Before) {
-		return errors.New("it was changed meanwhile: run the command again")
+		return errors.New("it was modified concurrently: run the command again")
 	}
 	return renameio.WriteFile(target, c.After, 0o644, renameio.WithTempDir(filepath.Dir(target))) // keeps the file's own mode
 }

@@ -48,7 +48,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 		t.Error("the file's mode was changed", info.Mode(), err)
 	}
 	_, err = Write(dir, []Change{{"prod/b.yaml", []byte("ip: 10.0.0.9\n"), []byte("x: y\n")}})
-	if err == nil || !strings.Contains(err.Error(), "changed meanwhile") {
+	if err == nil || !strings.Contains(err.Error(), "concurrently") {
 		t.Errorf("a file that changed: %v", err)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "*", ".*"))

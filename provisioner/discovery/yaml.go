@@ -76,7 +76,7 @@ func readMapping(content []byte) (*yaml.Node, error) {
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, nil //nolint:nilnil // an empty file has no mapping, which is no error
 	} else if err != nil {
-		return nil, fmt.Errorf("the file is not YAML: %w", err)
+		return nil, fmt.Errorf("the file is not valid YAML: %w", err)
 	}
 	if err := decoder.Decode(&second); !errors.Is(err, io.EOF) {
 		return nil, errors.New("the file has several documents")
@@ -102,10 +102,10 @@ func indentOf(mapping *yaml.Node) int {
 func verify(before, after []byte, fields []Field) error {
 	var want, got map[string]any
 	if err := yaml.Unmarshal(before, &want); err != nil {
-		return fmt.Errorf("the file is not YAML: %w", err)
+		return fmt.Errorf("the file is not valid YAML: %w", err)
 	}
 	if err := yaml.Unmarshal(after, &got); err != nil {
-		return fmt.Errorf("the file is written in a way that cannot be added to: %w", err)
+		return fmt.Errorf("the file uses YAML syntax that cannot be edited automatically: %w", err)
 	}
 	if want == nil {
 		want = map[string]any{}
@@ -124,7 +124,7 @@ func verify(before, after []byte, fields []Field) error {
 		section[name] = f.value()
 	}
 	if !reflect.DeepEqual(want, got) {
-		return errors.New("the file is written in a way that cannot be added to")
+		return errors.New("the file uses YAML syntax that cannot be edited automatically")
 	}
 	return nil
 }

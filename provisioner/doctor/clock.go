@@ -36,9 +36,9 @@ func (h *host) sample(who string, asked, answered time.Time, date string, public
 // agree. A single BMC that differs has the wrong time itself.
 func checkClock(h *host) []Finding {
 	if len(h.dates) == 0 {
-		return []Finding{warn("", "there is no other clock to compare with", "compare `date` with a clock that you trust: TLS certificates are judged by it")}
+		return []Finding{warn("", "there is no other clock to compare with", "compare `date` with a clock that you trust: TLS certificates are validated against it")}
 	}
-	const hint = "set this host's clock (`timedatectl set-ntp true`, or chrony): certificates of Talos nodes and of the factory are judged by it"
+	const hint = "set this host's clock (`timedatectl set-ntp true`, or chrony): certificates of Talos nodes and of the factory are validated against it"
 	var found []Finding
 	var off []clockSample
 	bmcs := 0
@@ -61,10 +61,10 @@ func checkClock(h *host) []Finding {
 	case len(off) > 0 && 2*len(off) > bmcs && len(found) == 0 && !h.publicClock():
 		found = append(found, warn("", fmt.Sprintf("the clocks of %d of %d BMCs differ from this host's; %s", len(off), bmcs, off[0].text()), "find out whose clock is wrong; "+hint))
 	case len(off) > 0:
-		found = append(found, warn("", fmt.Sprintf("%d of %d BMCs have the wrong time; %s", len(off), bmcs, off[0].text()), "set NTP in the BMCs: their certificates and event logs carry that time"))
+		found = append(found, warn("", fmt.Sprintf("%d of %d BMCs have the wrong time; %s", len(off), bmcs, off[0].text()), "configure NTP on the BMCs: their certificates and event logs carry that time"))
 	}
 	if len(found) == 0 {
-		found = append(found, ok("", fmt.Sprintf("agrees with %d other clocks", len(h.dates))))
+		found = append(found, ok("", fmt.Sprintf("in sync with %d other clocks", len(h.dates))))
 	}
 	return found
 }

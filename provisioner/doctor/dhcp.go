@@ -35,12 +35,12 @@ func checkDHCP(ctx context.Context, h *host, name string) []Finding {
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		message := "could not look for another DHCP server: that needs root"
 		if h.Mode == ModeServer {
-			message += "; a server with the rights of this user leases addresses without checking whether they are in use"
+			message += "; a server with this user's privileges leases addresses without checking whether they are in use"
 		}
 		f := warn(link.Name, message, "run provision doctor, and the server, as root or with CAP_NET_RAW")
 		return []Finding{needsRoot(f, "look for another DHCP server on "+link.Name+" (which was not done here)")}
 	case err != nil:
-		return []Finding{warn(link.Name, fmt.Sprintf("could not look for another DHCP server: %v", err), "try again; see `ip -s link show "+link.Name+"`")}
+		return []Finding{warn(link.Name, fmt.Sprintf("could not look for another DHCP server: %v", err), "retry; see `ip -s link show "+link.Name+"`")}
 	}
 	offers = slices.DeleteFunc(offers, func(o offer) bool { return h.own(link, o.server) })
 	return h.judge(link.Name, offers)
@@ -76,11 +76,11 @@ func (h *host) judge(link string, offers []offer) []Finding {
 	}
 	switch {
 	case leasers == "" && booters == "":
-		return []Finding{ok(link, "no other DHCP server answers")}
+		return []Finding{ok(link, "no other DHCP server responds")}
 	case leasers == "":
-		return []Finding{fail(link, "another boot server answers: "+booters, "stop it: machines would boot from whichever is quicker")}
+		return []Finding{fail(link, "another boot server responds: "+booters, "stop it: machines would boot from whichever is quicker")}
 	case h.Assertive:
-		return []Finding{warn(link, "another DHCP server leases addresses: "+leasers+"; dhcp.assertive makes our offers win with UEFI firmware", "addresses of both servers' ranges must not overlap; better stop it, or use dhcp.mode: proxy")}
+		return []Finding{warn(link, "another DHCP server leases addresses: "+leasers+"; dhcp.assertive makes our offers win with UEFI firmware", "addresses of both servers' ranges must not overlap; preferably stop it, or use dhcp.mode: proxy")}
 	}
 	return []Finding{fail(link, "another DHCP server leases addresses: "+leasers, "stop it in this network; or keep it and set dhcp.mode: proxy; or set dhcp.assertive: true so that our offers win")}
 }
@@ -88,9 +88,9 @@ func (h *host) judge(link string, offers []offer) []Finding {
 func judgeProxy(link, leasers, booters string) []Finding {
 	switch {
 	case leasers == "":
-		return []Finding{fail(link, "dhcp.mode is proxy, and no DHCP server leases addresses here", "start that server, or set dhcp.mode: server so that this program leases them")}
+		return []Finding{fail(link, "dhcp.mode is proxy, and no DHCP server leases addresses here", "start that server, or set dhcp.mode: server so that provision leases them")}
 	case booters != "":
-		return []Finding{warn(link, "the other server also names a boot file: "+booters, "take the boot file, next-server and options 43, 60, 66 and 67 out of that server: some firmware would follow it")}
+		return []Finding{warn(link, "the other server also offers a boot file: "+booters, "remove the boot file, next-server and options 43, 60, 66 and 67 from that server: some firmware would follow it")}
 	}
 	return []Finding{ok(link, "addresses come from "+leasers)}
 }
@@ -98,9 +98,9 @@ func judgeProxy(link, leasers, booters string) []Finding {
 func judgeOff(link, leasers, booters string) []Finding {
 	switch {
 	case leasers == "":
-		return []Finding{warn(link, "dhcp.mode is off, and no DHCP server answers in this network", "where machines are behind a router, look in their network; else start the server or set dhcp.mode: server")}
+		return []Finding{warn(link, "dhcp.mode is off, and no DHCP server responds in this network", "if machines are behind a router, check their network; otherwise start the server or set dhcp.mode: server")}
 	case booters == "":
-		return []Finding{warn(link, "dhcp.mode is off, and "+leasers+" names no boot file", "let that server point PXE machines here (see docs/network.md), or set dhcp.mode: proxy")}
+		return []Finding{warn(link, "dhcp.mode is off, and "+leasers+" offers no boot file", "configure that server to point PXE machines here (see docs/network.md), or set dhcp.mode: proxy")}
 	}
 	return []Finding{ok(link, "addresses come from "+leasers+", boot files from "+booters)}
 }

@@ -138,7 +138,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	for i, c := range checks {
 		all.Go(func() {
 			found[i] = named(c.name, c.run(ctx, h))
-			h.Log.DebugContext(ctx, "a check has ended", "check", c.name, "result", Worst(found[i]))
+			h.Log.DebugContext(ctx, "check finished", "check", c.name, "result", Worst(found[i]))
 		})
 	}
 	all.Wait()

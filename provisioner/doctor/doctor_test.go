@@ -100,10 +100,10 @@ func TestTheHolderOfAPortIsNamed(t *testing.T) {
 		want Result
 		says string
 	}{
-		"another program":          {procWith(t, "udp", "00000000:0043", "07", "dnsmasq"), at(wanted, "0.0.0.0:67"), Fail, "held by dnsmasq, process 4711, at 0.0.0.0:67"},
+		"another program":          {procWith(t, "udp", "00000000:0043", "07", "dnsmasq"), at(wanted, "0.0.0.0:67"), Fail, "dnsmasq, process 4711, at 0.0.0.0:67"},
 		"on another address":       {procWith(t, "udp", "0100007F:0000", "07", "dnsmasq"), at(wanted, "127.0.0.2:0"), OK, "free"},
 		"on the wildcard of IPv6":  {procWith(t, "tcp6", "00000000000000000000000000000000:1F90", "0A", "nginx"), http, Fail, "nginx"},
-		"this program":             {procWith(t, "tcp", "00000000:1F90", "0A", "provision"), http, OK, "process 4711 is at work"},
+		"this program":             {procWith(t, "tcp", "00000000:1F90", "0A", "provision"), http, OK, "provision, process 4711"},
 		"nobody listens there":     {procWith(t, "tcp", "0100007F:0000", "01", "curl"), at(Port{Service: "HTTP", Network: "tcp"}, "127.0.0.1:0"), OK, "free"},
 		"no such address":          {t.TempDir(), at(wanted, "192.0.2.1:0"), Fail, "no interface has the address"},
 		"nothing is known of them": {t.TempDir(), wanted, OK, "free"},
@@ -185,7 +185,7 @@ func TestTheClockIsJudgedByTheFactoryFirst(t *testing.T) {
 		says   string
 	}{
 		"nobody to ask":             {nil, []Result{Warn}, "no other clock"},
-		"all agree":                 {[]other{{time.Second, true}, {-time.Second, false}}, []Result{OK}, "agrees with 2"},
+		"all agree":                 {[]other{{time.Second, true}, {-time.Second, false}}, []Result{OK}, "2 other clocks"},
 		"drift":                     {[]other{{time.Minute, true}}, []Result{Warn}, "1m0s ahead"},
 		"wrong":                     {[]other{{-time.Hour, true}}, []Result{Fail}, "1h0m0s behind"},
 		"one BMC is off":            {[]other{{0, true}, {0, false}, {365 * 24 * time.Hour, false}}, []Result{Warn}, "1 of 2 BMCs have the wrong time"},

@@ -34,27 +34,27 @@ func checkFactory(ctx context.Context, h *host) []Finding {
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, strings.TrimRight(h.Factory, "/")+"/", http.NoBody)
 	if err != nil {
-		return []Finding{fail(h.Factory, err.Error(), "correct assets.factory in provision.yaml")}
+		return []Finding{fail(h.Factory, err.Error(), "fix assets.factory in provision.yaml")}
 	}
 	asked := h.Now()
 	response, err := h.Client.Do(request)
 	if err != nil {
 		hint := reachHint
 		if errors.As(err, new(x509.UnknownAuthorityError)) {
-			hint = "name the certificate of its authority as assets.caFile"
+			hint = "set assets.caFile to its CA certificate"
 		}
 		// The outer error repeats the URL, which is the subject.
-		return []Finding{h.noFactory(fmt.Sprintf("cannot be reached: %v", cmp.Or(errors.Unwrap(err), err)), hint)}
+		return []Finding{h.noFactory(fmt.Sprintf("unreachable: %v", cmp.Or(errors.Unwrap(err), err)), hint)}
 	}
 	_ = response.Body.Close()
 	h.sample("the Image Factory", asked, h.Now(), response.Header.Get("Date"), true)
 	switch {
 	case response.StatusCode >= http.StatusInternalServerError:
-		return []Finding{h.noFactory("answers "+response.Status, reachHint)}
+		return []Finding{h.noFactory("returns "+response.Status, reachHint)}
 	case len(h.Images) > 0:
 		return h.checkImages(ctx)
 	case response.StatusCode == http.StatusUnauthorized:
-		return []Finding{h.noFactory("answers "+response.Status, "check assets.username with assets.passwordFile, or assets.tokenFile")}
+		return []Finding{h.noFactory("returns "+response.Status, "check assets.username with assets.passwordFile, or assets.tokenFile")}
 	}
 	return []Finding{ok(h.Factory, "reachable")}
 }
@@ -62,7 +62,7 @@ func checkFactory(ctx context.Context, h *host) []Finding {
 // noFactory is only a warning if there are images already.
 func (h *host) noFactory(message, hint string) Finding {
 	if entries, err := os.ReadDir(h.Cache); err == nil && len(entries) > 0 {
-		return warn(h.Factory, message+"; images that are in the cache can be used", hint)
+		return warn(h.Factory, message+"; cached images can be used", hint)
 	}
 	return fail(h.Factory, message+", and the cache is empty", hint)
 }
@@ -93,11 +93,11 @@ func (h *host) checkImage(ctx context.Context, ref assets.Ref) Finding {
 	case err == nil:
 		return ok(subject, "offered")
 	case errors.Is(err, context.DeadlineExceeded):
-		return warn(subject, "the factory has not answered yet; it builds an image when it is first asked for it", pullHint)
+		return warn(subject, "the factory has not responded yet; it builds an image on the first request", pullHint)
 	case uncached == nil:
-		return warn(subject, err.Error(), "do nothing as long as the file stays in the cache")
+		return warn(subject, err.Error(), "no action is needed while the file stays in the cache")
 	case notFound && slices.Contains(h.Schematics, ref.Schematic):
 		return warn(subject, err.Error(), "a new schematic is registered with its first download; "+pullHint)
 	}
-	return fail(subject, err.Error(), "correct this; "+pullHint)
+	return fail(subject, err.Error(), "fix this; "+pullHint)
 }

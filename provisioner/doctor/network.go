@@ -74,28 +74,28 @@ func addressesOf(link *net.Interface) []netip.Prefix {
 
 func checkInterface(_ context.Context, h *host, name string) []Finding {
 	if name == "" && !h.Address.IsValid() {
-		return []Finding{h.forDHCP("", "neither network.interface nor network.address is configured", "give one in provision.yaml, so that machines can be told where this host is in their network; `ip -br address` lists them")}
+		return []Finding{h.forDHCP("", "neither network.interface nor network.address is configured", "set one in provision.yaml, so that machines can find this host on their network; `ip -br address` lists them")}
 	}
 	link, err := h.link(name)
 	if err != nil && name == "" && h.AddressMoves {
 		return []Finding{h.elsewhere("")}
 	}
 	if err != nil {
-		return []Finding{h.forDHCP(name, err.Error(), "correct network.interface and network.address in provision.yaml; `ip -br address` lists what is here")}
+		return []Finding{h.forDHCP(name, err.Error(), "fix network.interface and network.address in provision.yaml; `ip -br address` lists this host's addresses")}
 	}
 	if link.Flags&net.FlagUp == 0 {
-		return []Finding{fail(link.Name, "it is down", fmt.Sprintf("`ip link set %s up`, and see to it that it comes up at boot", link.Name))}
+		return []Finding{fail(link.Name, "it is down", fmt.Sprintf("`ip link set %s up`, and make sure that it comes up at boot", link.Name))}
 	}
 	// Drivers without a link state report "unknown", for example for loopback and tunnels.
 	if state := operState(link.Name); state != "up" && state != "unknown" && state != "" {
-		return []Finding{fail(link.Name, "it has no link: "+state, "plug the cable in, or look at the switch port")}
+		return []Finding{fail(link.Name, "it has no link: "+state, "plug the cable in, or check the switch port")}
 	}
 	found := []Finding{ok(link.Name, fmt.Sprintf("up, MTU %d", link.MTU))}
 	if link.MTU < ethernetMTU {
-		found = append(found, warn(link.Name, fmt.Sprintf("its MTU is %d; PXE firmware expects %d", link.MTU, ethernetMTU), fmt.Sprintf("TFTP sends smaller blocks here; if this is no tunnel or overlay, run `ip link set %s mtu %d`", link.Name, ethernetMTU)))
+		found = append(found, warn(link.Name, fmt.Sprintf("its MTU is %d; PXE firmware expects %d", link.MTU, ethernetMTU), fmt.Sprintf("TFTP sends smaller blocks here; if this is not a tunnel or overlay, run `ip link set %s mtu %d`", link.Name, ethernetMTU)))
 	}
 	if link.Flags&net.FlagLoopback != 0 {
-		found = append(found, warn(link.Name, "it is the loopback interface: only emulated machines are there", "for servers, name the port in their network as network.interface"))
+		found = append(found, warn(link.Name, "it is the loopback interface: only emulated machines can use it", "for servers, set network.interface to the NIC on their network"))
 	}
 	return found
 }
@@ -110,7 +110,7 @@ func operState(name string) string {
 
 func checkAddress(_ context.Context, h *host, name string) []Finding {
 	if h.Address.Unmap().Is6() {
-		return []Finding{h.forDHCP(h.Address.String(), "it is IPv6, but DHCP and TFTP need IPv4", "for PXE, let network.address be an IPv4 address of this host")}
+		return []Finding{h.forDHCP(h.Address.String(), "it is IPv6, but DHCP and TFTP need IPv4", "for PXE, set network.address to an IPv4 address of this host")}
 	}
 	link, err := h.link(name)
 	if err != nil || link.Flags&net.FlagLoopback != 0 {
@@ -123,9 +123,9 @@ func checkAddress(_ context.Context, h *host, name string) []Finding {
 	}
 	switch {
 	case len(addresses) == 0:
-		return []Finding{h.forDHCP(link.Name, "it has no IPv4 address, which DHCP and TFTP need", fmt.Sprintf("give it a fixed one: `ip address add ADDRESS/24 dev %s`; it must not come from the DHCP server that this program is", link.Name))}
+		return []Finding{h.forDHCP(link.Name, "it has no IPv4 address, which DHCP and TFTP need", fmt.Sprintf("assign a static one: `ip address add ADDRESS/24 dev %s`; it must not come from provision's own DHCP server", link.Name))}
 	case !own.IsValid() && len(addresses) > 1:
-		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("it has the addresses %s; the configuration does not say which of them machines must use", join(addresses)), "give network.address in provision.yaml")}
+		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("it has the addresses %s; the configuration does not say which of them machines must use", join(addresses)), "set network.address in provision.yaml")}
 	case !own.IsValid():
 		own = addresses[0].Addr()
 	}
@@ -134,14 +134,14 @@ func checkAddress(_ context.Context, h *host, name string) []Finding {
 		return []Finding{h.elsewhere(link.Name)}
 	}
 	if !has {
-		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("network.address %s is not among its addresses %s", own, join(addresses)), "correct network.address, or give the interface that address")}
+		return []Finding{h.forDHCP(link.Name, fmt.Sprintf("network.address %s is not among its addresses %s", own, join(addresses)), "fix network.address, or give the interface that address")}
 	}
 	return append([]Finding{ok(link.Name, "this host is "+network.String())}, h.subnetsReached(network)...)
 }
 
 // elsewhere reports an address that this host does not have, and that another controller may have.
 func (h *host) elsewhere(link string) Finding {
-	return warn(link, fmt.Sprintf("network.address %s is not here at the moment", h.Address), "none, if another controller leads and has it")
+	return warn(link, fmt.Sprintf("network.address %s is currently not assigned to this host", h.Address), "no action is needed if another controller is the leader and has it")
 }
 
 // subnetsReached warns if no DHCP subnet belongs to the interface, because then all machines must
@@ -155,7 +155,7 @@ func (h *host) subnetsReached(own netip.Prefix) []Finding {
 			return nil
 		}
 	}
-	return []Finding{warn(own.Addr().String(), fmt.Sprintf("it is in none of the DHCP subnets %s: only relayed requests will be answered", join(h.Subnets)), "correct dhcp.subnets, unless every machine is behind a DHCP relay that points here")}
+	return []Finding{warn(own.Addr().String(), fmt.Sprintf("it is in none of the DHCP subnets %s: only relayed requests will be answered", join(h.Subnets)), "fix dhcp.subnets, unless every machine is behind a DHCP relay that points here")}
 }
 
 func prefixOf(all []netip.Prefix, address netip.Addr) (netip.Prefix, bool) {

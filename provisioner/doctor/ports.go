@@ -31,12 +31,12 @@ func (h *host) checkPort(ctx context.Context, p Port) Finding {
 		holder, known := holderOf(h.proc, s.inode)
 		switch {
 		case known && h.ours(holder):
-			return ok(subject, fmt.Sprintf("held by this program: process %d is at work", holder.pid))
+			return ok(subject, fmt.Sprintf("in use by provision, process %d", holder.pid))
 		case known:
-			return fail(subject, fmt.Sprintf("held by %s, process %d, at %s", holder.name, holder.pid, s.local),
-				fmt.Sprintf("stop it (`systemctl stop %s` where it is a service), or choose another port or address in provision.yaml", holder.name))
+			return fail(subject, fmt.Sprintf("in use by %s, process %d, at %s", holder.name, holder.pid, s.local),
+				fmt.Sprintf("stop it (`systemctl stop %s` if it is a service), or choose another port or address in provision.yaml", holder.name))
 		}
-		return fail(subject, fmt.Sprintf("held by another program at %s; this user cannot see which one", s.local), "run provision doctor as root to see the process; one in another container is not visible from here")
+		return fail(subject, fmt.Sprintf("in use by another program at %s; this user cannot see which one", s.local), "run provision doctor as root to see the process; one in another container is not visible from here")
 	}
 	return tryPort(ctx, subject, p)
 }
@@ -67,11 +67,11 @@ func tryPort(ctx context.Context, subject string, p Port) Finding {
 	case err == nil:
 		return ok(subject, "free")
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		return needsRoot(fail(subject, "free, but this user may not use it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"), "open "+subject)
+		return needsRoot(fail(subject, "free, but this user may not bind it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"), "open "+subject)
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return fail(subject, fmt.Sprintf("no interface has the address %s", p.Listen.Addr()), "correct the listen address in provision.yaml; `ip -br address` lists what is here")
+		return fail(subject, fmt.Sprintf("no interface has the address %s", p.Listen.Addr()), "fix the listen address in provision.yaml; `ip -br address` lists this host's addresses")
 	}
-	return fail(subject, err.Error(), "correct the listen address in provision.yaml")
+	return fail(subject, err.Error(), "fix the listen address in provision.yaml")
 }
 
 // overlap reports whether sockets at the two addresses would conflict.

@@ -99,9 +99,9 @@ func (h *host) reach(ctx context.Context, b BMC) (f Finding, good bool) {
 	clock, err := h.Pool.Reach(ctx, b.Config)
 	if err != nil {
 		if told, ok := errors.AsType[*bmc.Error](err); ok {
-			return fail(subject, told.Err.Error(), cmp.Or(told.Hint, "look at the BMC's own log; a BMC reset often helps")), false
+			return fail(subject, told.Err.Error(), cmp.Or(told.Hint, "check the BMC's own log; a BMC reset often helps")), false
 		}
-		return fail(strings.TrimSpace(b.Node), err.Error(), "correct the entry of this BMC in the inventory"), false
+		return fail(strings.TrimSpace(b.Node), err.Error(), "fix this BMC's entry in the inventory"), false
 	}
 	if !clock.IsZero() {
 		h.sample("the BMC of "+b.Node, asked, h.Now(), clock.Format(http.TimeFormat), false)

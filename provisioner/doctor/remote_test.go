@@ -41,7 +41,7 @@ func TestTheFactoryIsAsked(t *testing.T) {
 		"wants a password":            {status(401), t.TempDir(), Fail, "401"},
 		"ill":                         {status(503), t.TempDir(), Fail, "503"},
 		"gone":                        {gone, t.TempDir(), Fail, "connection refused"},
-		"gone, but images are cached": {gone, full, Warn, "in the cache"},
+		"gone, but images are cached": {gone, full, Warn, "cached"},
 		"no URL":                      {"http://a b", "", Fail, "invalid"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,12 +98,12 @@ func TestEveryBMCIsReachedAndItsCertificateJudged(t *testing.T) {
 		"insecure":                   {bmc.Config{Address: server.URL, Insecure: true}, ""},
 		"pinned":                     {bmc.Config{Address: server.URL, Fingerprint: hex.EncodeToString(pin[:])}, ""},
 		"plain HTTP, as asked":       {bmc.Config{Address: bare.URL}, ""},
-		"pinned to another":          {bmc.Config{Address: server.URL, Fingerprint: strings.Repeat("0", 64)}, "is expected"},
+		"pinned to another":          {bmc.Config{Address: server.URL, Fingerprint: strings.Repeat("0", 64)}, "expected sha256/AAAA"},
 		"nobody vouches for it":      {bmc.Config{Address: server.URL}, "not trusted"},
 		"no file of the authority":   {bmc.Config{Address: server.URL, CAFile: caFile + "x"}, "no such file"},
 		"no TLS there":               {bmc.Config{Address: strings.Replace(bare.URL, "http:", "https:", 1), Insecure: true}, "HTTP response to HTTPS"},
 		"nobody listens":             {bmc.Config{Address: closedPort(t)}, "connection refused"},
-		"an address with a password": {bmc.Config{Address: "https://root:calvin@127.0.0.1"}, "holds a user name"},
+		"an address with a password": {bmc.Config{Address: "https://root:calvin@127.0.0.1"}, "bmc.username"},
 		"old TLS, as allowed":        {bmc.Config{Address: old.URL, Insecure: true, LegacyTLS: true}, ""},
 		"old TLS, not allowed":       {bmc.Config{Address: old.URL, Insecure: true}, "no TLS version or cipher in common"},
 		"no Redfish there":           {bmc.Config{Address: page.URL}, "no Redfish service"},
@@ -165,7 +165,7 @@ func TestASilentBMCIsGivenUp(t *testing.T) {
 	defer cancel()
 	h := newHost(Options{ConnectTime: 2 * time.Second, BMCs: []BMC{{Node: "c/n", Config: bmc.Config{Address: l.Addr().String(), Insecure: true}}}})
 	found := checkBMCs(ctx, h)
-	if len(found) != 2 || found[1].Result != Fail || !strings.Contains(found[1].Message, "accepts connections but does not answer") || ctx.Err() != nil {
+	if len(found) != 2 || found[1].Result != Fail || !strings.Contains(found[1].Message, "accepts connections") || ctx.Err() != nil {
 		t.Errorf("found %+v", found)
 	}
 }

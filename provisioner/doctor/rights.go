@@ -30,7 +30,7 @@ func foldRights(found []Finding) []Finding {
 		return kept
 	}
 	return append(kept, Finding{
-		Check: "rights", Result: Warn, Message: "a run needs more rights than this user has",
+		Check: "rights", Result: Warn, Message: "a run needs more privileges than this user has",
 		Hint: "start the run with sudo, so that it can " + strings.Join(denied, ", "),
 	})
 }

@@ -31,7 +31,7 @@ func checkIPXE(_ context.Context, h *host) []Finding {
 	if err := pxe.CheckIPXEDir(h.IPXEDir); err != nil {
 		return []Finding{fail(h.IPXEDir, err.Error(), hint)}
 	}
-	found := []Finding{ok(h.IPXEDir, "the iPXE binaries are there and recent")}
+	found := []Finding{ok(h.IPXEDir, "the iPXE binaries are present and recent")}
 	// The check of the folder treats this file as optional.
 	if slices.Contains(h.Archs, "arm64") {
 		if bootfile.Find(h.IPXEDir, bootfile.ARM64) == "" {
@@ -60,10 +60,10 @@ func checkState(_ context.Context, h *host) []Finding {
 func room(dir string, least, little uint64, setting string) Finding {
 	existing, err := nearest(dir)
 	if err != nil {
-		return fail(dir, err.Error(), "choose another folder with "+setting)
+		return fail(dir, err.Error(), "choose another directory with "+setting)
 	}
 	if err := unix.Access(existing, unix.W_OK|unix.X_OK); err != nil {
-		f := fail(dir, fmt.Sprintf("%s cannot be written to: %v", existing, err), "run as root, or correct the folder's owner or its mount")
+		f := fail(dir, fmt.Sprintf("%s is not writable: %v", existing, err), "run as root, or fix the directory's owner or its mount")
 		if errors.Is(err, fs.ErrPermission) && existing != filepath.Clean(dir) {
 			return needsRoot(f, "create "+dir)
 		}
@@ -71,15 +71,15 @@ func room(dir string, least, little uint64, setting string) Finding {
 	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(existing, &disk); err != nil {
-		return fail(dir, fmt.Sprintf("read the free space of %s: %v", existing, err), "choose another folder with "+setting)
+		return fail(dir, fmt.Sprintf("read the free space of %s: %v", existing, err), "choose another directory with "+setting)
 	}
 	free := disk.Bavail * uint64(disk.Bsize) //nolint:gosec // a block size is not negative
 	message := assets.Bytes(int64(free)) + " free"
 	switch {
 	case free < least:
-		return fail(dir, message, "make room, or choose another folder with "+setting)
+		return fail(dir, message, "free up space, or choose another directory with "+setting)
 	case free < little:
-		return warn(dir, message+"; one version of Talos takes about 150 MB", "make room, or choose another folder with "+setting)
+		return warn(dir, message+"; one version of Talos takes about 150 MB", "free up space, or choose another directory with "+setting)
 	}
 	return ok(dir, message)
 }
@@ -92,7 +92,7 @@ func nearest(dir string) (string, error) {
 		case err == nil && info.IsDir():
 			return at, nil
 		case err == nil:
-			return "", fmt.Errorf("%s is a file, not a folder", at)
+			return "", fmt.Errorf("%s is a file, not a directory", at)
 		case !errors.Is(err, fs.ErrNotExist) || at == filepath.Dir(at):
 			return "", err
 		}

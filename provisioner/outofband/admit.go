@@ -50,7 +50,7 @@ func (m *Machine) check() bool {
 	switch m.permit = permit; {
 	case refusals == nil:
 	case errors.Is(m.observed.StateErr, fs.ErrPermission):
-		m.refuse("cannot find out whether it is on hold", m.observed.StateErr.Error())
+		m.refuse("cannot determine whether it is on hold", m.observed.StateErr.Error())
 	default:
 		m.refuse(refusals[0].Text, refusals[0].Hint)
 	}

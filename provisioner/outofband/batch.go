@@ -186,7 +186,7 @@ func (b *Batch) open(ctx context.Context, m *Machine) (err error) {
 // logIn starts a session with the BMC.
 func (b *Batch) logIn(ctx context.Context, m *Machine) error {
 	if m.BMC.Address == "" {
-		return errors.New("no BMC is configured: give the node a bmc.address in the inventory")
+		return errors.New("no BMC is configured: set the node's bmc.address in the inventory")
 	}
 	password, err := b.opts.Password(ctx, m.BMC)
 	if err != nil {
@@ -207,7 +207,7 @@ func (b *Batch) logOut(ctx context.Context, m *Machine) {
 		return
 	}
 	if err := m.client.Close(ctx); err != nil {
-		b.opts.Log.Warn("could not end the BMC session", "bmc", m.BMC.Address, "error", m.errorText(err))
+		b.opts.Log.Warn("could not close the BMC session", "bmc", m.BMC.Address, "error", m.errorText(err))
 	}
 	m.client = nil
 }

@@ -59,7 +59,7 @@ func Consoles() Job {
 		}
 		// ssh would take such a value for an option, and people who may change the inventory must not run programs here.
 		if strings.HasPrefix(m.URL.Hostname(), "-") || strings.HasPrefix(m.BMC.Username, "-") {
-			return errors.New("the host or the account of the BMC begins with a dash: correct bmc.address or bmc.username")
+			return errors.New("the BMC host or username starts with a dash: fix bmc.address or bmc.username")
 		}
 		m.Consoles, err = m.client.Consoles(ctx)
 		return err
@@ -113,7 +113,7 @@ func (m *Machine) setPower(reached bmc.PowerState, err error) error {
 // Boot sets a one-time boot, and reads it back (I4).
 func Boot(r bmc.BootRequest) Job {
 	kind := string(r.Kind)
-	return Job{Action: "boot " + kind, WillBe: "told to boot once by " + kind, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+	return Job{Action: "boot " + kind, WillBe: "set to boot once by " + kind, keepsPower: true, change: func(ctx context.Context, m *Machine) error {
 		now, err := m.session.Arm(ctx, m.permit, r)
 		m.Result.Boot = &now
 		if err != nil {
@@ -129,7 +129,7 @@ func Boot(r bmc.BootRequest) Job {
 
 // ClearBoot removes the boot override.
 func ClearBoot() Job {
-	return Job{Action: "boot clear", WillBe: "told to boot as usual", keepsPower: true, change: func(ctx context.Context, m *Machine) error {
+	return Job{Action: "boot clear", WillBe: "reset to the default boot order", keepsPower: true, change: func(ctx context.Context, m *Machine) error {
 		if err := m.client.ClearBootOverride(ctx); err != nil {
 			return err
 		}

@@ -43,9 +43,9 @@ func (c *Cache) adopt(blob string, out *partial) bool {
 	_ = os.Remove(link)
 	out.discard()
 	if err := syncDir(filepath.Dir(out.final)); err != nil {
-		c.log.Warn("a boot file may not outlive a power cut", "file", out.final, "err", err)
+		c.log.Warn("a boot file may not survive a power loss", "file", out.final, "err", err)
 	}
-	c.log.Info("the cache had this content already", "file", out.final, "sha256", filepath.Base(blob))
+	c.log.Info("this content was already cached", "file", out.final, "sha256", filepath.Base(blob))
 	return true
 }
 

@@ -115,7 +115,7 @@ func New(o Options) (*Cache, error) {
 	}
 	o.Client = guarded(o.Client)
 	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("open the asset cache: %w; use sudo if rights are missing, or choose another directory with assets.cache", err)
+		return nil, fmt.Errorf("open the asset cache: %w; use sudo if permission is denied, or choose another directory with assets.cache", err)
 	}
 	c := &Cache{opts: o, log: o.Log, verified: map[Ref]verified{}, schematics: map[string][]byte{}, registered: map[string]bool{}, growing: map[string]int64{}}
 	c.removePartials()
@@ -214,7 +214,7 @@ func (c *Cache) noteUse(ref Ref) {
 	}
 	c.mu.Unlock()
 	if err := os.Chtimes(ref.path(c.opts.Dir)+recordSuffix, now, now); err != nil {
-		c.log.Debug("note the use of a boot file", "ref", ref.String(), "err", err)
+		c.log.Debug("record the use of a boot file", "ref", ref.String(), "err", err)
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *Cache) verify(ctx context.Context, ref Ref) error {
 		return err
 	}
 	if got != want {
-		return fmt.Errorf("its SHA-256 is %s, recorded was %s", got, want)
+		return fmt.Errorf("its SHA-256 is %s, expected %s", got, want)
 	}
 	c.remember(ref, Info{Size: stat.Size(), SHA256: want}, stat)
 	return nil
@@ -74,7 +74,7 @@ func readRecord(path string) (string, error) {
 	}
 	sum, _, _ := strings.Cut(string(text), " ")
 	if len(sum) != 2*sha256.Size || strings.Trim(sum, "0123456789abcdef") != "" {
-		return "", fmt.Errorf("%s does not begin with a SHA-256", path)
+		return "", fmt.Errorf("%s does not start with a SHA-256", path)
 	}
 	return sum, nil
 }
@@ -159,9 +159,9 @@ func writeRecord(path, sum string) error {
 
 // diskError adds what a person can do about the disk.
 func diskError(err error) error {
-	hint := "check that the cache directory can be written, or choose another with assets.cache"
+	hint := "check that the cache directory is writable, or choose another with assets.cache"
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		hint = "make room in the cache directory, or choose another with assets.cache"
+		hint = "free up space in the cache directory, or choose another with assets.cache"
 	}
 	return localError{fmt.Errorf("%w; %s", err, hint)}
 }

@@ -48,20 +48,20 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 		{"half a chunked file", raw("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3e8\r\n", half, "\r\n"), 2, []string{"after 1000 of -1 bytes"}},
 		{"no length at all", raw("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n", half), 1, []string{"no Content-Length"}},
 		{"wrong length", raw("HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n", half), 2, []string{"after 1000 of 1001 bytes"}},
-		{"empty", raw("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"), 1, []string{"the answer is empty"}},
+		{"empty", raw("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"), 1, []string{"is empty"}},
 		{"HTML with 200", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/html; charset=utf-8")
 			_, _ = w.Write([]byte(page))
-		}, 1, []string{"got a page (text/html)", "login portal"}},
+		}, 1, []string{"page (text/html)", "login portal"}},
 		{"HTML that calls itself a file", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/octet-stream")
 			_, _ = w.Write([]byte(page))
-		}, 1, []string{"got a page (text/html)"}},
+		}, 1, []string{"page (text/html)"}},
 		{"HTML with 500", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/html")
 			w.WriteHeader(http.StatusInternalServerError)
 			_, _ = w.Write([]byte(page))
-		}, 2, []string{"status 500 Internal Server Error", "try again later"}},
+		}, 2, []string{"status 500 Internal Server Error", "retry later"}},
 		{"unknown schematic", http.NotFound, 2, []string{"status 404 Not Found", "check talosVersion and schematicID"}}, // the second request asks for broken versions
 		{"payment required", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusPaymentRequired) }, 1, []string{"status 402", "check assets.factory"}},
 		{"redirect to a login page", func(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +71,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 			}
 			w.Header().Set("Content-Type", "text/html")
 			_, _ = w.Write([]byte(page))
-		}, 2, []string{"got a page (text/html after a redirect to http://", "/login)"}},
+		}, 2, []string{"page (text/html after a redirect to http://", "/login)"}},
 		{"redirect in a circle", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }, 20, []string{"stopped after 10 redirects"}},
 		{"gzip that was not asked for", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Encoding", "gzip")
@@ -82,7 +82,7 @@ func TestAFaultyFactoryNeverLeavesAFile(t *testing.T) {
 			_, _ = w.Write([]byte(half))
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
-		}, 2, []string{"after 1000 of 2000 bytes: no byte came for"}},
+		}, 2, []string{"after 1000 of 2000 bytes: no data"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -278,7 +278,7 @@ func TestAFullOrReadOnlyDiskIsNotBlamedOnTheFactory(t *testing.T) {
 	}
 	c := newCache(t, dir, up.URL, func(o *Options) { o.Attempts = 3 })
 	_, err := c.Ensure(t.Context(), kernel)
-	if err == nil || !strings.Contains(err.Error(), "check that the cache directory can be written") {
+	if err == nil || !strings.Contains(err.Error(), "writable") {
 		t.Errorf("error is %v", err)
 	}
 	if n := up.requests.Load(); n > 1 {

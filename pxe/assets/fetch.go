@@ -23,7 +23,7 @@ func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 		info, err := c.attempt(ctx, ref, url)
 		if errors.As(err, new(notFoundError)) {
 			if info, err = c.attemptRegistered(ctx, ref, url, err); err == nil {
-				c.log.Info("the factory knows the schematic now", "ref", ref.String())
+				c.log.Info("the schematic is now registered with the factory", "ref", ref.String())
 			}
 		}
 		if err == nil {
@@ -38,7 +38,7 @@ func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 			}
 			return 0, err
 		}
-		c.log.Warn("fetching a boot file failed, trying again", "ref", ref.String(), "attempt", attempt, "in", delay, "err", err)
+		c.log.Warn("fetching a boot file failed, retrying", "ref", ref.String(), "attempt", attempt, "in", delay, "err", err)
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
@@ -161,11 +161,11 @@ func (c *Cache) receive(ctx context.Context, ref Ref, out *download, body io.Rea
 		// The cause says more than "context canceled".
 		return Info{}, transientError{fmt.Errorf("after %d of %d bytes: %w", size, tr.size, context.Cause(ctx))}
 	case err != nil:
-		return Info{}, transientError{fmt.Errorf("after %d of %d bytes: %w; the factory or a proxy cut the transfer, check the uplink", size, tr.size, err)}
+		return Info{}, transientError{fmt.Errorf("after %d of %d bytes: %w; the factory or a proxy interrupted the transfer, check the uplink", size, tr.size, err)}
 	case tr.size >= 0 && size != tr.size:
 		return Info{}, transientError{fmt.Errorf("got %d bytes, Content-Length says %d; check the uplink", size, tr.size)}
 	case size == 0:
-		return Info{}, errors.New("the answer is empty; open the URL in a browser to see what the factory says")
+		return Info{}, errors.New("the response is empty; open the URL in a browser to see what the factory says")
 	}
 	if kind := head.page(); kind != "" {
 		out.from = origin{} // the download cannot be resumed
@@ -195,7 +195,7 @@ func reread(ctx context.Context, out *download, sums io.Writer) error {
 // from the bytes that were written.
 func (c *Cache) store(ref Ref, out *partial, info Info) error {
 	if before, err := readRecord(out.final + recordSuffix); err == nil && before != info.SHA256 {
-		c.log.Warn("a boot file differs from the one that was here before under the same name", "ref", ref.String(), "before", before, "now", info.SHA256)
+		c.log.Warn("a boot file differs from the one previously cached under the same name", "ref", ref.String(), "before", before, "now", info.SHA256)
 	}
 	if err := writeRecord(out.final, info.SHA256); err != nil {
 		return err
@@ -223,7 +223,7 @@ type diskWriter struct {
 
 func (w *diskWriter) Write(p []byte) (int, error) {
 	if w.left -= int64(len(p)); w.left < 0 {
-		return 0, diskError(fmt.Errorf("the file is larger than the room that assets.quota and the disk leave: %w", syscall.ENOSPC))
+		return 0, diskError(fmt.Errorf("the file is larger than the space left by assets.quota and the disk: %w", syscall.ENOSPC))
 	}
 	n, err := w.f.Write(p)
 	if err != nil {

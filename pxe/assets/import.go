@@ -109,7 +109,7 @@ func refOf(path string, o ImportOptions) (Ref, error) {
 		name = alias
 	}
 	if _, ok := names[name]; !ok {
-		return Ref{}, fmt.Errorf("%s is not the name of a boot file; known are %s, vmlinuz-amd64 and vmlinuz-arm64", clip(name), strings.Join(Names(), ", "))
+		return Ref{}, fmt.Errorf("%s is not the name of a boot file; expected one of %s, vmlinuz-amd64 and vmlinuz-arm64", clip(name), strings.Join(Names(), ", "))
 	}
 	if len(parts) >= 3 {
 		ref := Ref{Schematic: parts[len(parts)-3], Version: parts[len(parts)-2], Name: name}
@@ -119,7 +119,7 @@ func refOf(path string, o ImportOptions) (Ref, error) {
 	}
 	ref := Ref{Schematic: o.Schematic, Version: o.Version, Name: name}
 	if o.Schematic == "" || o.Version == "" {
-		return Ref{}, fmt.Errorf("%s does not lie at <schematic>/<version>/%s; say which image it is of, with its schematic and version", clip(path), name)
+		return Ref{}, fmt.Errorf("%s is not at <schematic>/<version>/%s; specify its schematic and version", clip(path), name)
 	}
 	return ref, ref.Validate()
 }
@@ -135,7 +135,7 @@ func (c *Cache) take(ctx context.Context, path string, ref Ref, replace bool) (I
 		return Info{}, false, err
 	}
 	if !stat.Mode().IsRegular() || stat.Size() == 0 {
-		return Info{}, false, errors.New("it is not a file with content; copy it again")
+		return Info{}, false, errors.New("it is empty or not a regular file; copy it again")
 	}
 	out, err := createPartial(ref.path(c.opts.Dir))
 	if err != nil {
@@ -180,7 +180,7 @@ var signatures = []struct {
 	what  string
 	kinds []Kind
 }{
-	{"MZ", "an EFI program", []Kind{KindKernel, KindUKI}},
+	{"MZ", "an EFI executable", []Kind{KindKernel, KindUKI}},
 	{"\x28\xb5\x2f\xfd", "a zstd archive", []Kind{KindInitramfs}},
 	{"\xfd7zXZ\x00", "an xz archive", []Kind{KindInitramfs}},
 	{"\x1f\x8b", "a gzip archive", []Kind{KindInitramfs, KindKernel}},
@@ -193,11 +193,11 @@ func looksLike(ref Ref, first []byte) error {
 	p := prefix{}
 	_, _ = p.Write(first) // never fails
 	if kind := p.page(); kind != "" {
-		return fmt.Errorf("it is a page (%s) and not the file; download it again", kind)
+		return fmt.Errorf("it is a web page (%s) instead of the file; download it again", kind)
 	}
 	for _, s := range signatures {
 		if bytes.HasPrefix(first, []byte(s.first)) && !slices.Contains(s.kinds, ref.Kind()) {
-			return fmt.Errorf("it begins like %s, which is not what a %s looks like; were files mixed up?", s.what, ref.Kind())
+			return fmt.Errorf("it looks like %s, not like a %s; were files mixed up?", s.what, ref.Kind())
 		}
 	}
 	return nil

@@ -99,10 +99,10 @@ func TestImportOfATalosRelease(t *testing.T) {
 	got := imports(t, c, dir, ImportOptions{Schematic: plain, Version: version})
 	for name, want := range map[string]string{
 		"vmlinuz-amd64":        "new " + kernel.String(),
-		"vmlinuz-arm64":        "begins like a zstd archive, which is not what a kernel looks like",
+		"vmlinuz-arm64":        "zstd archive",
 		"initramfs-amd64.xz":   "but sha256sum.txt says",
-		"initramfs-arm64.xz":   "it is a page (text/html)",
-		"metal-amd64.iso":      "not a file with content",
+		"initramfs-arm64.xz":   "page (text/html)",
+		"metal-amd64.iso":      "empty",
 		"talosctl-linux-amd64": "skipped: \"talosctl-linux-amd64\" is not the name of a boot file",
 	} {
 		if !strings.Contains(got[name], want) {
@@ -126,7 +126,7 @@ func TestImportAsksWhichImageAFileIsOf(t *testing.T) {
 		}
 		return last
 	}
-	if i := one(ImportOptions{}); i.Err == nil || !strings.Contains(i.Err.Error(), "say which image it is of") {
+	if i := one(ImportOptions{}); i.Err == nil || !strings.Contains(i.Err.Error(), "<schematic>/<version>") {
 		t.Errorf("without options: %+v", i)
 	}
 	if i := one(ImportOptions{Schematic: plain, Version: "1.13.9"}); i.Err == nil || !strings.Contains(i.Err.Error(), "form v1.14.1") {

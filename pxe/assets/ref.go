@@ -28,13 +28,13 @@ type Ref struct {
 // and in a URL.
 func (r Ref) Validate() error {
 	if len(r.Schematic) != 64 || strings.Trim(r.Schematic, "0123456789abcdef") != "" {
-		return fmt.Errorf("schematic %s is not 64 lower-case hex digits; take the id that the Image Factory shows for the schematic", clip(r.Schematic))
+		return fmt.Errorf("schematic %s is not 64 lower-case hex digits; use the ID that the Image Factory shows for the schematic", clip(r.Schematic))
 	}
 	if len(r.Version) > maxVersion || !versionForm.MatchString(r.Version) {
 		return fmt.Errorf("version %s is not of the form v1.14.1; write the Talos version with its v and all three numbers", clip(r.Version))
 	}
 	if _, ok := names[r.Name]; !ok {
-		return fmt.Errorf("%s is not a boot file; known are %s", clip(r.Name), strings.Join(Names(), ", "))
+		return fmt.Errorf("%s is not a boot file; expected one of %s", clip(r.Name), strings.Join(Names(), ", "))
 	}
 	return nil
 }

@@ -22,11 +22,11 @@ const (
 
 // advice says what to do about a status (image-factory, internal/frontend/http/http.go).
 var advice = map[int]string{
-	http.StatusBadRequest:      "correct the schematic or talosVersion",
+	http.StatusBadRequest:      "fix the schematic or talosVersion",
 	http.StatusUnauthorized:    "check the credentials: assets.username with assets.passwordFile, or assets.tokenFile",
-	http.StatusForbidden:       "check the rights of the account; a factory with accounts only serves a schematic whose `owner` is that account",
+	http.StatusForbidden:       "check the account's permissions; a factory with authentication only serves a schematic whose `owner` is that account",
 	http.StatusNotFound:        "check talosVersion and schematicID (a schematic must have been registered at this factory once)",
-	http.StatusTooManyRequests: "the factory or a proxy limits requests, try again later",
+	http.StatusTooManyRequests: "the factory or a proxy is rate limiting requests, retry later",
 }
 
 // postponedError is an answer with Retry-After.
@@ -45,7 +45,7 @@ func refusal(resp *http.Response) error {
 	case code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout:
 		return fmt.Errorf("%s; %s", text, cmp.Or(advice[code], "check assets.factory"))
 	}
-	hint := cmp.Or(advice[code], "the factory has a problem, try again later")
+	hint := cmp.Or(advice[code], "the factory returned a server error, retry later")
 	if wait := retryAfter(resp.Header.Get("Retry-After")); wait > 0 {
 		return postponedError{fmt.Errorf("%s, Retry-After %s; %s", text, wait, hint), wait}
 	}

@@ -110,7 +110,7 @@ func register(ctx context.Context, client *http.Client, factory, id string, text
 		Schematic string `json:"schematic"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil || answer.ID == "" {
-		return errors.New("POST " + url + ": the answer has no id; is this an Image Factory?")
+		return errors.New("POST " + url + ": the response has no id; is this an Image Factory?")
 	}
 	if answer.ID != id {
 		if stored, err := schematic.Parse([]byte(answer.Schematic)); err == nil && stored.Owner != "" && !bytes.HasPrefix(text, []byte("owner:")) {

@@ -23,7 +23,7 @@ const maxFile = 8 << 30
 // file may become, and a function that ends the reservation.
 func (c *Cache) reserve(d *download, size int64) (allowed int64, release func(), err error) {
 	if size > maxFile {
-		return 0, nil, localError{fmt.Errorf("it has %s, no boot file has more than %s; is this an Image Factory?", Bytes(size), Bytes(maxFile))}
+		return 0, nil, localError{fmt.Errorf("its size is %s, but no boot file exceeds %s; is this an Image Factory?", Bytes(size), Bytes(maxFile))}
 	}
 	c.roomMu.Lock()
 	defer c.roomMu.Unlock()
@@ -155,7 +155,7 @@ const units = "KMGTPE"
 
 // ParseBytes reads a size such as 50GiB, 800 MB or 1048576.
 func ParseBytes(text string) (int64, error) {
-	bad := fmt.Errorf("%q is not a size; write it as 50GiB, 800MB or a number of bytes", text)
+	bad := fmt.Errorf("%q is not a valid size; use 50GiB, 800MB or a number of bytes", text)
 	s := strings.TrimSpace(text)
 	digits := strings.TrimRight(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ ")
 	unit := strings.ToUpper(strings.TrimSpace(s[len(digits):]))

@@ -131,7 +131,7 @@ func TestVerifyReadsEverything(t *testing.T) {
 	if err := os.Remove(initramfs.path(dir) + recordSuffix); err != nil {
 		t.Fatal(err)
 	}
-	check(map[Ref]string{kernel: "recorded was " + digest(content), initramfs: "read its recorded SHA-256"})
+	check(map[Ref]string{kernel: "expected " + digest(content), initramfs: "read its recorded SHA-256"})
 	if !bytes.Equal(content, read(t, c, kernel)) {
 		t.Error("the damaged file was not fetched again")
 	}
@@ -243,7 +243,7 @@ func TestTheQuotaHoldsForAFileOfUnknownSize(t *testing.T) {
 	})
 	dir := t.TempDir()
 	c := newCache(t, dir, up.URL, func(o *Options) { o.Quota = 100_000 })
-	if _, err := c.Ensure(t.Context(), kernel); err == nil || !strings.Contains(err.Error(), "larger than the room that assets.quota") {
+	if _, err := c.Ensure(t.Context(), kernel); err == nil || !strings.Contains(err.Error(), "assets.quota and the disk") {
 		t.Errorf("error is %v", err)
 	}
 	noFile(t, dir)
@@ -256,7 +256,7 @@ func TestAnAbsurdSizeIsRefused(t *testing.T) {
 	t.Parallel()
 	up := newFactory(t, raw("HTTP/1.1 200 OK\r\nContent-Length: 90000000000\r\n\r\nxx"))
 	dir := t.TempDir()
-	if _, err := newCache(t, dir, up.URL).Ensure(t.Context(), kernel); err == nil || !strings.Contains(err.Error(), "no boot file has more than 8.0 GiB") {
+	if _, err := newCache(t, dir, up.URL).Ensure(t.Context(), kernel); err == nil || !strings.Contains(err.Error(), "exceeds 8.0 GiB") {
 		t.Errorf("error is %v", err)
 	}
 	noFile(t, dir)

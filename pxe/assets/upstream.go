@@ -34,7 +34,7 @@ func checkFactory(factory string) error {
 		return fmt.Errorf("assets.factory: %w", err)
 	}
 	if u.User != nil {
-		return errors.New("assets.factory is not a plain http or https URL, because it has an account; use assets.username and assets.passwordFile")
+		return errors.New("assets.factory is not a plain http or https URL, because it contains credentials; use assets.username and assets.passwordFile")
 	}
 	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		return fmt.Errorf("assets.factory %q is not a plain http or https URL; an example is %s", u.Redacted(), DefaultFactory)
@@ -66,7 +66,7 @@ func guarded(client *http.Client) *http.Client {
 	inner := client.CheckRedirect
 	guard.CheckRedirect = func(req *http.Request, via []*http.Request) error {
 		if via[len(via)-1].URL.Scheme == "https" && req.URL.Scheme != "https" {
-			return fmt.Errorf("redirected from https to %s, refused because anyone on the way could change the image; set assets.factory to the address that it should come from", req.URL.Redacted())
+			return fmt.Errorf("redirected from https to %s, refused because an attacker could modify the image; set assets.factory to the address that it should come from", req.URL.Redacted())
 		}
 		if inner != nil {
 			return inner(req, via)
@@ -89,7 +89,7 @@ func unreachable(err error) error {
 		return err
 	}
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		return fmt.Errorf("%w; name the certificate of the factory's authority as assets.caFile", err)
+		return fmt.Errorf("%w; set assets.caFile to the factory's CA certificate", err)
 	}
 	return transientError{fmt.Errorf("%w; check assets.factory, the uplink and HTTPS_PROXY", err)}
 }
@@ -100,14 +100,14 @@ func checkResponse(resp *http.Response, resumed bool) error {
 		return refusal(resp)
 	}
 	if encoding := resp.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return fmt.Errorf("the answer is encoded as %s, which was not asked for; is there a proxy on the way?", clip(encoding))
+		return fmt.Errorf("the response is encoded as %s, which was not requested; is there a proxy in the path?", clip(encoding))
 	}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // if the type cannot be read, the content decides
 	if pageTypes[kind] {
 		return notAFile(kind + redirected(resp))
 	}
 	if resp.ContentLength < 0 && resp.ProtoMajor == 1 && len(resp.TransferEncoding) == 0 {
-		return errors.New("the answer has no Content-Length, so a cut transfer could not be noticed; is there a proxy on the way?")
+		return errors.New("the response has no Content-Length, so a truncated transfer could not be detected; is there a proxy in the path?")
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ var pageTypes = map[string]bool{
 }
 
 func notAFile(kind string) error {
-	return fmt.Errorf("got a page (%s) in place of the file; is a proxy or login portal answering for the factory?", kind)
+	return fmt.Errorf("got a web page (%s) instead of the file; is a proxy or login portal answering for the factory?", kind)
 }
 
 // prefix keeps the first bytes of a body, which are enough to detect its type.
@@ -147,7 +147,7 @@ func (p *prefix) page() string {
 type errStalled struct{ after time.Duration }
 
 func (e errStalled) Error() string {
-	return fmt.Sprintf("no byte came for %v; check the uplink", e.after)
+	return fmt.Sprintf("no data received for %v; check the uplink", e.after)
 }
 
 // watched cancels a transfer that makes no progress.

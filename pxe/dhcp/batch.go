@@ -74,7 +74,7 @@ func (s *Server) handle(p *port, m ipv4.Message, now time.Time) (d Decision) {
 		if errors.Is(err, ErrNotRequest) {
 			return Decision{Ignored: ForeignMessage}
 		}
-		s.log.Debug("a packet is not understood", "from", m.Addr, "error", err)
+		s.log.Debug("cannot parse a packet", "from", m.Addr, "error", err)
 		return Decision{Ignored: Malformed}
 	}
 	r.BootPort = p.boot

@@ -38,7 +38,7 @@ func (e *engine) noAddress(x exchange, reserved netip.Addr) Decision {
 	}
 	message := fmt.Sprintf("%s gets no address: all addresses of the range %s-%s are in use: widen the range or shorten the lease time", x.MAC(), x.subnet.First, x.subnet.Last)
 	if !x.subnet.First.IsValid() {
-		message = fmt.Sprintf("%s gets no address: subnet %s has no range, and no node with this mac has an ip there: correct the node, or give the subnet a range", x.MAC(), x.subnet.CIDR)
+		message = fmt.Sprintf("%s gets no address: subnet %s has no range, and no node with this mac has an ip there: fix the node, or give the subnet a range", x.MAC(), x.subnet.CIDR)
 	}
 	return Decision{
 		Reason:  "the pool is exhausted",
@@ -73,7 +73,7 @@ func (e *engine) selecting(x exchange) Decision {
 			Reason:  "the client chose another server",
 			Ignored: OtherServer,
 			Problem: &Problem{Kind: RivalServer, MAC: x.MAC().String(), IP: chosen, Message: fmt.Sprintf(
-				"%s chose the DHCP server %s instead of this one: stop that server on the provisioning network, or let this one be assertive", x.MAC(), chosen)},
+				"%s chose the DHCP server %s instead of this one: stop that server on the provisioning network, or set dhcp.assertive: true", x.MAC(), chosen)},
 		}
 	}
 	ip := x.wanted()
@@ -104,7 +104,7 @@ func (e *engine) rebooting(x exchange) Decision {
 	case known:
 		return e.refuse(x, ip, "another address belongs to this client")
 	case e.isElsewhere(x, ip):
-		return e.refuse(x, ip, "the address is of another network of this server")
+		return e.refuse(x, ip, "the address belongs to another network of this server")
 	case !e.options.Authoritative:
 		return silent(UnknownClient, "the client is not known and this server is not authoritative")
 	case e.table.available(x.key, ip, x.now):
@@ -196,7 +196,7 @@ func (e *engine) decline(x exchange) Decision {
 	return Decision{
 		Reason: "declined",
 		Problem: &Problem{Kind: AddressInUse, MAC: x.MAC().String(), IP: ip, Message: fmt.Sprintf(
-			"%s declined %s because another machine answers at it; the address is not used for %s: find the other machine", x.MAC(), ip, e.options.DeclineHold)},
+			"%s declined %s because another machine is using it; the address is not used for %s: find the other machine", x.MAC(), ip, e.options.DeclineHold)},
 	}
 }
 
@@ -212,7 +212,7 @@ func (e *engine) release(x exchange) Decision {
 // inform answers a client that has an address from elsewhere and wants options only.
 func (e *engine) inform(x exchange) Decision {
 	if !x.current().IsValid() {
-		return silent(Incomplete, "the client names no address to answer to")
+		return silent(Incomplete, "the client names no address to reply to")
 	}
 	return Decision{Reply: e.reply(x, dhcpv4.MessageTypeAck, netip.Addr{}), Reason: "informed"}
 }

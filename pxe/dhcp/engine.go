@@ -106,9 +106,9 @@ func (e *engine) decide(r Request, now time.Time) Decision {
 	admission := e.admit(r.MAC().String())
 	switch {
 	case admission == Silent:
-		return silent(NotAdmitted, "the machine is not to be answered")
+		return silent(NotAdmitted, "the machine is not admitted")
 	case e.options.Mode == ModeProxy && !e.isNamed(r.Link):
-		return silent(UnknownNetwork, "the link that the request came from is not that of the server address")
+		return silent(UnknownNetwork, "the request came from a link without the server address")
 	case r.BootPort:
 		if _, served := e.subnetOf(r); !served && e.options.Mode != ModeProxy {
 			return e.unknownNetwork(r)
@@ -120,7 +120,7 @@ func (e *engine) decide(r Request, now time.Time) Decision {
 	kind := r.Packet.MessageType()
 	handle, known := handlers[kind]
 	if !known {
-		return silent(ForeignMessage, "message type %s is not a client's", kind)
+		return silent(ForeignMessage, "message type %s is not a client message", kind)
 	}
 	index, ok := e.subnetOf(r)
 	if !ok {
@@ -154,7 +154,7 @@ func (e *engine) watched(x exchange, d Decision) Decision {
 		return d
 	}
 	d.Problem = &Problem{Kind: BootLoop, MAC: x.MAC().String(), IP: d.Lease.IP, Message: fmt.Sprintf(
-		"%s loaded iPXE %d times within %s without asking for its boot script; it gets no boot file for %s: look at its screen, and check that it reaches HTTP on this host",
+		"%s loaded iPXE %d times within %s without requesting its boot script; it gets no boot file for %s: check its console, and that it reaches HTTP on this host",
 		x.MAC(), mostBinaries+1, loopWindow, loopPause)}
 	return d
 }

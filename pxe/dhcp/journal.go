@@ -42,11 +42,11 @@ type line struct {
 // second server from leasing the same addresses.
 func openJournal(path string, log *slog.Logger) (*journal, []record, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, nil, fmt.Errorf("create the folder of the lease file: %w; choose another lease file or correct the folder's owner", err)
+		return nil, nil, fmt.Errorf("create the directory of the lease file: %w; choose another lease file or fix the directory's owner", err)
 	}
 	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, nil, fmt.Errorf("lock the lease file: %w; choose another lease file or correct the folder's owner", err)
+		return nil, nil, fmt.Errorf("lock the lease file: %w; choose another lease file or fix the directory's owner", err)
 	}
 	j := &journal{path: path, lock: lock, log: log}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
@@ -64,18 +64,18 @@ func openJournal(path string, log *slog.Logger) (*journal, []record, error) {
 func (j *journal) load() ([]record, error) {
 	file, err := os.OpenFile(j.path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("open the lease file: %w; correct its owner or choose another", err)
+		return nil, fmt.Errorf("open the lease file: %w; fix its owner or choose another", err)
 	}
 	j.file = file
 	content, err := os.ReadFile(j.path)
 	if err != nil {
-		return nil, fmt.Errorf("read the lease file: %w; correct its owner or choose another", err)
+		return nil, fmt.Errorf("read the lease file: %w; fix its owner or choose another", err)
 	}
 	whole := content[:bytes.LastIndexByte(content, '\n')+1]
 	if torn := len(content) - len(whole); torn > 0 {
-		j.log.Warn("the lease file ends in a torn line, which is dropped", "file", j.path, "bytes", torn)
+		j.log.Warn("the lease file ends in an incomplete line, which is dropped", "file", j.path, "bytes", torn)
 		if err := file.Truncate(int64(len(whole))); err != nil {
-			return nil, fmt.Errorf("cut the torn last line off the lease file: %w; move the file %s away to start without leases", err, j.path)
+			return nil, fmt.Errorf("truncate the incomplete last line of the lease file: %w; move the file %s away to start without leases", err, j.path)
 		}
 	}
 	j.size = int64(len(whole))
@@ -88,7 +88,7 @@ func (j *journal) parse(content []byte) []record {
 		j.lines++
 		r, err := decodeLine(text)
 		if err != nil {
-			j.log.Warn("a line of the lease file is not readable and is left out", "file", j.path, "line", j.lines, "error", err)
+			j.log.Warn("skipping an invalid line in the lease file", "file", j.path, "line", j.lines, "error", err)
 			continue
 		}
 		records = append(records, r)
@@ -151,7 +151,7 @@ func (j *journal) append(records []record) error {
 	text := encodeLines(records)
 	if _, err := j.file.WriteAt(text, j.size); err != nil {
 		_ = j.file.Truncate(j.size)
-		return fmt.Errorf("append to the lease file: %w; make room on the disk of %s", err, j.path)
+		return fmt.Errorf("append to the lease file: %w; free up space on the disk of %s", err, j.path)
 	}
 	j.size += int64(len(text))
 	j.lines += len(records)
@@ -172,7 +172,7 @@ func (j *journal) rewrite(records []record) error {
 	text := encodeLines(records)
 	fresh, err := os.CreateTemp(filepath.Dir(j.path), filepath.Base(j.path)+".new-*")
 	if err != nil {
-		return fmt.Errorf("compact the lease file: %w; check the folder of %s", err, j.path)
+		return fmt.Errorf("compact the lease file: %w; check the directory of %s", err, j.path)
 	}
 	_, err = fresh.Write(text)
 	if err == nil {
@@ -181,7 +181,7 @@ func (j *journal) rewrite(records []record) error {
 	if err != nil {
 		_ = fresh.Close()
 		_ = os.Remove(fresh.Name())
-		return fmt.Errorf("compact the lease file: %w; make room on the disk of %s", err, j.path)
+		return fmt.Errorf("compact the lease file: %w; free up space on the disk of %s", err, j.path)
 	}
 	_ = j.file.Close()
 	j.file, j.size, j.lines, j.dirty = fresh, int64(len(text)), len(records), false

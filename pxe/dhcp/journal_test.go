@@ -230,7 +230,7 @@ func TestNoConfirmationWithoutLeaseFile(t *testing.T) {
 	if l := <-leases; l.Type != TypeOffer || len(leases) != 0 {
 		t.Errorf("leases begin with %+v and %d more, want the offer alone", l, len(leases))
 	}
-	if p := <-problems; p.Kind != LeaseFileFailed || !strings.Contains(p.Message, "make room on the disk") {
+	if p := <-problems; p.Kind != LeaseFileFailed || !strings.Contains(p.Message, "free up space") {
 		t.Errorf("problem %+v", p)
 	}
 	s.journal.file = good

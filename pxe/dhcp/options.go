@@ -126,7 +126,7 @@ func (o Options) withDefaults() (Options, error) {
 		o.Now = time.Now
 	}
 	if o.Mode != ModeServer && o.Mode != ModeProxy {
-		return o, fmt.Errorf("DHCP mode %q is not known: use %q, or leave it empty for a full server", o.Mode, ModeProxy)
+		return o, fmt.Errorf("unknown DHCP mode %q: use %q, or leave it empty for a full server", o.Mode, ModeProxy)
 	}
 	if o.Interface != "" {
 		if len(o.Interfaces) > 0 {
@@ -162,18 +162,18 @@ func (o Options) withDefaults() (Options, error) {
 func (o *Options) checkPorts() error {
 	listen, err := netip.ParseAddrPort(o.Listen)
 	if err != nil {
-		return fmt.Errorf("listen address %q: %w; write it as ADDRESS:PORT, for example %s", o.Listen, err, defaultListen)
+		return fmt.Errorf("listen address %q: %w; use the form ADDRESS:PORT, for example %s", o.Listen, err, defaultListen)
 	}
 	if o.BootListen == "" && listen.Port() == serverPort {
 		o.BootListen = netip.AddrPortFrom(listen.Addr(), bootPort).String()
 	}
 	if o.BootListen != "" {
 		if _, err := netip.ParseAddrPort(o.BootListen); err != nil {
-			return fmt.Errorf("ProxyDHCP listen address %q: %w; write it as ADDRESS:PORT, for example 0.0.0.0:%d", o.BootListen, err, bootPort)
+			return fmt.Errorf("ProxyDHCP listen address %q: %w; use the form ADDRESS:PORT, for example 0.0.0.0:%d", o.BootListen, err, bootPort)
 		}
 	}
 	if o.BootPort < 0 || o.BootPort > 65535 {
-		return fmt.Errorf("boot port %d is not a TCP port: use that of the HTTP server", o.BootPort)
+		return fmt.Errorf("boot port %d is not a TCP port: use the HTTP server's port", o.BootPort)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (o *Options) checkDelays() error {
 	for oui, delay := range o.ReplyDelay {
 		mac, err := net.ParseMAC(strings.ReplaceAll(oui, "-", ":") + ":00:00:00")
 		if err != nil || len(mac) != 6 {
-			return fmt.Errorf("reply delay for %q: it is no vendor prefix: write the first three bytes of the MAC, such as 00:25:90", oui)
+			return fmt.Errorf("reply delay for %q: not a valid vendor prefix: use the first three bytes of the MAC, such as 00:25:90", oui)
 		}
 		if delay < 0 || delay > longestDelay {
 			return fmt.Errorf("reply delay for %s is %s: use 0s to %s, firmware waits no longer", oui, delay, longestDelay)
@@ -222,7 +222,7 @@ func (o *Options) checkBootURL() error {
 	}
 	for _, file := range files {
 		if n := len(o.BootURL) + len(file); n > longestURL {
-			return fmt.Errorf("boot URL is too long: %s%s has %d characters and DHCP option 67 takes %d: shorten the base", o.BootURL, file, n, longestURL)
+			return fmt.Errorf("boot URL is too long: %s%s has %d characters and DHCP option 67 allows %d: shorten the base", o.BootURL, file, n, longestURL)
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ func (o Options) LacksServerAddress() error {
 	if o.Mode == ModeServer && !slices.ContainsFunc(own, func(ip netip.Addr) bool { return subnetIndex(o.Subnets, ip) >= 0 }) {
 		return nil
 	}
-	return fmt.Errorf("machines are told to boot from %s, which is no address of this host: %s; correct it, or give the interface that address", o.ServerAddress, o.here(own))
+	return fmt.Errorf("machines are told to boot from %s, which is not an address of this host: %s; fix it, or give the interface that address", o.ServerAddress, o.here(own))
 }
 
 // here lists the addresses of the configured interfaces, or of the whole host if none is

@@ -17,7 +17,7 @@ func TestTheServerAddressIsOneOfThisHost(t *testing.T) {
 		server  string
 		want    string // "" is no error
 	}{
-		"nobody's, on a network of ours":            {Options{Interface: "lo", Subnets: direct}, nobodys, "192.0.2.9, which is no address of this host: lo has 127.0.0.1"},
+		"nobody's, on a network of ours":            {Options{Interface: "lo", Subnets: direct}, nobodys, "192.0.2.9, which is not an address of this host: lo has 127.0.0.1"},
 		"nobody's, beside another server":           {Options{Mode: ModeProxy}, nobodys, "it has 127.0.0.1"},
 		"translated, where all clients are relayed": {Options{Subnets: relayed}, nobodys, ""},
 		"ours": {Options{Interface: "lo", Subnets: direct}, "127.0.0.1", ""},

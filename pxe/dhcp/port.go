@@ -70,13 +70,13 @@ func (p *port) reopen(ctx context.Context, log *slog.Logger) bool {
 		}
 		conn, _, err := openSocket(ctx, p.bound.String(), p.device)
 		if err != nil {
-			log.Warn("the DHCP socket is not back yet", "error", err, "again", min(2*wait, lastRetry))
+			log.Warn("the DHCP socket could not be reopened yet", "error", err, "again", min(2*wait, lastRetry))
 			continue
 		}
 		p.mu.Lock()
 		p.conn = conn
 		p.mu.Unlock()
-		log.Info("the DHCP socket is back", "address", p.bound, "interface", p.device)
+		log.Info("the DHCP socket was reopened", "address", p.bound, "interface", p.device)
 		return ctx.Err() == nil
 	}
 }

@@ -78,7 +78,7 @@ func (s *Server) prove(p *port, d Decision) bool {
 			}
 			now := s.engine.options.Now()
 			s.report(Problem{Kind: AddressInUse, MAC: d.Lease.MAC, IP: ip, Message: fmt.Sprintf(
-				"%s is in the range, and %s has it without a lease: it is not assigned for %s; give that machine an address outside of the range, or leave the address out of it", ip, who.name, s.engine.options.DeclineHold)}, now)
+				"%s is in the range, and %s has it without a lease: it is not assigned for %s; give that machine an address outside the range, or exclude the address from it", ip, who.name, s.engine.options.DeclineHold)}, now)
 			d = s.another(d, now)
 		}
 		s.deliver(p, []Decision{d}, s.engine.options.Now())
@@ -95,7 +95,7 @@ func (s *Server) another(d Decision, now time.Time) Decision {
 	next := e.decide(d.request, now)
 	next.asked, next.request = d.asked, d.request
 	if err := s.commit(); err != nil {
-		s.log.Warn("an address that is in use is forgotten at the next start", "ip", d.Lease.IP, "error", err)
+		s.log.Warn("an address that is in use could not be saved and will be forgotten on restart", "ip", d.Lease.IP, "error", err)
 	}
 	return next
 }
@@ -125,7 +125,7 @@ func (s *Server) believe(who holder, ip netip.Addr) bool {
 // holder asks the network of the request for a machine that has the address.
 func (r Request) holder(ip netip.Addr) (who holder, taken bool) {
 	if relay := r.relay(); relay.IsValid() {
-		return holder{"a machine that answers to ping", "behind " + relay.String(), mostBehindRelay}, answersPing(ip)
+		return holder{"a machine that responds to ping", "behind " + relay.String(), mostBehindRelay}, answersPing(ip)
 	}
 	link, err := net.InterfaceByIndex(r.Link.Index)
 	if err != nil || link.Flags&net.FlagLoopback != 0 {

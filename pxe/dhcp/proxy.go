@@ -50,7 +50,7 @@ func (e *engine) bootService(r Request, admission Admission, now time.Time) Deci
 	if item, chosen := encapsulated(r.Packet.Options.Get(dhcpv4.OptionVendorSpecificInformation), bootItem); chosen && len(item) == bootItemLength {
 		x.boot.vendor = append(append([]byte{bootItem, bootItemLength}, item...), encapsulatedEnd)
 	}
-	d := Decision{Reply: e.bootReply(x, dhcpv4.MessageTypeAck), Reason: "told at the ProxyDHCP port"}
+	d := Decision{Reply: e.bootReply(x, dhcpv4.MessageTypeAck), Reason: "answered on the ProxyDHCP port"}
 	if ip := x.current(); ip.IsValid() {
 		d.Lease = x.lease(TypeProxy, ip, now)
 	}
@@ -69,9 +69,9 @@ func (e *engine) bootExchange(r Request, admission Admission, now time.Time) (ex
 	x.id = x.server
 	switch {
 	case r.ClientClass() == ClassPlain:
-		return refuse(BootsNothing, "the client boots nothing")
+		return refuse(BootsNothing, "the client is not network booting")
 	case admission != Boot:
-		return refuse(NotAdmitted, "the machine is not to boot")
+		return refuse(NotAdmitted, "the machine is not allowed to boot")
 	case e.loops.paused(x.key.mac, now):
 		return refuse(InBootLoop, "the machine is in a boot loop")
 	case !x.server.IsValid():

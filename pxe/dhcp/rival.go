@@ -38,7 +38,7 @@ func (s *Server) listenForRivals(ctx context.Context, device string) {
 	for ctx.Err() == nil {
 		wire, err := openWire(device)
 		if os.IsPermission(err) {
-			s.log.Debug("other DHCP servers are noticed by their clients only", "error", err)
+			s.log.Debug("other DHCP servers can only be detected through their clients", "error", err)
 			return
 		}
 		if err == nil {
@@ -94,7 +94,7 @@ func (s *Server) rival(packet []byte) (p Problem, found bool) {
 		return Problem{}, false
 	}
 	return Problem{Kind: RivalServer, MAC: answer.ClientHWAddr.String(), IP: server, Message: fmt.Sprintf(
-		"the DHCP server %s answers %s on this network too: stop it, or leave addresses to it (proxy mode), or let this server be assertive", server, answer.ClientHWAddr)}, true
+		"the DHCP server %s answers %s on this network too: stop it, let it lease the addresses (proxy mode), or set dhcp.assertive: true", server, answer.ClientHWAddr)}, true
 }
 
 func (s *Server) own(ip netip.Addr) bool {

@@ -53,10 +53,10 @@ func liveRecords(leases []LeaseRecord, now time.Time) ([]record, error) {
 	for _, l := range leases {
 		mac, err := decodeMAC(l.MAC)
 		if err != nil {
-			return nil, fmt.Errorf("the lease of %s: %w: write it as 52:54:00:12:34:56", l.IP, err)
+			return nil, fmt.Errorf("the lease of %s: %w: use the form 52:54:00:12:34:56", l.IP, err)
 		}
 		if !l.IP.Is4() {
-			return nil, fmt.Errorf("the lease of %s for %s: the address is not IPv4: correct it", l.IP, l.MAC)
+			return nil, fmt.Errorf("the lease of %s for %s: the address is not IPv4: fix it", l.IP, l.MAC)
 		}
 		if l.Expires.After(now) {
 			records = append(records, record{MAC: mac, IP: l.IP, Until: unixSeconds(l.Expires)})

@@ -77,7 +77,7 @@ func (s *Server) Listen() (err error) {
 	}
 	if o.Unicast {
 		if err := mayUseFrames(); err != nil {
-			return fmt.Errorf("%w, or switch unicast off", err)
+			return fmt.Errorf("%w, or disable unicast", err)
 		}
 	}
 	return nil
@@ -133,7 +133,7 @@ func (s *Server) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.release(); err != nil {
-		return fmt.Errorf("close the DHCP sockets: %w; they are closed nevertheless", err)
+		return fmt.Errorf("close the DHCP sockets: %w; they are closed anyway", err)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		defer stop()
 		helpers.Go(func() { p.watch(ctx) })
 		helpers.Go(func() { s.receive(ctx, p) })
-		s.log.Info("DHCP is served", "address", p.bound, "interface", p.device)
+		s.log.Info("serving DHCP", "address", p.bound, "interface", p.device)
 	}
 	s.watchRivals(ctx, &helpers, ports)
 	served, told := make(chan struct{}), make(chan struct{})
@@ -205,7 +205,7 @@ func (s *Server) receive(ctx context.Context, p *port) {
 			return
 		}
 		if err != nil {
-			s.log.Warn("the DHCP socket failed and is opened again", "address", p.bound, "interface", p.device, "error", err)
+			s.log.Warn("the DHCP socket failed, reopening it", "address", p.bound, "interface", p.device, "error", err)
 			if !p.reopen(ctx, s.log) {
 				return
 			}

@@ -154,7 +154,7 @@ func TestSocketIsReopenedAfterAReadError(t *testing.T) {
 	back := make(chan struct{}, 1)
 	r, s, _ := serveRelay(t, func(o *Options) {
 		o.Log = slog.New(slog.NewTextHandler(logHook(func(line string) {
-			if strings.Contains(line, "socket is back") {
+			if strings.Contains(line, "was reopened") {
 				back <- struct{}{}
 			}
 		}), nil))

@@ -57,7 +57,7 @@ func explainListen(address, device string, err error) error {
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
 		hint = "this port or interface needs root: run as root or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"
 	case errors.Is(err, unix.ENODEV):
-		hint = fmt.Sprintf("there is no interface %q: list the interfaces with `ip -br link` and correct the name", device)
+		hint = fmt.Sprintf("there is no interface %q: list the interfaces with `ip -br link` and fix the name", device)
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		hint = "no interface of this host has that address: list them with `ip -br -4 addr`"
 	}

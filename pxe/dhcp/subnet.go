@@ -26,7 +26,7 @@ type Subnet struct {
 
 func checkSubnets(subnets []Subnet) ([]Subnet, error) {
 	if len(subnets) == 0 {
-		return nil, errors.New("no DHCP subnet is configured: give at least one CIDR with a range")
+		return nil, errors.New("no DHCP subnet is configured: set at least one CIDR with a range")
 	}
 	checked := slices.Clone(subnets)
 	for i := range checked {
@@ -44,7 +44,7 @@ func checkSubnets(subnets []Subnet) ([]Subnet, error) {
 
 func (s *Subnet) check() error {
 	if !s.CIDR.IsValid() || !s.CIDR.Addr().Is4() || s.CIDR.Bits() < 1 || s.CIDR.Bits() > 30 {
-		return fmt.Errorf("subnet %s is not an IPv4 network between /1 and /30: correct its CIDR", s.CIDR)
+		return fmt.Errorf("subnet %s is not an IPv4 network between /1 and /30: fix its CIDR", s.CIDR)
 	}
 	s.CIDR = s.CIDR.Masked()
 	orDefault(&s.Lease, defaultLease)
@@ -52,10 +52,10 @@ func (s *Subnet) check() error {
 		return fmt.Errorf("subnet %s: lease time %s is out of range: use one minute or more, 1h fits most fleets", s.CIDR, s.Lease)
 	}
 	if s.First.IsValid() != s.Last.IsValid() {
-		return fmt.Errorf("subnet %s: the range has one end only: give both First and Last", s.CIDR)
+		return fmt.Errorf("subnet %s: the range has only one end: set both First and Last", s.CIDR)
 	}
 	if s.First.IsValid() && (!s.CIDR.Contains(s.First) || !s.CIDR.Contains(s.Last) || s.Last.Less(s.First)) {
-		return fmt.Errorf("subnet %s: range %s-%s is not inside it in rising order: correct the range", s.CIDR, s.First, s.Last)
+		return fmt.Errorf("subnet %s: range %s-%s is not inside it in ascending order: fix the range", s.CIDR, s.First, s.Last)
 	}
 	if s.Gateway.IsValid() && !s.CIDR.Contains(s.Gateway) {
 		return fmt.Errorf("subnet %s: gateway %s is outside it: clients could not reach it", s.CIDR, s.Gateway)
@@ -91,14 +91,14 @@ func (o Options) reservations() (map[key]netip.Addr, error) {
 	for text, ip := range o.Reservations {
 		mac, err := net.ParseMAC(text)
 		if err != nil {
-			return nil, fmt.Errorf("reservation of %s: %q is not a MAC address: write it as 52:54:00:12:34:56", ip, text)
+			return nil, fmt.Errorf("reservation of %s: %q is not a MAC address: use the form 52:54:00:12:34:56", ip, text)
 		}
 		i := subnetIndex(o.Subnets, ip)
 		if i < 0 {
-			return nil, fmt.Errorf("reservation of %s for %s: the address is in none of the subnets: correct it or add its subnet", ip, mac)
+			return nil, fmt.Errorf("reservation of %s for %s: the address is in none of the subnets: fix it or add its subnet", ip, mac)
 		}
 		if ip == o.Subnets[i].CIDR.Addr() || ip == o.Subnets[i].broadcast() || ip == o.ServerAddress {
-			return nil, fmt.Errorf("reservation of %s for %s: the address is the network's, its broadcast's or this server's: choose another", ip, mac)
+			return nil, fmt.Errorf("reservation of %s for %s: the address is the network address, the broadcast address or this server's: choose another", ip, mac)
 		}
 		if other, taken := owners[ip]; taken {
 			return nil, fmt.Errorf("reservation of %s: both %s and %s have it: give one of them another address", ip, other, mac)

@@ -14,7 +14,7 @@ func (s *Server) syncLeases(ctx context.Context, j *journal) {
 	}
 	everySecond(ctx, func() {
 		if err := j.sync(); err != nil {
-			s.log.Warn("leases are not yet safe against a power cut", "error", err)
+			s.log.Warn("leases are not yet safe against a power loss", "error", err)
 		}
 	})
 }

@@ -82,7 +82,7 @@ func (a Answer) check(r Request) Answer {
 		return a
 	case Install:
 	default:
-		return a.refused(fmt.Errorf("the answer's kind %d is unknown", a.Kind))
+		return a.refused(fmt.Errorf("unknown response kind %d", a.Kind))
 	}
 	if r.Arch == "" {
 		return a.refused(fmt.Errorf("its architecture has no Talos image"))

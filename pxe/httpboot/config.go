@@ -40,7 +40,7 @@ func (h *Handler) serveConfig(w *response, r *http.Request, token string) {
 	from := source(r)
 	handout, ok := h.opts.HandOut(token, from)
 	if !ok {
-		h.log.Warn("a machine config was asked for with a token that is unknown, used up or another machine's", "source", from)
+		h.log.Warn("a machine config was requested with a token that is unknown, already used or another machine's", "source", from)
 		notFound(w)
 		return
 	}
@@ -58,7 +58,7 @@ func (h *Handler) serveConfig(w *response, r *http.Request, token string) {
 	// the machine.
 	connection, _ := r.Context().Value(rawKey{}).(*rawConn)
 	sent = sent && connection.acknowledged(r.Context(), configPatience)
-	h.log.Info("handed out a machine config", "source", from, "whole", sent)
+	h.log.Info("served a machine config", "source", from, "whole", sent)
 	handout.Done(sent)
 }
 

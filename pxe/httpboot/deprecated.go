@@ -29,5 +29,5 @@ func CheckLocalBoot(method string) error {
 	if _, known := localBoots[method]; known || method == "" {
 		return nil
 	}
-	return fmt.Errorf("localBoot %q is unknown; it can be %s", method, strings.Join(LocalBootMethods(), ", "))
+	return fmt.Errorf("localBoot %q is unknown; use one of %s", method, strings.Join(LocalBootMethods(), ", "))
 }

@@ -30,7 +30,7 @@ func (h *Handler) serveBinary(w *response, r *http.Request, name string) {
 	}
 	f, err := openBinary(h.opts.IPXEDir, name)
 	if err != nil {
-		h.log.Warn("a machine asked for an iPXE binary that is not there; check ipxeDir", "name", name, "dir", h.opts.IPXEDir, "source", source(r), "err", err)
+		h.log.Warn("a machine requested an iPXE binary that is missing; check ipxeDir", "name", name, "dir", h.opts.IPXEDir, "source", source(r), "err", err)
 		notFound(w)
 		return
 	}
@@ -79,7 +79,7 @@ func (h *Handler) binaryTag(name string, f *os.File) (string, fs.FileInfo, error
 func (h *Handler) serveImage(w *response, r *http.Request, tail string) What {
 	ref, err := assets.ParseRef(tail)
 	if err != nil {
-		h.log.Debug("a client asked for a boot file that cannot exist", "source", source(r), "err", err)
+		h.log.Debug("a client requested a boot file that cannot exist", "source", source(r), "err", err)
 		notFound(w)
 		return WhatElse
 	}
@@ -128,14 +128,14 @@ func (h *Handler) serveFile(w *response, r *http.Request, ref assets.Ref) {
 // try for ever. The script has its own limited retries.
 func (h *Handler) imageFailed(w *response, r *http.Request, ref assets.Ref, start time.Time, err error) {
 	if r.Context().Err() != nil {
-		h.log.Debug("a machine went away before its boot file was there", "ref", ref.String(), "source", source(r))
+		h.log.Debug("a machine disconnected before its boot file was available", "ref", ref.String(), "source", source(r))
 		return
 	}
 	if errors.Is(err, assets.ErrNotCached) {
-		h.log.Warn("a client asked for a boot file that is not cached and that no armed node needs", "ref", ref.String(), "source", source(r))
+		h.log.Warn("a client requested a boot file that is not cached and that no armed node needs", "ref", ref.String(), "source", source(r))
 		notFound(w)
 	} else {
-		h.log.Error("a machine cannot have its boot file", "ref", ref.String(), "source", source(r), "err", err)
+		h.log.Error("cannot serve a boot file to a machine", "ref", ref.String(), "source", source(r), "err", err)
 		text(w, http.StatusBadGateway, "the boot file cannot be read; see the log of provision\n")
 	}
 	h.transferred(Transfer{Source: source(r), Name: ref.String(), Method: r.Method, Status: w.status, Duration: time.Since(start), Err: err})
@@ -169,9 +169,9 @@ func (h *Handler) send(w *response, r *http.Request, f file) {
 		h.log.Debug("sent a file", attrs...)
 	case errors.Is(t.Err, syscall.ECONNRESET), errors.Is(t.Err, syscall.EPIPE):
 		// This is normal: UEFI resets connections, and people switch machines off.
-		h.log.Debug("a machine hung up during a file", append(attrs, "err", t.Err)...)
+		h.log.Debug("a machine disconnected during a transfer", append(attrs, "err", t.Err)...)
 	default:
-		h.log.Warn("a file was not sent to its end", append(attrs, "err", t.Err)...)
+		h.log.Warn("a file transfer was incomplete", append(attrs, "err", t.Err)...)
 	}
 	h.transferred(t)
 }

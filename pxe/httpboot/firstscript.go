@@ -27,7 +27,7 @@ dhcp || goto next
 :ask
 chain --timeout 10000 --autofree --replace BASE/boot.ipxe?` + factsQuery + ` ||
 imgfetch --timeout 2000 BASE/healthz && goto reached ||
-echo provision: ${netX/mac} does not reach BASE
+echo provision: ${netX/mac} cannot reach BASE
 sleep 13
 :next
 ifclose

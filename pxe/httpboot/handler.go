@@ -190,7 +190,7 @@ func withoutToken(script, token string) string {
 
 // tell logs and reports the answer.
 func (h *Handler) tell(req Request, answer Answer) {
-	h.log.Info("answered a machine that asks what to boot", "kind", answer.Kind.String(), "node", answer.Node, "source", req.Source,
+	h.log.Info("answered a boot script request", "kind", answer.Kind.String(), "node", answer.Node, "source", req.Source,
 		"serial", req.Facts.Serial, "boardSerial", req.Facts.BoardSerial, "uuid", req.Facts.UUID, "macs", req.MACs(),
 		"arch", req.Arch, "platform", req.Platform, "firmware", req.Firmware, "reason", answer.Reason)
 	if h.opts.OnScript != nil {

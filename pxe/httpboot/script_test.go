@@ -148,7 +148,7 @@ func TestAnInstallThatCannotBeCarriedOutBootsTheDiskAndSaysWhy(t *testing.T) {
 		{"expansion in the path of talos.config", installed("talos.config=http://c/${serial}.yaml?a=${uuid}"), amd64, "would replace ${"},
 		{"too long", installed(strings.Repeat("a ", 2100)), amd64, "the kernel reads"},
 		{"waited too long", Answer{Kind: Wait}, Request{Waits: maxWaits}, "waited 120 times"},
-		{"unknown kind", Answer{Kind: 99}, amd64, "kind 99 is unknown"},
+		{"unknown kind", Answer{Kind: 99}, amd64, "unknown response kind 99"},
 	} {
 		got := tc.answer.check(tc.request)
 		if tc.answer.LocalBoot = LocalBootExit0; tc.answer.check(tc.request).LocalBoot != LocalBootExit0 {

@@ -30,7 +30,7 @@ func UKIURL(base, key, arch string) (string, error) {
 	}
 	full := strings.TrimRight(base, "/") + path
 	if err := CheckBootURL(full); err != nil {
-		return "", fmt.Errorf("make the URL of a UKI: %w", err)
+		return "", fmt.Errorf("build the UKI URL: %w", err)
 	}
 	return full, nil
 }
@@ -42,9 +42,9 @@ func UKIPath(key, arch string) (string, error) {
 	facts, ok := ukiFacts(key)
 	switch {
 	case !ok:
-		return "", fmt.Errorf("make the URL of a UKI: %q is neither a MAC nor a UUID; give the node one", key)
+		return "", fmt.Errorf("build the UKI URL: %q is neither a MAC nor a UUID; give the node one", key)
 	case arch != "amd64" && arch != "arm64":
-		return "", fmt.Errorf("make the URL of a UKI: architecture %q has none; it can be amd64 or arm64", arch)
+		return "", fmt.Errorf("build the UKI URL: architecture %q has none; use one of amd64 or arm64", arch)
 	}
 	name := facts.UUID
 	if name == "" {
@@ -64,11 +64,11 @@ func CheckBootURL(text string) error {
 	case u.Scheme != "http" || u.Host == "" || u.User != nil:
 		return fmt.Errorf("boot URL %q is not a plain http URL; use the form http://ADDRESS:PORT/…", u.Redacted())
 	case !strings.HasSuffix(u.Path, ".efi"):
-		return fmt.Errorf("boot URL %q does not end in .efi, by which firmware knows what it loads", text)
+		return fmt.Errorf("boot URL %q does not end in .efi, which firmware needs to detect the file type", text)
 	case strings.ContainsAny(text, "?#"):
-		return fmt.Errorf("boot URL %q has a query, after which firmware does not find the .efi", text)
+		return fmt.Errorf("boot URL %q has a query, which hides the .efi suffix from firmware", text)
 	case len(text) > maxUKIURL:
-		return fmt.Errorf("boot URL %q has %d characters, DHCP takes %d; use an address in place of a long name", text, len(text), maxUKIURL)
+		return fmt.Errorf("boot URL %q has %d characters, DHCP allows %d; use an address instead of a long name", text, len(text), maxUKIURL)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (h *Handler) serveUKI(w *response, r *http.Request, tail string) {
 	req := Request{Facts: facts, Arch: arch, Platform: "efi", Source: source(r), Firmware: true, Head: r.Method == http.MethodHead}
 	answer := h.decide(r.Context(), req)
 	if answer.Kind == Install && !answer.SecureBoot {
-		answer = answer.refused(errors.New("it asks for the signed UKI, but the inventory does not say secureBoot"))
+		answer = answer.refused(errors.New("it requested the signed UKI, but the inventory does not set secureBoot"))
 	}
 	if !req.Head {
 		h.tell(req, answer)
@@ -111,13 +111,13 @@ func (h *Handler) serveUKI(w *response, r *http.Request, tail string) {
 
 // decide asks the director, and replaces an answer that cannot be carried out with a local boot.
 func (h *Handler) decide(ctx context.Context, req Request) Answer {
-	answer := Answer{Reason: "nobody decides here what to install"}
+	answer := Answer{Reason: "no controller is configured to decide what to install"}
 	if h.opts.Director != nil {
 		answer = h.opts.Director.Direct(ctx, req)
 	}
 	checked := answer.check(req)
 	if checked.Kind != answer.Kind {
-		h.log.Error("a machine cannot be given what was decided for it", "node", answer.Node, "source", req.Source, "reason", checked.Reason)
+		h.log.Error("cannot serve the boot chosen for a machine", "node", answer.Node, "source", req.Source, "reason", checked.Reason)
 	}
 	return checked
 }

@@ -74,7 +74,7 @@ func TestAnArmedSecureBootMachineGetsItsSignedUKI(t *testing.T) {
 	// I3: machines that are not armed, have no Secure Boot, must wait or are unknown get status
 	// 404. The firmware then continues with the disk.
 	for key, reason := range map[string]string{
-		"52-54-00-00-00-02": "", "52-54-00-00-00-03": "inventory does not say secureBoot", "52-54-00-00-00-04": "", "52-54-00-00-00-05": "unknown machine",
+		"52-54-00-00-00-02": "", "52-54-00-00-00-03": "not set secureBoot", "52-54-00-00-00-04": "", "52-54-00-00-00-05": "unknown machine",
 		"7a1e0000-0000-4000-8000-000000000001": "unknown machine",
 	} {
 		if got := c.do("GET /uki/" + key + "/amd64.efi"); got.status != "404 Not Found" {
@@ -108,7 +108,7 @@ func TestTheURLOfAUKIIsOneThatFirmwareTakes(t *testing.T) {
 		{"http://10.0.0.1", "52:54:00:aa:bb:cc", "x86_64", "", "amd64 or arm64"},
 		{"https://10.0.0.1", "52:54:00:aa:bb:cc", "amd64", "", "not a plain http URL"},
 		{"", "52:54:00:aa:bb:cc", "amd64", "", "not a plain http URL"},
-		{"http://" + strings.Repeat("a", 100), "52:54:00:aa:bb:cc", "amd64", "", "DHCP takes 127"},
+		{"http://" + strings.Repeat("a", 100), "52:54:00:aa:bb:cc", "amd64", "", "allows 127"},
 	} {
 		got, err := UKIURL(tc.base, tc.key, tc.arch)
 		if tc.err != "" {

@@ -159,7 +159,7 @@ func (w *response) fail(err error) {
 	switch {
 	case err == nil || w.err != nil:
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		w.err = fmt.Errorf("the machine read almost nothing for %v", w.stall)
+		w.err = fmt.Errorf("the transfer stalled for %v", w.stall)
 	default:
 		w.err = err
 	}

@@ -87,7 +87,7 @@ func TestAMachineThatTakesNothingIsCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr := <-transfers
-	if tr.Err == nil || tr.Err.Error() != "the machine read almost nothing for 300ms" || tr.Bytes >= int64(len(content)) {
+	if tr.Err == nil || !strings.Contains(tr.Err.Error(), "300ms") || tr.Bytes >= int64(len(content)) {
 		t.Errorf("transfer is %+v", tr)
 	}
 	if n, err := io.Copy(io.Discard, c.r); err == nil && n >= int64(len(content)) {
@@ -143,7 +143,7 @@ func TestAMachineThatHangsUpIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Close()
-	if tr := <-transfers; tr.Err == nil || strings.Contains(tr.Err.Error(), "almost nothing") {
+	if tr := <-transfers; tr.Err == nil || strings.Contains(tr.Err.Error(), "stalled") {
 		t.Errorf("transfer is %+v", tr)
 	}
 }

@@ -44,7 +44,7 @@ func (r Request) InventoryYAML() string {
 		return "" // strings and lists of strings can always be encoded
 	}
 	var b strings.Builder
-	about := []string{"Asked for a boot script"}
+	about := []string{"Requested a boot script"}
 	if r.Source.IsValid() {
 		about[0] += " from " + r.Source.String()
 	}
@@ -59,7 +59,7 @@ func (r Request) InventoryYAML() string {
 	}
 	fmt.Fprintf(&b, "# %s.\n", strings.Join(about, "; "))
 	if n.Serial == "" && n.BoardSerial == "" && n.UUID == "" && len(macs) == 0 {
-		b.WriteString("# It sent nothing that tells it from other machines: give it a bmc.address.\n")
+		b.WriteString("# It sent nothing that identifies it: set its bmc.address.\n")
 	}
 	b.Write(text)
 	return b.String()

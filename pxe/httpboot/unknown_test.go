@@ -35,7 +35,7 @@ func TestAnUnknownMachineIsToldWithAllThatItSent(t *testing.T) {
 func TestAnUnknownMachineAsAnInventoryFile(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ query, want string }{
-		"everything": {everything, `# Asked for a boot script from 127.1.2.3; Acme & Co R1; asset # rack 7; booted by efi.
+		"everything": {everything, `# Requested a boot script from 127.1.2.3; Acme & Co R1; asset # rack 7; booted by efi.
 install: false
 arch: amd64
 serial: S123
@@ -43,14 +43,14 @@ boardSerial: 'BRD#1:'
 uuid: 7a1e0000-0000-4000-8000-000000000001
 macs: ['0c:c4:7a:00:00:02', '0c:c4:7a:00:00:01']
 `},
-		"one card, placeholders, a number": {"serial=Default%20string&board-serial=0012345&uuid=ffffffff-ffff-ffff-ffff-ffffffffffff&mac=0c-c4-7a-00-00-02&arch=arm64", `# Asked for a boot script from 127.1.2.3.
+		"one card, placeholders, a number": {"serial=Default%20string&board-serial=0012345&uuid=ffffffff-ffff-ffff-ffff-ffffffffffff&mac=0c-c4-7a-00-00-02&arch=arm64", `# Requested a boot script from 127.1.2.3.
 install: false
 arch: arm64
 boardSerial: "0012345"
 mac: 0c:c4:7a:00:00:02
 `},
-		"nothing": {"arch=riscv64", `# Asked for a boot script from 127.1.2.3.
-# It sent nothing that tells it from other machines: give it a bmc.address.
+		"nothing": {"arch=riscv64", `# Requested a boot script from 127.1.2.3.
+# It sent nothing that identifies it: set its bmc.address.
 install: false
 `},
 	} {

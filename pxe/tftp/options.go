@@ -52,16 +52,16 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	listen, err := netip.ParseAddrPort(o.Listen)
 	if err != nil {
-		return o, fmt.Errorf("listen address %q: %w; write it as ADDRESS:PORT, for example %s", o.Listen, err, defaultListen)
+		return o, fmt.Errorf("listen address %q: %w; use the form ADDRESS:PORT, for example %s", o.Listen, err, defaultListen)
 	}
 	if !listen.Addr().Is4() {
-		return o, fmt.Errorf("listen address %s is not IPv4: PXE firmware asks by IPv4; write it as ADDRESS:PORT, for example %s", o.Listen, defaultListen)
+		return o, fmt.Errorf("listen address %s is not IPv4: PXE firmware uses IPv4; use the form ADDRESS:PORT, for example %s", o.Listen, defaultListen)
 	}
 	if o.IPXEDir == "" {
-		return o, errors.New("no folder of iPXE binaries is configured: give the one that holds snponly.efi and undionly.kpxe")
+		return o, errors.New("no iPXE directory is configured: set the one that contains snponly.efi and undionly.kpxe")
 	}
 	if info, err := os.Stat(o.IPXEDir); err != nil || !info.IsDir() {
-		return o, fmt.Errorf("the folder of iPXE binaries %s cannot be read: %w; run `provision assets ipxe` or correct the folder", o.IPXEDir, errOr(err, errNoFolder))
+		return o, fmt.Errorf("the iPXE directory %s cannot be read: %w; run `provision assets ipxe` or fix the directory", o.IPXEDir, errOr(err, errNoFolder))
 	}
 	if o.MaxTransfers <= 0 {
 		o.MaxTransfers = defaultMaxTransfers
@@ -81,7 +81,7 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-var errNoFolder = errors.New("it is not a folder")
+var errNoFolder = errors.New("it is not a directory")
 
 func errOr(err, otherwise error) error {
 	if err != nil {

@@ -49,8 +49,8 @@ const (
 // The errors for clients. Strangers can read them, so they contain no path of this host.
 var (
 	errMissing  = errors.New("file not found")
-	errBusy     = errors.New("server is busy, try again")
-	errStopping = errors.New("server is shutting down, try again")
+	errBusy     = errors.New("server is busy, retry")
+	errStopping = errors.New("server is shutting down, retry")
 )
 
 // New checks the options. It opens no socket.
@@ -77,7 +77,7 @@ func (s *Server) Listen() error {
 	}
 	address, err := netip.ParseAddrPort(s.options.Listen)
 	if err != nil {
-		return fmt.Errorf("listen for TFTP on %s: %w; write it as ADDRESS:PORT", s.options.Listen, err)
+		return fmt.Errorf("listen for TFTP on %s: %w; use the form ADDRESS:PORT", s.options.Listen, err)
 	}
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(address))
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *Server) Close() error {
 		return nil
 	}
 	if err := s.conn.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return fmt.Errorf("close the TFTP port: %w; it is free nevertheless", err)
+		return fmt.Errorf("close the TFTP port: %w; it is free anyway", err)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	if conn == nil {
 		return errors.New("serve TFTP: not listening; call Listen first")
 	}
-	s.options.Log.Info("TFTP is served", "address", conn.LocalAddr())
+	s.options.Log.Info("serving TFTP", "address", conn.LocalAddr())
 	serving, stop := context.WithCancel(ctx)
 	context.AfterFunc(serving, func() { _ = conn.SetReadDeadline(time.Now()) })
 	var running sync.WaitGroup
@@ -155,7 +155,7 @@ func (s *Server) send(ctx context.Context, c *session, requested string, to io.R
 // transfer sends the requested file. Its error is sent to the client.
 func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error {
 	if !s.places.enter(t.Client.Addr()) {
-		t.Outcome, t.Error = Refused, "too many transfers at one time"
+		t.Outcome, t.Error = Refused, "too many concurrent transfers"
 		return errBusy
 	}
 	defer s.places.leave(t.Client.Addr())

@@ -197,9 +197,9 @@ func TestBadOptionsAreExplained(t *testing.T) {
 	}
 	for want, o := range map[string]Options{
 		"ADDRESS:PORT":          {Listen: "localhost", IPXEDir: t.TempDir()},
-		"no folder":             {},
+		"no iPXE directory":     {},
 		"provision assets ipxe": {IPXEDir: "/nonexistent/ipxe"},
-		"not a folder":          {IPXEDir: file},
+		"not a directory":       {IPXEDir: file},
 	} {
 		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one about %q", err, want)

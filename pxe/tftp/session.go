@@ -31,7 +31,7 @@ const (
 	noBlock       = -1
 )
 
-var errAborted = errors.New("the client has ended the transfer")
+var errAborted = errors.New("the client aborted the transfer")
 
 // session is the connection of one transfer, which has a pin/tftp server of its own in single-port mode.
 // The library cannot share one server safely: in v3.2.0 it panics if a packet arrives while a transfer

@@ -43,7 +43,7 @@ func (s *store) read(name string) ([]byte, error) {
 func (s *store) readFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("read iPXE binary: %w; check the folder of iPXE binaries", err)
+		return nil, fmt.Errorf("read iPXE binary: %w; check the iPXE directory", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,11 +51,11 @@ func (s *store) readFile(path string) ([]byte, error) {
 		return k.content, nil
 	}
 	if !info.Mode().IsRegular() || info.Size() > largestFile {
-		return nil, fmt.Errorf("read iPXE binary %s: it is no regular file of at most %d bytes; run `provision assets ipxe`", path, largestFile)
+		return nil, fmt.Errorf("read iPXE binary %s: it is not a regular file of at most %d bytes; run `provision assets ipxe`", path, largestFile)
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read iPXE binary: %w; check the folder of iPXE binaries", err)
+		return nil, fmt.Errorf("read iPXE binary: %w; check the iPXE directory", err)
 	}
 	if s.kept == nil {
 		s.kept = map[string]keptFile{}

@@ -67,11 +67,11 @@ func outcome(sent int64, err error) Outcome {
 func (s *Server) diagnosis(acknowledged bool) string {
 	switch {
 	case acknowledged:
-		return "a TFTP transfer began and then stalled: if a tunnel or a firewall on the way drops large packets, lower tftp.blockSize"
+		return "a TFTP transfer started and then stalled: if a tunnel or a firewall in the path drops large packets, lower tftp.blockSize"
 	case s.options.SinglePort:
-		return "a TFTP request arrived, but the answer was never acknowledged: check the route back, and that each firewall lets UDP from port 69 through"
+		return "a TFTP request arrived, but the response was never acknowledged: check the return route, and that each firewall lets UDP from port 69 through"
 	}
-	return "a TFTP request arrived, but the answer was never acknowledged: if a firewall or NAT is on the way, set tftp.singlePort to true"
+	return "a TFTP request arrived, but the response was never acknowledged: if a firewall or NAT is in the path, set tftp.singlePort to true"
 }
 
 // tell logs and reports a finished transfer.
@@ -81,7 +81,7 @@ func (s *Server) tell(t Transfer) {
 	}
 	if t.Outcome == Refused {
 		s.refusals.Do(func() {
-			s.options.Log.Warn("TFTP requests are refused: too many transfers at one time; raise the limits if these are all real machines", "client", t.Client.Addr())
+			s.options.Log.Warn("TFTP requests are refused: too many concurrent transfers; raise the limits if these are all real machines", "client", t.Client.Addr())
 		})
 	}
 	s.options.Log.Debug("TFTP transfer", "client", t.Client, "requested", t.Requested, "outcome", t.Outcome, "sent", t.Sent, "size", t.Size, "duration", t.Duration, "error", t.Error)
