@@ -105,11 +105,11 @@ func refusal(pod *corev1.Pod, o DrainOptions) string {
 	switch {
 	case pod.DeletionTimestamp != nil || finished(pod):
 	case owner != nil && isDaemonSet(owner) && !o.Bare:
-		return "its DaemonSet " + owner.Name + " does not exist any more: delete the pod"
+		return "its DaemonSet " + owner.Name + " no longer exists: delete the pod"
 	case owner == nil && !o.Bare:
-		return "it has no controller, so nobody would make it again: delete it, or allow such pods to go"
+		return "it has no controller, so it would not be recreated: delete it, or allow evicting bare pods"
 	case emptyDir && o.KeepEmptyDir:
-		return "it has an emptyDir volume, which would be lost: delete it, or allow such volumes to go"
+		return "it has an emptyDir volume, which would be lost: delete it, or allow deleting emptyDir data"
 	}
 	return ""
 }
@@ -120,9 +120,9 @@ func (s *snapshot) terminating(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 	late := s.now.Sub(pod.DeletionTimestamp.Time)
 	switch {
 	case len(pod.Finalizers) > 0:
-		b.Why = "it is deleted, and waits for the finalizers " + strings.Join(pod.Finalizers, ", ")
+		b.Why = "it is terminating and waiting for the finalizers " + strings.Join(pod.Finalizers, ", ")
 	case late > 0:
-		b.Why = fmt.Sprintf("it is deleted, and should have ended %v ago: look at the kubelet of %s", late.Round(time.Second), b.Node)
+		b.Why = fmt.Sprintf("it is terminating and should have exited %v ago: check the kubelet on %s", late.Round(time.Second), b.Node)
 	default:
 		return b, false
 	}
@@ -141,7 +141,7 @@ func (s *snapshot) guarded(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 			names = append(names, nameOf(budget))
 		}
 		b.Budget, b.Never = names[0], true
-		b.Why = "more than one PodDisruptionBudget guards it, which eviction does not support: " + strings.Join(names, ", ")
+		b.Why = "more than one PodDisruptionBudget covers it, which eviction does not support: " + strings.Join(names, ", ")
 		return b, true
 	}
 	budget := budgets[0]
@@ -152,15 +152,15 @@ func (s *snapshot) guarded(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 	status := budget.Status
 	switch {
 	case status.ObservedGeneration < budget.Generation:
-		b.Why = fmt.Sprintf("the disruption controller has not looked at the PodDisruptionBudget %s yet", b.Budget)
+		b.Why = fmt.Sprintf("the disruption controller has not processed the PodDisruptionBudget %s yet", b.Budget)
 		return b, true
 	case status.DisruptionsAllowed > 0:
 		return b, false
 	}
 	b.Never = status.DesiredHealthy >= status.ExpectedPods
-	b.Why = fmt.Sprintf("PodDisruptionBudget %s allows no disruption: %d of %d pods are healthy, %d must be", b.Budget, status.CurrentHealthy, status.ExpectedPods, status.DesiredHealthy)
+	b.Why = fmt.Sprintf("PodDisruptionBudget %s allows no disruption: %d of %d pods are healthy, %d required", b.Budget, status.CurrentHealthy, status.ExpectedPods, status.DesiredHealthy)
 	if b.Never {
-		b.Why += ", so none may ever go: run more replicas or change the budget"
+		b.Why += ", so none can ever be evicted: run more replicas or change the budget"
 	}
 	return b, true
 }

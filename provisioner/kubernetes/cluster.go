@@ -58,11 +58,11 @@ func (c *Cluster) Endpoint() string { return c.endpoint }
 func (c *Cluster) ServerVersion(ctx context.Context) (string, error) {
 	body, err := c.requests.Get().AbsPath("/version").Do(ctx).Raw()
 	if err != nil {
-		return "", c.failure(ctx, "read the version of Kubernetes", err)
+		return "", c.failure(ctx, "read the Kubernetes version", err)
 	}
 	var info version.Info
 	if err := json.Unmarshal(body, &info); err != nil || info.GitVersion == "" {
-		return "", fmt.Errorf("read the version of Kubernetes: what answers at %s is no API server: check the server in the kubeconfig", c.endpoint)
+		return "", fmt.Errorf("read the Kubernetes version: %s is not an API server: check the server in the kubeconfig", c.endpoint)
 	}
 	return info.GitVersion, nil
 }

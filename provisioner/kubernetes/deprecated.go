@@ -28,12 +28,12 @@ const metricDeprecated = "apiserver_requested_deprecated_apis"
 func (c *Cluster) Deprecated(ctx context.Context) ([]DeprecatedKind, error) {
 	body, err := c.requests.Get().AbsPath("/metrics").Do(ctx).Raw()
 	if err != nil {
-		return nil, c.failure(ctx, "read the metrics of the API server", err)
+		return nil, c.failure(ctx, "read the API server metrics", err)
 	}
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("read the metrics of the API server: %w", err)
+		return nil, fmt.Errorf("read the API server metrics: %w", err)
 	}
 	var kinds []DeprecatedKind
 	for _, metric := range families[metricDeprecated].GetMetric() {

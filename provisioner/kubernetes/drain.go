@@ -132,7 +132,7 @@ func (e *DrainError) Error() string {
 	if more := len(e.Pods) - maxNamed; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("drain the node %s: pods left: %s; make room for them or change what keeps them, and drain again", e.Node, strings.Join(texts, "; "))
+	return fmt.Sprintf("drain the node %s: pods left: %s; make room for them or fix what blocks their eviction, and retry", e.Node, strings.Join(texts, "; "))
 }
 
 // Unwrap returns the error that ended the drain.
@@ -154,7 +154,7 @@ func (c *Cluster) explain(ctx context.Context, node string, o DrainOptions, caus
 		if pod := &s.pods[i]; !s.stays(pod) {
 			blocker, blocked := s.blocker(pod, o)
 			if !blocked {
-				blocker = Blocker{Pod: nameOf(pod), Node: node, Why: "it was not gone in time"}
+				blocker = Blocker{Pod: nameOf(pod), Node: node, Why: "timed out waiting for it to terminate"}
 			}
 			failed.Pods = append(failed.Pods, blocker)
 		}

@@ -51,7 +51,7 @@ func (c *Cluster) evict(ctx context.Context, pod *corev1.Pod, o DrainOptions, lo
 				// A budget forbids the eviction. Or the whole namespace is being deleted, and the pod
 				// with it.
 				pause = o.Retry
-				log.add("pod %s cannot be evicted yet; the next attempt is in %v: %v", nameOf(pod), o.Retry, err)
+				log.add("pod %s cannot be evicted yet; retrying in %v: %v", nameOf(pod), o.Retry, err)
 			default:
 				return err
 			}

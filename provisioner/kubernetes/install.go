@@ -41,7 +41,7 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	if _, answers := errors.AsType[*apierrors.StatusError](err); answers && !apierrors.IsUnauthorized(err) {
 		return fmt.Errorf("the API server at %s is not ready", c.endpoint) // its answer lists dozens of checks
 	} else if err != nil {
-		return c.failure(ctx, "ask "+c.endpoint, err)
+		return c.failure(ctx, "query "+c.endpoint, err)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o
 	if m.Confidential || object.GetKind() == "Secret" {
 		text = withoutValues(answer.ErrStatus)
 	}
-	err = fmt.Errorf("apply %s: the Kubernetes API answers: %s", name, text)
+	err = fmt.Errorf("apply %s: the Kubernetes API returned: %s", name, text)
 	if apierrors.IsInvalid(answer) || apierrors.IsBadRequest(answer) || apierrors.IsRequestEntityTooLargeError(answer) || misfit.MatchString(answer.ErrStatus.Message) {
 		return rejection{err}
 	}
@@ -163,7 +163,7 @@ var (
 func withoutValues(s metav1.Status) string {
 	parts := []string{cmp.Or(string(s.Reason), fmt.Sprint("status ", s.Code))}
 	if field := misfit.FindStringSubmatch(s.Message); field != nil {
-		parts = []string{cmp.Or(field[1], "a value") + " does not fit the schema"}
+		parts = []string{cmp.Or(field[1], "a value") + " does not match the schema"}
 	}
 	if webhook := webhookName.FindStringSubmatch(s.Message); webhook != nil {
 		parts = append(parts, "webhook "+webhook[1])
@@ -178,5 +178,5 @@ func withoutValues(s metav1.Status) string {
 			}
 		}
 	}
-	return strings.Join(parts, ", ") + " (`kubectl apply --server-side --dry-run=server` shows the whole answer, which may contain secrets)"
+	return strings.Join(parts, ", ") + " (`kubectl apply --server-side --dry-run=server` shows the full response, which may contain secrets)"
 }

@@ -24,7 +24,7 @@ func (c *Cluster) inventory(ctx context.Context) (*corev1.ConfigMap, error) {
 	case apierrors.IsNotFound(err):
 		return nil, nil //nolint:nilnil // Talos 1.12 and older
 	case err != nil:
-		return nil, c.failure(ctx, "read Talos' inventory of its manifests", err)
+		return nil, c.failure(ctx, "read the Talos manifest inventory", err)
 	}
 	return list, nil
 }
@@ -53,7 +53,7 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 	}
 	inventory.Data = listed
 	if _, err := configMaps.update(ctx, c, inventory.Namespace, inventory); err != nil {
-		return c.failure(ctx, "write Talos' inventory of its manifests", err)
+		return c.failure(ctx, "write the Talos manifest inventory", err)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, 
 		return false, c.failure(ctx, "read "+what, err)
 	case object.GetAnnotations()[annotationInventory] != constants.KubernetesBootstrapManifestsInventoryName:
 		o.Rehearsal.leave(what, o)
-		tell(what + " stays: Talos does not make it any more, and it does not say that it was Talos'")
+		tell(what + " is kept: it is no longer in the Talos manifests, but is not annotated as owned by Talos")
 		return false, nil
 	case o.NoPrune || !o.Rehearsal.mayDelete(key, o.DryRun):
 		o.Rehearsal.leave(what, o)
@@ -90,7 +90,7 @@ func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, 
 	if err := client.Delete(ctx, name, options); err != nil && !apierrors.IsNotFound(err) {
 		return false, c.failure(ctx, "delete "+what, err)
 	}
-	tell(what + o.done("deleted") + ": Talos does not make it any more")
+	tell(what + o.done("deleted") + ": it is no longer in the Talos manifests")
 	return true, nil
 }
 

@@ -71,7 +71,7 @@ func repeat(ctx context.Context, poll time.Duration, step func(context.Context) 
 		return done, nil
 	})
 	if ctx.Err() != nil {
-		return fmt.Errorf("it has not ended in time: %w", cmp.Or(last, ctx.Err()))
+		return fmt.Errorf("it timed out: %w", cmp.Or(last, ctx.Err()))
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (j job) output(ctx context.Context) string {
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch {
 		case s.State.Waiting != nil && s.State.Waiting.Message != "":
-			return fmt.Sprintf("; the container %s waits: %s: %s", s.Name, s.State.Waiting.Reason, s.State.Waiting.Message)
+			return fmt.Sprintf("; the container %s is waiting: %s: %s", s.Name, s.State.Waiting.Reason, s.State.Waiting.Message)
 		case container == "" || s.State.Terminated != nil && s.State.Terminated.ExitCode != 0:
 			container = s.Name
 		}
@@ -142,5 +142,5 @@ func (j job) output(ctx context.Context) string {
 	if err != nil || text == "" {
 		return ""
 	}
-	return "; it said: " + text
+	return "; output: " + text
 }

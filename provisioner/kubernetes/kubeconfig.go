@@ -7,7 +7,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-var errNotSelfContained = errors.New("it names a program or a file of this host, which those of Talos never do: check the node's ip and its talosconfig")
+var errNotSelfContained = errors.New("it references a local command or file, which a kubeconfig from Talos never does: check the node's ip and its talosconfig")
 
 // SelfContained returns an error if a kubeconfig would run a program or read a file of this host. One
 // from a node must not, because the inventory decides which machine is asked for it.

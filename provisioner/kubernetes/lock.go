@@ -53,7 +53,7 @@ type LockedError struct {
 
 // Error returns who holds the Lease, and what to do if that controller is dead.
 func (e *LockedError) Error() string {
-	return fmt.Sprintf("%s upgrades this cluster: it holds the Lease %s/%s and was last heard at %s; wait for it, or if it is dead, until %s, or delete the Lease",
+	return fmt.Sprintf("%s is running a rollout on this cluster: it holds the Lease %s/%s and last renewed it at %s; wait for it to finish; if it is dead, wait until %s or delete the Lease",
 		e.Holder, LeaseNamespace, LeaseName, e.Renewed.UTC().Format(time.RFC3339), e.Until.UTC().Format(time.RFC3339))
 }
 
@@ -83,7 +83,7 @@ func (c *Cluster) Lock(ctx context.Context, o LockOptions) (*Lock, error) {
 		if errors.As(err, &locked) {
 			return nil, err
 		}
-		return nil, c.failure(ctx, fmt.Sprintf("take the Lease %s/%s", LeaseNamespace, LeaseName), err)
+		return nil, c.failure(ctx, fmt.Sprintf("acquire the Lease %s/%s", LeaseNamespace, LeaseName), err)
 	}
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l := &Lock{cluster: c, options: o, stop: stop, done: make(chan struct{}), lease: lease}

@@ -118,7 +118,7 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 		return "", c.failure(ctx, "read "+name, err)
 	}
 	if owner := before.GetAnnotations()[annotationInventory]; owner != "" && owner != constants.KubernetesBootstrapManifestsInventoryName {
-		tell(name + " is left alone: it belongs to the inventory " + owner)
+		tell(name + " is skipped: it belongs to the inventory " + owner)
 		return key, nil
 	}
 	if hasInventory {
@@ -134,7 +134,7 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 		return "", c.failure(ctx, "apply the bootstrap manifest "+name, err)
 	}
 	if after.GetResourceVersion() != before.GetResourceVersion() || o.DryRun && !sameContent(before, after) {
-		tell(name + o.done("brought up to date"))
+		tell(name + o.done("updated"))
 	}
 	return key, nil
 }

@@ -38,7 +38,7 @@ type Node struct {
 func (c *Cluster) Nodes(ctx context.Context) ([]Node, error) {
 	objects, err := nodes.list(ctx, c, "")
 	if err != nil {
-		return nil, c.failure(ctx, "list the nodes of Kubernetes", err)
+		return nil, c.failure(ctx, "list the Kubernetes nodes", err)
 	}
 	found := make([]Node, 0, len(objects))
 	for i := range objects {

@@ -15,7 +15,7 @@ import (
 // ErrNoKind means that the cluster does not have a kind.
 var ErrNoKind = errors.New("the cluster has no such kind: see `kubectl api-resources` for its apiVersion and kind, or install its CustomResourceDefinition")
 
-var errSecrets = errors.New("its objects are Secrets, and events show what a check sees: check another kind")
+var errSecrets = errors.New("its objects are Secrets, and a check's results appear in events: check another kind")
 
 // Query selects objects of a kind. Empty fields select all of them.
 type Query struct {
@@ -64,7 +64,7 @@ func (c *Cluster) resourceOf(ctx context.Context, q Query) (schema.GroupVersionR
 	case resource.Group == "" && resource.Resource == "secrets":
 		return resource, fmt.Errorf("%s: %w", what, errSecrets)
 	case !namespaced && q.Namespace != "":
-		return resource, fmt.Errorf("%s: its objects are in no namespace: leave the namespace out", what)
+		return resource, fmt.Errorf("%s: the kind is cluster-scoped: omit the namespace", what)
 	}
 	return resource, nil
 }

@@ -53,4 +53,4 @@ func (r *Rehearsal) nameDropped(objects map[string]bool, o SyncOptions, tell fun
 	}
 }
 
-const obsoleteStays = " stays, although Talos does not make it any more"
+const obsoleteStays = " is kept, although it is no longer in the Talos manifests"

@@ -12,7 +12,7 @@ import (
 )
 
 // errTaken means that another controller has the Lease, or that it was deleted.
-var errTaken = errors.New("this controller has lost the Lease of the upgrade: another controller took it, or somebody deleted it; find out which before you continue")
+var errTaken = errors.New("this controller has lost the rollout Lease: another controller took it, or it was deleted; find out which before you continue")
 
 // renew renews the Lease until it is stopped or the Lease is lost. If the API does not answer, it tries
 // again, because the control planes reboot one after the other.
@@ -41,7 +41,7 @@ func (l *Lock) renew(ctx context.Context) {
 		case time.Since(renewed) < l.options.Duration:
 			continue
 		default:
-			err = fmt.Errorf("the Lease of the upgrade could not be renewed for %v, so another controller may take the cluster: %w", l.options.Duration, err)
+			err = fmt.Errorf("the rollout Lease could not be renewed for %v, so another controller may take over the cluster: %w", l.options.Duration, err)
 		}
 		l.mu.Lock()
 		l.lost = err
@@ -68,7 +68,7 @@ func (l *Lock) write(ctx context.Context, change func(*coordinationv1.Lease)) er
 		case apierrors.IsNotFound(err):
 			return errTaken
 		case !apierrors.IsConflict(err):
-			return l.cluster.failure(ctx, "renew the Lease of the upgrade", err)
+			return l.cluster.failure(ctx, "renew the rollout Lease", err)
 		}
 		// The writer may have been this process, if the answer to its last request was lost.
 		seen, err := leases.get(ctx, l.cluster, LeaseNamespace, LeaseName)
@@ -76,7 +76,7 @@ func (l *Lock) write(ctx context.Context, change func(*coordinationv1.Lease)) er
 		case apierrors.IsNotFound(err):
 			return errTaken
 		case err != nil:
-			return l.cluster.failure(ctx, "renew the Lease of the upgrade", err)
+			return l.cluster.failure(ctx, "renew the rollout Lease", err)
 		case !l.holds(seen):
 			return errTaken
 		}

@@ -35,7 +35,7 @@ func (c *Cluster) RolledOut(ctx context.Context, objects []map[string]any) error
 			return n
 		}
 		if status("observedGeneration") != now.GetGeneration() {
-			return fmt.Errorf("%s is not looked at by its controller yet", what)
+			return fmt.Errorf("%s has not been observed by its controller yet", what)
 		}
 		all := status(names[0])
 		for _, name := range names[1:] {

@@ -17,7 +17,7 @@ func advice(path string, err error, usual string) string {
 	}
 	folder := filepath.Dir(path)
 	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-		return "this user may not create it: run this command once with sudo, and the folder is yours afterwards"
+		return "this user has no permission to create it: run this command once with sudo, and you will own the directory"
 	}
-	return fmt.Sprintf("this user lacks the rights for it: run this command with sudo, or as the owner of %s", folder)
+	return fmt.Sprintf("this user has no permission to access it: run this command with sudo, or as the owner of %s", folder)
 }

@@ -105,7 +105,7 @@ func Attach(backup, name string, content []byte) error {
 		return files.Put([]byte(name), content)
 	})
 	if err != nil {
-		return fmt.Errorf("put the file %s into the backup %s: %w", name, backup, err)
+		return fmt.Errorf("add the file %s to the backup %s: %w", name, backup, err)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func Attached(backup, name string) (content []byte, found bool, err error) {
 		return nil
 	})
 	if err != nil {
-		return nil, false, fmt.Errorf("read the file %s out of the backup %s: %w", name, backup, err)
+		return nil, false, fmt.Errorf("read the file %s from the backup %s: %w", name, backup, err)
 	}
 	return content, found, nil
 }

@@ -37,11 +37,11 @@ var _ database = (*boltDB)(nil)
 // openBolt opens a state file for writing, and creates it if there is none.
 func openBolt(path, controller string) (*boltDB, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("create the folder of the state %s: %w; %s", path, err, advice(path, err, "give another place with --state"))
+		return nil, fmt.Errorf("create the directory of the state %s: %w; %s", path, err, advice(path, err, "choose another location with --state"))
 	}
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		if err := createBolt(path); err != nil {
-			return nil, fmt.Errorf("create the state %s: %w; %s", path, err, advice(path, err, "give another place with --state"))
+			return nil, fmt.Errorf("create the state %s: %w; %s", path, err, advice(path, err, "choose another location with --state"))
 		}
 	}
 	db, err := openFile(path, false)
@@ -58,7 +58,7 @@ func openBolt(path, controller string) (*boltDB, error) {
 // readBolt opens a state file for reading.
 func readBolt(path, controller string) (*boltDB, error) {
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("open the state %s: %w; a run creates it, or give its place with --state", path, ErrNoState)
+		return nil, fmt.Errorf("open the state %s: %w; a run creates it, or set its location with --state", path, ErrNoState)
 	}
 	db, err := openFile(path, true)
 	if err != nil {
@@ -117,10 +117,10 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	})
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
-		return nil, fmt.Errorf("open the state %s: %w by another provision; wait for it to end, or give another state with --state", path, ErrInUse)
+		return nil, fmt.Errorf("open the state %s: %w by another provision process; wait for it to exit, or choose another state with --state", path, ErrInUse)
 	case err != nil:
 		return nil, fmt.Errorf("open the state %s: %w; %s", path, err,
-			advice(path, err, "if the file is damaged, move it aside and restore a copy; without one, holds end and installed nodes that are off count as new"))
+			advice(path, err, "if the file is corrupt, move it aside and restore a backup; without one, holds are lost and installed nodes that are powered off count as new"))
 	}
 	return db, nil
 }
@@ -131,7 +131,7 @@ func guard(work func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v; move the file aside or restore a copy", ErrDamaged, p)
+			err = fmt.Errorf("%w: %v; move the file aside or restore a backup", ErrDamaged, p)
 		}
 	}()
 	return work()

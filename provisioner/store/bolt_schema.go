@@ -82,10 +82,10 @@ func (b *boltDB) prepare() error {
 		return err
 	}
 	if err := b.copyAside(version); err != nil {
-		return fmt.Errorf("copy the state %s aside before its migration from schema %s: %w; make room in its folder: nothing was changed", b.path, version, err)
+		return fmt.Errorf("back up the state %s before migrating it from schema %s: %w; free up space in its directory: nothing was changed", b.path, version, err)
 	}
 	if err := guard(func() error { return b.db.Update(migrateFrom(version)) }); err != nil {
-		return fmt.Errorf("migrate the state %s from schema %s to %s: %w; it is as it was: use the program that wrote it, or report this", b.path, version, SchemaVersion, err)
+		return fmt.Errorf("migrate the state %s from schema %s to %s: %w; it is unchanged: use the version that wrote it, or report this", b.path, version, SchemaVersion, err)
 	}
 	return nil
 }
@@ -119,12 +119,12 @@ func (b *boltDB) schema() (version string, err error) {
 func schemaOf(tx *bbolt.Tx, path string) (string, error) {
 	meta := tx.Bucket([]byte(bucketMeta))
 	if meta == nil {
-		return "", fmt.Errorf("%s is a database, but not a state of this program: give another place with --state", path)
+		return "", fmt.Errorf("%s is a database, but not a provision state: choose another location with --state", path)
 	}
 	version := string(meta.Get([]byte(keySchema)))
 	older := slices.ContainsFunc(migrations(), func(m migration) bool { return m.from == version })
 	if version != SchemaVersion && !older {
-		return "", fmt.Errorf("state %s has schema %q and this program writes %q: use the program that wrote it, or move the file aside", path, version, SchemaVersion)
+		return "", fmt.Errorf("state %s has schema %q and this version of provision writes %q: use the version that wrote it, or move the file aside", path, version, SchemaVersion)
 	}
 	needed := schemaOneBuckets()
 	if !older {
@@ -135,7 +135,7 @@ func schemaOf(tx *bbolt.Tx, path string) (string, error) {
 	}
 	for _, name := range needed {
 		if tx.Bucket([]byte(name)) == nil {
-			return "", fmt.Errorf("state %s has no bucket %q: %w, or not a state of this program; restore a copy, or give another place with --state", path, name, ErrDamaged)
+			return "", fmt.Errorf("state %s has no bucket %q: %w, or not a provision state; restore a backup, or choose another location with --state", path, name, ErrDamaged)
 		}
 	}
 	return version, nil

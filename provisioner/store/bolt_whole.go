@@ -44,12 +44,12 @@ func whole(path string) error {
 	case err != nil:
 		return err
 	case info.Size() == 0:
-		return fmt.Errorf("%w: the file is empty; this program never leaves one", ErrDamaged)
+		return fmt.Errorf("%w: the file is empty; provision never leaves an empty state file", ErrDamaged)
 	case !found:
 		return nil // not a database; bbolt reports this
 	}
 	if want := newest.pages * uint64(newest.pageSize); uint64(info.Size()) < want {
-		return fmt.Errorf("%w: the file is torn: it has %d bytes of %d", ErrDamaged, info.Size(), want)
+		return fmt.Errorf("%w: the file is truncated: it has %d bytes of %d", ErrDamaged, info.Size(), want)
 	}
 	return nil
 }

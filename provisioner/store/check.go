@@ -70,7 +70,7 @@ func (r *Report) count(tx reader, bucket kept) error {
 		c.Keys++
 		c.Bytes += int64(len(key) + len(value))
 		if err := bucket.decode(key, value); err != nil {
-			r.problem("%s %q does not decode: %v", bucket.name, key, err)
+			r.problem("%s %q cannot be decoded: %v", bucket.name, key, err)
 			return nil
 		}
 		if bucket.name != bucketRuns {
@@ -100,7 +100,7 @@ func (r *Report) newest(tx reader) (err error) {
 		r.NewestEvent = &e
 	}
 	return tx.walk(bucketEvents, nil, eventKey(r.LastEvent+1), func(key, _ []byte) error {
-		r.problem("events: %q is newer than the newest", key)
+		r.problem("events: %q is beyond the last recorded event", key)
 		return nil
 	})
 }

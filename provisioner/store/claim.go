@@ -72,7 +72,7 @@ func (c *Claim) Lost() <-chan struct{} { return c.lost }
 // nodes become free when this controller's session ends.
 func (c *Claim) Release(ctx context.Context) error {
 	if err := c.release(ctx); err != nil {
-		return fmt.Errorf("release %s: %w; they are free when this controller ends", brief(c.keys), err)
+		return fmt.Errorf("release %s: %w; they are released when this controller exits", brief(c.keys), err)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func claimedError(holders []Holder) error {
 	if more := len(holders) - shown; more > 0 {
 		text += fmt.Sprintf("; and %d more", more)
 	}
-	return fmt.Errorf("%w: %s; wait for that to end, or leave these nodes out", ErrClaimed, text)
+	return fmt.Errorf("%w: %s; wait for that to finish, or exclude these nodes", ErrClaimed, text)
 }
 
 // brief lists some nodes, and counts the others.

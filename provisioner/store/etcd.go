@@ -95,7 +95,7 @@ func (d *etcdDB) begin() error {
 		return nil
 	}
 	if err := d.renew(); err != nil {
-		return fmt.Errorf("begin a session with the state %s: %w", d.at, err)
+		return fmt.Errorf("start a session with the state %s: %w", d.at, err)
 	}
 	d.running.Go(d.keep)
 	d.running.Go(d.committer.run)
@@ -109,7 +109,7 @@ func (d *etcdDB) prepare() error {
 		return err
 	}
 	if d.o.ReadOnly {
-		return fmt.Errorf("open the state %s: %w; a run creates it, or give its place with --state", d.at, ErrNoState)
+		return fmt.Errorf("open the state %s: %w; a run creates it, or set its location with --state", d.at, ErrNoState)
 	}
 	err = d.request(func(ctx context.Context) error {
 		_, err := d.client.Txn(ctx).If(d.empty()).Then(
@@ -146,7 +146,7 @@ func (d *etcdDB) schemaState() (found bool, err error) {
 	}
 	switch {
 	case restoring != nil:
-		return false, fmt.Errorf("the state %s is half restored: a restore was begun by %s and did not end; empty it with `etcdctl del --prefix %s/` and restore it again", d.at, restoring, d.at.prefix)
+		return false, fmt.Errorf("the state %s is partially restored: a restore was started by %s and did not finish; empty it with `etcdctl del --prefix %s/` and restore it again", d.at, restoring, d.at.prefix)
 	case schema == nil:
 		any, err := r.fetch(d.at.prefix+"/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
 		if err != nil {
@@ -159,7 +159,7 @@ func (d *etcdDB) schemaState() (found bool, err error) {
 	case slices.Contains(olderSchemas, string(schema)):
 		return true, d.raiseSchema(string(schema))
 	case string(schema) != SchemaVersion:
-		return false, fmt.Errorf("state %s has schema %q and this program writes %q: use the program that wrote it, or give another prefix", d.at, schema, SchemaVersion)
+		return false, fmt.Errorf("state %s has schema %q and this version of provision writes %q: use the version that wrote it, or use another prefix", d.at, schema, SchemaVersion)
 	}
 	if sequenceKey, err := r.get(bucketMeta, []byte(keySequence)); err != nil || sequenceKey == nil {
 		return false, errors.Join(err, fmt.Errorf("state %s has no %s: %w; restore a backup into another prefix", d.at, keySequence, ErrDamaged))
@@ -185,7 +185,7 @@ func (d *etcdDB) raiseSchema(from string) error {
 		_, err = d.transact([]clientv3.Cmp{unchanged}, clientv3.OpPut(key, SchemaVersion))
 	}
 	if err != nil {
-		return fmt.Errorf("migrate the state %s from schema %s to %s: %w; what was there is as it was: try again", d.at, from, SchemaVersion, err)
+		return fmt.Errorf("migrate the state %s from schema %s to %s: %w; the existing data is unchanged: retry", d.at, from, SchemaVersion, err)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (d *etcdDB) addMachines(condition clientv3.Cmp) error {
 }
 
 func (d *etcdDB) foreign() error {
-	return fmt.Errorf("%s holds keys under %s/, but no state of this program: give another prefix with --state", d.at, d.at.prefix)
+	return fmt.Errorf("%s holds keys under %s/, but no provision state: use another prefix with --state", d.at, d.at.prefix)
 }
 
 func (d *etcdDB) key(bucket string, key []byte) string {
@@ -267,17 +267,17 @@ func (d *etcdDB) explain(err error) error {
 	case d.base.Err() != nil:
 		return errClosed
 	case transient(err):
-		return fmt.Errorf("%w: etcd at %s did not answer within %v (%w); see whether it runs and has a quorum: etcdctl endpoint status", ErrOutOfReach, strings.Join(d.at.hosts, ","), d.o.Timeout, err)
+		return fmt.Errorf("%w: etcd at %s did not respond within %v (%w); check that it is running and has quorum: etcdctl endpoint status", ErrOutOfReach, strings.Join(d.at.hosts, ","), d.o.Timeout, err)
 	}
 	switch codeOf(err) {
 	case codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument:
-		return fmt.Errorf("etcd refuses: %w; check the user, its password and its role for %s/", err, d.at.prefix)
+		return fmt.Errorf("etcd rejected the request: %w; check the credentials and the user's role for %s/", err, d.at.prefix)
 	case codes.NotFound: // only a lease can be missing here
-		return fmt.Errorf("%w: the session with etcd was lost (%w); a new one begins: try again", ErrOutOfReach, err)
+		return fmt.Errorf("%w: the etcd session was lost (%w); a new one is starting: retry", ErrOutOfReach, err)
 	case codes.ResourceExhausted:
-		return fmt.Errorf("etcd refuses: %w; make room in it (etcdctl alarm list, compact, defrag)", err)
+		return fmt.Errorf("etcd rejected the request: %w; free up space (etcdctl alarm list, compact, defrag)", err)
 	default:
-		return fmt.Errorf("etcd refuses: %w", err)
+		return fmt.Errorf("etcd rejected the request: %w", err)
 	}
 }
 

@@ -98,7 +98,7 @@ func (s *session) claimSome(ctx context.Context, keys []string, what string, lea
 			return claimedError(others)
 		}
 		if len(ours) == before {
-			return errors.New("some of the nodes were freed at that moment; try again")
+			return errors.New("some of the nodes were just released; retry")
 		}
 	}
 }
@@ -129,7 +129,7 @@ func holderOf(response *clientv3.TxnResponse, i int, lease clientv3.LeaseID) (h 
 		return h, false, false, nil
 	}
 	if err := json.Unmarshal(kvs[0].Value, &h); err != nil {
-		return h, true, false, fmt.Errorf("%w: a claim in etcd is not readable: %w; look with etcdctl get %q", ErrDamaged, err, kvs[0].Key)
+		return h, true, false, fmt.Errorf("%w: a claim in etcd is not readable: %w; inspect it with etcdctl get %q", ErrDamaged, err, kvs[0].Key)
 	}
 	return h, true, clientv3.LeaseID(kvs[0].Lease) == lease, nil
 }
@@ -187,7 +187,7 @@ func (s *session) free(ctx context.Context, c *Claim) error {
 func (s *session) undo(c *Claim) error {
 	defer s.forget(c)
 	if err := s.free(s.d.base, c); err != nil {
-		return fmt.Errorf("give back what was claimed: %w; it is free when this controller ends", err)
+		return fmt.Errorf("release the claims: %w; they expire when this controller exits", err)
 	}
 	return nil
 }

@@ -194,7 +194,7 @@ func (c *committer) know(ctx context.Context) error {
 func (c *committer) learn(response *clientv3.GetResponse) (err error) {
 	if len(response.Kvs) == 0 {
 		c.revision = 0
-		return fmt.Errorf("%w: somebody emptied %s/ while it was in use; restore a backup", ErrDamaged, c.d.at.prefix)
+		return fmt.Errorf("%w: %s/ was emptied while it was in use; restore a backup", ErrDamaged, c.d.at.prefix)
 	}
 	c.revision = response.Kvs[0].ModRevision
 	c.sequence, err = parseSequence(response.Kvs[0].Value)
@@ -217,7 +217,7 @@ func (c *committer) assemble(ctx context.Context, group []*change) (tx *etcdTx, 
 		}
 		if !part.fits() {
 			if len(fit) == 0 {
-				w.done <- errors.New("too much for one transaction of etcd")
+				w.done <- errors.New("too large for one etcd transaction")
 				continue
 			}
 			rest = append(rest, w)

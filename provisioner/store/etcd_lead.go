@@ -32,7 +32,7 @@ func (s *session) lead(ctx context.Context, site string) (*Leadership, error) {
 			complained = time.Time{}
 		case time.Since(complained) > leadComplaint:
 			complained = time.Now()
-			s.d.o.Log.Warn("cannot ask etcd to lead; it is asked again", "site", site, "error", err)
+			s.d.o.Log.Warn("leader election in etcd failed; retrying", "site", site, "error", err)
 		}
 		if clock.Sleep(ctx, leadPoll) != nil {
 			return nil, ctx.Err()

@@ -16,17 +16,17 @@ func tlsConfig(at place, o Options) (*tls.Config, error) {
 	if o.CAFile != "" {
 		pem, err := os.ReadFile(o.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the authority of etcd's certificate: %w; correct the path", err)
+			return nil, fmt.Errorf("read the etcd CA: %w; fix the path", err)
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the authority of etcd's certificate, %s, holds no certificate: give a PEM file", o.CAFile)
+			return nil, fmt.Errorf("the etcd CA file %s contains no certificate: provide a PEM file", o.CAFile)
 		}
 	}
 	if o.CertFile != "" || o.KeyFile != "" {
 		pair, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the certificate %s and the key %s for etcd: %w; give both, as PEM files", o.CertFile, o.KeyFile, err)
+			return nil, fmt.Errorf("read the certificate %s and the key %s for etcd: %w; provide both as PEM files", o.CertFile, o.KeyFile, err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}

@@ -123,7 +123,7 @@ func (f fence) compare() clientv3.Cmp {
 func (f fence) check(found *clientv3.GetResponse) error {
 	if len(found.Kvs) == 0 {
 		if f.held {
-			return fmt.Errorf("%w: this controller lost its claim of the node when etcd did not hear from it for too long; end the work on it and run again", ErrFenced)
+			return fmt.Errorf("%w: this controller lost its claim on the node when its etcd session expired; stop working on the node and retry", ErrFenced)
 		}
 		return nil
 	}
@@ -133,7 +133,7 @@ func (f fence) check(found *clientv3.GetResponse) error {
 	}
 	var h Holder
 	if err := json.Unmarshal(bytes.TrimSpace(found.Kvs[0].Value), &h); err != nil {
-		return fmt.Errorf("%w: the node is claimed by somebody unknown (%w); look with etcdctl get %q", ErrFenced, err, f.key)
+		return fmt.Errorf("%w: the node is claimed by an unknown owner (%w); inspect it with etcdctl get %q", ErrFenced, err, f.key)
 	}
-	return fmt.Errorf("%w: the node is claimed: %s; end the work on it here", ErrFenced, h)
+	return fmt.Errorf("%w: the node is claimed: %s; stop working on it from this controller", ErrFenced, h)
 }

@@ -121,7 +121,7 @@ func eventKey(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq
 
 func eventNumber(key []byte) (uint64, error) {
 	if len(key) != 8 {
-		return 0, fmt.Errorf("the key %q is no number of an event", key)
+		return 0, fmt.Errorf("the key %q is not a valid event number", key)
 	}
 	return binary.BigEndian.Uint64(key), nil
 }

@@ -31,7 +31,7 @@ func (s *Store) MayServe(site string) error { return s.db.mayServe(site) }
 func (s *Store) Leader(site string) (string, bool, error) {
 	h, found, err := s.db.leader(site)
 	if err != nil {
-		return "", false, fmt.Errorf("read who leads the site %q of the state %s: %w", site, s.path, err)
+		return "", false, fmt.Errorf("read the leader of the site %q of the state %s: %w", site, s.path, err)
 	}
 	return h.Controller, found, nil
 }
@@ -42,7 +42,7 @@ func (l *Leadership) Lost() <-chan struct{} { return l.lost }
 // Resign lets another controller lead. It is no error if the leadership was lost.
 func (l *Leadership) Resign(ctx context.Context) error {
 	if err := l.resign(ctx); err != nil {
-		return fmt.Errorf("resign from the site %q: %w; another leads it when this controller ends", l.site, err)
+		return fmt.Errorf("resign from the site %q: %w; another controller takes over when this one exits", l.site, err)
 	}
 	return nil
 }

@@ -86,18 +86,18 @@ func parseLocation(location string) (place, error) {
 	p := place{tls: strings.HasPrefix(location, schemeEtcdTLS)}
 	rest := strings.TrimPrefix(strings.TrimPrefix(location, schemeEtcdTLS), schemeEtcd)
 	if strings.ContainsAny(rest, "@?#") {
-		return p, fmt.Errorf("the location of the state has a user or options in it: give etcd://host:port,host:port/prefix, and the user by %s and %s", EnvUsername, EnvPassword)
+		return p, fmt.Errorf("the state location contains credentials or options: use etcd://host:port,host:port/prefix, and set the credentials with %s and %s", EnvUsername, EnvPassword)
 	}
 	hosts, prefix, _ := strings.Cut(rest, "/")
 	p.prefix = cmp.Or(strings.Trim(prefix, "/"), defaultPrefix)
 	for host := range strings.SplitSeq(hosts, ",") {
 		if err := checkHost(host); err != nil {
-			return p, fmt.Errorf("the location of the state %s: %w; give etcd://host:port,host:port/prefix", location, err)
+			return p, fmt.Errorf("the state location %s: %w; use etcd://host:port,host:port/prefix", location, err)
 		}
 		p.hosts = append(p.hosts, host)
 	}
 	if strings.ContainsFunc(p.prefix, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return p, errors.New("the location of the state has a control character in its prefix: give etcd://host:port,host:port/prefix")
+		return p, errors.New("the state location has a control character in its prefix: use etcd://host:port,host:port/prefix")
 	}
 	return p, nil
 }
@@ -109,7 +109,7 @@ func checkHost(hostPort string) error {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || host == "" {
-		return fmt.Errorf("%q is no host:port", hostPort)
+		return fmt.Errorf("%q is not a valid host:port", hostPort)
 	}
 	return nil
 }

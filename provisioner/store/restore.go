@@ -13,7 +13,7 @@ import (
 )
 
 // ErrTaken is returned by Restore if the target contains something.
-var ErrTaken = errors.New("there is a state already")
+var ErrTaken = errors.New("a state already exists")
 
 // Restore writes a backup to an empty location, which is a new bbolt file or a prefix of etcd
 // without keys. It checks the backup first, and writes nothing if that fails. A backup with an
@@ -35,11 +35,11 @@ func restoreFile(_ context.Context, backup io.Reader, location string, o Options
 	if _, err := os.Lstat(location); err == nil {
 		return taken
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w; %s", err, advice(location, err, "give another place with --state"))
+		return fmt.Errorf("%w; %s", err, advice(location, err, "choose another location with --state"))
 	}
 	folder := filepath.Dir(location)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return fmt.Errorf("create its folder: %w; %s", err, advice(location, err, "give another place with --state"))
+		return fmt.Errorf("create its directory: %w; %s", err, advice(location, err, "choose another location with --state"))
 	}
 	fresh, err := unpack(backup, folder)
 	if err != nil {
@@ -62,7 +62,7 @@ func restoreFile(_ context.Context, backup io.Reader, location string, o Options
 // unpack writes a backup into a temporary file.
 func unpack(backup io.Reader, folder string) (path string, err error) {
 	if path, err = emptyFile(folder); err != nil {
-		return "", fmt.Errorf("make a file for the backup: %w", err)
+		return "", fmt.Errorf("create a file for the backup: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0o600)
 	if err == nil {
@@ -79,7 +79,7 @@ func unpack(backup io.Reader, folder string) (path string, err error) {
 func sound(path string, o Options) (*boltDB, error) {
 	file, err := openFile(path, false)
 	if err != nil {
-		return nil, fmt.Errorf("the backup is not sound: %w", err)
+		return nil, fmt.Errorf("the backup is invalid: %w", err)
 	}
 	db := &boltDB{localRights: newLocalRights(o.Controller), db: file, path: "of the backup"}
 	version, err := db.schema()
@@ -98,14 +98,14 @@ func sound(path string, o Options) (*boltDB, error) {
 	if err == nil {
 		var report Report
 		if report, err = (&Store{db: db, path: db.path}).Check(); err == nil && len(report.Problems) > 0 {
-			err = fmt.Errorf("%w: %s; %d problems in all", ErrDamaged, report.Problems[0], len(report.Problems))
+			err = fmt.Errorf("%w: %s; %d problems in total", ErrDamaged, report.Problems[0], len(report.Problems))
 		}
 	}
 	if err == nil {
 		err = guard(func() error { return db.db.Update(suspendWork) })
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("the backup is not sound: %w; take another one", err), db.Close())
+		return nil, errors.Join(fmt.Errorf("the backup is invalid: %w; use another one", err), db.Close())
 	}
 	return db, nil
 }
@@ -144,7 +144,7 @@ func (d *etcdDB) restore(from *boltDB) error {
 		return err
 	}
 	if !begun {
-		return fmt.Errorf("%w, or something else under %s/: give a prefix that is empty, or empty this one with `etcdctl del --prefix %s/`", ErrTaken, d.at.prefix, d.at.prefix)
+		return fmt.Errorf("%w, or something else under %s/: use an empty prefix, or empty this one with `etcdctl del --prefix %s/`", ErrTaken, d.at.prefix, d.at.prefix)
 	}
 	still := clientv3.Compare(clientv3.Value(mark), "=", d.o.Controller)
 	var last sequence
@@ -155,7 +155,7 @@ func (d *etcdDB) restore(from *boltDB) error {
 		return d.fill(tx, still)
 	})
 	if err != nil {
-		return fmt.Errorf("%w; it is half restored: empty it with `etcdctl del --prefix %s/`", err, d.at.prefix)
+		return fmt.Errorf("%w; it is partially restored: empty it with `etcdctl del --prefix %s/`", err, d.at.prefix)
 	}
 	done, err := d.transact([]clientv3.Cmp{still},
 		clientv3.OpPut(d.key(bucketMeta, []byte(keySchema)), SchemaVersion),
@@ -165,7 +165,7 @@ func (d *etcdDB) restore(from *boltDB) error {
 		done, err = d.schemaState()
 	}
 	if err == nil && !done {
-		err = fmt.Errorf("somebody emptied %s/ meanwhile: restore again", d.at.prefix)
+		err = fmt.Errorf("%s/ was emptied during the restore: restore again", d.at.prefix)
 	}
 	return err
 }
@@ -180,7 +180,7 @@ func (d *etcdDB) fill(from reader, still clientv3.Cmp) error {
 		}
 		done, err := d.transact([]clientv3.Cmp{still}, ops...)
 		if err == nil && !done {
-			err = errors.New("somebody else works on it too")
+			err = errors.New("another process is writing to it")
 		}
 		ops, size = nil, 0
 		return err

@@ -34,7 +34,7 @@ func (s *Store) BeginRun(asked Run) (run Run, resumed bool, err error) {
 		return putJSON(tx, bucketRuns, key, run)
 	})
 	if err != nil {
-		return Run{}, false, fmt.Errorf("begin a run of %s in the state %s: %w", asked.Cluster, s.path, err)
+		return Run{}, false, fmt.Errorf("start a run of %s in the state %s: %w", asked.Cluster, s.path, err)
 	}
 	return run, resumed, nil
 }
@@ -71,7 +71,7 @@ func (s *Store) StopRun(cluster, site, id string) error {
 			return err
 		}
 		if !found || run.ID != id || !run.Finished.IsZero() {
-			return fmt.Errorf("%w: its newest is %q; look with `provision status`", ErrNoRun, run.ID)
+			return fmt.Errorf("%w: the latest is %q; see `provision status`", ErrNoRun, run.ID)
 		}
 		run.Stopped = true
 		return putJSON(tx, bucketRuns, runKey(cluster, site), run)

@@ -79,7 +79,7 @@ func decodes[T any](keyOf func(T) []byte) func(key, value []byte) error {
 			return err
 		}
 		if want := keyOf(v); want != nil && string(want) != string(key) {
-			return fmt.Errorf("the value is of %q", want)
+			return fmt.Errorf("the value belongs to %q", want)
 		}
 		return nil
 	}

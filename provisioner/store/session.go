@@ -65,12 +65,12 @@ func (s *session) keep() {
 		if !s.lose() || ctx.Err() != nil {
 			return
 		}
-		s.d.o.Log.Warn("the session with etcd was lost: what was claimed here is free for others", "state", s.d.at.String(), "error", err)
+		s.d.o.Log.Warn("the etcd session was lost: this controller's claims are released", "state", s.d.at.String(), "error", err)
 		for err = s.renew(); err != nil && clock.Sleep(ctx, time.Second) == nil; err = s.renew() {
-			s.d.o.Log.Warn("no new session with etcd yet", "state", s.d.at.String(), "error", err)
+			s.d.o.Log.Warn("no new etcd session yet", "state", s.d.at.String(), "error", err)
 		}
 		if err == nil {
-			s.d.o.Log.Info("a new session with etcd has begun", "state", s.d.at.String())
+			s.d.o.Log.Info("a new etcd session has started", "state", s.d.at.String())
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (s *session) beatUntilLost(ctx context.Context) error {
 		case errors.Is(err, rpctypes.ErrLeaseNotFound):
 			return err
 		case time.Since(confirmed) >= every*beats:
-			return fmt.Errorf("etcd did not answer for %v: %w", time.Since(confirmed).Round(time.Millisecond), err)
+			return fmt.Errorf("etcd did not respond for %v: %w", time.Since(confirmed).Round(time.Millisecond), err)
 		default:
 			_ = clock.Sleep(ctx, min(every/2, 2*retryPause))
 		}
@@ -156,7 +156,7 @@ func (s *session) present() (clientv3.LeaseID, <-chan struct{}, error) {
 	case s.d.o.ReadOnly:
 		return 0, nil, errReadOnly
 	case s.lease == 0:
-		return 0, nil, fmt.Errorf("%w: there is no session with etcd at this moment; see whether it runs and has a quorum: etcdctl endpoint status", ErrOutOfReach)
+		return 0, nil, fmt.Errorf("%w: there is currently no etcd session; check that it is running and has quorum: etcdctl endpoint status", ErrOutOfReach)
 	}
 	return s.lease, s.lost, nil
 }
@@ -207,7 +207,7 @@ func (s *session) living() error {
 	if s.lease != 0 && silent < s.ttl-s.ttl/beats {
 		return nil
 	}
-	return fmt.Errorf("%w: etcd at %s has not confirmed this controller for %v; no new work begins until it does: etcdctl endpoint status", ErrOutOfReach, s.d.at, silent.Round(time.Millisecond))
+	return fmt.Errorf("%w: etcd at %s has not confirmed this controller for %v; no new work starts until it does: etcdctl endpoint status", ErrOutOfReach, s.d.at, silent.Round(time.Millisecond))
 }
 
 // fence is the condition under which this controller may write a node's record.

@@ -23,11 +23,11 @@ var ErrInUse = errors.New("state is in use")
 var ErrNoState = errors.New("no state yet")
 
 // ErrDamaged is returned if the state file is damaged.
-var ErrDamaged = errors.New("state is damaged")
+var ErrDamaged = errors.New("state is corrupt")
 
 // ErrOutOfReach is returned by Alive, and by methods that need a session, if etcd has not confirmed
 // this controller's session recently.
-var ErrOutOfReach = errors.New("state is out of reach")
+var ErrOutOfReach = errors.New("state is unreachable")
 
 // ErrClaimed is returned by Claim if another controller works on one of the nodes.
 var ErrClaimed = errors.New("claimed")
@@ -36,7 +36,7 @@ var ErrClaimed = errors.New("claimed")
 // whose claim this controller has lost. Nothing was written.
 var ErrFenced = errors.New("fenced off")
 
-var errReadOnly = errors.New("the state was opened to be read only")
+var errReadOnly = errors.New("the state was opened read-only")
 
 // Store is an open state. It is safe for concurrent use.
 type Store struct {
@@ -103,7 +103,7 @@ func (s *Store) Alive() error { return s.db.alive() }
 // claims and leaderships.
 func (s *Store) Backup(w io.Writer) error {
 	if err := s.db.backup(w); err != nil {
-		return fmt.Errorf("back up the state %s: %w; nothing of it was changed", s.path, err)
+		return fmt.Errorf("back up the state %s: %w; it is unchanged", s.path, err)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ type Access struct {
 func LoadAccess(path, authority string) (*Access, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("reading the talosconfig (set its path, or make one for the cluster): %w", err)
+		return nil, fmt.Errorf("reading the talosconfig (set its path, or generate one for the cluster): %w", err)
 	}
 	return ReadAccess(path, data, authority)
 }
@@ -73,7 +73,7 @@ func ParseAccess(data []byte, authority string) (*Access, error) {
 	config, err := clientconfig.FromBytes(data)
 	if err != nil {
 		// The original error is left out, because YAML errors contain parts of the text.
-		return nil, fmt.Errorf("is not valid YAML%s; fetch it again or make a new one with talosctl", lineOf(err))
+		return nil, fmt.Errorf("is not valid YAML%s; fetch it again or generate a new one with talosctl", lineOf(err))
 	}
 	name := ChooseContext(config, authority)
 	section := config.Contexts[name]
@@ -81,9 +81,9 @@ func ParseAccess(data []byte, authority string) (*Access, error) {
 	case len(config.Contexts) == 0:
 		return nil, errors.New("has no contexts: it is empty, or another kind of file")
 	case name == "":
-		return nil, fmt.Errorf("has no current context; name one of %s", contextNames(config))
+		return nil, fmt.Errorf("has no current context; select one of %s", contextNames(config))
 	case section == nil:
-		return nil, fmt.Errorf("has no context %q, which it says is the current one; name one of %s", name, contextNames(config))
+		return nil, fmt.Errorf("has no context %q, which is set as its current context; select one of %s", name, contextNames(config))
 	}
 	access, err := newAccess(name, section)
 	if err != nil {
@@ -128,12 +128,12 @@ func AuthorityOf(text string) []byte {
 
 func newAccess(name string, section *clientconfig.Context) (*Access, error) {
 	if section.Crt == "" || section.Key == "" {
-		return nil, errors.New("holds no client certificate with its key; logins through Omni or a password are not supported: take the talosconfig that was generated with the cluster's secrets")
+		return nil, errors.New("contains no client certificate and key; logins through Omni or a password are not supported: use the talosconfig that was generated with the cluster's secrets")
 	}
 	ca, err := base64.StdEncoding.DecodeString(section.CA)
 	authority := x509.NewCertPool()
 	if err != nil || !authority.AppendCertsFromPEM(ca) {
-		return nil, errors.New("its ca is not a certificate in base64, so no node could be verified; generate the talosconfig again")
+		return nil, errors.New("its ca is not a base64-encoded certificate, so no node could be verified; regenerate the talosconfig")
 	}
 	certificate, err := clientCertificate(section)
 	if err != nil {
@@ -174,11 +174,11 @@ func clientCertificate(section *clientconfig.Context) (*tls.Certificate, error) 
 	crt, crtErr := base64.StdEncoding.DecodeString(section.Crt)
 	key, keyErr := base64.StdEncoding.DecodeString(section.Key)
 	if crtErr != nil || keyErr != nil {
-		return nil, errors.New("its crt or key is not base64; generate the talosconfig again")
+		return nil, errors.New("its crt or key is not base64; regenerate the talosconfig")
 	}
 	certificate, err := tls.X509KeyPair(crt, key)
 	if err != nil {
-		return nil, errors.New("its crt and key are not a certificate in PEM and the key that belongs to it; generate the talosconfig again")
+		return nil, errors.New("its crt and key are not a PEM certificate and its matching key; regenerate the talosconfig")
 	}
 	return &certificate, nil
 }

@@ -32,7 +32,7 @@ type RefusedError struct {
 
 // Error names the node and the reason.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("%s: %v; correct it: %s", e.Host, ErrConfigRefused, e.Reason)
+	return fmt.Sprintf("%s: %v; fix it: %s", e.Host, ErrConfigRefused, e.Reason)
 }
 
 // Is makes the error match ErrConfigRefused.
@@ -51,7 +51,7 @@ func (e *RefusedError) Is(target error) bool { return target == ErrConfigRefused
 // and ErrOutcomeUnknown, or say that the node was not reached.
 func (p Prober) Apply(ctx context.Context, host string, config []byte, dryRun bool, confirm func(Observation) error) (Applied, error) {
 	if confirm == nil {
-		return Applied{}, fmt.Errorf("applying a machine config to %s: nothing to confirm the machine with: %w", host, ErrNotConfirmed)
+		return Applied{}, fmt.Errorf("applying a machine config to %s: no identity to verify the machine against: %w", host, ErrNotConfirmed)
 	}
 	if len(config) == 0 {
 		return Applied{}, &RefusedError{Host: host, Reason: "it is empty"}
@@ -110,13 +110,13 @@ func applyError(ctx context.Context, host string, dryRun bool, hide *redactor, e
 	case code == codes.PermissionDenied:
 		return fmt.Errorf("%s lets only an administrator change its config (%s): %w", host, reason, ErrNotInMaintenance)
 	case code == codes.Unimplemented:
-		return fmt.Errorf("%s takes no machine config this way (%s): %w", host, reason, ErrNotSupported)
+		return fmt.Errorf("%s does not accept a machine config this way (%s): %w", host, reason, ErrNotSupported)
 	case lost[code] && !dryRun:
 		if cause := context.Cause(ctx); cause != nil {
-			return fmt.Errorf("sending %s its machine config: %w: %w; look whether it still is in maintenance mode", host, ErrOutcomeUnknown, cause)
+			return fmt.Errorf("sending %s its machine config: %w: %w; check whether it is still in maintenance mode", host, ErrOutcomeUnknown, cause)
 		}
-		return fmt.Errorf("sending %s its machine config: %w (%s); look whether it still is in maintenance mode", host, ErrOutcomeUnknown, reason)
+		return fmt.Errorf("sending %s its machine config: %w (%s); check whether it is still in maintenance mode", host, ErrOutcomeUnknown, reason)
 	default:
-		return fmt.Errorf("asking %s to check its machine config: %s (%s); ask again", host, reason, code)
+		return fmt.Errorf("validating the machine config on %s: %s (%s); retry", host, reason, code)
 	}
 }

@@ -157,7 +157,7 @@ func (w *watch) summary() string {
 		case o.Err != nil:
 			parts = append(parts, o.Err.Error())
 		case o.State == Unreachable:
-			parts = append(parts, host+" was not looked at to the end")
+			parts = append(parts, host+" was not fully probed")
 		case o.Stage != "":
 			parts = append(parts, fmt.Sprintf("%s is in %s mode, stage %s, ready %t", host, o.State, o.Stage, o.Ready))
 		default:
@@ -165,7 +165,7 @@ func (w *watch) summary() string {
 		}
 	}
 	if len(parts) == 0 {
-		return "no address of the machine is known"
+		return "the machine has no known address"
 	}
 	return strings.Join(parts, "; ")
 }

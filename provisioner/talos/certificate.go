@@ -15,7 +15,7 @@ var (
 	// ErrAccessExpires: it expires in less than a month.
 	ErrAccessExpires = errors.New("the talosconfig's client certificate expires soon")
 	// ErrNoClientAuth: Talos only accepts it up to 1.12.3 (siderolabs/talos#12870).
-	ErrNoClientAuth = errors.New("the talosconfig's client certificate lacks the extended key usage \"client authentication\", and Talos refuses it from 1.12.4 on")
+	ErrNoClientAuth = errors.New("the talosconfig's client certificate is missing the extended key usage \"client authentication\", and Talos 1.12.4 and later reject it")
 )
 
 // soon is how long before its end a client certificate is reported.
@@ -25,11 +25,11 @@ const soon = 30 * 24 * time.Hour
 // one.
 func (a *Access) Faults(now time.Time) []error {
 	if now.After(a.NotAfter) {
-		return []error{fmt.Errorf("%w on %s; make a new talosconfig from the cluster's secrets: `talosctl gen config CLUSTER https://ENDPOINT:6443 --with-secrets secrets.yaml --output-types talosconfig --output talosconfig`",
+		return []error{fmt.Errorf("%w on %s; generate a new talosconfig from the cluster's secrets: `talosctl gen config CLUSTER https://ENDPOINT:6443 --with-secrets secrets.yaml --output-types talosconfig --output talosconfig`",
 			ErrAccessExpired, a.NotAfter.UTC().Format(time.DateOnly))}
 	}
 	var faults []error
-	renew := fmt.Sprintf("make a new talosconfig: `talosctl config new talosconfig.new --talosconfig %s --context %s --nodes CONTROLPLANE`", a.File, a.Context)
+	renew := fmt.Sprintf("generate a new talosconfig: `talosctl config new talosconfig.new --talosconfig %s --context %s --nodes CONTROLPLANE`", a.File, a.Context)
 	if a.NotAfter.Sub(now) < soon {
 		faults = append(faults, fmt.Errorf("%w, on %s; %s", ErrAccessExpires, a.NotAfter.UTC().Format(time.DateOnly), renew))
 	}

@@ -119,7 +119,7 @@ func parsedConfig(ctx context.Context, c *session, host string) (config.Provider
 	cfg, err := configloader.NewFromBytes(data)
 	if err != nil {
 		// The decoder's error quotes the config.
-		return nil, fmt.Errorf("reading the machine config of %s: this program does not know all of its documents; take a newer one", host)
+		return nil, fmt.Errorf("reading the machine config of %s: this version of provision does not support all of its documents; upgrade provision", host)
 	}
 	return cfg, nil
 }
@@ -137,7 +137,7 @@ func (a Admin) SetComponent(ctx context.Context, host string, component Componen
 		data, err := withImage(cfg, component, image)
 		if err != nil {
 			// The patcher's error may quote the config.
-			return fmt.Errorf("naming %s in the machine config of %s: the config does not take the patch", image, host)
+			return fmt.Errorf("setting %s in the machine config of %s: the patch does not apply", image, host)
 		}
 		_, err = c.ApplyConfiguration(ctx, &machine.ApplyConfigurationRequest{Data: data, Mode: machine.ApplyConfigurationRequest_NO_REBOOT})
 		if err != nil {

@@ -103,7 +103,7 @@ func (a *Access) refusal(host, address string, err error) error {
 	case errors.As(err, &unverified):
 		return a.unverified(host, unverified)
 	case errors.As(err, &remote) && remote.Op == "remote error" && alerts[remote.Err.Error()] != nil:
-		return fmt.Errorf("%s does not take the client certificate of %s (%s); use the talosconfig of the node's cluster: %w",
+		return fmt.Errorf("%s rejects the client certificate of %s (%s); use the talosconfig of the node's cluster: %w",
 			host, a, remote.Err.Error(), alerts[remote.Err.Error()])
 	default:
 		return handshakeError(address, err)
@@ -123,14 +123,14 @@ func (a *Access) unverified(host string, err *tls.CertificateVerificationError) 
 	)
 	switch {
 	case leaf != nil && leaf.Subject.CommonName == constants.MaintenanceServiceCommonName:
-		return fmt.Errorf("%s belongs to no cluster yet, it waits for a machine config: %w", host, ErrInMaintenance)
+		return fmt.Errorf("%s is not in a cluster yet and is waiting for a machine config: %w", host, ErrInMaintenance)
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%s is not of the cluster of %s; use the talosconfig that belongs to its machine config: %w", host, a, ErrWrongPKI)
+		return fmt.Errorf("%s is not in the cluster of %s; use the talosconfig that belongs to its machine config: %w", host, a, ErrWrongPKI)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && leaf != nil:
-		return fmt.Errorf("the certificate of %s is valid from %s to %s, and here it is %s; set the clocks right: %w",
+		return fmt.Errorf("the certificate of %s is valid from %s to %s, but the time on this host is %s; synchronize the clocks: %w",
 			host, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339), err)
 	case errors.As(err, &name) && leaf != nil:
-		return fmt.Errorf("the certificate of %s names %v instead; address the node by one of these, or add the name to certSANs: %w", host, namesOf(leaf), err)
+		return fmt.Errorf("the certificate of %s is only valid for %v; address the node by one of these, or add the name to certSANs: %w", host, namesOf(leaf), err)
 	default:
 		return fmt.Errorf("verifying the certificate of %s against %s: %w", host, a, err)
 	}

@@ -20,7 +20,7 @@ const RebootForce = RebootPowercycle + 1
 // ErrRollbackRefused means that the node cannot boot its previous version. Nothing was changed.
 //
 // Deprecated: Only Admin.Rollback returns it.
-var ErrRollbackRefused = errors.New("the node cannot go back")
+var ErrRollbackRefused = errors.New("the node cannot roll back")
 
 // Rollback makes the node reboot into the version before its last upgrade. It returns when the node has
 // accepted the order. If there is no such version, the error is an ErrRollbackRefused.
@@ -34,7 +34,7 @@ func (a Admin) Rollback(ctx context.Context, host string) error {
 			return nil
 		case ctx.Err() == nil && (s.Code() == codes.Unknown || s.Code() == codes.FailedPrecondition):
 			// Talos checks its boot entries before it answers, and reboots afterwards.
-			return fmt.Errorf("rolling back %s: the node answers: %s: %w", host, s.Message(), ErrRollbackRefused)
+			return fmt.Errorf("rolling back %s: the node returned: %s: %w", host, s.Message(), ErrRollbackRefused)
 		}
 		return changeError(ctx, "the rollback", host, err)
 	})
@@ -90,7 +90,7 @@ func (a Admin) UpgradeWithResult(ctx context.Context, host string, request Upgra
 		request.API = result.API
 		err = request.send(ctx, c, host, &result)
 		if chosen && request.API == Lifecycle && errors.Is(err, ErrNotSupported) {
-			request.API, result.API, result.Reason = Legacy, Legacy, "the node does not have the newer call"
+			request.API, result.API, result.Reason = Legacy, Legacy, "the node does not support the lifecycle API"
 			return request.send(ctx, c, host, &result)
 		}
 		return err
@@ -101,19 +101,19 @@ func (a Admin) UpgradeWithResult(ctx context.Context, host string, request Upgra
 func (r UpgradeRequest) chooseAPI(ctx context.Context, c *session, host string) (api UpgradeAPI, reason string, err error) {
 	switch {
 	case r.API != "":
-		return r.API, "it was asked for", nil
+		return r.API, "it was requested", nil
 	case r.legacyOptions() || r.Mode != RebootDefault:
-		return Legacy, "the newer call cannot do what is asked for", nil
+		return Legacy, "the lifecycle API cannot do what was requested", nil
 	}
 	switch details, err := readDetails(ctx, c, host); {
 	case errors.Is(err, ErrNotAuthorized):
-		return Legacy, "this talosconfig cannot read whether the newer call would drop kernel arguments", nil
+		return Legacy, "this talosconfig cannot read whether the lifecycle API would drop kernel arguments", nil
 	case err != nil:
 		return "", "", err
 	case len(details.DroppedArgs()) > 0:
-		return Legacy, "the newer call would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", nil
+		return Legacy, "the lifecycle API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", nil
 	}
-	return Lifecycle, "it is the newer call", nil
+	return Lifecycle, "it is the lifecycle API", nil
 }
 
 // Capabilities describe what a Talos version offers in maintenance mode without a client certificate, and
@@ -152,7 +152,7 @@ func CapabilitiesOf(version string) (Capabilities, error) {
 	minor, err := strconv.Atoi(digits)
 	switch {
 	case !ok || !dotted || err != nil:
-		return Capabilities{}, fmt.Errorf("%q is not a valid version of Talos; write it like v1.14.1", version)
+		return Capabilities{}, fmt.Errorf("%q is not a valid Talos version; use the form v1.14.1", version)
 	case minor < 9 || minor > 14:
 		return Capabilities{}, fmt.Errorf("the capabilities of Talos %s are not known, only those of 1.9 to 1.14", version)
 	}

@@ -68,7 +68,7 @@ func readDetails(ctx context.Context, c *session, host string) (Details, error) 
 	var d Details
 	for _, part := range []func(context.Context, *session) error{d.readSecurity, d.readBootedEntry, d.readFallback, d.readExtensions} {
 		if err := part(ctx, c); err != nil {
-			return Details{}, callError(ctx, "reading how it was installed", host, err)
+			return Details{}, callError(ctx, "reading the installation details", host, err)
 		}
 	}
 	data, err := readConfig(ctx, c)

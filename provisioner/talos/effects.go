@@ -69,7 +69,7 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 	}
 	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
 	if err != nil {
-		return unlessAbsent("the statuses of the static pods", err)
+		return unlessAbsent("the static pod statuses", err)
 	}
 	for p := range defined.All() {
 		var object struct {
@@ -139,7 +139,7 @@ func (e *Effects) readNode(ctx context.Context, c *session) error {
 func (e *Effects) readEtcd(ctx context.Context, c *session) error {
 	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
 	if err != nil {
-		return unlessAbsent("the spec of etcd", err)
+		return unlessAbsent("the etcd spec", err)
 	}
 	e.Advertised = spec.TypedSpec().AdvertisedAddresses
 	return nil
@@ -167,7 +167,7 @@ func (e *Effects) readKernelParams(ctx context.Context, c *session) error {
 	}
 	statuses, err := safe.StateListAll[*runtime.KernelParamStatus](ctx, c.COSI)
 	if err != nil {
-		return unlessAbsent("the statuses of the kernel parameters", err)
+		return unlessAbsent("the kernel parameter statuses", err)
 	}
 	current := map[string]string{}
 	for s := range statuses.All() {

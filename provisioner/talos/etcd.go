@@ -138,15 +138,15 @@ func (a Admin) EtcdSnapshot(ctx context.Context, host string, to io.Writer) erro
 	return a.callWithin(ctx, snapshotTimeout, host, func(ctx context.Context, c *session) error {
 		stream, err := c.EtcdSnapshot(ctx, &machine.EtcdSnapshotRequest{})
 		if err != nil {
-			return callError(ctx, "taking a snapshot of etcd", host, err)
+			return callError(ctx, "taking an etcd snapshot", host, err)
 		}
 		defer func() { _ = stream.Close() }()
 		sum := etcdsnapshot.NewScanner()
 		if _, err := io.Copy(io.MultiWriter(to, sum), stream); err != nil {
-			return callError(ctx, "taking a snapshot of etcd", host, err)
+			return callError(ctx, "taking an etcd snapshot", host, err)
 		}
 		if _, err := sum.Finish(); err != nil {
-			return fmt.Errorf("the snapshot of etcd from %s is incomplete: it does not end with its checksum", host)
+			return fmt.Errorf("the etcd snapshot from %s is incomplete: it does not end with its checksum", host)
 		}
 		return nil
 	})
@@ -157,7 +157,7 @@ func (a Admin) EtcdSnapshot(ctx context.Context, host string, to io.Writer) erro
 func (a Admin) ForfeitLeadership(ctx context.Context, host string) error {
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
 		if _, err := c.EtcdForfeitLeadership(ctx, &machine.EtcdForfeitLeadershipRequest{}); err != nil {
-			return changeError(ctx, "moving the etcd leadership away", host, err)
+			return changeError(ctx, "transferring the etcd leadership", host, err)
 		}
 		return nil
 	})
@@ -171,6 +171,6 @@ func (a Admin) EtcdRemove(ctx context.Context, host string, member uint64) error
 		if err == nil || strings.Contains(err.Error(), "member not found") { // this is etcd's message, because the code gets lost
 			return nil
 		}
-		return changeError(ctx, "taking a member out of etcd", host, err)
+		return changeError(ctx, "removing an etcd member", host, err)
 	})
 }

@@ -26,7 +26,7 @@ func (a Admin) EtcdEmpty(ctx context.Context, host string) (empty bool, err erro
 		for _, holds := range []func(context.Context, *session) (bool, error){etcdPrepares, hasEtcdImage, lacksEtcdData, etcdPrepares} {
 			yes, err := holds(ctx, c)
 			if err != nil {
-				return callError(ctx, "looking for data in the etcd", host, err)
+				return callError(ctx, "checking the etcd data", host, err)
 			}
 			if !yes {
 				return nil

@@ -25,13 +25,13 @@ func callError(ctx context.Context, what, host string, err error) error {
 	s := status.Convert(err)
 	switch kind := kinds[s.Code()]; {
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s of %s took too long or was cut short; ask again: %w", what, host, context.Cause(ctx))
+		return fmt.Errorf("%s of %s timed out or was interrupted; retry: %w", what, host, context.Cause(ctx))
 	case kind != nil:
 		return fmt.Errorf("%s of %s: %s: %w", what, host, s.Message(), kind)
 	case s.Code() == codes.Unavailable:
-		return fmt.Errorf("%s of %s: the connection ended, the node is going down or its service restarts; ask again: %w", what, host, err)
+		return fmt.Errorf("%s of %s: the connection closed because the node is shutting down or its service is restarting; retry: %w", what, host, err)
 	case s.Code() == codes.Unknown, s.Code() == codes.FailedPrecondition, s.Code() == codes.InvalidArgument:
-		return fmt.Errorf("%s of %s: the node answers: %s", what, host, s.Message())
+		return fmt.Errorf("%s of %s: the node returned: %s", what, host, s.Message())
 	default:
 		return fmt.Errorf("%s of %s: %w", what, host, err)
 	}
@@ -43,7 +43,7 @@ func changeError(ctx context.Context, what, host string, err error) error {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
-		return fmt.Errorf("%s of %s: %w; look at the node before asking again: %w", what, host, ErrOutcomeUnknown, err)
+		return fmt.Errorf("%s of %s: %w; check the node before retrying: %w", what, host, ErrOutcomeUnknown, err)
 	}
 	return callError(ctx, what, host, err)
 }

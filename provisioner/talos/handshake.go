@@ -88,11 +88,11 @@ func dialError(address string, err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("probing %s: %w", address, err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return fmt.Errorf("%s: port %s does not answer: the machine is off or in firmware, has another address, or a firewall drops the packets: %w", host, port, err)
+		return fmt.Errorf("%s: port %s does not respond: the machine is powered off or in firmware, has another address, or a firewall drops the packets: %w", host, port, err)
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return fmt.Errorf("%s: no way there: the machine is off or in firmware, or this host has no route to it: %w", host, err)
+		return fmt.Errorf("%s: unreachable: the machine is powered off or in firmware, or this host has no route to it: %w", host, err)
 	default:
-		return fmt.Errorf("connecting to %s; look at the network between here and the node: %w", address, err)
+		return fmt.Errorf("connecting to %s; check the network between this host and the node: %w", address, err)
 	}
 }
 
@@ -101,15 +101,15 @@ func handshakeError(address string, err error) error {
 	var notTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &notTLS):
-		return fmt.Errorf("%s speaks no TLS: this is not Talos, look what has the node's address: %w", address, err)
+		return fmt.Errorf("%s does not speak TLS: this is not Talos; check what is using the node's address: %w", address, err)
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("probing %s: %w", address, err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return fmt.Errorf("%s accepts connections but says nothing: the node hangs or is going down, or this is not Talos: %w", address, err)
+		return fmt.Errorf("%s accepts connections but does not respond: the node is hung or shutting down, or this is not Talos: %w", address, err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return fmt.Errorf("%s hung up during the TLS handshake: the node is booting or going down, or a load balancer stands before it: %w", address, err)
+		return fmt.Errorf("%s closed the connection during the TLS handshake: the node is booting or shutting down, or a load balancer is in front of it: %w", address, err)
 	default:
-		return fmt.Errorf("TLS handshake with %s failed: this is not Talos, look what has the node's address: %w", address, err)
+		return fmt.Errorf("TLS handshake with %s failed: this is not Talos; check what is using the node's address: %w", address, err)
 	}
 }
 
@@ -121,6 +121,6 @@ func isTimeout(err error) bool {
 // notTalosError is for a server that is neither a node in maintenance mode nor one that requires a
 // client certificate.
 func notTalosError(seen peer) error {
-	return fmt.Errorf("%s answers as %q and asks for no client certificate: this is not Talos, look what has the node's address",
+	return fmt.Errorf("%s identifies as %q and does not request a client certificate: this is not Talos; check what is using the node's address",
 		seen.remote, seen.commonName)
 }

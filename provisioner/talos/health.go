@@ -63,7 +63,7 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 				return healthError(ctx, host, last, err)
 			}
 			if text := message.GetMetadata().GetError(); text != "" { //nolint:staticcheck // old nodes report errors here
-				return fmt.Errorf("%w, as %s sees it: %s", ErrUnhealthy, host, text)
+				return fmt.Errorf("%w, as reported by %s: %s", ErrUnhealthy, host, text)
 			}
 			last = strings.TrimSpace(message.GetMessage())
 			if progress != nil && last != "" {
@@ -81,9 +81,9 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 func healthError(ctx context.Context, host, last string, err error) error {
 	switch s := status.Convert(err); {
 	case ctx.Err() == nil && (s.Code() == codes.Unknown || s.Code() == codes.DeadlineExceeded):
-		return fmt.Errorf("%w, as %s sees it: %s: %s", ErrUnhealthy, host, s.Message(), last)
+		return fmt.Errorf("%w, as reported by %s: %s: %s", ErrUnhealthy, host, s.Message(), last)
 	case last != "":
-		return fmt.Errorf("%w (it was at %q)", callError(ctx, "checking the cluster", host, err), last)
+		return fmt.Errorf("%w (last check: %q)", callError(ctx, "checking the cluster", host, err), last)
 	}
 	return callError(ctx, "checking the cluster", host, err)
 }

@@ -78,7 +78,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		}
 	}
 	if err := errors.Join(failed...); err != nil {
-		return fmt.Errorf("%s did not report everything; try again: %w", r.Host, err)
+		return fmt.Errorf("%s returned incomplete data; retry: %w", r.Host, err)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 func (r *Running) readHostname(ctx context.Context, c *session) error {
 	status, err := safe.StateGetByID[*network.HostnameStatus](ctx, c.COSI, network.HostnameID)
 	if err != nil {
-		return unlessAbsent("the host name", err)
+		return unlessAbsent("the hostname", err)
 	}
 	r.Hostname, r.Domain = status.TypedSpec().Hostname, status.TypedSpec().Domainname
 	return nil

@@ -50,16 +50,16 @@ func legacyError(ctx context.Context, host, image string, err error) error {
 	}
 	for _, text := range etcdRefusals {
 		if strings.Contains(s.Message(), text) {
-			return fmt.Errorf("upgrading %s: the node answers: %s: %w; look at its members by `talosctl etcd status`", host, s.Message(), ErrEtcdRefuses)
+			return fmt.Errorf("upgrading %s: the node returned: %s: %w; check its members with `talosctl etcd status`", host, s.Message(), ErrEtcdRefuses)
 		}
 	}
 	switch invalid := strings.Contains(s.Message(), "error validating installer image"); {
 	case invalid && imageAbsent(s):
 		return imageNotFound(host, image, s)
 	case invalid:
-		return fmt.Errorf("upgrading %s: the node answers: %s; look at its way to the registry", host, s.Message())
+		return fmt.Errorf("upgrading %s: the node returned: %s; check its connection to the registry", host, s.Message())
 	case s.Code() == codes.FailedPrecondition && strings.Contains(s.Message(), "not installed"):
-		return fmt.Errorf("upgrading %s: the node answers: %s: %w; install it first", host, s.Message(), ErrNotInstalled)
+		return fmt.Errorf("upgrading %s: the node returned: %s: %w; install it first", host, s.Message(), ErrNotInstalled)
 	}
 	return changeError(ctx, "the upgrade", host, err)
 }

@@ -60,7 +60,7 @@ func (l *installerLines) explain(err error) error {
 	if len(l.kept) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; its last lines: %s", err, l.last())
+	return fmt.Errorf("%w; last output: %s", err, l.last())
 }
 
 // lifecycleError converts an error of the service. The service only returns errors if no installer
@@ -73,13 +73,13 @@ func lifecycleError(ctx context.Context, host string, redact *redactor, err erro
 		return fmt.Errorf("upgrading %s: %w: it reported no exit code", host, ErrInstallerFailed)
 	case ctx.Err() != nil:
 	case s.Code() == codes.FailedPrecondition && strings.Contains(raw, "already in progress"):
-		return fmt.Errorf("upgrading %s: the node answers: %s: %w; wait for it, a reboot ends it too", host, text, ErrUpgradeInProgress)
+		return fmt.Errorf("upgrading %s: the node returned: %s: %w; wait for it to finish, or reboot to abort it", host, text, ErrUpgradeInProgress)
 	case s.Code() == codes.FailedPrecondition && strings.Contains(raw, "not installed"):
-		return fmt.Errorf("upgrading %s: the node answers: %s: %w; install it first", host, text, ErrNotInstalled)
+		return fmt.Errorf("upgrading %s: the node returned: %s: %w; install it first", host, text, ErrNotInstalled)
 	case s.Code() == codes.Internal && strings.Contains(raw, "not found in containerd store"):
-		return fmt.Errorf("upgrading %s: the node answers: %s: %w; pull it again", host, text, ErrImageNotFound)
+		return fmt.Errorf("upgrading %s: the node returned: %s: %w; pull it again", host, text, ErrImageNotFound)
 	case s.Code() == codes.Internal && (strings.HasPrefix(raw, "upgrade failed:") || strings.Contains(raw, "system disk")):
-		return fmt.Errorf("upgrading %s: the node answers: %s: %w", host, text, ErrInstallerFailed)
+		return fmt.Errorf("upgrading %s: the node returned: %s: %w", host, text, ErrInstallerFailed)
 	}
 	return changeError(ctx, "the upgrade", host, status.Error(s.Code(), text))
 }

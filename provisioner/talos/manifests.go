@@ -113,7 +113,7 @@ func manifestName(m k8s.ExtraManifest) string {
 	}
 	u, err := url.Parse(m.URL)
 	if err != nil || u.Host == "" {
-		return "one whose URL is not valid"
+		return "one with an invalid URL"
 	}
 	return u.Scheme + "://" + u.Host + u.Path
 }

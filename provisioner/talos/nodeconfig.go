@@ -82,7 +82,7 @@ func installSectionOf(data []byte) (installSection, error) {
 			return found, nil
 		}
 		if err != nil {
-			return found, errors.New("this program cannot read its machine config; look at machine.install in it")
+			return found, errors.New("this version of provision cannot parse its machine config; check machine.install in it")
 		}
 		if document.Machine.Install != nil {
 			document.Machine.Install.etcdImage = found.etcdImage

@@ -83,7 +83,7 @@ func (p Prober) openMaintenance(ctx context.Context, host, what string) (Observa
 	o, session := p.open(ctx, host, p.timeout())
 	switch {
 	case o.State == Configured:
-		return o, nil, fmt.Errorf("%s: %s has a machine config already, and demands a client certificate: %w", what, host, ErrNotInMaintenance)
+		return o, nil, fmt.Errorf("%s: %s already has a machine config and requires a client certificate: %w", what, host, ErrNotInMaintenance)
 	case session == nil:
 		return o, nil, fmt.Errorf("%s: %w", what, o.Err)
 	}

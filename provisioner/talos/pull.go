@@ -65,7 +65,7 @@ func pullImage(ctx context.Context, c *session, host, image string, where *commo
 	for {
 		answer, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("pulling %s on %s: the node ended without the image's name; pull again", image, host)
+			return "", fmt.Errorf("pulling %s on %s: the node did not return the image name; retry", image, host)
 		}
 		if err != nil {
 			return "", pullError(ctx, host, image, err)
@@ -97,7 +97,7 @@ var layerSteps = map[machine.ImageServicePullLayerProgress_Status]string{
 	machine.ImageServicePullLayerProgress_DOWNLOAD_COMPLETE: "downloaded",
 	machine.ImageServicePullLayerProgress_EXTRACTING:        "extracting",
 	machine.ImageServicePullLayerProgress_EXTRACT_COMPLETE:  "extracted",
-	machine.ImageServicePullLayerProgress_ALREADY_EXISTS:    "is there already",
+	machine.ImageServicePullLayerProgress_ALREADY_EXISTS:    "already exists",
 }
 
 // layerLine reports the progress of a layer in tenths, because there are many messages.
@@ -136,5 +136,5 @@ func pullError(ctx context.Context, host, image string, err error) error {
 }
 
 func imageNotFound(host, image string, s *status.Status) error {
-	return fmt.Errorf("pulling %s on %s: the node answers: %s: %w; look at its tag and its schematic", image, host, s.Message(), ErrImageNotFound)
+	return fmt.Errorf("pulling %s on %s: the node returned: %s: %w; check its tag and schematic", image, host, s.Message(), ErrImageNotFound)
 }

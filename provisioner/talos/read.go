@@ -22,7 +22,7 @@ import (
 func read(ctx context.Context, c *session, o *Observation) error {
 	if err := readStatus(ctx, c, o); err != nil {
 		// If the first call has no answer, the others would have none either.
-		return fmt.Errorf("%s is in maintenance mode but does not report its status; it is starting or going down, look again: %w", o.Host, err)
+		return fmt.Errorf("%s is in maintenance mode but does not report its status; it is starting or shutting down; retry: %w", o.Host, err)
 	}
 	version, _, err := readVersion(ctx, c)
 	o.Version, o.Cmdline = version, readCmdline(ctx, c)
@@ -33,7 +33,7 @@ func read(ctx context.Context, c *session, o *Observation) error {
 	}
 	o.Links, o.Facts.MACs = links, macsOf(links)
 	if err := errors.Join(err, errSystem, errLinks); err != nil {
-		return fmt.Errorf("%s is in maintenance mode but did not report everything; try again: %w", o.Host, err)
+		return fmt.Errorf("%s is in maintenance mode but returned incomplete data; retry: %w", o.Host, err)
 	}
 	return nil
 }

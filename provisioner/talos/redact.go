@@ -111,7 +111,7 @@ func (r *redactor) clean(text string) string {
 		return q[:1] + hidden + q[len(q)-1:]
 	})
 	if len(text) > longestReason {
-		text = strings.ToValidUTF8(text[:longestReason], "") + " [cut short]"
+		text = strings.ToValidUTF8(text[:longestReason], "") + " [truncated]"
 	}
 	return strings.TrimSpace(text)
 }

@@ -53,7 +53,7 @@ func (a Admin) ResetAndReboot(ctx context.Context, host string) error {
 // boots into maintenance mode.
 func (a Admin) ResetVolumes(ctx context.Context, host string, labels []string) error {
 	if len(labels) == 0 { // Talos would wipe whole disks
-		return fmt.Errorf("resetting %s: no volume is named", host)
+		return fmt.Errorf("resetting %s: no volume specified", host)
 	}
 	request := &machine.ResetRequest{Reboot: true}
 	for _, label := range labels {

@@ -22,7 +22,7 @@ import (
 )
 
 // errConnectionEnded is the error of a session's calls after its connection has ended.
-var errConnectionEnded = errors.New("the connection to the node ended")
+var errConnectionEnded = errors.New("the connection to the node closed")
 
 // greetingTimeout is how long a node may take to begin HTTP/2. There is no second attempt, so a busy node must
 // get all the time of the call, which is usually shorter.

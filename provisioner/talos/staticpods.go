@@ -19,7 +19,7 @@ func (r *Running) readStaticPods(ctx context.Context, c *session) error {
 	r.UnreadyPods = []Component{APIServer} // what cannot be read is not ready (I14)
 	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
 	if err != nil {
-		return unlessAbsent("the statuses of the static pods", err)
+		return unlessAbsent("the static pod statuses", err)
 	}
 	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
 	if err != nil {

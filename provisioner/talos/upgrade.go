@@ -65,11 +65,11 @@ func (r UpgradeRequest) legacyOptions() bool { return r.Stage || r.Force || r.Pr
 func (r UpgradeRequest) send(ctx context.Context, c *session, host string, result *UpgradeResult) error {
 	switch {
 	case r.Mode == RebootForce:
-		return fmt.Errorf("upgrading %s: an upgrade cannot reboot by force; choose another Mode", host)
+		return fmt.Errorf("upgrading %s: an upgrade cannot force a reboot; choose another Mode", host)
 	case r.API == Legacy:
 		return upgradeLegacy(ctx, c, host, r, result)
 	case r.legacyOptions():
-		return fmt.Errorf("upgrading %s: Stage, Force and Preserve need the API %q; choose it, or leave them out", host, Legacy)
+		return fmt.Errorf("upgrading %s: Stage, Force and Preserve need the API %q; choose it, or omit them", host, Legacy)
 	}
 	return upgradeLifecycle(ctx, c, host, r, result)
 }

@@ -40,7 +40,7 @@ func minorOf(version string) (minor int, known bool) {
 // ErrNotInMaintenance, ErrNotSupported or ErrOutcomeUnknown, or say why the node refuses.
 func (p Prober) WipeVolumes(ctx context.Context, host string, volumes []Volume, confirm func(Observation) error) error {
 	if confirm == nil {
-		return fmt.Errorf("wiping volumes of %s: nothing to confirm the machine with: %w", host, ErrNotConfirmed)
+		return fmt.Errorf("wiping volumes of %s: no identity to verify the machine against: %w", host, ErrNotConfirmed)
 	}
 	look, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()

@@ -73,14 +73,14 @@ func Decrypt(from io.Reader, identities string) (io.Reader, error) {
 	}
 	keys := parseIdentities(identities)
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%w: no line with AGE-SECRET-KEY-… was found, so name the file that `age-keygen` wrote by --identity FILE", ErrWrongKey)
+		return nil, fmt.Errorf("%w: no line with AGE-SECRET-KEY-… was found; pass the file that `age-keygen` wrote with --identity FILE", ErrWrongKey)
 	}
 	plain, err := age.Decrypt(buffered, keys...)
 	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
-		return nil, fmt.Errorf("%w: name the file with the private key of one of backup.recipients by --identity FILE", ErrWrongKey)
+		return nil, fmt.Errorf("%w: pass the private key of one of backup.recipients with --identity FILE", ErrWrongKey)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the age header is damaged: %w", err)
+		return nil, fmt.Errorf("the age header is corrupt: %w", err)
 	}
 	return plain, nil
 }

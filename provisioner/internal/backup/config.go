@@ -30,7 +30,7 @@ func (c *Config) Enabled() bool { return len(c.Recipients) > 0 }
 func (c *Config) Check() error {
 	switch {
 	case c.Interval != 0 && c.Interval < time.Second:
-		return fmt.Errorf("backup.interval is %v: write a duration such as 6h, or 0s for no schedule", c.Interval)
+		return fmt.Errorf("backup.interval is %v: use a duration such as 6h, or 0s to disable the schedule", c.Interval)
 	case !c.Enabled() && (c.Folder != "" || c.S3.configured()):
 		return errors.New("backup has no recipients: add the public key that `age-keygen` prints, as recipients: [age1…]")
 	case !c.Enabled():

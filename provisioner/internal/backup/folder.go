@@ -52,7 +52,7 @@ func (f folder) sync() error {
 
 func explainWrite(err error) error {
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: the daemon's user must own the folder, and provision.service needs it in ReadWritePaths=", err)
+		return fmt.Errorf("%w: the daemon's user must own the directory, and provision.service needs it in ReadWritePaths=", err)
 	}
 	return err
 }

@@ -105,22 +105,22 @@ func (b bucket) sweep(ctx context.Context) error {
 
 // s3Remedies are by the error codes of S3.
 var s3Remedies = map[string]string{
-	minio.NoSuchBucket:                 "create the bucket, or correct backup.s3.bucket",
-	minio.InvalidAccessKeyID:           "correct backup.s3.accessKeyID or AWS_ACCESS_KEY_ID",
-	minio.SignatureDoesNotMatch:        "correct the secret key in backup.s3.secretKeyFile or AWS_SECRET_ACCESS_KEY",
-	minio.AuthorizationHeaderMalformed: "correct backup.s3.region",
+	minio.NoSuchBucket:                 "create the bucket, or fix backup.s3.bucket",
+	minio.InvalidAccessKeyID:           "fix backup.s3.accessKeyID or AWS_ACCESS_KEY_ID",
+	minio.SignatureDoesNotMatch:        "fix the secret key in backup.s3.secretKeyFile or AWS_SECRET_ACCESS_KEY",
+	minio.AuthorizationHeaderMalformed: "fix backup.s3.region",
 	minio.AccessDenied:                 "the key must be allowed to list the bucket and its multipart uploads, and to get, put and delete objects",
 }
 
 func explainS3(err error) error {
 	if refused, is := errors.AsType[minio.ErrorResponse](err); is && s3Remedies[refused.Code] != "" {
-		return fmt.Errorf("S3 answers %s: %s", refused.Code, s3Remedies[refused.Code])
+		return fmt.Errorf("S3 returned %s: %s", refused.Code, s3Remedies[refused.Code])
 	}
 	if _, is := errors.AsType[*tls.CertificateVerificationError](err); is {
-		return fmt.Errorf("%s; name a private CA in backup.s3.caFile", err.Error())
+		return fmt.Errorf("%s; set a private CA in backup.s3.caFile", err.Error())
 	}
 	if failed, is := errors.AsType[*net.OpError](err); is && failed.Op == "dial" {
-		return fmt.Errorf("S3 cannot be reached: %s; check backup.s3.endpoint and the network to it", failed.Error())
+		return fmt.Errorf("S3 is unreachable: %s; check backup.s3.endpoint and network connectivity", failed.Error())
 	}
 	return err
 }

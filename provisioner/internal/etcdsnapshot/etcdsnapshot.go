@@ -17,7 +17,7 @@ import (
 
 // ErrDamaged means that a stream does not end with its own SHA-256, as every snapshot does
 // (etcd-io/etcd, server/etcdserver/api/v3rpc/maintenance.go).
-var ErrDamaged = errors.New("it is truncated, corrupt or no etcd snapshot: its checksum does not match")
+var ErrDamaged = errors.New("it is truncated, corrupt or not an etcd snapshot: its checksum does not match")
 
 // Contents describes an intact snapshot.
 type Contents struct {

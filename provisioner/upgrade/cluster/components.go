@@ -37,7 +37,7 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 		}
 	}
 	options := components.Options{
-		Options: o, Nodes: talosNodes{u}, API: noKubernetes{errors.New("we cannot reach the Kubernetes API")}, Manifests: components.Manifests(u.Request.Manifests),
+		Options: o, Nodes: talosNodes{u}, API: noKubernetes{errors.New("the Kubernetes API is unreachable")}, Manifests: components.Manifests(u.Request.Manifests),
 		Applying: u.effects.manifests((*pending.Ledger).Begin), Applied: u.effects.manifests((*pending.Ledger).End),
 	}
 	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {
@@ -81,7 +81,7 @@ func (u *Upgrade) checkKubernetesFlags() error {
 		}
 	}
 	if len(given) > 0 {
-		return fmt.Errorf("%s: an upgrade of Kubernetes reboots and drains no node, and needs the Kubernetes API: leave this out", strings.Join(given, ", "))
+		return fmt.Errorf("%s: not valid for a Kubernetes upgrade, which needs the Kubernetes API and does not reboot or drain nodes", strings.Join(given, ", "))
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 func (u *Upgrade) chooseKubernetes() error {
 	target, err := upgrade.ParseVersion(u.Request.ToKubernetes)
 	if err != nil || target.Pre != "" {
-		return web.Invalid(fmt.Errorf("--kubernetes: %q is no release of Kubernetes: write it like v1.36.3, or write inventory to use the kubernetesVersion of the inventory", u.Request.ToKubernetes), "")
+		return web.Invalid(fmt.Errorf("--kubernetes: %q is not a Kubernetes release: use a version such as v1.36.3, or `inventory` for the inventory's kubernetesVersion", u.Request.ToKubernetes), "")
 	}
 	u.target = target
 	return nil

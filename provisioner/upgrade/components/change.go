@@ -56,7 +56,7 @@ func (n node) install(ctx context.Context, w *upgrade.Work, part talos.Component
 		return err
 	}
 	if part != n.component() { // an event has named the first one
-		err = w.Step(ctx, fmt.Sprintf("installs %s %s", part, n.record.Target))
+		err = w.Step(ctx, fmt.Sprintf("installing %s %s", part, n.record.Target))
 	}
 	if err == nil {
 		err = w.Recheck(ctx)

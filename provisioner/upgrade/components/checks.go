@@ -11,11 +11,11 @@ import (
 func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Finding {
 	found := r.Fitness(s.Survey)
 	if from, known := s.oldest(controlPlaneComponents...); known && len(stops) > 1 && !r.o.Stops {
-		found = append(found, upgrade.Find(upgrade.CodeKubernetesPath, "", "Kubernetes can only be upgraded from one minor version to the next: %s", upgrade.WayOf(from, stops)))
+		found = append(found, upgrade.Find(upgrade.CodeKubernetesPath, "", "Kubernetes can only be upgraded one minor version at a time: %s", upgrade.WayOf(from, stops)))
 	}
 	for _, m := range s.excluded {
 		if m.Running.Role == upgrade.ControlPlane {
-			found = append(found, upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, "it is a control plane and is left out, but API servers may only have different versions for a short time"))
+			found = append(found, upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, "this control plane is excluded, but API server versions may only differ briefly"))
 		}
 		found = append(found, r.kubeletFindings(m.Name, m.Kubernetes, r.o.Target)...)
 	}
@@ -28,7 +28,7 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 // nodeFindings returns the reasons not to upgrade one node.
 func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
 	if m.err != nil {
-		return []upgrade.Finding{upgrade.Find(upgrade.CodeComponentsUnknown, m.Name, "it does not report which version of Kubernetes it runs: %v", m.err)}
+		return []upgrade.Finding{upgrade.Find(upgrade.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err)}
 	}
 	var found []upgrade.Finding
 	for _, c := range allComponents {
@@ -72,7 +72,7 @@ func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server 
 	if err != nil || kubelet.Minor+kubeletSkew >= server.Minor {
 		return nil
 	}
-	return []upgrade.Finding{upgrade.Find(upgrade.CodeKubeletSkew, name, "its kubelet is %s, but an API server %s only supports kubelets from 1.%d on", kubelet, server, server.Minor-kubeletSkew)}
+	return []upgrade.Finding{upgrade.Find(upgrade.CodeKubeletSkew, name, "its kubelet is %s, but API server %s requires kubelet 1.%d or later", kubelet, server, server.Minor-kubeletSkew)}
 }
 
 // imageOf replaces the version in the name of an image. The registry, the name, and what follows the version in the tag

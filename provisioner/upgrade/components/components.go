@@ -60,7 +60,7 @@ type Runner struct {
 // New returns an error if a necessary option is missing.
 func New(o Options) (*Runner, error) {
 	if o.Nodes == nil || o.API == nil {
-		return nil, errors.New("an upgrade of Kubernetes needs Nodes and API")
+		return nil, errors.New("a Kubernetes upgrade needs Nodes and API")
 	}
 	o.Software = upgrade.SoftwareKubernetes
 	if len(o.Releases) == 0 {

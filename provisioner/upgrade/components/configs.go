@@ -23,7 +23,7 @@ type ConfigRunner struct {
 // ForConfigs returns an error if a necessary option is missing.
 func ForConfigs(o Options) (*ConfigRunner, error) {
 	if o.Nodes == nil || o.API == nil {
-		return nil, errors.New("a change of configs needs Nodes and API")
+		return nil, errors.New("a config change needs Nodes and API")
 	}
 	step := &Runner{rehearsal: &kubernetes.Rehearsal{}}
 	if o.Manifests != ManifestsSkip && !o.NoDrain {
@@ -45,8 +45,8 @@ func (r *ConfigRunner) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if err != nil || i < 0 {
 		return p, err
 	}
-	f := upgrade.Find(upgrade.CodeManifest, "", "the rollout ends with the manifests: %s updates the objects that Talos keeps in Kubernetes, "+
-		"and deletes none unless this plan names it", p.Nodes[i].Node)
+	f := upgrade.Find(upgrade.CodeManifest, "", "the manifests are applied last: %s updates the Kubernetes objects that Talos manages, "+
+		"and prunes only those listed in this plan", p.Nodes[i].Node)
 	p.Findings = append(p.Findings, f)
 	if !slices.ContainsFunc(p.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeKubernetesAPI }) {
 		p.Findings = append(p.Findings, r.step.rehearse(ctx, p.Nodes[i].Host)...)
@@ -62,7 +62,7 @@ func (r *ConfigRunner) Run(ctx context.Context) (upgrade.Result, error) {
 	}
 	result, err := r.Runner.Run(ctx)
 	if left := r.step.rehearsal.Left; len(left) > 0 {
-		f := upgrade.Find(upgrade.CodeManifest, "", "these objects stay, although Talos does not make them any more: %s", strings.Join(left, ", "))
+		f := upgrade.Find(upgrade.CodeManifest, "", "these objects are kept, although they are no longer in the Talos manifests: %s", strings.Join(left, ", "))
 		f.Hint = "delete them with kubectl; on Talos 1.13 and later, `provision config apply --cluster " + result.Cluster + " --manifests prune` does so"
 		result.Findings = append(result.Findings, f)
 	}

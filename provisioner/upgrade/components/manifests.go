@@ -34,7 +34,7 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 	tell := func(line string) { lines = append(lines, line) }
 	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply || r.o.MayPrune != nil && !r.o.MayPrune(), Partial: missing != nil, Rehearsal: r.rehearsal}
 	if o.Partial {
-		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` there says why")
+		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` on that node shows why")
 	}
 	switch syncer, ok := r.o.API.(ManifestSyncer); {
 	case ok:
@@ -91,7 +91,7 @@ func (r *Runner) rehearse(ctx context.Context, host string) []upgrade.Finding {
 	defer cancel()
 	lines, err := r.syncManifests(ctx, host, true)
 	if err != nil {
-		lines = append(lines, "it is not known which other objects will change: "+err.Error())
+		lines = append(lines, "cannot determine which other objects will change: "+err.Error())
 	}
 	found := make([]upgrade.Finding, 0, len(lines))
 	for _, line := range lines {

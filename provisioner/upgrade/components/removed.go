@@ -82,13 +82,13 @@ func (r *Runner) removedKinds(ctx context.Context) []upgrade.Finding {
 	defer cancel()
 	kinds, err := r.o.API.Deprecated(ctx)
 	if err != nil {
-		return []upgrade.Finding{upgrade.Find(upgrade.CodeObsoleteUnknown, "", "the API server does not report whether anybody uses what %s no longer has: %v", r.o.Target, err)}
+		return []upgrade.Finding{upgrade.Find(upgrade.CodeObsoleteUnknown, "", "cannot check for clients of APIs that are removed in %s: %v", r.o.Target, err)}
 	}
 	var found []upgrade.Finding
 	for _, k := range kinds {
 		removed, err := upgrade.ParseVersion(k.RemovedIn + ".0")
 		if err == nil && removed.Compare(r.o.Target) <= 0 {
-			found = append(found, upgrade.Find(upgrade.CodeObsolete, "", "somebody asked the API for %s, which Kubernetes %s no longer has", k.Name, k.RemovedIn))
+			found = append(found, upgrade.Find(upgrade.CodeObsolete, "", "a client requested %s, which is removed in Kubernetes %s", k.Name, k.RemovedIn))
 		}
 	}
 	return found

@@ -35,7 +35,7 @@ func vipFindings(s survey, m machine, stop upgrade.Version) []upgrade.Finding {
 	if !m.holdsVIP || !restarts || !hasHeir(s.Survey, m.Name) {
 		return nil
 	}
-	return []upgrade.Finding{upgrade.Find(upgrade.CodeVIPMoves, m.Name, "it holds the VIP: before its API server restarts, a restart of its kubelet moves the VIP to another control plane")}
+	return []upgrade.Finding{upgrade.Find(upgrade.CodeVIPMoves, m.Name, "it holds the VIP: before its API server restarts, its kubelet is restarted to move the VIP to another control plane")}
 }
 
 // handOverVIP moves the VIP to another control plane. Talos would leave it on a node whose API server restarts, and the
@@ -49,7 +49,7 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 	if err != nil || !hasHeir(seen, n.record.Node) {
 		return err
 	}
-	if err := w.Step(ctx, "moves the VIP to another control plane by a restart of its kubelet"); err != nil {
+	if err := w.Step(ctx, "restarting its kubelet to move the VIP to another control plane"); err != nil {
 		return err
 	}
 	if err := mover.MoveVIP(ctx, n.record.Host); err != nil {
@@ -71,7 +71,7 @@ func hasHeir(s upgrade.Survey, holder string) bool {
 func (n node) checkRestart(ctx context.Context) error {
 	switch seen := n.r.o.Talos.Inspect(ctx, n.record.Host); {
 	case !seen.Reached:
-		return fmt.Errorf("it does not answer after the restart of its kubelet: %w", seen.Err)
+		return fmt.Errorf("it is unreachable after the kubelet restart: %w", seen.Err)
 	case !seen.KubeletUp:
 		return errors.New("its kubelet is not healthy after the restart that moved the VIP")
 	}
