@@ -140,11 +140,11 @@ func (a *API) await(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the Kubernetes API is not ready after %v: look into %s: %w", ready, a.server.log, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("the Kubernetes API is not ready after %v: %s: %w", ready, a.server.keepLog(), errors.Join(ctx.Err(), err))
 		case <-a.server.done:
-			return fmt.Errorf("kube-apiserver has ended (%w): look into %s", a.server.err, a.server.log)
+			return fmt.Errorf("kube-apiserver exited (%w): %s", a.server.err, a.server.keepLog())
 		case <-a.etcd.done:
-			return fmt.Errorf("etcd has ended (%w): look into %s", a.etcd.err, a.etcd.log)
+			return fmt.Errorf("etcd exited (%w): %s", a.etcd.err, a.etcd.keepLog())
 		case <-tick.C:
 		}
 	}
@@ -163,7 +163,7 @@ func findPrograms(dir string) (programs, error) {
 	if dir == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
-			return programs{}, fmt.Errorf("find the cache folder: %w", err)
+			return programs{}, fmt.Errorf("find the cache directory: %w", err)
 		}
 		dir = filepath.Join(cache, "talos-provision")
 	}

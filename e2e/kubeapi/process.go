@@ -51,6 +51,23 @@ func start(dir, program string, args ...string) (*process, error) {
 	return p, nil
 }
 
+// keepLog copies the log out of its directory, which the caller deletes after a failure, and says where it is.
+func (p *process) keepLog() string {
+	text, err := os.ReadFile(p.log)
+	var kept *os.File
+	if err == nil {
+		kept, err = os.CreateTemp("", "provision-*-"+filepath.Base(p.log))
+	}
+	if err == nil {
+		_, err = kept.Write(text)
+		err = errors.Join(err, kept.Close())
+	}
+	if err != nil {
+		return fmt.Sprintf("its log could not be saved (%v)", err)
+	}
+	return "see " + kept.Name()
+}
+
 // stop ends the program, first with a signal that it can handle. It is no error if the program
 // never started.
 func (p *process) stop() error {

@@ -26,6 +26,8 @@ func startServer(program string, o Options, etcd, port int) (*process, error) {
 	return start(o.Dir, program,
 		"--etcd-servers", "http://"+net.JoinHostPort(o.Address, strconv.Itoa(etcd)),
 		"--bind-address", o.Address, "--secure-port", strconv.Itoa(port),
+		// Without it, the server looks for the default route, and exits on a host that has none.
+		"--advertise-address", o.Address,
 		// There are no other machines that need to find the server.
 		"--endpoint-reconciler-type", "none", "--external-hostname", "localhost",
 		"--service-cluster-ip-range", "10.96.0.0/24",

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -44,5 +46,23 @@ func TestTakesAClustersAuthorityAndLeavesNothingRunning(t *testing.T) {
 	if err == nil {
 		_ = connection.Close()
 		t.Error("something still listens")
+	}
+}
+
+func TestTheLogOfAServerThatExitsOutlivesItsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", t.TempDir())
+	for program, script := range map[string]string{"etcd/usr/bin/etcd": "exec sleep 600", "kube-apiserver/kube-apiserver": `echo "$@"; exit 1`} {
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, program)), 0o700))
+		must(t, os.WriteFile(filepath.Join(dir, program), []byte("#!/bin/sh\n"+script), 0o700))
+	}
+	_, err := kubeapi.Start(t.Context(), kubeapi.Options{Dir: dir, Programs: dir})
+	if err == nil {
+		t.Fatal("it has started")
+	}
+	must(t, os.RemoveAll(dir))
+	_, kept, _ := strings.Cut(err.Error(), "see ")
+	if log, _ := os.ReadFile(kept); !bytes.Contains(log, []byte("--advertise-address 127.0.0.1")) {
+		t.Errorf("%v: the log has %q", err, log)
 	}
 }
