@@ -86,8 +86,8 @@ func TestSaysWhatKeepsTheAPIAway(t *testing.T) {
 		{"nobody listens", closed, kubernetes.ErrUnreachable, "connection refused"},
 		{"nobody answers", silent.URL, kubernetes.ErrUnreachable, "exceeded"},
 		{"an expired user", answers(http.StatusUnauthorized, ""), kubernetes.ErrUnauthorized, ""},
-		{"no API server", answers(http.StatusOK, "<html>welcome</html>"), nil, "is no API server"},
-		{"a proxy before it", answers(http.StatusBadGateway, "<html>bad gateway</html>"), nil, "answers"},
+		{"no API server", answers(http.StatusOK, "<html>welcome</html>"), nil, "not an API server"},
+		{"a proxy before it", answers(http.StatusBadGateway, "<html>bad gateway</html>"), nil, "API returned"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -39,11 +39,11 @@ var verdicts = []verdict{
 	{name: "allowed", budgets: []kubeapi.Budget{budget(3, 3, 2, 1)}},
 	{name: "not-now", budgets: []kubeapi.Budget{budget(3, 2, 2, 0)}, blocked: true, why: "2 of 3 pods are healthy, 2 must be"},
 	{name: "all-needed", budgets: []kubeapi.Budget{budget(2, 2, 2, 0)}, blocked: true, never: true, why: "run more replicas"},
-	{name: "single", budgets: []kubeapi.Budget{budget(1, 1, 1, 0)}, blocked: true, never: true, why: "none may ever go"},
-	{name: "max-zero", budgets: []kubeapi.Budget{with(budget(4, 4, 4, 0), func(b *kubeapi.Budget) { b.MaxUnavailable = "0" })}, blocked: true, never: true, why: "none may ever go"},
-	{name: "unseen", budgets: []kubeapi.Budget{with(budget(2, 2, 1, 1), func(b *kubeapi.Budget) { b.Unseen = true })}, blocked: true, why: "has not looked"},
+	{name: "single", budgets: []kubeapi.Budget{budget(1, 1, 1, 0)}, blocked: true, never: true, why: "more replicas"},
+	{name: "max-zero", budgets: []kubeapi.Budget{with(budget(4, 4, 4, 0), func(b *kubeapi.Budget) { b.MaxUnavailable = "0" })}, blocked: true, never: true, why: "more replicas"},
+	{name: "unseen", budgets: []kubeapi.Budget{with(budget(2, 2, 1, 1), func(b *kubeapi.Budget) { b.Unseen = true })}, blocked: true, why: "disruption controller"},
 	{name: "two-budgets", budgets: []kubeapi.Budget{budget(2, 2, 1, 1), with(budget(2, 2, 1, 1), func(b *kubeapi.Budget) { b.Name = "web-too" })}, blocked: true, never: true, why: "more than one PodDisruptionBudget"},
-	{name: "everything", budgets: []kubeapi.Budget{with(budget(1, 1, 1, 0), func(b *kubeapi.Budget) { b.Match = nil })}, blocked: true, never: true, why: "none may ever go"},
+	{name: "everything", budgets: []kubeapi.Budget{with(budget(1, 1, 1, 0), func(b *kubeapi.Budget) { b.Match = nil })}, blocked: true, never: true, why: "more replicas"},
 	{name: "others", budgets: []kubeapi.Budget{with(budget(1, 1, 1, 0), func(b *kubeapi.Budget) { b.Match = map[string]string{"app": "db"} })}},
 	{name: "unready", pod: kubeapi.Pod{NotReady: true}, budgets: []kubeapi.Budget{budget(3, 2, 2, 0)}},
 	{name: "unready-few", pod: kubeapi.Pod{NotReady: true}, budgets: []kubeapi.Budget{budget(3, 1, 2, 0)}, blocked: true, why: "1 of 3 pods are healthy"},
@@ -130,7 +130,7 @@ var accessScenarios = []scenario{
 		_, check := reader.DrainCheck(t.Context(), node, kubernetes.DrainOptions{})
 		_, lock := reader.Lock(t.Context(), kubernetes.LockOptions{Holder: "reader"})
 		for what, err := range map[string]error{
-			"list the nodes": nodes, "cordon the node access-forbidden": cordon, "uncordon the node access-forbidden": reader.Uncordon(t.Context(), node),
+			"Kubernetes nodes": nodes, "cordon the node access-forbidden": cordon, "uncordon the node access-forbidden": reader.Uncordon(t.Context(), node),
 			"list the pods": check, "drain the node access-forbidden": reader.Drain(t.Context(), node, quick()), "take the Lease kube-system/provision-upgrade": lock,
 		} {
 			if !errors.Is(err, kubernetes.ErrForbidden) || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), `User "reader" cannot`) {

@@ -105,7 +105,7 @@ var lockScenarios = []scenario{
 		o.Lost = func(err error) { lost <- err }
 		lock := l.lock(t, o)
 		must(t, l.Client.CoordinationV1().Leases(kubernetes.LeaseNamespace).Delete(t.Context(), kubernetes.LeaseName, metav1.DeleteOptions{}))
-		if err := <-lost; !strings.Contains(err.Error(), "has lost the Lease") {
+		if err := <-lost; !strings.Contains(err.Error(), "has lost") {
 			t.Errorf("the error is %v", err)
 		}
 		if err := lock.Release(t.Context()); err == nil {

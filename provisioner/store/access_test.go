@@ -94,9 +94,9 @@ func TestI9EtcdWithUserAndPassword(t *testing.T) {
 		change func(*store.Options)
 		want   string
 	}{
-		"a wrong password": {"fleet", func(o *store.Options) { o.Password += "!" }, "check the user"},
-		"no user":          {"fleet", func(o *store.Options) { o.Username, o.Password = "", "" }, "check the user"},
-		"another prefix":   {"other", func(*store.Options) {}, "check the user"},
+		"a wrong password": {"fleet", func(o *store.Options) { o.Password += "!" }, "credentials"},
+		"no user":          {"fleet", func(o *store.Options) { o.Username, o.Password = "", "" }, "credentials"},
+		"another prefix":   {"other", func(*store.Options) {}, "credentials"},
 	} {
 		o := o
 		tc.change(&o)

@@ -208,7 +208,7 @@ func TestAnUnsoundBackupLeavesNothingBehind(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = store.Restore(t.Context(), f, location, store.Options{})
-			if err == nil || !strings.Contains(err.Error(), "the backup is not sound") {
+			if err == nil || !strings.Contains(err.Error(), "backup is invalid") {
 				t.Errorf("%s: error %v", name, err)
 			}
 			_ = f.Close()
@@ -225,7 +225,7 @@ func TestI6AHalfRestoredPrefixIsNoState(t *testing.T) {
 	location := etcdLocation(t)
 	endpoint, prefix := etcdParts(location)
 	client := storetest.Client(t, endpoint)
-	for key, want := range map[string]string{"meta/restoring": "is half restored", "other": "no state of this program"} {
+	for key, want := range map[string]string{"meta/restoring": "etcdctl del", "other": "--state"} {
 		if _, err := client.Put(t.Context(), prefix+"/"+key, "host/1"); err != nil {
 			t.Fatal(err)
 		}

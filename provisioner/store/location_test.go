@@ -13,12 +13,12 @@ import (
 func TestLocationsOfEtcdAreTakenOrRefusedWithAWayOut(t *testing.T) {
 	t.Parallel()
 	for location, want := range map[string]string{
-		"etcd://":                        "give etcd://host:port",
-		"etcd://host":                    "give etcd://host:port",
-		"etcd://host:2379,":              "give etcd://host:port",
-		"etcd://host:0/x":                "is no host:port",
-		"etcd://:2379":                   "is no host:port",
-		"etcd://host:99999":              "is no host:port",
+		"etcd://":                        "etcd://host:port",
+		"etcd://host":                    "etcd://host:port",
+		"etcd://host:2379,":              "etcd://host:port",
+		"etcd://host:0/x":                "valid host:port",
+		"etcd://:2379":                   "valid host:port",
+		"etcd://host:99999":              "valid host:port",
 		"etcd://user:canary@host:2379":   "PROVISION_ETCD_PASSWORD",
 		"etcd://host:2379/x?pass=canary": "PROVISION_ETCD_PASSWORD",
 		"etcd://host:2379/a\x00b":        "control character",

@@ -30,7 +30,7 @@ func TestI6StrangeStateIsRefused(t *testing.T) {
 	}{
 		"a text file": {
 			make: func(t *testing.T, path string) { write(t, path, strings.Repeat("not a database\n", 1000)) },
-			want: "if the file is damaged, move it aside",
+			want: "is corrupt",
 		},
 		"a torn file": {
 			make: func(t *testing.T, path string) {
@@ -40,11 +40,11 @@ func TestI6StrangeStateIsRefused(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			want: "if the file is damaged, move it aside",
+			want: "is corrupt",
 		},
 		"a foreign database": {
 			make: func(t *testing.T, path string) { foreign(t, path, "meta2", "", "") },
-			want: "is a database, but not a state of this program",
+			want: "not a provision state",
 		},
 		"a later schema": {
 			make: func(t *testing.T, path string) {

@@ -62,12 +62,12 @@ func TestParseAccessSaysWhatIsWrongWithATalosconfig(t *testing.T) {
 		"no YAML":             {[]byte("contexts:\n  a: [hunter2secret\n"), "", "not valid YAML in line"},
 		"a wrong type":        {[]byte("contexts:\n  a: hunter2secret\n"), "", "not valid YAML in line 2"},
 		"no contexts":         {[]byte("context: a\n"), "", "no contexts"},
-		"unknown context":     {bytes.Replace(good, []byte("context: k8s-prod"), []byte("context: k8s-test"), 1), "", `no context "k8s-test", which it says is the current one; name one of k8s-prod`},
-		"no current context":  {bytes.Replace(good, []byte("context: k8s-prod"), nil, 1), "", "no current context; name one of k8s-prod"},
+		"unknown context":     {bytes.Replace(good, []byte("context: k8s-prod"), []byte("context: k8s-test"), 1), "", `no context "k8s-test", which is set as its current context; select one of k8s-prod`},
+		"no current context":  {bytes.Replace(good, []byte("context: k8s-prod"), nil, 1), "", "no current context; select one of k8s-prod"},
 		"no client cert":      {edit(func(c *clientconfig.Context) { c.Crt = "" }), "", "no client certificate"},
 		"no authority":        {edit(func(c *clientconfig.Context) { c.CA = "" }), "", "no node could be verified"},
 		"key is no base64":    {edit(func(c *clientconfig.Context) { c.Key = "hunter2secret!" }), "", "not base64"},
-		"key of somebody":     {edit(func(c *clientconfig.Context) { c.Key = c.Crt }), "", "not a certificate in PEM and the key"},
+		"key of somebody":     {edit(func(c *clientconfig.Context) { c.Key = c.Crt }), "", "matching key"},
 		"expired certificate": {talosconfig(t, ca, ca, time.Date(2020, 2, 3, 0, 0, 0, 0, time.UTC)), "", "expired on 2020-02-03"},
 	}
 	for name, tt := range tests {

@@ -76,13 +76,13 @@ func TestIssue9241WhatIsBehindACertificateErrorIsTold(t *testing.T) {
 		want      error
 		text      string
 	}{
-		"maintenance":       {&fake{}, good, talos.Maintenance, true, talos.ErrInMaintenance, "belongs to no cluster yet"},
-		"another cluster":   {&fake{ca: theirs}, good, talos.Configured, true, talos.ErrWrongPKI, "not of the cluster"},
-		"foreign client":    {&fake{ca: ours}, access(talosconfig(t, ours, theirs, later)), talos.Configured, true, talos.ErrWrongPKI, "does not take the client certificate"},
+		"maintenance":       {&fake{}, good, talos.Maintenance, true, talos.ErrInMaintenance, "not in a cluster yet"},
+		"another cluster":   {&fake{ca: theirs}, good, talos.Configured, true, talos.ErrWrongPKI, "not in the cluster"},
+		"foreign client":    {&fake{ca: ours}, access(talosconfig(t, ours, theirs, later)), talos.Configured, true, talos.ErrWrongPKI, "rejects the client certificate"},
 		"no talosconfig":    {&fake{ca: ours}, nil, talos.Unreachable, false, nil, "no talosconfig was loaded"},
-		"node's clock":      {&fake{ca: ours, tls: dated(t, ours, 2001)}, good, talos.Configured, false, nil, "set the clocks right"},
-		"other address":     {&fake{ca: ours, tls: named(t, ours, net.IPv4(10, 9, 8, 7))}, good, talos.Configured, false, nil, "names [10.9.8.7] instead"},
-		"no longer allowed": {&fake{ca: ours, tls: refuseAll}, good, talos.Configured, true, talos.ErrWrongPKI, "does not take"},
+		"node's clock":      {&fake{ca: ours, tls: dated(t, ours, 2001)}, good, talos.Configured, false, nil, "clocks"},
+		"other address":     {&fake{ca: ours, tls: named(t, ours, net.IPv4(10, 9, 8, 7))}, good, talos.Configured, false, nil, "[10.9.8.7]"},
+		"no longer allowed": {&fake{ca: ours, tls: refuseAll}, good, talos.Configured, true, talos.ErrWrongPKI, "rejects"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

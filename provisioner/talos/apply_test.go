@@ -182,8 +182,8 @@ func TestApplyTellsRefusalsApart(t *testing.T) {
 		"validator":               {codes.InvalidArgument, "configuration validation failed: 1 error occurred:\n\t* version of Kubernetes 1.36.3 is too new to be used with Talos 1.12.11", false, talos.ErrConfigRefused, "version of Kubernetes 1.36.3 is too new to be used with Talos 1.12.11"},
 		"second apply":            {codes.FailedPrecondition, "another apply configuration is already in progress", false, talos.ErrApplyInProgress, "wait for it"},
 		"configured meanwhile":    {codes.PermissionDenied, "not authorized", false, talos.ErrNotInMaintenance, "not authorized"},
-		"cut off":                 {codes.Unavailable, "transport is closing", false, talos.ErrOutcomeUnknown, "still is in maintenance"},
-		"dry run that is cut off": {codes.Unavailable, "transport is closing", true, nil, "ask again"},
+		"cut off":                 {codes.Unavailable, "transport is closing", false, talos.ErrOutcomeUnknown, "still in maintenance"},
+		"dry run that is cut off": {codes.Unavailable, "transport is closing", true, nil, "retry"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

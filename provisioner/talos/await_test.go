@@ -110,7 +110,7 @@ func TestAwaitEndsWithWhatWasSeen(t *testing.T) {
 		}
 	}
 	_, err = talos.Prober{}.Await(ctx, addresses(), isUp)
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "no address of the machine is known") {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "no known address") {
 		t.Errorf("without an address: %v", err)
 	}
 }

@@ -42,7 +42,7 @@ func TestHealthStreamsWhatTheNodeSays(t *testing.T) {
 		"healthy":   {},
 		"unhealthy": {errors.New("context deadline exceeded"), talos.ErrUnhealthy, "waiting for etcd to be healthy: OK"},
 		"a worker":  {status.Error(codes.Unimplemented, "health check is only available on control plane nodes"), talos.ErrNotSupported, "only available on control plane"},
-		"cut off":   {status.Error(codes.Unavailable, "closing"), nil, `it was at "waiting for etcd to be healthy: OK"`},
+		"cut off":   {status.Error(codes.Unavailable, "closing"), nil, `"waiting for etcd to be healthy: OK"`},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

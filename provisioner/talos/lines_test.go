@@ -23,7 +23,7 @@ func TestLinesOfAnInstaller(t *testing.T) {
 		"a cut rune":       {[]string{"K\xc3", "\xbchlung\n"}, []string{"Kühlung"}},
 		"for a terminal":   {[]string{"\x1b]0;evil\x07one\n"}, []string{"]0;evilone"}},
 		"nothing":          {nil, nil},
-		"without an end":   {[]string{strings.Repeat("x", 100_000), strings.Repeat("y", 100_000), "\nnext"}, []string{strings.Repeat("x", 4096) + " [cut short]", "next"}},
+		"without an end":   {[]string{strings.Repeat("x", 100_000), strings.Repeat("y", 100_000), "\nnext"}, []string{strings.Repeat("x", 4096) + " [truncated]", "next"}},
 		"a quoted version": {[]string{"host is \"v1.13.9\"\n"}, []string{`host is "v1.13.9"`}},
 	}
 	for name, tt := range tests {
@@ -107,7 +107,7 @@ func FuzzInstallSection(f *testing.F) {
 	f.Add([]byte(of14))
 	f.Add([]byte("machine: &a {install: *a}"))
 	f.Fuzz(func(t *testing.T, config []byte) {
-		if _, _, err := talos.InstallSection(config); err != nil && err.Error() != "this program cannot read its machine config; look at machine.install in it" {
+		if _, _, err := talos.InstallSection(config); err != nil && err.Error() != "this version of provision cannot parse its machine config; check machine.install in it" {
 			t.Errorf("error = %q, may quote the config", err)
 		}
 	})

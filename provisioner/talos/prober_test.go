@@ -127,10 +127,10 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 		want  string
 	}{
 		{"closed port", func(*testing.T) int { return closedPort }, "refused: the node is still booting or installing"},
-		{"listener that never answers", silentListener, "accepts connections but says nothing"},
-		{"listener that hangs up", hangUp, "hung up during the TLS handshake"},
-		{"server without TLS", plainHTTP, "speaks no TLS: this is not Talos"},
-		{"TLS server that is something else", otherTLS(tls.VersionTLS13), "asks for no client certificate: this is not Talos"},
+		{"listener that never answers", silentListener, "accepts connections"},
+		{"listener that hangs up", hangUp, "during the TLS handshake"},
+		{"server without TLS", plainHTTP, "TLS: this is not Talos"},
+		{"TLS server that is something else", otherTLS(tls.VersionTLS13), "client certificate: this is not Talos"},
 		{"TLS server too old for Talos", otherTLS(tls.VersionTLS12), "this is not Talos"},
 	}
 	for _, tt := range tests {

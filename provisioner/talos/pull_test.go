@@ -32,7 +32,7 @@ func TestPullTellsItsProgress(t *testing.T) {
 	if err := n.admin(t).Pull(t.Context(), "127.0.0.1", installer, func(line string) { lines = append(lines, line) }); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"layer 0123456789ab: downloading 0%", "layer ff: is there already", "layer 0123456789ab: downloading 50%", "layer 0123456789ab: extracted"}
+	want := []string{"layer 0123456789ab: downloading 0%", "layer ff: already exists", "layer 0123456789ab: downloading 50%", "layer 0123456789ab: extracted"}
 	if diff := cmp.Diff(want, lines); diff != "" {
 		t.Errorf("progress (-want +got):\n%s", diff)
 	}
