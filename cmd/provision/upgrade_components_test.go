@@ -46,7 +46,7 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 
 	first := s.start("--kubernetes", "v1.36.3")
 	first.await("the second scheduler", func(e store.Event) bool {
-		return e.Node == "node-02" && e.State == "Upgrading" && strings.HasPrefix(e.Message, "installs kube-scheduler")
+		return e.Node == "node-02" && e.State == "Upgrading" && strings.Contains(e.Message, "kube-scheduler v1.36.3")
 	})
 	if err := first.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -67,9 +67,55 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 	if diff := gocmp.Diff([]string{"node-02", "node-03", "node-04", "node-05", "node-01"}, order(eventsOf(t, r.out))); diff != "" {
 		t.Errorf("order (-want +got):\n%s", diff)
 	}
-	if !strings.Contains(r.out, "is brought up to date") {
+	if !strings.Contains(r.out, "DaemonSet kube-proxy is updated") {
 		t.Error("no event names a manifest that was applied")
 	}
 	s.command("--kubernetes", "inventory", "--dry-run").says(t, exitUsage, "different versions in the inventory (none: node-01", "--kubernetes")
 	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone, "5 done")
+}
+
+// Each refusal comes before any change, and its remedy lets the upgrade pass.
+func TestKubernetesIsUpgradedAfterTheRemediesForGatesManifestsAndDigests(t *testing.T) {
+	t.Parallel()
+	s := newPatchedSite(t, fleet.Config{
+		Kubernetes: true, TalosVersion: "v1.13.9", ReadyTime: 100 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}},
+	})
+	pin := func(version, digest string) string {
+		return "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:" + version + "@sha256:" + digest + "'}}\n"
+	}
+	old, next := strings.Repeat("a", 64), strings.Repeat("b", 64)
+	put(t, s.Fleet, "p.yaml", pin("v1.35.0", old)+"machine: {kubelet: {extraConfig: {featureGates: {MemoryManager: true}}}}")
+	s.provision("config", "apply", "--yes").says(t, exitDone)
+
+	sets := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system")
+	proxy, err := sets.Get(t.Context(), "kube-proxy", metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	deleteProxy := func() {
+		if err := sets.Delete(t.Context(), proxy.Name, metav1.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	deleteProxy()
+	proxy.ObjectMeta, proxy.Spec.Selector.MatchLabels = metav1.ObjectMeta{Name: proxy.Name}, map[string]string{"tier": "node"}
+	if _, err := sets.Create(t.Context(), proxy, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	put(t, s.Fleet, "p.yaml", pin("v1.36.3", old))
+	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitRefused,
+		"refused (obsolete)", "featureGates.MemoryManager", "config apply --cluster prod", "refused (manifest)", "spec.selector", "refused (component-image)")
+	if got := s.kubernetes()["node-01"]; got != "v1.35.0 v1.35.0 v1.35.0 "+old {
+		t.Errorf("after the refusal it runs %s", got)
+	}
+
+	put(t, s.Fleet, "p.yaml", pin("v1.36.3", next))
+	s.provision("config", "apply", "--yes").says(t, exitDone)
+	s.command("--kubernetes", "v1.36.3", "--dry-run", "--manifests", "skip").says(t, exitDone)
+	deleteProxy()
+	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone)
+	if got := s.kubernetes()["node-01"]; got != "v1.36.3 v1.36.3 v1.36.3 "+next {
+		t.Errorf("it runs %s", got)
+	}
+	s.provision("config", "diff").says(t, exitDone)
 }

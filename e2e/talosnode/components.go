@@ -40,6 +40,7 @@ func (s *system) refreshComponents() {
 		r.TypedSpec().Image, r.TypedSpec().ExpectedNodename = kubelet.Image(), s.nodename()
 		r.TypedSpec().Args = arguments("", kubelet.ExtraArgs())
 		r.TypedSpec().Config = map[string]any{"kind": "KubeletConfiguration"}
+		maps.Copy(r.TypedSpec().Config, kubelet.ExtraConfig())
 	})
 	s.wants = Components{Kubelet: kubelet.Image()}
 	if !s.config.Machine().Type().IsControlPlane() {

@@ -70,9 +70,6 @@ func (c *Cluster) Install(ctx context.Context, manifests []Manifest, o InstallOp
 	}
 }
 
-// rejection is an error that another attempt would not change.
-type rejection struct{ error }
-
 // installOnce returns what is left to apply, and the first reason. It goes on after an object that has to wait, because
 // a later one may be what it waits for.
 func (c *Cluster) installOnce(ctx context.Context, manifests []Manifest, o InstallOptions) (left []Manifest, first error) {
@@ -124,24 +121,13 @@ func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o
 		return fmt.Errorf("apply %s: %w", name, err)
 	}
 	applied, err := c.objects.Resource(resource).Namespace(object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: o.Manager, Force: true})
-	answer, answered := errors.AsType[*apierrors.StatusError](err)
-	switch {
-	case err == nil && object.GetKind() == kindCRD && !established(applied):
+	if err != nil {
+		return c.applyFailure(ctx, name, m.Confidential || object.GetKind() == "Secret", err)
+	}
+	if object.GetKind() == kindCRD && !established(applied) {
 		return errors.New(name + " is not established")
-	case err == nil:
-		return nil
-	case !answered || apierrors.IsUnauthorized(err):
-		return c.failure(ctx, "apply "+name, err)
 	}
-	text := answer.ErrStatus.Message
-	if m.Confidential || object.GetKind() == "Secret" {
-		text = withoutValues(answer.ErrStatus)
-	}
-	err = fmt.Errorf("apply %s: the Kubernetes API returned: %s", name, text)
-	if apierrors.IsInvalid(answer) || apierrors.IsBadRequest(answer) || apierrors.IsRequestEntityTooLargeError(answer) || misfit.MatchString(answer.ErrStatus.Message) {
-		return rejection{err}
-	}
-	return err
+	return nil
 }
 
 func established(crd *unstructured.Unstructured) bool {

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -22,7 +23,7 @@ const annotationInventory = "config.k8s.io/owning-inventory"
 // upgrade-k8s`, it uses server-side apply with the name of Talos. Talos 1.13 and later keeps an
 // inventory of these objects. If there is one, ApplyManifests updates it, and deletes the objects of the
 // inventory that are not in objects any more. tell gets a line for each object that was changed,
-// deleted, or left alone because it belongs to another inventory.
+// deleted, or left alone because it belongs to another inventory. The error can be a *RejectedError.
 func (c *Cluster) ApplyManifests(ctx context.Context, objects []map[string]any, tell func(string)) error {
 	return c.SyncManifests(ctx, objects, SyncOptions{}, tell)
 }
@@ -61,21 +62,48 @@ func (c *Cluster) SyncManifests(ctx context.Context, objects []map[string]any, o
 		return err
 	}
 	known := newResources(c)
-	applied := map[string]bool{}
-	for _, object := range sortByStage(objects) {
-		// applyManifest changes the object, so it gets a copy.
-		key, err := c.applyManifest(ctx, known, (&unstructured.Unstructured{Object: object}).DeepCopy(), inventory != nil, o, tell)
-		if err != nil {
-			return err
-		}
-		applied[key] = true
+	applied, err := c.applyAll(ctx, known, objects, inventory != nil, o, tell)
+	if _, rejected := errors.AsType[*RejectedError](err); rejected {
+		o.Partial = true // the object that stays as it is may need an obsolete one
+	} else if err != nil {
+		return err
 	}
 	o.Rehearsal.begin(applied, o.DryRun)
 	if inventory == nil {
 		o.Rehearsal.nameDropped(applied, o, tell)
-		return nil
+		return err
 	}
-	return c.prune(ctx, known, inventory, applied, o, tell)
+	return cmp.Or(c.prune(ctx, known, inventory, applied, o, tell), err)
+}
+
+// applyAll returns the inventory keys of the objects. It continues after one that is rejected.
+func (c *Cluster) applyAll(ctx context.Context, known resources, objects []map[string]any, hasInventory bool, o SyncOptions, tell func(string)) (map[string]bool, error) {
+	keys := map[string]bool{}
+	var reasons []string
+	newSchemas := map[string]bool{} // the API groups whose CRDs change, so that the API may judge by the old ones
+	for _, fields := range sortByStage(objects) {
+		object := (&unstructured.Unstructured{Object: fields}).DeepCopy() // applyManifest changes it
+		changed, err := c.applyManifest(ctx, known, object, hasInventory, o, tell)
+		keys[inventoryKey(object)] = true
+		_, rejected := errors.AsType[rejection](err)
+		switch newSchema := newSchemas[object.GroupVersionKind().Group]; {
+		case changed && object.GetKind() == kindCRD:
+			group, _, _ := unstructured.NestedString(fields, "spec", "group")
+			newSchemas[group] = true
+		case rejected && !newSchema:
+			reasons = append(reasons, err.Error())
+		case o.DryRun && (rejected || apierrors.IsNotFound(err)):
+			tell(object.GetKind() + " " + object.GetName() + " is unchecked: the cluster does not have its current schema yet")
+		case err != nil && len(reasons) > 0 && !errors.Is(err, ErrUnreachable): // perhaps its namespace was rejected
+			reasons = append(reasons, err.Error())
+		case err != nil:
+			return nil, err
+		}
+	}
+	if len(reasons) > 0 {
+		return keys, &RejectedError{Reasons: reasons}
+	}
+	return keys, nil
 }
 
 // stages are the kinds that other objects depend on, in the order in which they are applied. All other
@@ -97,29 +125,26 @@ func sortByStage(objects []map[string]any) []map[string]any {
 	return slices.SortedStableFunc(slices.Values(objects), func(a, b map[string]any) int { return cmp.Compare(stage(a), stage(b)) })
 }
 
-// applyManifest applies one object, and returns its key in the inventory. If hasInventory is true, it
+// applyManifest applies one object, and reports whether it has changed. If hasInventory is true, it
 // also marks the object as a part of the inventory.
-func (c *Cluster) applyManifest(ctx context.Context, known resources, object *unstructured.Unstructured, hasInventory bool, o SyncOptions, tell func(string)) (string, error) {
+func (c *Cluster) applyManifest(ctx context.Context, known resources, object *unstructured.Unstructured, hasInventory bool, o SyncOptions, tell func(string)) (bool, error) {
 	name := object.GetKind() + " " + object.GetName()
 	resource, err := known.place(ctx, object, "")
 	if err != nil {
-		return "", fmt.Errorf("apply the bootstrap manifest %s: %w", name, err)
+		return false, fmt.Errorf("apply the bootstrap manifest %s: %w", name, err)
 	}
-	key := inventoryKey(object)
 	client := c.objects.Resource(resource).Namespace(object.GetNamespace())
 	before, err := client.Get(ctx, object.GetName(), metav1.GetOptions{})
+	isNew := apierrors.IsNotFound(err)
 	switch {
-	case apierrors.IsNotFound(err) && o.DryRun: // its namespace may be missing too
-		tell(name + " will be created")
-		return key, nil
-	case apierrors.IsNotFound(err):
+	case isNew:
 		before = &unstructured.Unstructured{}
 	case err != nil:
-		return "", c.failure(ctx, "read "+name, err)
+		return false, c.failure(ctx, "read "+name, err)
 	}
 	if owner := before.GetAnnotations()[annotationInventory]; owner != "" && owner != constants.KubernetesBootstrapManifestsInventoryName {
 		tell(name + " is skipped: it belongs to the inventory " + owner)
-		return key, nil
+		return false, nil
 	}
 	if hasInventory {
 		annotations := maps.Clone(object.GetAnnotations())
@@ -131,12 +156,19 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 	}
 	after, err := client.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true, DryRun: o.dryRun()})
 	if err != nil {
-		return "", c.failure(ctx, "apply the bootstrap manifest "+name, err)
+		err = c.manifestFailure(ctx, name, object.GetKind() == "Secret", isNew, o.DryRun, err)
 	}
-	if after.GetResourceVersion() != before.GetResourceVersion() || o.DryRun && !sameContent(before, after) {
+	switch {
+	case err != nil:
+		return false, err
+	case isNew && o.DryRun:
+		tell(name + " will be created")
+	case after.GetResourceVersion() != before.GetResourceVersion() || o.DryRun && !sameContent(before, after):
 		tell(name + o.done("updated"))
+	default:
+		return false, nil
 	}
-	return key, nil
+	return true, nil
 }
 
 // sameContent ignores who owns which field. A dry run keeps the version of an object, so only the content shows a change.

@@ -1,14 +1,18 @@
 package kubernetes_test
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -82,10 +86,11 @@ func TestManifestsAreAppliedAndWhatTalosMakesNoMoreIsDeleted(t *testing.T) {
 		t.Errorf("the rehearsal told %q", rehearsed)
 	}
 	want := []string{
-		"ConfigMap extension-apiserver-authentication stays: Talos does not make it any more, and it does not say that it was Talos'",
-		"ConfigMap kube-proxy-config-1 is deleted: Talos does not make it any more",
-		"ConfigMap others is left alone: it belongs to the inventory flux",
-		"DaemonSet kube-proxy is brought up to date",
+		"ConfigMap extension-apiserver-authentication is kept", "ConfigMap kube-proxy-config-1 is deleted",
+		"ConfigMap others is skipped", "DaemonSet kube-proxy is updated",
+	}
+	for i := range told {
+		told[i], _, _ = strings.Cut(told[i], ":")
 	}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
@@ -108,7 +113,7 @@ func TestManifestsAreAppliedAndWhatTalosMakesNoMoreIsDeleted(t *testing.T) {
 		t.Errorf("inventory (-want +got):\n%s", diff)
 	}
 	apply(proxy("registry.example.test/kube-proxy:v1.36.3"), role)
-	if slices.ContainsFunc(told, func(line string) bool { return strings.Contains(line, "brought up to date") }) {
+	if slices.ContainsFunc(told, func(line string) bool { return strings.Contains(line, "updated") }) {
 		t.Errorf("what is as it should be is changed again: %q", told)
 	}
 }
@@ -123,4 +128,54 @@ func TestStaticPodsAreToldByTheirImage(t *testing.T) {
 	if err != nil || len(pods) != 1 || pods["kube-apiserver"].Image != "a:v2" || pods["kube-apiserver"].Ready {
 		t.Errorf("static pods %+v, %v", pods, err)
 	}
+}
+
+func TestEveryRejectedManifestIsNamedAndTheOthersAreApplied(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1")
+	configs := l.Client.CoreV1().ConfigMaps("kube-system")
+	_, err := configs.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "talos-bootstrap-manifests-inventory"}}, metav1.CreateOptions{})
+	must(t, err)
+	dns := func(address string) map[string]any {
+		return object("v1", "Service", "kube-system", "kube-dns", map[string]any{"spec": map[string]any{"clusterIP": address, "ports": []any{map[string]any{"port": int64(53)}}}})
+	}
+	must(t, l.cluster.ApplyManifests(t.Context(), []map[string]any{dns("10.96.0.10"), proxy("a:v1"), object("v1", "ConfigMap", "kube-system", "old", nil)}, func(string) {}))
+	next := []map[string]any{
+		object("v1", "Secret", "kube-system", "misfit", map[string]any{"stringData": []any{"hunter2"}}), dns("10.96.0.11"), proxy("a:v2"),
+		object("v1", "Namespace", "", "new", nil), object("v1", "ConfigMap", "new", "sound", nil),
+	}
+	for _, image := range []string{"a:v1", "a:v2"} {
+		err := l.cluster.SyncManifests(t.Context(), next, kubernetes.SyncOptions{DryRun: image == "a:v1"}, func(string) {})
+		r, rejected := errors.AsType[*kubernetes.RejectedError](err)
+		if !rejected || len(r.Reasons) != 2 || !strings.Contains(r.Reasons[0], "Secret misfit") || !strings.Contains(r.Reasons[1], "spec.clusterIP") || strings.Contains(r.Error(), "hunter2") {
+			t.Errorf("%s: %v", image, err)
+		}
+		set, err := l.Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "kube-proxy", metav1.GetOptions{})
+		must(t, err)
+		if got := set.Spec.Template.Spec.Containers[0].Image; got != image {
+			t.Errorf("kube-proxy is %s, want %s", got, image)
+		}
+	}
+	_, err = configs.Get(t.Context(), "old", metav1.GetOptions{})
+	must(t, err)
+}
+
+func TestAnObjectIsNotRejectedByTheSchemaThatItsManifestsReplace(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1")
+	manifests := func(field string) []map[string]any {
+		schema := map[string]any{"type": "object", "properties": map[string]any{field: map[string]any{"type": "string"}}}
+		return []map[string]any{
+			object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gadgets.example.test", map[string]any{"spec": map[string]any{
+				"group": "example.test", "scope": "Cluster", "names": map[string]any{"plural": "gadgets", "kind": "Gadget"},
+				"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": map[string]any{"openAPIV3Schema": schema}}},
+			}}),
+			object("example.test/v1", "Gadget", "", "one", map[string]any{field: "a"}),
+		}
+	}
+	must(t, l.cluster.SyncManifests(t.Context(), manifests("old"), kubernetes.SyncOptions{DryRun: true}, func(string) {}))
+	must(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+		return l.cluster.ApplyManifests(ctx, manifests("old"), func(string) {}) == nil, nil
+	}))
+	must(t, l.cluster.SyncManifests(t.Context(), manifests("new"), kubernetes.SyncOptions{DryRun: true}, func(string) {}))
 }

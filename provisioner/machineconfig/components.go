@@ -16,6 +16,19 @@ var componentImages = [][]place{
 	{at(mainKind, "cluster.proxy.image"), at("KubeProxyConfig", "image")},
 }
 
+// ComponentImages returns the image that the config names for each component of Kubernetes, or "".
+func (c Config) ComponentImages() (map[talos.Component]string, error) {
+	documents, err := documentsOf(c.Data())
+	if err != nil {
+		return nil, err
+	}
+	images := map[talos.Component]string{}
+	for i, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} { // as in componentImages
+		images[component], _ = tree(documents).image(componentImages[i])
+	}
+	return images, nil
+}
+
 // image returns the image of a component with its place. Without one, it returns the place for it.
 func (t tree) image(places []place) (string, place) {
 	for _, p := range places {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
@@ -45,6 +47,10 @@ var patches = map[Component]struct {
 type ComponentSpec struct {
 	Image string
 	Args  []string
+	// TalosFlags names the flags of a static pod that are not from the machine config. Talos adapts them to each version.
+	TalosFlags []string
+	// FeatureGates are those in its config file. Only the kubelet and kube-proxy have any there.
+	FeatureGates map[string]bool
 }
 
 // Components tells each part of Kubernetes that the node is to run, as Talos made it of the machine config.
@@ -57,7 +63,7 @@ func (a Admin) Components(ctx context.Context, host string) (map[Component]Compo
 		if err != nil {
 			return callError(ctx, "reading the kubelet's image", host, err)
 		}
-		found[Kubelet] = ComponentSpec{kubelet.TypedSpec().Image, kubelet.TypedSpec().Args}
+		found[Kubelet] = ComponentSpec{Image: kubelet.TypedSpec().Image, Args: kubelet.TypedSpec().Args, FeatureGates: featureGates(kubelet.TypedSpec().Config)}
 		for _, component := range []Component{APIServer, ControllerManager, Scheduler} {
 			pod, err := safe.StateGetByID[*k8s.StaticPod](ctx, c.COSI, string(component))
 			if state.IsNotFoundError(err) {
@@ -77,12 +83,49 @@ func (a Admin) Components(ctx context.Context, host string) (map[Component]Compo
 		if err != nil {
 			return err
 		}
-		if proxy := cfg.K8sProxyConfig(); proxy != nil && proxy.Enabled() {
-			found[Proxy] = ComponentSpec{Image: proxy.Image()}
-		}
+		addConfigured(found, cfg)
 		return nil
 	})
 	return found, err
+}
+
+// addConfigured adds what only the machine config of a control plane tells.
+func addConfigured(specs map[Component]ComponentSpec, cfg config.Config) {
+	for component, configured := range map[Component]interface{ ExtraArgs() map[string][]string }{
+		APIServer: cfg.K8sAPIServerConfig(), ControllerManager: cfg.K8sControllerManagerConfig(), Scheduler: cfg.K8sSchedulerConfig(),
+	} {
+		spec, runs := specs[component]
+		if !runs || configured == nil {
+			continue
+		}
+		extra := configured.ExtraArgs()
+		for _, arg := range spec.Args {
+			name, _, _ := strings.Cut(arg, "=")
+			if flag, isFlag := strings.CutPrefix(name, "--"); isFlag && extra[flag] == nil {
+				spec.TalosFlags = append(spec.TalosFlags, flag)
+			}
+		}
+		specs[component] = spec
+	}
+	if proxy := cfg.K8sProxyConfig(); proxy != nil && proxy.Enabled() {
+		spec, extra := ComponentSpec{Image: proxy.Image(), FeatureGates: featureGates(proxy.Config())}, proxy.ExtraArgs()
+		for _, flag := range slices.Sorted(maps.Keys(extra)) {
+			for _, value := range extra[flag] {
+				spec.Args = append(spec.Args, "--"+flag+"="+value)
+			}
+		}
+		specs[Proxy] = spec
+	}
+}
+
+// featureGates reads a KubeletConfiguration or a KubeProxyConfiguration, as Talos holds them.
+func featureGates(file map[string]any) map[string]bool {
+	written, _ := file["featureGates"].(map[string]any)
+	gates := make(map[string]bool, len(written))
+	for name, value := range written {
+		gates[name], _ = value.(bool)
+	}
+	return gates
 }
 
 // containerOf finds the container that has a component's name.
@@ -94,8 +137,8 @@ func containerOf(pod map[string]any, component Component) (ComponentSpec, error)
 	var known struct {
 		Spec struct {
 			Containers []struct {
-				Name, Image string
-				Command     []string
+				Name, Image   string
+				Command, Args []string
 			}
 		}
 	}
@@ -104,7 +147,7 @@ func containerOf(pod map[string]any, component Component) (ComponentSpec, error)
 	}
 	for _, c := range known.Spec.Containers {
 		if c.Name == string(component) {
-			return ComponentSpec{c.Image, c.Command}, nil
+			return ComponentSpec{Image: c.Image, Args: slices.Concat(c.Command, c.Args)}, nil
 		}
 	}
 	return ComponentSpec{}, fmt.Errorf("it has no container named %s", component)

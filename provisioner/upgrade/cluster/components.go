@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -50,7 +51,28 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 	if err := u.checkKubernetesFlags(); err != nil {
 		return nil, err
 	}
+	options.Images = u.componentImages()
 	return components.New(options)
+}
+
+// componentImages reads the config of each node once, so that a run installs the images of its plan.
+func (u *Upgrade) componentImages() func(string) (map[talos.Component]string, error) {
+	images := map[string]func() (map[talos.Component]string, error){}
+	for _, n := range u.listed() {
+		images[n.Name] = sync.OnceValues(func() (map[talos.Component]string, error) {
+			config, ok, err := u.source(u.Inventory).Read(n)
+			if !ok {
+				return nil, err
+			}
+			return config.ComponentImages()
+		})
+	}
+	return func(node string) (map[talos.Component]string, error) {
+		if read := images[node]; read != nil {
+			return read()
+		}
+		return nil, fmt.Errorf("%s was not in the inventory when the upgrade was planned", node)
+	}
 }
 
 // prunes reports whether the flag, or else the newest inventory, lets a change of configs delete objects.

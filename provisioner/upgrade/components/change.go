@@ -55,6 +55,12 @@ func (n node) install(ctx context.Context, w *upgrade.Work, part talos.Component
 	if err != nil || !configured.lags(part, n.record.Target) {
 		return err
 	}
+	configured.wanted, configured.wantedErr = n.r.wantedImages(n.record.Node)
+	for _, f := range n.r.pinFindings(configured, part, nil) { // no plan has checked a task that is resumed
+		if f.Blocks == upgrade.ScopeRun {
+			return upgrade.Failure(upgrade.VerdictComponent, "%s; %s", f.Text, f.Hint)
+		}
+	}
 	if part != n.component() { // an event has named the first one
 		err = w.Step(ctx, fmt.Sprintf("installing %s %s", part, n.record.Target))
 	}
@@ -65,7 +71,7 @@ func (n node) install(ctx context.Context, w *upgrade.Work, part talos.Component
 		return err
 	}
 	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
-		err := n.r.o.Nodes.SetComponent(ctx, n.record.Host, part, imageOf(configured.specs[part].Image, n.record.Target))
+		err := n.r.o.Nodes.SetComponent(ctx, n.record.Host, part, configured.imageFor(part, n.record.Target))
 		if errors.Is(err, talos.ErrConfigRefused) || errors.Is(err, talos.ErrNotConfirmed) {
 			return permanent{err}
 		}

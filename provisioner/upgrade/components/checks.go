@@ -1,9 +1,8 @@
 package components
 
 import (
-	"strings"
+	"slices"
 
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -27,10 +26,10 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 
 // nodeFindings returns the reasons not to upgrade one node.
 func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
+	found := r.talosFindings(m, stops)
 	if m.err != nil {
-		return []upgrade.Finding{upgrade.Find(upgrade.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err)}
+		return append(found, upgrade.Find(upgrade.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err))
 	}
-	var found []upgrade.Finding
 	for _, c := range allComponents {
 		spec, has := m.specs[c]
 		if !has {
@@ -38,28 +37,42 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 		}
 		v, known := m.version(c)
 		switch {
-		case !known || strings.Contains(spec.Image, "@") || v.Pre != "":
-			found = append(found, upgrade.Find(upgrade.CodeComponentImage, m.Name, "its machine config names %s for %s, and the tag is not just a version", spec.Image, c))
-		case len(removedArgs(c, spec.Args, v, r.o.Target)) > 0:
-			found = append(found, upgrade.Find(upgrade.CodeObsolete, m.Name, "its %s has the arguments %s, which %s no longer knows", c, strings.Join(removedArgs(c, spec.Args, v, r.o.Target), " "), r.o.Target))
+		case !known || v.Pre != "":
+			// `config apply` never changes the version of a component, so it cannot be the remedy.
+			f := upgrade.Find(upgrade.CodeComponentImage, m.Name, "its %s image is %s, which has no release version as its tag", c, spec.Image)
+			found = append(found, variant(f, upgrade.ScopeRun, "tag the image with the release that it runs, as NAME:v1.36.3 or NAME:v1.36.3@sha256:DIGEST, "+
+				"both in the inventory and with `talosctl edit machineconfig --nodes "+m.Host+"`"))
 		case v.Compare(r.o.Target) > 0:
 			found = append(found, upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target))
-		}
-	}
-	runs, err := upgrade.ParseVersion(m.Running.Version)
-	for _, stop := range stops {
-		if err == nil {
-			err = upgrade.RunsKubernetes(runs, stop.String())
-		}
-		if err != nil {
-			found = append(found, upgrade.Find(upgrade.CodeTalosUnsupported, m.Name, "%v", err))
-			break
+		default:
+			found = slices.Concat(found, optionFindings(m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
 		}
 	}
 	if len(stops) > 0 {
 		found = append(found, r.kubeletFindings(m.Name, m.Kubernetes, stops[0])...)
 	}
 	return found
+}
+
+// talosFindings reports a Talos that cannot run a version on the way. A Talos that is newer than the library may also be
+// why the components are unknown, and with them the way.
+func (r *Runner) talosFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
+	if m.err != nil && len(stops) == 0 {
+		stops = []upgrade.Version{r.o.Target}
+	}
+	runs, err := upgrade.ParseVersion(m.Running.Version)
+	if err != nil && m.err != nil { // it may be restarting, and a run waits for that
+		return nil
+	}
+	for _, stop := range stops {
+		if err == nil {
+			err = upgrade.RunsKubernetes(runs, stop.String())
+		}
+		if err != nil {
+			return []upgrade.Finding{upgrade.Find(upgrade.CodeTalosUnsupported, m.Name, "%v", err)}
+		}
+	}
+	return nil
 }
 
 // kubeletFindings reports a kubelet that is too old for the version of an API server. The API server would reject it,
@@ -75,9 +88,8 @@ func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server 
 	return []upgrade.Finding{upgrade.Find(upgrade.CodeKubeletSkew, name, "its kubelet is %s, but API server %s requires kubelet 1.%d or later", kubelet, server, server.Minor-kubeletSkew)}
 }
 
-// imageOf replaces the version in the name of an image. The registry, the name, and what follows the version in the tag
-// of a kubelet stay the same.
-func imageOf(image string, version upgrade.Version) string {
-	name, tag := image[:strings.LastIndexByte(image, ':')+1], image[strings.LastIndexByte(image, ':')+1:]
-	return name + version.String() + strings.TrimPrefix(tag, talos.ImageVersion(image))
+// variant returns a finding with another scope and hint than those of its code.
+func variant(f upgrade.Finding, scope upgrade.Scope, hint string) upgrade.Finding {
+	f.Blocks, f.Hint = scope, hint
+	return f
 }

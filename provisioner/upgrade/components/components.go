@@ -43,6 +43,9 @@ type Options struct {
 	Nodes     Nodes
 	API       API
 	Manifests Manifests
+	// Images returns the images in the inventory's machine config of a node. Those with a digest are installed for the
+	// version of their tag. It is called often and concurrently, and may be nil.
+	Images func(node string) (map[talos.Component]string, error)
 	// MayPrune is asked right before objects are deleted (I18). Applying is called before the first object changes, and
 	// Applied when all manifests are rolled out. Each may be nil.
 	MayPrune          func() bool

@@ -3,6 +3,7 @@ package components
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -66,6 +67,9 @@ func (n node) applyManifests(ctx context.Context, w *upgrade.Work) error {
 	err := n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
 		lines, err := n.r.syncManifests(ctx, n.record.Host, false)
 		done = append(done, slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(done, line) })...)
+		if errors.As(err, new(*kubernetes.RejectedError)) {
+			return permanent{fmt.Errorf("%w; %s", err, rejectedHint)}
+		}
 		return err
 	})
 	for _, line := range done {
@@ -90,12 +94,26 @@ func (r *Runner) rehearse(ctx context.Context, host string) []upgrade.Finding {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	lines, err := r.syncManifests(ctx, host, true)
-	if err != nil {
+	rejected, isRejected := errors.AsType[*kubernetes.RejectedError](err)
+	if err != nil && !isRejected {
 		lines = append(lines, "cannot determine which other objects will change: "+err.Error())
 	}
 	found := make([]upgrade.Finding, 0, len(lines))
 	for _, line := range lines {
 		found = append(found, upgrade.Find(upgrade.CodeManifest, "", "%s", line))
 	}
+	if !isRejected {
+		return found
+	}
+	scope := upgrade.ScopeRun
+	if r.o.Software == upgrade.SoftwareConfig { // the dry run is of the old config, and the new one may be the fix
+		scope = upgrade.ScopeNote
+	}
+	for _, reason := range rejected.Reasons {
+		found = append(found, variant(upgrade.Find(upgrade.CodeManifest, "", "the dry run failed: %s", reason), scope, rejectedHint))
+	}
 	return found
 }
+
+const rejectedHint = "fix the manifest in the machine config; if a field is immutable, delete the object with kubectl, and the manifest step recreates it; " +
+	"or use --manifests skip, which updates no manifest, not even kube-proxy"

@@ -17,6 +17,7 @@ type manifestLab struct {
 	Nodes
 	API
 	err     error
+	answer  error
 	synced  []kubernetes.SyncOptions
 	objects int
 }
@@ -27,7 +28,7 @@ func (l *manifestLab) Manifests(context.Context, string) ([]map[string]any, erro
 
 func (l *manifestLab) SyncManifests(_ context.Context, objects []map[string]any, o kubernetes.SyncOptions, _ func(string)) error {
 	l.synced, l.objects = append(l.synced, o), l.objects+len(objects)
-	return nil
+	return l.answer
 }
 
 func (*manifestLab) RolledOut(context.Context, []map[string]any) error { return nil }
@@ -51,5 +52,25 @@ func TestI14NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
 		if err := (node{r: r}).checkManifests(t.Context()); err != nil {
 			t.Errorf("missing %t: the upgrade does not end: %v", missing, err)
 		}
+	}
+}
+
+func TestARejectedManifestBlocksAnUpgradeButNotTheConfigThatFixesIt(t *testing.T) {
+	t.Parallel()
+	for software, scope := range map[upgrade.Software]upgrade.Scope{upgrade.SoftwareKubernetes: upgrade.ScopeRun, upgrade.SoftwareConfig: upgrade.ScopeNote} {
+		l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a", "Service b"}}}
+		r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Software: software, Timeouts: upgrade.Timeouts{Call: time.Minute}}}}
+		if found := r.rehearse(t.Context(), "cp-1"); len(found) != 2 || found[0].Blocks != scope || !strings.Contains(found[1].Text, "Service b") {
+			t.Errorf("%s: %v", software, found)
+		}
+	}
+}
+
+func TestARejectedManifestIsNotRetried(t *testing.T) {
+	t.Parallel()
+	l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a"}}}
+	r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute, Verify: time.Minute, Poll: time.Second}}}}
+	if err := (node{r: r}).applyManifests(t.Context(), nil); err == nil || len(l.synced) != 1 {
+		t.Errorf("%d attempts: %v", len(l.synced), err)
 	}
 }

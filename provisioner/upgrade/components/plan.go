@@ -134,13 +134,13 @@ func (r *Runner) pulls(s survey, stops []upgrade.Version) []upgrade.Pull {
 	var pulls []upgrade.Pull
 	for _, m := range s.machines {
 		for _, c := range allComponents {
-			spec, has := m.specs[c]
+			_, has := m.specs[c]
 			if !has || c == talos.Proxy { // the proxy runs on every node, and the pods of its DaemonSet pull the image
 				continue
 			}
 			for _, stop := range stops {
 				pulls = append(pulls, upgrade.Pull{
-					Node: m.Name, Host: m.Host, Image: imageOf(spec.Image, stop),
+					Node: m.Name, Host: m.Host, Image: m.imageFor(c, stop),
 					By: func(ctx context.Context, host, image string, progress func(string)) error {
 						return r.o.Nodes.PullComponent(ctx, host, c, image, progress)
 					},

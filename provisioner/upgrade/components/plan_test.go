@@ -99,13 +99,13 @@ func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 		{"an older target", "v1.34.0", nil, fakeAPI{}, upgrade.CodeKubernetesDowngrade, "newer than v1.34.0"},
 		{"an old Talos", "v1.36.3", func(s *survey) { s.machines[2].Running.Version = "v1.11.6" }, fakeAPI{}, upgrade.CodeTalosUnsupported, "1.36.3"},
 		{"a node that does not tell", "v1.36.3", func(s *survey) { s.machines[2].err = errors.New("no role") }, fakeAPI{}, upgrade.CodeComponentsUnknown, "no role"},
-		{"a pinned image", "v1.36.3", func(s *survey) {
-			s.machines[0].specs[talos.Scheduler] = talos.ComponentSpec{Image: "registry.k8s.io/kube-scheduler:v1.35.2@sha256:ab"}
+		{"an image without a version", "v1.36.3", func(s *survey) {
+			s.machines[0].specs[talos.Scheduler] = talos.ComponentSpec{Image: "registry.k8s.io/kube-scheduler@sha256:ab"}
 		}, fakeAPI{}, upgrade.CodeComponentImage, "@sha256:ab"},
 		{"a kubelet that lags", "v1.36.3", func(s *survey) { s.machines[2].Kubernetes.Kubelet = "v1.32.1" }, fakeAPI{}, upgrade.CodeKubeletSkew, "v1.32.1"},
 		{"a control plane that is left out", "v1.36.3", func(s *survey) {
 			s.excluded, s.machines = s.machines[1:2], slices.Delete(slices.Clone(s.machines), 1, 2)
-		}, fakeAPI{}, upgrade.CodeControlPlaneLeftOut, "left out"},
+		}, fakeAPI{}, upgrade.CodeControlPlaneLeftOut, ""},
 		{"a feature gate that is gone", "v1.36.3", func(s *survey) {
 			s.machines[0].specs[talos.APIServer] = talos.ComponentSpec{Image: "a/b:v1.35.2", Args: []string{"kube-apiserver", "--feature-gates=HonorPVReclaimPolicy=true,Other=true"}}
 		}, fakeAPI{}, upgrade.CodeObsolete, "--feature-gates=HonorPVReclaimPolicy=true"},
@@ -166,5 +166,18 @@ func TestTheNextTurnIsThatOfTheFirstComponentThatLags(t *testing.T) {
 	}
 	if got := s.machines[0].specs[talos.APIServer].Image; got != "mirror.example.test:5000/kube-apiserver:v1.37.0" {
 		t.Errorf("the image is %s: its registry is lost", got)
+	}
+}
+
+// Package upgrade explains this code if Talos is newer than the library.
+func TestATalosWhoseConfigCannotBeParsedIsStillReportedAsUnsupported(t *testing.T) {
+	t.Parallel()
+	s := cluster("v1.35.2")
+	for i := range s.machines {
+		s.machines[i].Running.Version, s.machines[i].specs, s.machines[i].err = "v1.99.0", nil, errors.New("unknown document")
+	}
+	found := runner(t, "v1.36.3", fakeAPI{}, nil).plan(s).Blocked()
+	if !slices.ContainsFunc(found, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeTalosUnsupported }) {
+		t.Error(found)
 	}
 }

@@ -20,6 +20,9 @@ type machine struct {
 	// pods are its static pods, as its kubelet reports them.
 	pods map[string]kubernetes.StaticPod
 	err  error // says why specs or pods are missing
+	// wanted are the images that the inventory names. They are read only while a component lags.
+	wanted    map[talos.Component]string
+	wantedErr error
 	// holdsVIP means that the cluster's endpoint leads to its API server.
 	holdsVIP bool
 }
@@ -94,6 +97,9 @@ func (r *Runner) withComponents(ctx context.Context, seen upgrade.Survey) (surve
 			if all[i].err == nil && m.Running.Role == upgrade.ControlPlane && m.Kubernetes != nil {
 				all[i].pods, all[i].err = r.o.API.StaticPods(ctx, m.Kubernetes.Name)
 				all[i].holdsVIP = r.holdsVIP(ctx, m.Host)
+			}
+			if v, known := all[i].oldest(); known && v.Compare(r.o.Target) < 0 {
+				all[i].wanted, all[i].wantedErr = r.wantedImages(m.Name)
 			}
 			return nil
 		})
