@@ -37,7 +37,7 @@ func with(b kubeapi.Budget, change func(*kubeapi.Budget)) kubeapi.Budget {
 var verdicts = []verdict{
 	{name: "free"},
 	{name: "allowed", budgets: []kubeapi.Budget{budget(3, 3, 2, 1)}},
-	{name: "not-now", budgets: []kubeapi.Budget{budget(3, 2, 2, 0)}, blocked: true, why: "2 of 3 pods are healthy, 2 must be"},
+	{name: "not-now", budgets: []kubeapi.Budget{budget(3, 2, 2, 0)}, blocked: true, why: "2 of 3 pods are healthy, 2 required"},
 	{name: "all-needed", budgets: []kubeapi.Budget{budget(2, 2, 2, 0)}, blocked: true, never: true, why: "run more replicas"},
 	{name: "single", budgets: []kubeapi.Budget{budget(1, 1, 1, 0)}, blocked: true, never: true, why: "more replicas"},
 	{name: "max-zero", budgets: []kubeapi.Budget{with(budget(4, 4, 4, 0), func(b *kubeapi.Budget) { b.MaxUnavailable = "0" })}, blocked: true, never: true, why: "more replicas"},
@@ -131,7 +131,7 @@ var accessScenarios = []scenario{
 		_, lock := reader.Lock(t.Context(), kubernetes.LockOptions{Holder: "reader"})
 		for what, err := range map[string]error{
 			"Kubernetes nodes": nodes, "cordon the node access-forbidden": cordon, "uncordon the node access-forbidden": reader.Uncordon(t.Context(), node),
-			"list the pods": check, "drain the node access-forbidden": reader.Drain(t.Context(), node, quick()), "take the Lease kube-system/provision-upgrade": lock,
+			"list the pods": check, "drain the node access-forbidden": reader.Drain(t.Context(), node, quick()), "acquire the Lease kube-system/provision-upgrade": lock,
 		} {
 			if !errors.Is(err, kubernetes.ErrForbidden) || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), `User "reader" cannot`) {
 				t.Errorf("%s: %v", what, err)

@@ -84,7 +84,7 @@ var drainScenarios = []scenario{
 		err := l.cluster.Drain(t.Context(), node, quick())
 		want := []kubernetes.Blocker{{
 			Pod: "drain-kept/db-0", Node: node, Budget: "drain-kept/db", Never: true,
-			Why: "PodDisruptionBudget drain-kept/db allows no disruption: 3 of 3 pods are healthy, 3 must be, so none may ever go: run more replicas or change the budget",
+			Why: "PodDisruptionBudget drain-kept/db allows no disruption: 3 of 3 pods are healthy, 3 required, so none can ever be evicted: run more replicas or change the budget",
 		}}
 		var failed *kubernetes.DrainError
 		if !errors.As(err, &failed) || cmp.Diff(want, failed.Pods) != "" || !strings.Contains(err.Error(), "drain-kept/db-0 (PodDisruptionBudget drain-kept/db") {
@@ -147,7 +147,7 @@ var drainScenarios = []scenario{
 		l.pod(t, kubeapi.Pod{Namespace: space, Name: "hangs", Node: node, Grace: time.Second})
 		l.pod(t, kubeapi.Pod{Namespace: space, Name: "final", Node: node, Grace: time.Second, Finalizers: []string{"example.test/hold"}})
 		err := l.cluster.Drain(t.Context(), node, quick())
-		for _, want := range []string{"drain-down/hangs (it is deleted, and should have ended", "drain-down/final (it is deleted, and waits for the finalizers example.test/hold"} {
+		for _, want := range []string{"drain-down/hangs (it is terminating and should have exited", "drain-down/final (it is terminating and waiting for the finalizers example.test/hold"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("the drain ends with %v, without %q", err, want)
 			}
@@ -218,7 +218,7 @@ var drainScenarios = []scenario{
 	{"names the DaemonSet that is gone", func(t *testing.T, l lab) {
 		node, space := l.node(t, "drain-orphan"), l.namespace(t, "drain-orphan")
 		l.pod(t, kubeapi.Pod{Namespace: space, Name: "orphan", Node: node, Owner: "DaemonSet"})
-		if err := l.cluster.Drain(t.Context(), node, quick()); err == nil || !strings.Contains(err.Error(), "drain-orphan/orphan (its DaemonSet orphan does not exist any more") {
+		if err := l.cluster.Drain(t.Context(), node, quick()); err == nil || !strings.Contains(err.Error(), "drain-orphan/orphan (its DaemonSet orphan no longer exists") {
 			t.Errorf("the drain ends with %v", err)
 		}
 	}},
