@@ -12,6 +12,7 @@ import (
 const (
 	formatAt, payloadTypeAt, sessionAt, sequenceAt, payloadAt = 4, 5, 6, 10, 16
 
+	tagAt             = payloadAt
 	levelAt, statusAt = payloadAt + 1, payloadAt + 1
 	idAt, idEnd       = payloadAt + 4, payloadAt + 8
 )
@@ -31,6 +32,7 @@ func payloadType(datagram []byte) types.PayloadType {
 // commands: during a login, it takes whichever datagram comes next.
 type handshake struct {
 	level Level
+	tag   byte // of Open Session; it tells a late refusal of another suite from ours
 
 	mu           sync.Mutex
 	awaited      types.PayloadType
@@ -60,7 +62,7 @@ func (h *handshake) request(datagram []byte) []byte {
 		_, _ = rand.Read(h.ours[:]) // it cannot fail
 		h.ours[0] |= 1              // zero is reserved
 		datagram = bytes.Clone(datagram)
-		datagram[levelAt] = byte(h.level)
+		datagram[tagAt], datagram[levelAt] = h.tag, byte(h.level)
 		copy(datagram[idAt:], h.ours[:])
 		h.awaited = kind + 1
 	case types.PayloadTypeRAKPMessage1, types.PayloadTypeRAKPMessage3:
@@ -96,6 +98,9 @@ func (h *handshake) accepts(datagram []byte) bool {
 // owns reports whether a response may belong to this login. A refusal may lack our ID. If it were
 // dropped, the login would time out, and rejected credentials would be retried (I10).
 func (h *handshake) owns(datagram []byte) bool {
+	if payloadType(datagram) == types.PayloadTypeRmcpOpenSessionResponse && len(datagram) > tagAt && datagram[tagAt] != h.tag && datagram[tagAt] != 0 {
+		return false
+	}
 	if len(datagram) < idEnd {
 		return true
 	}

@@ -43,7 +43,6 @@ func dial(ctx context.Context, cfg Config) (*line, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNobody, err)
 	}
 	l := &line{Conn: conn, answers: make(chan []byte, backlog), serial: make(chan []byte, backlog), ended: make(chan struct{})}
-	l.handshake.level = cfg.Level
 	go l.sort()
 	if err := l.greet(ctx); err != nil {
 		_ = l.Close() // the first error says more

@@ -89,7 +89,7 @@ func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session,
 	}
 	c.WithUDPProxy(l).WithRetry(0).WithTimeout(cfg.Timeout).WithCipherSuiteID(suite).WithMaxPrivilegeLevel(types.PrivilegeLevel(cfg.Level))
 	s := &Session{line: l, timeout: cfg.Timeout, client: c}
-	l.decodable = s.decodable
+	l.decodable, l.handshake.level, l.handshake.tag = s.decodable, cfg.Level, byte(suite)
 	if err := s.login(ctx, suite); err != nil {
 		_ = l.Close() // the BMC forgets half a login by itself
 		return nil, err
