@@ -22,7 +22,7 @@ func (p *parser) readBootstrap(val *yaml.Node, l *leaf) bool {
 		var step maintenance.BootstrapStep
 		if err := item.Decode(&step); err != nil || isNull(resolve(item)) {
 			path := fmt.Sprintf("%s[%d]", bootstrapPath, i)
-			p.misread(item, path, path+" is no step: write its name, and manifests or program")
+			p.misread(item, path, path+" is not a valid step: write its name, and manifests or program")
 			return false
 		}
 		l.value.steps = append(l.value.steps, step)

@@ -39,14 +39,14 @@ func oneOf(allowed ...string) check {
 				return nil
 			}
 		}
-		return wrong(RuleInvalid, "write "+strings.Join(allowed, " or "), "%q is not known", v)
+		return wrong(RuleInvalid, "use "+strings.Join(allowed, " or "), "%q is not supported", v)
 	}
 }
 
 func checkIP(v string) *problem {
 	addr, err := netip.ParseAddr(v)
 	if err != nil || addr.Zone() != "" {
-		return wrong(RuleInvalid, "write it like 192.168.100.1 or fd00::1, without a mask", "%q is not an IP address", v)
+		return wrong(RuleInvalid, "use a value like 192.168.100.1 or fd00::1, without a mask", "%q is not an IP address", v)
 	}
 	return nil
 }
@@ -56,13 +56,13 @@ func checkAddress(v string) *problem {
 	if prefix, err := netip.ParsePrefix(v); err == nil && prefix.Bits() > 0 || checkIP(v) == nil {
 		return nil
 	}
-	return wrong(RuleInvalid, "write it like 192.168.100.1, 192.168.100.1/24 or fd00::1/64", "%q is not an IP address", v)
+	return wrong(RuleInvalid, "use a value like 192.168.100.1, 192.168.100.1/24 or fd00::1/64", "%q is not an IP address", v)
 }
 
 // checkNetmask accepts a dotted mask or a number of bits, as Talos does.
 func checkNetmask(v string) *problem {
 	if _, ok := MaskBits(v); !ok {
-		return wrong(RuleInvalid, "write it like 255.255.255.0 or 24", "%q is not a netmask", v)
+		return wrong(RuleInvalid, "use a value like 255.255.255.0 or 24", "%q is not a netmask", v)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func checkVLAN(v string) *problem {
 	const highest = 4094 // IEEE 802.1Q reserves 0 and 4095
 	id, err := strconv.Atoi(v)
 	if err != nil || id < 1 || id > highest || strconv.Itoa(id) != v {
-		return wrong(RuleInvalid, "write a number from 1 to 4094", "%q is not a VLAN", v)
+		return wrong(RuleInvalid, "use a number from 1 to 4094", "%q is not a VLAN ID", v)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ const minMTU, maxMTU = 576, 65535
 func checkMTU(v string) *problem {
 	mtu, err := strconv.Atoi(v)
 	if err != nil || mtu < minMTU || mtu > maxMTU || strconv.Itoa(mtu) != v {
-		return wrong(RuleInvalid, "write a number from 576 to 65535, like 9000", "%q is not an MTU", v)
+		return wrong(RuleInvalid, "use a number from 576 to 65535, like 9000", "%q is not an MTU", v)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func checkDisk(v string) *problem {
 	if diskPattern.MatchString(v) {
 		return nil
 	}
-	return wrong(RuleInvalid, "write its path, like /dev/sda or /dev/disk/by-id/…", "%q is not a disk", v)
+	return wrong(RuleInvalid, "use its path, like /dev/sda or /dev/disk/by-id/…", "%q is not a disk", v)
 }
 
 var macPattern = regexp.MustCompile(`^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$`)
@@ -131,7 +131,7 @@ func checkCard(v string) *problem {
 	}
 	const longest = 15 // IFNAMSIZ without its NUL
 	if v == "" || len(v) > longest || strings.ContainsFunc(v, unicode.IsSpace) || strings.ContainsAny(v, ":/,") {
-		return wrong(RuleInvalid, "write the name that Linux gives it, like ens1, or its MAC", "%q is not a network interface", v)
+		return wrong(RuleInvalid, "use its Linux name, like ens1, or its MAC", "%q is not a network interface", v)
 	}
 	return nil
 }
@@ -142,17 +142,17 @@ func checkHost(v string) *problem {
 	if hostPattern.MatchString(v) || checkIP(v) == nil {
 		return nil
 	}
-	return wrong(RuleInvalid, "write it like fr.pool.ntp.org or 192.168.100.1", "%q is neither a hostname nor an IP address", v)
+	return wrong(RuleInvalid, "use a value like fr.pool.ntp.org or 192.168.100.1", "%q is neither a hostname nor an IP address", v)
 }
 
 // checkPath refuses a machine config in the place of its path, because every command that shows the
 // inventory would print it.
 func checkPath(v string) *problem {
 	if strings.ContainsAny(v, "\r\n") {
-		return &problem{rule: RuleInvalid, message: "holds several lines of text", hint: "write them to a file and give its path here", secret: true}
+		return &problem{rule: RuleInvalid, message: "contains multiple lines of text", hint: "write them to a file and specify its path here", secret: true}
 	}
 	if strings.TrimSpace(v) != v || v == "" {
-		return wrong(RuleInvalid, "write the path of a file, without spaces around it", "%q is not a path", v)
+		return wrong(RuleInvalid, "use the path of a file, without spaces around it", "%q is not a path", v)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func checkUUID(v string) *problem {
 		return wrong(RulePlaceholder, "remove it, and give the node a serial, a boardSerial, a mac or a bmc.address",
 			"%q is a placeholder that many machines share and identifies nothing", v)
 	}
-	return wrong(RuleInvalid, "write it like 4c4c4544-0042-4310-8031-b2c04f333334", "%q is not a UUID", v)
+	return wrong(RuleInvalid, "use a value like 4c4c4544-0042-4310-8031-b2c04f333334", "%q is not a UUID", v)
 }
 
 // nodeIDPattern matches 32 bytes in base 62, whose length varies.
@@ -206,5 +206,5 @@ func checkMAC(v string) *problem {
 	if identity.NormalizeMAC(v) != "" {
 		return nil
 	}
-	return wrong(RuleInvalid, "write it like 0c:c4:7a:00:00:01", "%q is not the MAC of one network card", v)
+	return wrong(RuleInvalid, "use a value like 0c:c4:7a:00:00:01", "%q is not a valid NIC MAC address", v)
 }

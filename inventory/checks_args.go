@@ -36,7 +36,7 @@ func argForOmni(arg string) *problem {
 	if !strings.HasPrefix(arg, "siderolink.api=") {
 		return nil
 	}
-	return wrong(RuleOmni, "remove it: a node that joins Omni never shows the maintenance API that confirms it",
+	return wrong(RuleOmni, "remove it: a node that joins Omni never exposes the maintenance API that confirms it",
 		"contains siderolink.api=")
 }
 
@@ -44,8 +44,8 @@ func argForWipe(arg string) *problem {
 	if !strings.HasPrefix(arg, "talos.experimental.wipe=") {
 		return nil
 	}
-	return wrong(RuleWipe, "remove it, and name a node that is to be wiped with --reinstall",
-		"contains talos.experimental.wipe=, with which Talos wipes the disk and reboots at every boot")
+	return wrong(RuleWipe, "remove it, and use --reinstall to wipe a node",
+		"contains talos.experimental.wipe=, which makes Talos wipe the disk and reboot on every boot")
 }
 
 // argIsBootable refuses arguments that an iPXE script cannot contain.
@@ -78,8 +78,8 @@ func argConfig(arg string) *problem {
 	}
 	for _, m := range variablePattern.FindAllStringSubmatch(query, -1) {
 		if !slices.Contains(configVariables, strings.ToLower(m[1])) {
-			return wrong(RuleTalosConfig, "Talos knows ${"+strings.Join(configVariables, "}, ${")+"}",
-				"has the variable %q in talos.config=, which Talos does not know", "${"+m[1]+"}")
+			return wrong(RuleTalosConfig, "Talos supports ${"+strings.Join(configVariables, "}, ${")+"}",
+				"has the variable %q in talos.config=, which Talos does not support", "${"+m[1]+"}")
 		}
 	}
 	u, err := url.Parse(before)
@@ -88,8 +88,8 @@ func argConfig(arg string) *problem {
 		return wrong(RuleTalosConfig, "write talos.config=https://HOST/PATH or talos.config=metal-iso",
 			"has a talos.config= that is neither an HTTP URL nor metal-iso")
 	case u.User != nil:
-		p := wrong(RuleClearPassword, "remove it and change the password: kernel arguments are given to everybody in the provisioning network",
-			"has a user or a password in talos.config=")
+		p := wrong(RuleClearPassword, "remove it and change the password: kernel arguments are visible to everyone on the provisioning network",
+			"has credentials in talos.config=")
 		p.secret = true
 		return p
 	}
@@ -117,7 +117,7 @@ func commandLineFits(n Node) Findings {
 	}
 	line, err := n.BootedFrom("02:00:00:00:00:01").KernelCommandLine() // every MAC takes the same room
 	if err == nil && len(line)+bootLoaderArgs > commandline.Max {
-		err = fmt.Errorf("kernel command line of %s has %d bytes, and with the %d of the boot loader more than the %d that the kernel takes: shorten kernelArgs",
+		err = fmt.Errorf("kernel command line of %s has %d bytes, which with the boot loader's %d exceeds the kernel limit of %d: shorten kernelArgs",
 			n.Name, len(line), bootLoaderArgs, commandline.Max)
 	}
 	if err != nil {

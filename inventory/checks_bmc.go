@@ -19,7 +19,7 @@ func checkPasswordEnv(v string) *problem {
 	if envPattern.MatchString(v) {
 		return nil
 	}
-	p := wrong(RuleInvalid, "give the variable's name, like BMC_PASSWORD, and the password in the environment",
+	p := wrong(RuleInvalid, "specify the variable's name, like BMC_PASSWORD, and put the password in the environment",
 		"is not the name of an environment variable")
 	p.secret = true
 	return p
@@ -30,7 +30,7 @@ var fingerprintPrefixes = []string{"sha256//", "sha256/", "sha256:", "sha256="}
 
 func checkFingerprint(v string) *problem {
 	if _, err := DecodeFingerprint(v); err != nil {
-		return wrong(RuleInvalid, "write the SHA-256 of the certificate's public key, 64 hex digits or 44 characters of base64",
+		return wrong(RuleInvalid, "use the SHA-256 of the certificate's public key, 64 hex digits or 44 characters of base64",
 			"%q is not a fingerprint", v)
 	}
 	return nil
@@ -58,7 +58,7 @@ func DecodeFingerprint(v string) ([sha256.Size]byte, error) {
 
 // checkBMCAddress does not repeat a refused address, because it may contain a password (I9).
 func checkBMCAddress(v string) *problem {
-	const form = "write it like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11"
+	const form = "use a value like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11"
 	address, err := parseBMCAddress(v)
 	switch {
 	case err != nil:
@@ -66,7 +66,7 @@ func checkBMCAddress(v string) *problem {
 		p.secret = true // a password could be anywhere in it
 		return p
 	case address.User != nil:
-		p := wrong(RuleClearPassword, "give bmc.username, and "+waysToPassword, "contains a user or a password, which do not belong there")
+		p := wrong(RuleClearPassword, "specify bmc.username, and "+waysToPassword, "contains credentials, which are not allowed there")
 		p.secret = true
 		return p
 	case address.Scheme != "https" && address.Scheme != "ipmi":
@@ -87,11 +87,11 @@ func parseBMCAddress(v string) (*url.URL, error) {
 	}
 	u, err := url.Parse(v)
 	if err != nil {
-		return nil, fmt.Errorf("parse the BMC's address: %w", err)
+		return nil, fmt.Errorf("parse the BMC address: %w", err)
 	}
 	host := u.Hostname()
 	if checkHost(host) != nil {
-		return nil, fmt.Errorf("the BMC's address has no usable host")
+		return nil, fmt.Errorf("the BMC address has no usable host")
 	}
 	return u, nil
 }
@@ -102,7 +102,7 @@ func checkPasswordCommand(argv []string) *problem {
 	case len(argv) == 0 || argv[0] == "":
 		return wrong(RuleInvalid, "write a program and its arguments, like [pass, show, bmc/rack-1]", "is empty")
 	case len(argv) > 1 && (path.Base(argv[0]) == "echo" || path.Base(argv[0]) == "printf"):
-		p := wrong(RuleClearPassword, "remove it and change the password; then give "+waysToPassword, "prints a password that is written here")
+		p := wrong(RuleClearPassword, "remove it and change the password; then specify "+waysToPassword, "prints a password that is written here")
 		p.secret = true
 		return p
 	}

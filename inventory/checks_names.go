@@ -16,7 +16,7 @@ var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-
 // meaning for shells, terminals or pages.
 const harmless = "._- +@:"
 
-const nameHint = "write it with the letters a to z, digits, hyphens, dots and underscores, at most 63, beginning and ending with a letter or digit"
+const nameHint = "use at most 63 letters (a to z), digits, hyphens, dots and underscores, starting and ending with a letter or digit"
 
 // checkName checks a name that people type into shells and read in terminals. It may come from a
 // stranger's commit.
@@ -27,9 +27,9 @@ func checkName(v string) *problem {
 	case kubernetesName.MatchString(v):
 		return nil
 	case strings.ContainsFunc(v, harmful) || !strings.ContainsFunc(v, letter): // "..", for one, is a folder
-		return wrong(RuleName, nameHint, "%q has characters that names must not contain", v)
+		return wrong(RuleName, nameHint, "%q contains characters that are not allowed in names", v)
 	}
-	return wrong(RuleUnusualName, nameHint, "%q is a name that Kubernetes does not accept and that Tab does not complete", v)
+	return wrong(RuleUnusualName, nameHint, "%q is not a valid Kubernetes name, and shell completion skips it", v)
 }
 
 // checkLabelKey is checkName for a key with an optional prefix: example.com/rack.
@@ -46,7 +46,7 @@ func checkLabelKey(v string) *problem {
 
 func checkCluster(v string) *problem {
 	if v == "" || strings.ContainsAny(v, "/\\") || strings.ContainsFunc(v, unicode.IsSpace) {
-		return wrong(RuleInvalid, "write a name without spaces and slashes", "%q is not a cluster's name", v)
+		return wrong(RuleInvalid, "use a name without spaces and slashes", "%q is not a valid cluster name", v)
 	}
 	return checkName(v)
 }
@@ -63,7 +63,7 @@ func folderNames(nodes []Node) Findings {
 		if p := checkName(n.Cluster); p != nil {
 			findings = append(findings, Finding{
 				Severity: p.rule.severity(), Rule: p.rule, File: n.File, Line: 1, Column: 1, Field: "cluster",
-				Message: "the folder " + path.Clean(folder(n.File)) + ", which names the cluster: " + p.message, Hint: p.hint + "; or set cluster",
+				Message: "the directory " + path.Clean(folder(n.File)) + ", which names the cluster: " + p.message, Hint: p.hint + "; or set cluster",
 			})
 		}
 	}

@@ -26,13 +26,13 @@ func (n Node) KernelCommandLine() (string, error) {
 	}
 	w, err := n.Network()
 	if err != nil {
-		return "", fmt.Errorf("kernel command line of %s: %w: correct it", n.Name, err)
+		return "", fmt.Errorf("kernel command line of %s: %w: fix it", n.Name, err)
 	}
 	parts := w.Args()
 	for _, arg := range parts {
 		// Each value must be one word. Otherwise it could add arguments.
 		if _, value, _ := strings.Cut(arg, "="); strings.ContainsAny(value, " \t\r\n") {
-			return "", fmt.Errorf("kernel command line of %s: %q contains white space: correct the field", n.Name, value)
+			return "", fmt.Errorf("kernel command line of %s: %q contains white space: fix the field", n.Name, value)
 		}
 	}
 	if args := oneLine(n.KernelArgs); args != "" {
@@ -40,7 +40,7 @@ func (n Node) KernelCommandLine() (string, error) {
 	}
 	line := strings.Join(append(parts, n.schematicArgs()...), " ")
 	if len(line) >= commandline.Max {
-		return "", fmt.Errorf("kernel command line of %s has %d bytes, the kernel takes %d: shorten kernelArgs", n.Name, len(line), commandline.Max-1)
+		return "", fmt.Errorf("kernel command line of %s has %d bytes, the kernel limit is %d: shorten kernelArgs", n.Name, len(line), commandline.Max-1)
 	}
 	return line, nil
 }

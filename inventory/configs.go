@@ -92,13 +92,13 @@ var (
 	contractPattern = regexp.MustCompile(`^v1\.\d{1,3}(\.\d{1,3})?$`)
 	endpointPattern = regexp.MustCompile(`^https://[^\s/@?#]+/?$`)
 
-	contractFormat = formatOf(contractPattern, "write the minor version of Talos, like v1.14", "a version contract")
-	endpointFormat = formatOf(endpointPattern, "write it like https://10.20.0.10:6443", "the URL of a Kubernetes API")
-	rangeFormat    = formatOf(regexp.MustCompile(`^[0-9A-Fa-f.:]+-[0-9A-Fa-f.:]+/\d{1,3}$`), "write it like 10.20.0.11-10.20.0.60/24", "a range of addresses")
+	contractFormat = formatOf(contractPattern, "use the minor Talos version, like v1.14", "a version contract")
+	endpointFormat = formatOf(endpointPattern, "use a value like https://10.20.0.10:6443", "a Kubernetes API URL")
+	rangeFormat    = formatOf(regexp.MustCompile(`^[0-9A-Fa-f.:]+-[0-9A-Fa-f.:]+/\d{1,3}$`), "use a value like 10.20.0.11-10.20.0.60/24", "an address range")
 	// A selector of Talos would take * for any text.
-	modelFormat       = formatOf(regexp.MustCompile(`^[!-)+-~]([ -)+-~]*[!-)+-~])?$`), "write it as `provision describe` shows it, without *", "the model of a disk")
+	modelFormat       = formatOf(regexp.MustCompile(`^[!-)+-~]([ -)+-~]*[!-)+-~])?$`), "write it as `provision describe` shows it, without *", "a disk model")
 	registryFormat    = formatOf(regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9.-]*|\[[0-9A-Fa-f:]+\])(:\d{1,5})?(/[a-z0-9][a-z0-9._-]*)*$`), "write it without a scheme, like factory.example.com or 10.0.0.5:5000/talos", "a registry")
-	networkFromFormat = formatOf(regexp.MustCompile(`^(inventory|patches)$`), "write inventory or patches", "a source of the network")
+	networkFromFormat = formatOf(regexp.MustCompile(`^(inventory|patches)$`), "use inventory or patches", "a network config source")
 )
 
 func formatOf(valid *regexp.Regexp, hint, what string) format {

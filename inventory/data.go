@@ -129,7 +129,7 @@ func (p *parser) readData(val *yaml.Node, l *leaf) bool {
 	r := dataReader{parser: p, left: maxFile}
 	l.value.data = r.mapping(val, dataPath, 0)
 	if r.left < 0 {
-		p.drop(at(val, RuleAliases, dataPath, fmt.Sprintf("data has more than 1 MiB with its aliases, or more than %d levels", maxDataDepth), "make it smaller"))
+		p.drop(at(val, RuleAliases, dataPath, fmt.Sprintf("data exceeds 1 MiB with aliases expanded, or %d levels of nesting", maxDataDepth), "make it smaller"))
 	}
 	return r.left >= 0
 }
@@ -168,11 +168,11 @@ func (r *dataReader) mapping(node *yaml.Node, path string, depth int) Data {
 		r.left -= len(key.Value)
 		switch _, twice := values[key.Value]; {
 		case key.Kind != yaml.ScalarNode:
-			r.drop(at(key, RuleSyntax, path, "a key is not a word", "write lines like \"subnet: 10.20.0.0/24\""))
+			r.drop(at(key, RuleSyntax, path, "a key is not a string", "write lines like \"subnet: 10.20.0.0/24\""))
 		case key.ShortTag() == "!!merge":
 			r.drop(at(key, RuleUnknownKey, below, "unknown key "+below, misplaced["<<"]))
 		case twice:
-			r.drop(at(key, RuleKeyTwice, below, below+" is given twice", "remove one of them"))
+			r.drop(at(key, RuleKeyTwice, below, below+" is set twice", "remove one of them"))
 		default:
 			values[key.Value] = r.value(node.Content[i+1], below, depth+1)
 		}
@@ -199,7 +199,7 @@ func scalarOf(node *yaml.Node) any {
 
 var dataFileFormat = format{func(v string) *problem {
 	if secret.IsCommand(v) {
-		return wrong(RuleInvalid, "give the path of a file, which sops may have encrypted", "cannot be a command")
+		return wrong(RuleInvalid, "specify the path of a file, optionally encrypted with sops", "cannot be a command")
 	}
 	return pathFormat.check(v)
 }, schema{AnyOf: []schema{pathFormat.schema}, Not: &schema{Type: "string", Pattern: "^exec:"}}}

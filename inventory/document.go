@@ -20,7 +20,7 @@ func document(content []byte) (root *yaml.Node, err error) {
 		// The YAML library has crashed on malformed input before (go-yaml CVE-2022-28948). A file
 		// must not end the program.
 		if r := recover(); r != nil {
-			root, err = nil, fmt.Errorf("cannot be read as YAML: %v", r)
+			root, err = nil, fmt.Errorf("parser failure: %v", r)
 		}
 	}()
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
@@ -32,7 +32,7 @@ func document(content []byte) (root *yaml.Node, err error) {
 	}
 	root = content0(&first)
 	if err := decoder.Decode(&second); err == nil && content0(&second) != nil && !isNull(content0(&second)) {
-		return nil, fmt.Errorf("yaml: line %d: a second document begins", content0(&second).Line)
+		return nil, fmt.Errorf("yaml: line %d: unexpected second document", content0(&second).Line)
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func describe(node *yaml.Node) string {
 	case yaml.MappingNode:
 		return "a mapping"
 	default:
-		return fmt.Sprintf("the text %q", clip(node.Value))
+		return fmt.Sprintf("the string %q", clip(node.Value))
 	}
 }
 
@@ -117,6 +117,6 @@ func syntaxFinding(err error) Finding {
 		Rule:    RuleSyntax,
 		Line:    max(line, 1),
 		Message: "the file is not valid YAML: " + message,
-		Hint:    "correct this line or the one above it; indent with spaces, not tabs",
+		Hint:    "fix this line or the one above it; indent with spaces, not tabs",
 	}
 }

@@ -53,56 +53,56 @@ type value struct {
 var fields = []field{
 	{
 		path: "addresses", format: rangeFormat, example: "10.20.0.11-10.20.0.60/24", set: func(n *Node, v value) { n.Addresses = v.text },
-		doc: "Range from which new nodes get their ip, for the cluster's _defaults.yaml. A node with it and without an ip stops in maintenance.",
+		doc: "Address range from which new nodes get their ip. Set it in the cluster's _defaults.yaml. A node that has it but no ip stops in maintenance mode.",
 	},
 	{
 		path: "arch", format: archFormat, example: "arm64", set: func(n *Node, v value) { n.Arch = v.text },
 		doc: "CPU architecture of the machine, amd64 (default) or arm64.",
 	},
-	{path: "bmc", kind: section, example: "{address: 10.99.0.11, username: provisioner, passwordEnv: BMC_PASSWORD}", doc: "How the machine's BMC is reached."},
+	{path: "bmc", kind: section, example: "{address: 10.99.0.11, username: provisioner, passwordEnv: BMC_PASSWORD}", doc: "BMC connection settings."},
 	{
 		path: "bmc.address", format: bmcFormat, example: "10.99.0.11", set: func(n *Node, v value) { n.BMC.Address = v.text },
-		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish. With it a node needs no serial: its identity is learnt from the BMC.",
+		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish. With it a node needs no serial: its identity is read from the BMC.",
 	},
 	{
 		path: "bmc.boot", format: bootFormat, example: "uefi-http", set: func(n *Node, v value) { n.BMC.Boot = v.text },
-		doc: "How the machine is told to boot: pxe (default), uefi-http or virtual-media.",
+		doc: "Boot method: pxe (default), uefi-http or virtual-media.",
 	},
 	{
 		path: "bmc.bootMode", format: bootModeFormat, example: "legacy", set: func(n *Node, v value) { n.BMC.BootMode = v.text },
-		doc: "Firmware mode of the boot from the network, uefi (default) or legacy. On a Dell it changes the BIOS, and without it a Dell keeps its mode.",
+		doc: "Firmware mode for the network boot, uefi (default) or legacy. On a Dell it changes the BIOS setting; if unset, a Dell keeps its mode.",
 	},
 	{
 		path: "bmc.caFile", example: "/etc/provision/bmc-ca.pem", set: func(n *Node, v value) { n.BMC.CAFile = v.text },
-		doc: "PEM file of the authority that signed the BMC's certificate.",
+		doc: "PEM file of the CA that signed the BMC certificate.",
 	},
 	{
 		path: "bmc.fingerprint", format: fingerprintFormat, example: "0yLxDTFKw1Q6RyHtGzdTUjgFrT6Sk6cqFxQHhTxC2vU=", set: func(n *Node, v value) { n.BMC.Fingerprint = v.text },
-		doc: "SHA-256 of the public key in the BMC's certificate, in base64 or hex: only that key is accepted, whoever signed it.",
+		doc: "SHA-256 of the public key in the BMC certificate, in base64 or hex: only that key is accepted, whoever signed it.",
 	},
 	{
 		path: "bmc.insecure", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.Insecure = v.flag },
-		doc: "Accept any certificate. Better: caFile or fingerprint.",
+		doc: "Accept any certificate. Prefer caFile or fingerprint.",
 	},
 	{
 		path: "bmc.legacyTLS", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.LegacyTLS = v.flag },
-		doc: "Accept the TLS of old BMCs: TLS 1.0 and 1.1, and ciphers without forward secrecy.",
+		doc: "Allow legacy TLS for old BMCs: TLS 1.0 and 1.1, and ciphers without forward secrecy.",
 	},
 	{
 		path: "bmc.neverOff", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.NeverOff = v.flag },
-		doc: "Never switch the machine off, but restart it. It is for a BMC that loses its network while the machine is off.",
+		doc: "Never power the machine off; restart it instead. Use it for a BMC that loses its network while the machine is off.",
 	},
 	{
 		path: "bmc.passwordCommand", kind: words, whole: checkPasswordCommand, example: "[pass, show, bmc/rack-1]", set: func(n *Node, v value) { n.BMC.PasswordCommand = v.list },
-		doc: "Program that prints the BMC's password on its first line: a list, or one string split at spaces. It runs without a shell, for at most 10 s.",
+		doc: "Command that prints the BMC password on its first line: a list, or one string split at spaces. It runs without a shell, with a 10 s timeout.",
 	},
 	{
 		path: "bmc.passwordEnv", format: envFormat, example: "BMC_PASSWORD", set: func(n *Node, v value) { n.BMC.PasswordEnv = v.text },
-		doc: "Name of the environment variable that holds the BMC's password.",
+		doc: "Name of the environment variable that holds the BMC password.",
 	},
 	{
 		path: "bmc.passwordFile", example: "/run/secrets/bmc", set: func(n *Node, v value) { n.BMC.PasswordFile = v.text },
-		doc: "File that holds the BMC's password. A file of sops is decrypted, and may have the password in its key password.",
+		doc: "File that holds the BMC password. A sops-encrypted file is decrypted, and may have the password in its key password.",
 	},
 	{
 		path: "bmc.system", example: "System.Embedded.1", set: func(n *Node, v value) { n.BMC.System = v.text },
@@ -110,36 +110,36 @@ var fields = []field{
 	},
 	{
 		path: "bmc.timeout", format: timeoutFormat, example: "30s", set: func(n *Node, v value) { n.BMC.Timeout = v.text },
-		doc: "How long a slow BMC may take for the TLS handshake and its first answer, if 10s are too short.",
+		doc: "Timeout for the TLS handshake and first response of a slow BMC, if 10s is too short.",
 	},
 	{
 		path: "bmc.username", example: "provisioner", set: func(n *Node, v value) { n.BMC.Username = v.text },
-		doc: "Account at the BMC.",
+		doc: "BMC username.",
 	},
 	{
 		path: "boardSerial", format: serialFormat, example: "ZM123S000004", set: func(n *Node, v value) { n.BoardSerial = v.text },
-		doc: "Serial of the motherboard (SMBIOS type 2). It tells the boards of one chassis apart.",
+		doc: "Serial of the motherboard (SMBIOS type 2). It distinguishes boards in the same chassis.",
 	},
-	{path: "bond", kind: section, example: "{members: [ens1f0, ens1f1], mode: 802.3ad}", doc: "Several cards that carry ip together. The bond is called bond0, unless interface gives it another name that begins with bond."},
+	{path: "bond", kind: section, example: "{members: [ens1f0, ens1f1], mode: 802.3ad}", doc: "Bond of NICs that carries ip. The bond is called bond0, unless interface gives it another name that starts with bond."},
 	{
 		path: "bond.members", kind: list, format: cardFormat, example: "[ens1f0, 0c:c4:7a:00:00:02]", set: func(n *Node, v value) { n.Bond.Members = v.list },
-		doc: "Cards of the bond, each by its name or its MAC.",
+		doc: "Member NICs, by name or MAC.",
 	},
 	{
 		path: "bond.mode", format: bondModeFormat, example: "active-backup", set: func(n *Node, v value) { n.Bond.Mode = v.text },
-		doc: "Mode of the bond as Linux names it. The default is 802.3ad, which is LACP.",
+		doc: "Linux bonding mode. The default is 802.3ad, which is LACP.",
 	},
 	{
 		path: "bootTimeout", format: timeoutFormat, example: "30m", set: func(n *Node, v value) { n.BootTimeout = v.text },
-		doc: "How long each stage of this machine's boot may take, its self-test included. It replaces budgets.bootTimeout of provision.yaml.",
+		doc: "Timeout for each boot stage of this machine, including POST. Overrides budgets.bootTimeout in provision.yaml.",
 	}, {
 		path: bootstrapPath, kind: steps, example: "[{name: cni, manifests: cni.yaml}]", set: func(n *Node, v value) { n.Bootstrap = v.steps },
-		doc: "Steps that run once in a new cluster, for its _defaults.yaml. Each has a name, manifests (with an optional namespace) or program, and an optional timeout.",
+		doc: "Steps that run once in a new cluster. Set them in its _defaults.yaml. Each has a name, manifests (with an optional namespace) or program, and an optional timeout.",
 	},
 
 	{
 		path: "cluster", format: clusterFormat, example: "k8s-prod", set: func(n *Node, v value) { n.Cluster = v.text },
-		doc: "Cluster of the node, when it is not the first folder of its path.",
+		doc: "Cluster of the node, when it is not the first directory of its path.",
 	},
 	{
 		path: "clusterEndpoint", format: endpointFormat, example: "https://10.20.0.10:6443", set: func(n *Node, v value) { n.ClusterEndpoint = v.text },
@@ -147,15 +147,15 @@ var fields = []field{
 	},
 	{
 		path: "configPatches", kind: list, format: pathFormat, example: "[../configs/k8s-prod/common.yaml]", set: func(n *Node, v value) { n.ConfigPatches = v.list },
-		doc: "Patches of the machine config, applied in this order. A folder means its files in the order of their names. Their paths are read like that of machineConfig.",
+		doc: "Machine config patches, applied in this order. A directory expands to its files, sorted by name. Paths are resolved as for machineConfig.",
 	},
 	{
 		path: dataPath, kind: anyData, example: "{subnet: 10.20.0.0/24, mirrors: [a.example, b.example]}",
-		doc: "Your own values for templates, as .data. Mappings are merged key by key with those from above. Secrets belong into dataFiles.",
+		doc: "Your own values for templates, as .data. Mappings are merged key by key with inherited ones. Secrets belong in dataFiles.",
 	},
 	{
 		path: dataFilesPath, kind: list, format: dataFileFormat, example: "[../configs/k8s-prod/data.sops.yaml]",
-		doc: "YAML files with more values for .data, which sops may have encrypted. They are added to those from above, and merged before this file's data. Paths and commands cannot use their values.",
+		doc: "YAML files with more values for .data, optionally encrypted with sops. They are appended to the inherited ones, and merged before this file's data. Paths and commands cannot use their values.",
 	},
 	{
 		path: "dns0", format: ipFormat, example: "1.1.1.1", set: func(n *Node, v value) { n.DNS0 = v.text },
@@ -167,7 +167,7 @@ var fields = []field{
 	},
 	{
 		path: "extraConfigPatches", kind: list, format: pathFormat, example: "[../configs/k8s-prod/gpu.yaml]",
-		doc: "Patches that are added to those from the folders above. They follow configPatches, and are written like them.",
+		doc: "Patches appended to the inherited ones. They are applied after configPatches and use the same syntax.",
 	},
 	{
 		path: "gateway", format: ipFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.Gateway = v.text },
@@ -175,7 +175,7 @@ var fields = []field{
 	},
 	{
 		path: "install", kind: flag, example: "true", set: func(n *Node, v value) { n.Install = v.flag },
-		doc: "Whether the node may be installed. A run never powers a node without it, and the node boots its own disk.",
+		doc: "Whether the node may be installed. A run never powers a node without it, and the node boots its local disk.",
 	},
 	{
 		path: "installDisk", format: diskFormat, example: "/dev/nvme0n1", set: func(n *Node, v value) { n.InstallDisk = v.text },
@@ -187,95 +187,95 @@ var fields = []field{
 	},
 	{
 		path: "installerRegistry", format: registryFormat, example: "factory.example.com", set: func(n *Node, v value) { n.InstallerRegistry = v.text },
-		doc: "Image Factory or mirror from which the node pulls its installer, for generated machine configs and upgrades. It replaces upgrade.registry of provision.yaml.",
+		doc: "Image Factory or mirror from which the node pulls its installer, for generated machine configs and upgrades. Overrides upgrade.registry in provision.yaml.",
 	},
 	{
 		path: "interface", format: cardFormat, example: "ens1", set: func(n *Node, v value) { n.Interface = v.text },
-		doc: "Network card that gets ip, by its name in Linux or its MAC. The default is the card that booted.",
+		doc: "NIC that gets ip, by Linux name or MAC. The default is the boot NIC.",
 	},
 	{
 		path: "ip", format: addressFormat, example: "10.20.0.11", set: func(n *Node, v value) { n.IP, n.Netmask, _ = strings.Cut(v.text, "/") },
-		doc: "Address of the node. A prefix length, as in 10.20.0.11/24, takes the place of netmask. Without an address the node boots with DHCP.",
+		doc: "Address of the node. A prefix length, as in 10.20.0.11/24, replaces netmask. Without an address the node boots with DHCP.",
 	},
 	{
 		path: "kernelArgs", format: argsFormat, example: "talos.platform=metal slab_nomerge pti=on console=tty0", set: func(n *Node, v value) { n.KernelArgs = v.text },
-		doc: "Kernel arguments after ip= and vlan=, which are made from the other fields.",
+		doc: "Kernel arguments after ip= and vlan=, which are generated from the other fields.",
 	},
 	{
 		path: "kubernetesVersion", format: kubernetesFormat, example: "v1.36.3", set: func(n *Node, v value) { n.KubernetesVersion = v.text },
-		doc: "Version of Kubernetes that a node is installed with, and that `provision upgrade --kubernetes inventory` takes the cluster to.",
+		doc: "Kubernetes version that a node is installed with, and that `provision upgrade --kubernetes inventory` upgrades the cluster to.",
 	},
 	{
 		path: labelsPath, kind: free, example: "{role: worker, rack: r07}",
-		doc: "Your own labels, for --selector. You choose the keys and values.",
+		doc: "Your own labels, for --selector. They are not Kubernetes node labels. The role label selects the machine type of a generated machine config.",
 	},
 	{
 		path: "localBoot", format: localBootFormat, example: "sanboot", set: func(n *Node, v value) { n.LocalBoot = v.text },
-		doc: "How iPXE sends the machine to its own disk when it is not being installed: auto (default), exit1, exit0, sanboot, http404 or poweroff.",
+		doc: "How iPXE boots the local disk when the machine is not being installed: auto (default), exit1, exit0, sanboot, http404 or poweroff.",
 	},
 	{
 		path: "mac", format: macFormat, example: "0c:c4:7a:00:00:01", set: func(n *Node, v value) { n.MACs = append(n.MACs, v.text) },
-		doc: "MAC of a network card of the host, not of its BMC.",
+		doc: "MAC of a host NIC, not of the BMC.",
 	},
 	{
 		path: "machineConfig", format: pathFormat, example: "../configs/k8s-prod/{{ .name }}.yaml", set: func(n *Node, v value) { n.MachineConfig = v.text },
-		doc: "File with the node's machine config. Its path is relative to the inventory file with this field, and may be a template with the node's values. The content is a template too if the name ends in .tmpl. A file of sops is decrypted, and exec:PROGRAM ARGUMENTS means the output of a command.",
+		doc: "File with the node's machine config. Its path is relative to the inventory file with this field, and may be a template with the node's values. The content is a template too if the name ends in .tmpl. A sops-encrypted file is decrypted, and exec:PROGRAM ARGUMENTS uses the output of a command.",
 	},
 	{
 		path: "macs", kind: list, format: macFormat, example: "[0c:c4:7a:00:00:01, 0c:c4:7a:00:00:02]", set: func(n *Node, v value) { n.MACs = append(n.MACs, v.list...) },
-		doc: "Several MACs of the host's network cards. mac adds one more.",
+		doc: "MACs of the host's NICs. mac adds one more.",
 	},
 	{
 		path: "mtu", format: mtuFormat, example: "9000", set: func(n *Node, v value) { n.MTU = v.text },
-		doc: "MTU of the card or bond that gets ip, and of its VLAN.",
+		doc: "MTU of the NIC or bond that gets ip, and of its VLAN.",
 	},
 	{
 		path: "netmask", format: netmaskFormat, example: "255.255.255.0", set: func(n *Node, v value) { n.Netmask = cmp.Or(n.Netmask, v.text) },
-		doc: "Netmask of ip, dotted or as a number of bits.",
+		doc: "Netmask of ip, dotted or as a prefix length.",
 	},
 	{
 		path: "networkFrom", format: networkFromFormat, example: "patches", set: func(n *Node, v value) { n.NetworkFrom = v.text },
-		doc: "What gives a generated machine config its hostname and network: the inventory (default), or only your patches.",
+		doc: "Source of the hostname and network settings in a generated machine config: the inventory (default), or only your patches.",
 	},
 	{
 		path: "nodeID", format: nodeIDFormat, example: "7x1SuC8Ege5BGXdAfTEff5iQnlWZLfv9h1LGMxA2pYk", set: func(n *Node, v value) { n.NodeID = v.text },
-		doc: "Talos node ID, as `talosctl get identity` shows it, of a running node without serial, UUID or physical MAC, such as a container. `provision cluster adopt` writes it. It excludes these keys, bmc.address and install: true.",
+		doc: "Talos node ID, as `talosctl get identity` shows it, of a running node without serial, UUID or physical MAC, such as a container. `provision cluster adopt` writes it. It cannot be combined with those keys, bmc.address or install: true.",
 	},
 	{
 		path: "ntp", format: hostFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.NTP = v.text },
-		doc: "Time server of the node. Give an address: Talos cannot read a name in ip=, and a run leaves it out.",
+		doc: "NTP server of the node. Use an IP address: Talos cannot parse a hostname in ip=, so a run omits it.",
 	},
 	{
 		path: schematicPath, kind: image, example: "{customization: {extraKernelArgs: [net.ifnames=0]}}", set: func(n *Node, v value) { n.Schematic, n.SchematicID = v.schematic, v.text },
-		doc: "Schematic of the Talos image, as the Image Factory reads it, or the path of a file with it, relative to the inventory file with this field. The id is computed from it, and replaces a schematicID from above. It is one value and never merged with another.",
+		doc: "Schematic of the Talos image, in Image Factory format, or the path of a file with it, relative to the inventory file with this field. The ID is computed from it and overrides an inherited schematicID. It replaces an inherited value and is never merged.",
 	},
 	{
 		path: "schematicID", format: schematicFormat, example: schematic.Vanilla, set: func(n *Node, v value) { n.SchematicID = v.text },
-		doc: "Schematic of the Talos image, as the Image Factory shows it.",
+		doc: "Schematic ID of the Talos image, as the Image Factory shows it.",
 	},
 	{
 		path: "secretsBundle", format: pathFormat, example: "../configs/k8s-prod/secrets.sops.yaml", set: func(n *Node, v value) { n.SecretsBundle = v.text },
-		doc: "The cluster's secrets, as talosctl gen secrets writes them. Without machineConfig, the node's config is generated from them. Its path is read like that of machineConfig.",
+		doc: "The cluster's secrets, as talosctl gen secrets writes them. Without machineConfig, the node's config is generated from them. Its path is resolved as for machineConfig.",
 	},
 	{
 		path: "secureBoot", kind: flag, example: "true", set: func(n *Node, v value) { n.SecureBoot = v.flag },
-		doc: "Boot the signed image (UKI) by UEFI HTTP boot, for machines with Secure Boot switched on. It needs a mac or uuid, and takes no kernel arguments that are not in the image.",
+		doc: "Boot the signed image (UKI) by UEFI HTTP boot, for machines with Secure Boot enabled. It needs a mac or uuid, and accepts no kernel arguments that are not in the image.",
 	},
 	{
 		path: "serial", format: serialFormat, example: "S123456X0000001", set: func(n *Node, v value) { n.Serial = v.text },
-		doc: "Serial of the machine: that of system, board or chassis. The boards of one chassis may share it.",
+		doc: "System, board or chassis serial of the machine. Boards in the same chassis may share it.",
 	},
 	{
 		path: "talosVersion", format: versionFormat, example: "v1.14.1", set: func(n *Node, v value) { n.TalosVersion = v.text },
-		doc: "Version of Talos, " + supportedRange() + ".",
+		doc: "Talos version, " + supportedRange() + ".",
 	},
 	{
 		path: "talosconfig", format: pathFormat, example: "../configs/k8s-prod/talosconfig", set: func(n *Node, v value) { n.Talosconfig = v.text },
-		doc: "File with the credentials for the cluster's Talos API, as talosctl uses it. Without it, short-lived ones are made from secretsBundle. Its path is read like that of machineConfig.",
+		doc: "File with the credentials for the cluster's Talos API, as talosctl uses it. Without it, short-lived ones are issued from secretsBundle. Its path is resolved as for machineConfig.",
 	},
 	{
 		path: policyPath, kind: policy, example: `{windows: [{cron: "0 22 * * 1-5", duration: 6h, timeZone: Europe/Berlin}]}`, set: func(n *Node, v value) { n.Upgrade = v.policy },
-		doc: "When and how the cluster may be upgraded, for its _defaults.yaml. Without windows, those of provision.yaml count. Its checks and hooks are added to those of provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests say what the flags of `provision upgrade` and `provision config apply` say. It is one value and never merged with another.",
+		doc: "When and how the cluster may be upgraded. Set it in the cluster's _defaults.yaml. Without windows, those in provision.yaml apply. Its checks and hooks are added to those in provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests correspond to the flags of `provision upgrade` and `provision config apply`. It replaces an inherited value and is never merged.",
 	},
 	{
 		path: "uuid", format: uuidFormat, example: "4c4c4544-0042-4310-8031-b2c04f333334", set: func(n *Node, v value) { n.UUID = v.text },
@@ -283,15 +283,15 @@ var fields = []field{
 	},
 	{
 		path: "versionContract", format: contractFormat, example: "v1.14", set: func(n *Node, v value) { n.VersionContract = v.text },
-		doc: "Version of Talos whose defaults a generated machine config has. Leave it as it is when you upgrade.",
+		doc: "Talos version whose defaults a generated machine config uses. Do not change it when you upgrade.",
 	},
 	{
 		path: "vip", format: ipFormat, example: "10.20.0.10", set: func(n *Node, v value) { n.VIP = v.text },
-		doc: "Virtual IP that the control planes share, in the network of ip. Workers ignore it.",
+		doc: "VIP shared by the control planes, in the network of ip. Workers ignore it.",
 	},
 	{
 		path: "vlan", format: vlanFormat, example: "1234", set: func(n *Node, v value) { n.VLAN = v.text },
-		doc: "Tagged VLAN of ip on its card or bond, from 1 to 4094.",
+		doc: "Tagged VLAN of ip on its NIC or bond, from 1 to 4094.",
 	},
 }
 
@@ -323,8 +323,8 @@ var misplaced = map[string]string{
 	"filename":      "a node's hostname is the name of its file",
 	"version":       "did you mean talosVersion?",
 	"dns":           "did you mean dns0 and dns1?",
-	"customization": "a schematic file is no node: move it out of the inventory, or begin its name with _",
-	"<<":            "merge keys are not read: put shared values into a _defaults.yaml, or write them out",
+	"customization": "a schematic file is not a node: move it out of the inventory, or start its name with _",
+	"<<":            "merge keys are not supported: put shared values into a _defaults.yaml, or write them out",
 }
 
 // FieldInfo describes one field of the inventory for people.

@@ -25,7 +25,7 @@ func (f Findings) bounded() Findings {
 		if left.HasErrors() {
 			more.Severity = Error
 		}
-		more.Message, more.Hint = fmt.Sprintf("%d more findings from here on are left out", len(left)), "correct those above first"
+		more.Message, more.Hint = fmt.Sprintf("%d more findings are omitted", len(left)), "fix those above first"
 		kept = append(append(kept, f[start:start+maxPerFile]...), more)
 	}
 	return kept

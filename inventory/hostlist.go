@@ -28,7 +28,7 @@ func ParseHostlist(hosts string) ([]string, error) {
 			return nil, fmt.Errorf("host list %q: %w", clip(hosts), err)
 		}
 		if len(names)+len(expanded) > maxHosts {
-			return nil, fmt.Errorf("host list %q gives more than %d names: use * or --cluster", clip(hosts), maxHosts)
+			return nil, fmt.Errorf("host list %q expands to more than %d names: use * or --cluster", clip(hosts), maxHosts)
 		}
 		for _, name := range expanded {
 			if !seen[name] {
@@ -38,7 +38,7 @@ func ParseHostlist(hosts string) ([]string, error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("host list %q has no name: write it like node-[01-06,09]", clip(hosts))
+		return nil, fmt.Errorf("host list %q has no name: use a value like node-[01-06,09]", clip(hosts))
 	}
 	return names, nil
 }
@@ -58,11 +58,11 @@ func splitOutside(hosts string) ([]string, error) {
 			start = i + len(string(r))
 		}
 		if depth < 0 || depth > 1 {
-			return nil, fmt.Errorf("host list %q: the brackets do not match: write it like node-[01-06,09]", clip(hosts))
+			return nil, fmt.Errorf("host list %q: the brackets do not match: use a value like node-[01-06,09]", clip(hosts))
 		}
 	}
 	if depth != 0 {
-		return nil, fmt.Errorf("host list %q: a bracket is not closed: write it like node-[01-06,09]", clip(hosts))
+		return nil, fmt.Errorf("host list %q: a bracket is not closed: use a value like node-[01-06,09]", clip(hosts))
 	}
 	items = append(items, hosts[start:])
 	return slices.DeleteFunc(items, func(item string) bool { return item == "" }), nil
@@ -74,7 +74,7 @@ func expand(item string) ([]string, error) {
 	for rest := item; rest != ""; {
 		text, inside, found := strings.Cut(rest, "[")
 		if i := strings.IndexFunc(text, isNotName); i >= 0 {
-			return nil, fmt.Errorf("%q cannot be in a node's name: write names like node-01, or a pattern like node-0*", text[i:i+1])
+			return nil, fmt.Errorf("%q is not allowed in a node name: use names like node-01, or a pattern like node-0*", text[i:i+1])
 		}
 		if names = suffixed(names, []string{text}); !found {
 			break
@@ -86,7 +86,7 @@ func expand(item string) ([]string, error) {
 			return nil, err
 		}
 		if len(names)*len(alternatives) > maxHosts {
-			return nil, fmt.Errorf("%q gives more than %d names: use * or --cluster", clip(item), maxHosts)
+			return nil, fmt.Errorf("%q expands to more than %d names: use * or --cluster", clip(item), maxHosts)
 		}
 		names = suffixed(names, alternatives)
 	}
@@ -122,9 +122,9 @@ func ranges(list string) ([]string, error) {
 		case err1 != nil || err2 != nil:
 			return nil, fmt.Errorf("%q is not a number or a range like 01-06", clip(item))
 		case last < first:
-			return nil, fmt.Errorf("%q runs backwards: write %s-%s", item, high, low)
+			return nil, fmt.Errorf("%q is a descending range: use %s-%s", item, high, low)
 		case last-first+len(numbers) >= maxHosts:
-			return nil, fmt.Errorf("%q gives more than %d names: use * or --cluster", item, maxHosts)
+			return nil, fmt.Errorf("%q expands to more than %d names: use * or --cluster", item, maxHosts)
 		}
 		for n := first; n <= last; n++ {
 			numbers = append(numbers, fmt.Sprintf("%0*d", len(low), n))

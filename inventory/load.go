@@ -61,9 +61,9 @@ func unreadable(name string, err error) Finding {
 	if errors.As(err, &pathError) {
 		err = pathError.Err // the finding has the name of the file
 	}
-	hint := "check that it exists and may be read"
+	hint := "check that it exists and is readable"
 	if strings.Contains(err.Error(), "escapes") {
-		return Finding{Rule: RuleLinkOutside, File: name, Message: "the symbolic link leads out of the inventory", Hint: "copy the file into the inventory"}
+		return Finding{Rule: RuleLinkOutside, File: name, Message: "the symbolic link points outside the inventory", Hint: "copy the file into the inventory"}
 	}
 	return Finding{Rule: RuleUnreadable, File: name, Message: fmt.Sprintf("cannot be read: %v", err), Hint: hint}
 }

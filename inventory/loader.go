@@ -53,12 +53,12 @@ func NewLoader(dir string) *Loader {
 func (l *Loader) Reload() (tree *Tree, findings Findings, changed []string, err error) {
 	root, err := os.OpenRoot(l.dir)
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open inventory %s: %w; give the folder of the node files with --inventory", l.dir, err)
+		return nil, nil, nil, fmt.Errorf("open inventory %s: %w; specify the directory of the node files with --inventory", l.dir, err)
 	}
 	defer func() { _ = root.Close() }()
 	files, findings, err := walk(root, maxFiles)
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("read inventory %s: %w; give the folder of the node files with --inventory", l.dir, err)
+		return nil, nil, nil, fmt.Errorf("read inventory %s: %w; specify the directory of the node files with --inventory", l.dir, err)
 	}
 	changed = l.read(root, files)
 	tree = &Tree{Nodes: l.assemble(files)}
@@ -69,7 +69,7 @@ func (l *Loader) Reload() (tree *Tree, findings Findings, changed []string, err 
 	findings = slices.Concat(once(findings), duplicates(tree.Nodes), vipsFree(tree.Nodes), policyAgrees(tree.Nodes), folderNames(tree.Nodes))
 	if len(tree.Nodes) == 0 && len(findings) == 0 {
 		findings = append(findings, Finding{
-			Severity: Warning, Rule: RuleNoNodes, File: ".", Message: "the inventory has no node",
+			Severity: Warning, Rule: RuleNoNodes, File: ".", Message: "the inventory has no nodes",
 			Hint: "add a file like CLUSTER/node-01.yaml",
 		})
 	}

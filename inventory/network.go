@@ -36,7 +36,7 @@ func (n Node) Network() (Network, error) {
 	}
 	bits, _ := MaskBits(n.Netmask)
 	if w.Address = netip.PrefixFrom(ip, cmp.Or(bits, ip.BitLen())); ip.IsValid() && !w.Address.IsValid() {
-		return Network{}, fmt.Errorf("netmask: %s does not fit ip %s", n.Netmask, n.IP)
+		return Network{}, fmt.Errorf("netmask: %s does not match ip %s", n.Netmask, n.IP)
 	}
 	vlan, err := strconv.ParseUint(cmp.Or(n.VLAN, "0"), 10, 12)
 	if err != nil {

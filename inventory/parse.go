@@ -44,8 +44,8 @@ func parse(file string, content []byte, schematics SchematicReader) (layer, Find
 	p := &parser{file: file, schematics: schematics}
 	if secret.Encrypted(content) {
 		p.drop(Finding{
-			Rule: RuleUnreadable, Line: 1, Message: "the file is encrypted with sops, and the files of the inventory must be plain",
-			Hint: "run `sops decrypt --in-place` on it, and move its secrets into an encrypted file that dataFiles names, outside of the inventory or with a name that begins with _",
+			Rule: RuleUnreadable, Line: 1, Message: "the file is encrypted with sops, but inventory files must be plaintext",
+			Hint: "run `sops decrypt --in-place` on it, and move its secrets into an encrypted file listed in dataFiles, outside of the inventory or with a name that starts with _",
 		})
 	} else if root := p.root(content); root != nil {
 		p.mapping(root, "")
@@ -67,7 +67,7 @@ func (p *parser) root(content []byte) *yaml.Node {
 	case root.Kind != yaml.MappingNode:
 		p.drop(at(root, RuleSyntax, "", "the file is not a mapping", "write lines like \"serial: ABC123\""))
 	case bytes.IndexByte(content, '*') >= 0 && expandsTooFar(root): // an alias begins with *
-		p.drop(at(root, RuleAliases, "", "the file's aliases repeat its values too often", "write the values out"))
+		p.drop(at(root, RuleAliases, "", "the file's aliases expand to too many values", "write the values out"))
 	default:
 		return root
 	}
@@ -80,12 +80,12 @@ func (p *parser) mapping(node *yaml.Node, parent string) {
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key, val := node.Content[i], resolve(node.Content[i+1])
 		if key.Kind != yaml.ScalarNode {
-			p.drop(at(key, RuleSyntax, parent, "a key is not a word", "write lines like \"serial: ABC123\""))
+			p.drop(at(key, RuleSyntax, parent, "a key is not a string", "write lines like \"serial: ABC123\""))
 			continue
 		}
 		path := parent + key.Value
 		if line, twice := first[key.Value]; twice {
-			p.drop(at(key, RuleKeyTwice, path, fmt.Sprintf("%s is given twice", path), fmt.Sprintf("remove it here or in line %d", line)))
+			p.drop(at(key, RuleKeyTwice, path, fmt.Sprintf("%s is set twice", path), fmt.Sprintf("remove it here or in line %d", line)))
 			continue
 		}
 		first[key.Value] = key.Line
@@ -146,7 +146,7 @@ func (p *parser) read(f field, val *yaml.Node, l *leaf) bool {
 	case flag:
 		isTrue := strings.EqualFold(val.Value, "true")
 		if val.Kind != yaml.ScalarNode || val.ShortTag() != "!!bool" || !isTrue && !strings.EqualFold(val.Value, "false") {
-			p.drop(at(val, RuleWrongType, f.path, fmt.Sprintf("%s must be true or false, not %s", f.path, describe(val)), "write true or false without quotes"))
+			p.drop(at(val, RuleWrongType, f.path, fmt.Sprintf("%s must be true or false, not %s", f.path, describe(val)), "use true or false without quotes"))
 			return false
 		}
 		l.value.flag = isTrue
@@ -216,7 +216,7 @@ func (p *parser) isText(path string, val *yaml.Node) bool {
 	case "!!null":
 		p.drop(at(val, RuleWrongType, path, path+" has an empty item", "remove the item"))
 	default:
-		p.drop(at(val, RuleWrongType, path, fmt.Sprintf("%s has the tag %s", path, val.Tag), "tags are not read: write the plain value"))
+		p.drop(at(val, RuleWrongType, path, fmt.Sprintf("%s has the tag %s", path, val.Tag), "tags are not supported: write the plain value"))
 	}
 	return false
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoPassword means that a BMC has an address, but no way to its password.
-var ErrNoPassword = errors.New("no password is configured: give " + waysToPassword)
+var ErrNoPassword = errors.New("no password is configured: specify " + waysToPassword)
 
 // waysToPassword says how to give a password without writing it into the inventory.
 const waysToPassword = "bmc.passwordEnv, the name of an environment variable, bmc.passwordFile, the path of a file, or bmc.passwordCommand, a program that prints it"
@@ -48,7 +48,7 @@ func (b BMC) password(ctx context.Context, from Secrets) (string, error) {
 	case b.PasswordFile != "":
 		content, err := from.ReadFile(b.PasswordFile)
 		if err != nil {
-			return "", fmt.Errorf("%w: write the password to the file that bmc.passwordFile names", err)
+			return "", fmt.Errorf("%w: write the password to the file set in bmc.passwordFile", err)
 		}
 		if content, err = decryptPassword(ctx, b.PasswordFile, content); err != nil {
 			return "", err

@@ -22,7 +22,7 @@ func RunPasswordCommand(ctx context.Context, argv []string) ([]byte, error) {
 
 func runFor(ctx context.Context, limit time.Duration, argv []string) ([]byte, error) {
 	if len(argv) == 0 {
-		return nil, errors.New("passwordCommand is empty: give the program and its arguments")
+		return nil, errors.New("passwordCommand is empty: specify the program and its arguments")
 	}
 	output, err := secret.Command{Words: argv, Timeout: limit}.Run(ctx)
 	if err != nil {

@@ -123,12 +123,12 @@ func policyAgrees(nodes []Node) Findings {
 			continue
 		}
 		if n.Upgrade != other.Upgrade && !reflect.DeepEqual(n.Upgrade, other.Upgrade) {
-			findings = append(findings, n.report(RulePolicyDiffers, policyPath, "write it once, in the _defaults.yaml of the cluster's folder",
-				"upgrade says something else for %s than for %s of the same cluster", n.Name, other.Name)...)
+			findings = append(findings, n.report(RulePolicyDiffers, policyPath, "write it once, in the _defaults.yaml of the cluster's directory",
+				"upgrade differs between %s and %s in the same cluster", n.Name, other.Name)...)
 		}
 		if !reflect.DeepEqual(n.Bootstrap, other.Bootstrap) || n.BootstrapOrigin(0) != other.BootstrapOrigin(0) { // paths begin at the file
-			findings = append(findings, n.report(RuleBootstrapStep, bootstrapPath, "write it once, in the _defaults.yaml of the cluster's folder",
-				"bootstrap is not the same for %s and for %s of the same cluster", n.Name, other.Name)...)
+			findings = append(findings, n.report(RuleBootstrapStep, bootstrapPath, "write it once, in the _defaults.yaml of the cluster's directory",
+				"bootstrap differs between %s and %s in the same cluster", n.Name, other.Name)...)
 		}
 	}
 	return findings

@@ -58,9 +58,9 @@ func recognize(n Node, traits []identity.Trait, verdict identity.Verdict) Recogn
 			}
 		}
 	case n.BMC.Address != "" && len(traits) == 0:
-		r.Certainty, r.Reason = FromBMC, fmt.Sprintf("BMC %s is asked for serials, UUID and MACs", n.BMC.Address)
+		r.Certainty, r.Reason = FromBMC, fmt.Sprintf("BMC %s is queried for serials, UUID and MACs", n.BMC.Address)
 	case n.BMC.Address != "":
-		r.Certainty, r.Reason = FromBMC, fmt.Sprintf("%s, but BMC %s is asked for more", sharedTraits(traits), n.BMC.Address)
+		r.Certainty, r.Reason = FromBMC, fmt.Sprintf("%s, but BMC %s is queried for more", sharedTraits(traits), n.BMC.Address)
 	case len(traits) == 0:
 		r.Certainty, r.Reason = Unknown, "give it a bmc.address, serial, boardSerial, uuid or mac"
 	default:
@@ -73,7 +73,7 @@ func recognize(n Node, traits []identity.Trait, verdict identity.Verdict) Recogn
 func sharedTraits(traits []identity.Trait) string {
 	for _, t := range traits {
 		if len(t.Shared) > 0 {
-			return fmt.Sprintf("%s %s is also that of %s", t.Key, t.Value, some(t.Shared))
+			return fmt.Sprintf("%s %s is also used by %s", t.Key, t.Value, some(t.Shared))
 		}
 	}
 	return "the inventory contradicts itself"

@@ -43,7 +43,7 @@ func Schema() ([]byte, error) {
 	root := schema{
 		Schema: "https://json-schema.org/draft/2020-12/schema", ID: schemaID,
 		Title:       "provision inventory file",
-		Description: "A node, or the _defaults.yaml of a folder. The node's hostname is the name of its file.",
+		Description: "A node, or the _defaults.yaml of a directory. The node's hostname is the name of its file.",
 		Type:        []string{"object", "null"}, Properties: map[string]*schema{}, AdditionalProperties: false,
 	}
 	for i := range fields {

@@ -50,8 +50,8 @@ var forms = map[string]struct {
 	"object":  {"a mapping", "write its keys below it, indented", yaml.MappingNode, ""},
 	"array":   {"a list", "write \"- \" before each of its values, or [a, b]", yaml.SequenceNode, ""},
 	"string":  {"one value", "write it on one line, without brackets", yaml.ScalarNode, ""},
-	"boolean": {"true or false", "write true or false without quotes", yaml.ScalarNode, "!!bool"},
-	"integer": {"a whole number", "write it without quotes", yaml.ScalarNode, "!!int"},
+	"boolean": {"true or false", "use true or false without quotes", yaml.ScalarNode, "!!bool"},
+	"integer": {"an integer", "write it without quotes", yaml.ScalarNode, "!!int"},
 }
 
 var lineInText = regexp.MustCompile(`line \d+: `)
@@ -69,7 +69,7 @@ func (p *parser) readSchematic(val *yaml.Node, l *leaf) bool {
 	if err != nil {
 		// The line numbers in this error belong to another text.
 		reason := lineInText.ReplaceAllString(strings.TrimPrefix(err.Error(), "read the schematic: "), "")
-		p.drop(at(val, RuleInvalid, schematicPath, "schematic cannot be read: "+reason, "write it as the Image Factory shows it; a plain Talos is {customization: {}}"))
+		p.drop(at(val, RuleInvalid, schematicPath, "schematic is invalid: "+reason, "write it as the Image Factory shows it; vanilla Talos is {customization: {}}"))
 		return false
 	}
 	l.value.schematic, l.value.text = &read, id
@@ -126,7 +126,7 @@ func (p *parser) keysFit(node *yaml.Node, s schema, path string) bool {
 			}
 			p.drop(at(key, RuleUnknownKey, below, "unknown key "+below, hint))
 		case twice:
-			p.drop(at(key, RuleKeyTwice, below, below+" is given twice", fmt.Sprintf("remove it here or in line %d", line)))
+			p.drop(at(key, RuleKeyTwice, below, below+" is set twice", fmt.Sprintf("remove it here or in line %d", line)))
 		case p.fits(node.Content[i+1], *property, below):
 			continue
 		}
@@ -145,6 +145,6 @@ func schematicOnce(n Node) Findings {
 	if given.value.text == id {
 		return nil
 	}
-	return n.report(RuleTwoSchematics, "schematicID", "remove one of them, or unset the one from above with \"schematicID: null\" or \"schematic: null\"",
-		"%s has schematicID %s, but the id of its schematic (%s) is %s", n.Name, clip(given.value.text), n.Origin(schematicPath), id)
+	return n.report(RuleTwoSchematics, "schematicID", "remove one of them, or unset the inherited one with \"schematicID: null\" or \"schematic: null\"",
+		"%s has schematicID %s, but the ID of its schematic (%s) is %s", n.Name, clip(given.value.text), n.Origin(schematicPath), id)
 }

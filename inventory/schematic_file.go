@@ -114,17 +114,17 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 			err = withPath.Err
 		}
 		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s cannot be read: %v", clip(val.Value), err),
-			"write the file, or correct the path: relative ones begin in the folder of the file that states them"))
+			"create the file, or fix the path: a relative path is resolved from the file that contains it"))
 		return false
 	}
 	file := &parser{file: name}
 	switch root := file.root(content); {
 	case secret.Encrypted(content):
-		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory gets it as it is"})
+		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory receives it unchanged"})
 	case root != nil:
 		file.readSchematic(root, l)
 	case !file.layer.damaged:
-		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is empty", Hint: "a plain Talos is \"customization: {}\""})
+		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is empty", Hint: "vanilla Talos is \"customization: {}\""})
 	}
 	l.value.file, p.findings, p.layer.damaged = name, append(p.findings, file.findings...), p.layer.damaged || file.layer.damaged
 	return !file.layer.damaged

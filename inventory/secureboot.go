@@ -21,7 +21,7 @@ var signedArgs = []string{
 
 // signedHints say where else to write certain arguments, by prefix.
 var signedHints = []struct{ prefix, hint string }{
-	{"ip=", "let DHCP give the address (the node's mac and ip make a reservation)"},
+	{"ip=", "let DHCP assign the address (the node's mac and ip make a reservation)"},
 	{"talos.config", "apply the machine config to the node, or embed it in the schematic"},
 }
 
@@ -78,7 +78,7 @@ func argsAreSigned(n Node) (message, hint string) {
 		ignored = append(ignored, word)
 		advice := "put it into the schematic's extraKernelArgs, which are signed with the image"
 		if n.Schematic == nil {
-			advice = "write the schematic itself in place of schematicID, with it in the extraKernelArgs, which are signed with the image"
+			advice = "write the schematic itself instead of schematicID, with it in the extraKernelArgs, which are signed with the image"
 		}
 		for _, h := range signedHints {
 			if strings.HasPrefix(word, h.prefix) {
@@ -114,7 +114,7 @@ func vlanIsSigned(n Node) (message, hint string) {
 		return "", ""
 	}
 	return fmt.Sprintf("%s has secureBoot, and its signed image ignores the argument vlan=, so it would boot without vlan %s", n.Name, n.VLAN),
-		"unset it with \"vlan: null\" and make the VLAN the untagged one of its port, or put vlan= and ip=DEVICE:dhcp into the schematic's extraKernelArgs; its meta reaches only a virtual medium"
+		"unset it with \"vlan: null\" and make the VLAN the untagged one of its port, or put vlan= and ip=DEVICE:dhcp into the schematic's extraKernelArgs; its meta reaches only virtual media"
 }
 
 func bootIsUEFI(n Node) (message, hint string) {
@@ -132,7 +132,7 @@ func machineIsNamed(n Node) (message, hint string) {
 		return "", ""
 	}
 	return fmt.Sprintf("%s has secureBoot, but neither mac nor uuid, which identify its firmware when it requests its image", n.Name),
-		"give it a mac or a uuid (`provision inventory discover` reads them from its BMC), or boot it by bmc.boot: virtual-media"
+		"give it a mac or a uuid (`provision inventory discover` reads them from its BMC), or boot it with bmc.boot: virtual-media"
 }
 
 // addressIsGiven only warns, because another DHCP server may know the machine.

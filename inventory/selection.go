@@ -55,9 +55,9 @@ func (t *Tree) Select(sel Selection) ([]Node, error) {
 	}
 	switch {
 	case named && !labelled:
-		return nil, fmt.Errorf("no node of the selection has labels that fit %s: `provision inventory list -o json` shows the labels", sel.Selector)
+		return nil, fmt.Errorf("no selected node has labels that match %s: `provision inventory list -o json` shows the labels", sel.Selector)
 	case labelled && len(selected) == 0:
-		return nil, fmt.Errorf("every selected node is excluded: correct the exclusion %s", strings.Join(sel.Exclude, ","))
+		return nil, fmt.Errorf("every selected node is excluded: fix the exclusion %s", strings.Join(sel.Exclude, ","))
 	}
 	return selected, nil
 }
@@ -176,9 +176,9 @@ func (t *Tree) Node(name string) (Node, error) {
 		ids = append(ids, n.ID())
 	}
 	if ids = slices.Compact(ids); len(ids) == 1 {
-		return Node{}, fmt.Errorf("%s is given by %s and %s: rename one", name, found[0].File, found[1].File)
+		return Node{}, fmt.Errorf("%s is defined by both %s and %s: rename one", name, found[0].File, found[1].File)
 	}
-	return Node{}, fmt.Errorf("%s is a node of several clusters: say which with %s", name, strings.Join(ids, " or "))
+	return Node{}, fmt.Errorf("%s exists in several clusters: specify %s", name, strings.Join(ids, " or "))
 }
 
 // Clusters returns the names of all clusters, sorted.

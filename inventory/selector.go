@@ -21,7 +21,7 @@ type condition struct {
 // selectorPattern splits a condition into "!", key, operator and values.
 var selectorPattern = regexp.MustCompile(`^(!)?\s*([^\s=!(),]+)\s*(?:(==|=|!=)\s*([^\s=!(),]*)|\s(in|notin)\s*\(([^()]*)\))?$`)
 
-const selectorForm = "write it like role=worker,zone!=b,rack in (r1,r2),!spare"
+const selectorForm = "use a value like role=worker,zone!=b,rack in (r1,r2),!spare"
 
 // ParseSelector parses a label selector in the syntax of kubectl. Commas separate the conditions:
 // "key=value", "key==value", "key!=value", "key", "!key", "key in (a,b)" and "key notin (a,b)".

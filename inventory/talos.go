@@ -57,10 +57,10 @@ func talosMinorOf(version string) (talosMinor, bool) {
 
 func checkTalosVersion(v string) *problem {
 	if !versionPattern.MatchString(v) {
-		return wrong(RuleVersion, "write it like v1.14.1", "%q is not a Talos version", v)
+		return wrong(RuleVersion, "use a value like v1.14.1", "%q is not a Talos version", v)
 	}
 	if _, supported := talosMinorOf(v); !supported {
-		return wrong(RuleUnsupported, "write a version from "+supportedRange(), "%q is not supported", v)
+		return wrong(RuleUnsupported, "use a version from "+supportedRange(), "%q is not supported", v)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ var kubernetesPattern = regexp.MustCompile(`^v1\.(0|[1-9][0-9]*)\.(0|[1-9][0-9]*
 // checkKubernetesVersion checks the form only. The plan of an upgrade says whether the node's Talos runs it.
 func checkKubernetesVersion(v string) *problem {
 	if !kubernetesPattern.MatchString(v) {
-		return wrong(RuleVersion, "write it like v1.36.3", "%q is not a Kubernetes version", v)
+		return wrong(RuleVersion, "use a value like v1.36.3", "%q is not a Kubernetes version", v)
 	}
 	return nil
 }

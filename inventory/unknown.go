@@ -18,8 +18,8 @@ func unknownKey(key *yaml.Node, path, parent string) Finding {
 
 // clearPassword reports a key with a password, without its value (I9).
 func clearPassword(key *yaml.Node, path, name string) Finding {
-	return at(key, RuleClearPassword, path, name+": passwords are not written in the inventory",
-		"remove it and change the password, since it may be in the history of the files; then give "+waysToPassword)
+	return at(key, RuleClearPassword, path, name+": passwords are not allowed in the inventory",
+		"remove it and change the password, since it may be in the Git history; then specify "+waysToPassword)
 }
 
 // isSecret reports whether a key seems to contain a secret. Keys that say where a password is do

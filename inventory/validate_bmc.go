@@ -32,7 +32,7 @@ func bmcComplete(n Node) Findings {
 	if n.BMC.Address == "" || len(n.passwordWays()) > 0 {
 		return nil
 	}
-	return n.report(RuleNoPassword, "bmc.address", "give "+waysToPassword, "%s has a BMC, but no source for its password", n.Name)
+	return n.report(RuleNoPassword, "bmc.address", "specify "+waysToPassword, "%s has a BMC, but no source for its password", n.Name)
 }
 
 // bmcAddressed finds an address that was probably forgotten. Without it, a run waits for a person.
@@ -40,8 +40,8 @@ func bmcAddressed(n Node) Findings {
 	if !n.Install || n.BMC.Address != "" || n.BMC.Username == "" && len(n.passwordWays()) == 0 {
 		return nil
 	}
-	return n.reportNode(RuleNoBMCAddress, "install", "add bmc.address; if the machine has no BMC, say so with \"bmc: null\"",
-		"%s has an account for a BMC but no bmc.address, so a person must switch it on", n.Name)
+	return n.reportNode(RuleNoBMCAddress, "install", "add bmc.address; if the machine has no BMC, set \"bmc: null\"",
+		"%s has BMC credentials but no bmc.address, so it must be powered on manually", n.Name)
 }
 
 // fitsIPMI refuses what IPMI cannot do.
@@ -54,15 +54,15 @@ func fitsIPMI(n Node) Findings {
 	var found Findings
 	switch {
 	case n.BMC.Boot != "" && !strings.EqualFold(n.BMC.Boot, "pxe"):
-		found = n.report(RuleInvalid, "bmc.boot", "write pxe"+orRedfish, "%s is to boot by %s, which IPMI cannot order", n.Name, n.BMC.Boot)
+		found = n.report(RuleInvalid, "bmc.boot", "use pxe"+orRedfish, "%s is set to boot by %s, which IPMI does not support", n.Name, n.BMC.Boot)
 	case n.SecureBoot:
-		found = n.report(RuleInvalid, "secureBoot", "switch it off"+orRedfish, "%s needs an HTTP boot or virtual media for Secure Boot, which IPMI cannot order", n.Name)
+		found = n.report(RuleInvalid, "secureBoot", "disable it"+orRedfish, "%s needs an HTTP boot or virtual media for Secure Boot, which IPMI does not support", n.Name)
 	}
 	if len(n.BMC.Username) > longestUser {
-		found = append(found, n.report(RuleInvalid, "bmc.username", "use a shorter one"+orRedfish, "the BMC's user of %s has more than the %d bytes that IPMI allows", n.Name, longestUser)...)
+		found = append(found, n.report(RuleInvalid, "bmc.username", "use a shorter one"+orRedfish, "the BMC username of %s has more than the %d bytes that IPMI allows", n.Name, longestUser)...)
 	}
 	if n.BMC.System != "" {
-		found = append(found, n.report(RuleInvalid, "bmc.system", "leave it out"+orRedfish, "%s names a system, but an IPMI address has only one machine", n.Name)...)
+		found = append(found, n.report(RuleInvalid, "bmc.system", "remove it"+orRedfish, "%s specifies a system, but an IPMI address has only one machine", n.Name)...)
 	}
 	return found
 }

@@ -13,7 +13,7 @@ var networkRules = []func(Node, Network) Findings{vlanFits, bondFits, vipFits, r
 
 func networkFits(n Node) Findings {
 	if _, _, err := n.bond(); err != nil {
-		return n.report(RuleBond, "kernelArgs", "correct it, or describe the bond with the key bond", "%v", err)
+		return n.report(RuleBond, "kernelArgs", "fix it, or define the bond with the key bond", "%v", err)
 	}
 	w, err := n.Network()
 	if err != nil {
@@ -35,8 +35,8 @@ func vlanFits(n Node, w Network) Findings {
 		return n.report(RuleVLANUnused, "vlan", "set ip, or unset vlan with \"vlan: null\"", "%s has a vlan but no ip: it boots with DHCP and without the vlan", n.Name)
 	case n.runsTalos19() && (w.NeedsBootCard() || strings.HasPrefix(w.Link(), "enx")):
 		// Talos 1.9 takes every device of ip= that begins with enx for a MAC, also that of a VLAN.
-		return n.report(RuleVLANNowhere, "vlan", "set interface to the card's name, like ens1, or use Talos v1.10 or later",
-			"%s has a vlan on a card that is known only by its MAC, with which Talos %s cannot boot", n.Name, n.TalosVersion)
+		return n.report(RuleVLANNowhere, "vlan", "set interface to the NIC's name, like ens1, or use Talos v1.10 or later",
+			"%s has a vlan on a NIC that is known only by its MAC, with which Talos %s cannot boot", n.Name, n.TalosVersion)
 	}
 	return nil
 }
@@ -46,14 +46,14 @@ func bondFits(n Node, w Network) Findings {
 		if n.Bond.Mode == "" || n.IP == "" {
 			return nil
 		}
-		return n.reportNode(RuleBond, "bond.mode", "list its cards in bond.members, or unset the bond with \"bond: null\"", "%s has a bond without members", n.Name)
+		return n.reportNode(RuleBond, "bond.mode", "list its NICs in bond.members, or unset the bond with \"bond: null\"", "%s has a bond without members", n.Name)
 	}
 	cards := slices.Sorted(slices.Values(w.Cards()))
 	switch _, inArgs := n.bondArg(); {
 	case inArgs:
 		return n.report(RuleBond, "bond.members", "remove one of the two", "%s has a bond here, and bond= in its kernel arguments", n.Name)
 	case len(slices.Compact(cards)) < len(n.Bond.Members):
-		return n.report(RuleBond, "bond.members", "name each card once", "the bond of %s has the same card twice", n.Name)
+		return n.report(RuleBond, "bond.members", "list each NIC once", "the bond of %s has the same NIC twice", n.Name)
 	case n.IP == "":
 		return n.report(RuleBondUnused, "bond.members", "set ip, or unset the bond with \"bond: null\"", "%s has a bond but no ip: it boots with DHCP and without the bond", n.Name)
 	}
@@ -66,9 +66,9 @@ func vipFits(n Node, w Network) Findings {
 	switch {
 	case !w.VIP.IsValid():
 	case w.VIP == w.Gateway:
-		return n.report(RuleVIPTaken, "vip", "choose an address that no machine has", "the virtual IP %s is the address of the gateway", n.VIP)
+		return n.report(RuleVIPTaken, "vip", "choose an unused address", "the VIP %s is the address of the gateway", n.VIP)
 	case w.Address.Addr().Is4() && w.Address.Bits() < 31 && (w.VIP == w.Address.Masked().Addr() || w.VIP == broadcast(w.Address)):
-		return n.report(RuleVIPTaken, "vip", "choose an address between them", "the virtual IP %s is the first or the last address of the network %s", n.VIP, w.Address.Masked())
+		return n.report(RuleVIPTaken, "vip", "choose an address between them", "the VIP %s is the first or the last address of the network %s", n.VIP, w.Address.Masked())
 	}
 	return nil
 }
@@ -85,13 +85,13 @@ func vipsFree(nodes []Node) Findings {
 			owners[vip] = n
 		case owner.Cluster != n.Cluster:
 			findings = append(findings, n.report(RuleVIPTaken, "vip", "give each cluster its own",
-				"the virtual IP %s of the cluster %s is also that of %s (%s)", n.VIP, n.Cluster, owner.Cluster, owner.Origin("vip"))...)
+				"the VIP %s of the cluster %s is also used by %s (%s)", n.VIP, n.Cluster, owner.Cluster, owner.Origin("vip"))...)
 		}
 	}
 	for _, n := range nodes {
 		if owner, taken := owners[canonicalIP(n.IP)]; taken {
 			findings = append(findings, n.report(RuleVIPTaken, "ip", "give the node or vip another address",
-				"%s has the virtual IP %s (%s) as its own address", n.Name, n.IP, owner.Origin("vip"))...)
+				"%s has the VIP %s (%s) as its own address", n.Name, n.IP, owner.Origin("vip"))...)
 		}
 	}
 	return once(findings)
@@ -121,6 +121,6 @@ func namesLast(n Node, w Network) Findings {
 	if booted != "0" || installed == "0" || n.IP == "" || n.runsTalos19() || !slices.ContainsFunc(w.Cards(), kernelName.MatchString) {
 		return nil
 	}
-	return n.report(RuleCardRenamed, "kernelArgs", "put net.ifnames=0 into the extraKernelArgs of schematic, or give the card by its MAC",
-		"net.ifnames=0 in kernelArgs applies only to the boot from the network, so the installed node has no %s", strings.Join(w.Cards(), " or "))
+	return n.report(RuleCardRenamed, "kernelArgs", "put net.ifnames=0 into the extraKernelArgs of schematic, or specify the NIC by its MAC",
+		"net.ifnames=0 in kernelArgs applies only to the network boot, so the installed node has no %s", strings.Join(w.Cards(), " or "))
 }

@@ -83,7 +83,7 @@ func inCluster(n Node) Findings {
 	if n.Cluster != "" {
 		return nil
 	}
-	return n.reportNode(RuleNoCluster, "cluster", "move the file into a folder named after its cluster, or set cluster", "%s is in no cluster", n.Name)
+	return n.reportNode(RuleNoCluster, "cluster", "move the file into a directory named after its cluster, or set cluster", "%s does not belong to a cluster", n.Name)
 }
 
 // addressFits compares ip, netmask and gateway.
@@ -104,7 +104,7 @@ func addressFits(n Node) Findings {
 	}
 	network, err := ip.Prefix(bits)
 	if err != nil {
-		return n.report(RuleAddressFamily, "netmask", "write a netmask of the same kind as ip", "%s has netmask %s, which does not fit ip %s", n.Name, n.Netmask, n.IP)
+		return n.report(RuleAddressFamily, "netmask", "use a netmask of the same IP family as ip", "%s has netmask %s, which does not match ip %s", n.Name, n.Netmask, n.IP)
 	}
 	hostBits := ip.BitLen() - bits
 	switch {
@@ -113,10 +113,10 @@ func addressFits(n Node) Findings {
 	case hostBits > 1 && ip.Is4() && ip == broadcast(network):
 		return n.report(RuleIsBroadcast, "ip", "give the node another address", "ip %s of %s is the broadcast address of %s", n.IP, n.Name, network.Masked())
 	case hasGateway && gateway.Is4() != ip.Is4():
-		return n.report(RuleAddressFamily, "gateway", "write a gateway of the same kind as ip", "%s has gateway %s, which does not fit ip %s", n.Name, n.Gateway, n.IP)
+		return n.report(RuleAddressFamily, "gateway", "use a gateway of the same IP family as ip", "%s has gateway %s, which does not match ip %s", n.Name, n.Gateway, n.IP)
 	case hasGateway && hostBits > 1 && !gateway.IsLinkLocalUnicast() && !network.Contains(gateway):
-		return n.report(RuleGatewayOutside, "ip", fmt.Sprintf("correct ip, netmask (%s) or gateway (%s)", n.Origin("netmask"), n.Origin("gateway")),
-			"ip %s of %s and gateway %s are not in one network of netmask %s", n.IP, n.Name, n.Gateway, n.Netmask)
+		return n.report(RuleGatewayOutside, "ip", fmt.Sprintf("fix ip, netmask (%s) or gateway (%s)", n.Origin("netmask"), n.Origin("gateway")),
+			"ip %s of %s and gateway %s are not in the same subnet with netmask %s", n.IP, n.Name, n.Gateway, n.Netmask)
 	}
 	return nil
 }
@@ -126,8 +126,8 @@ func timeServerIsAddress(n Node) Findings {
 	if n.NTP == "" || n.IP == "" || n.timeServerIsAddress() {
 		return nil
 	}
-	return n.report(RuleTimeServerName, "ntp", "write the address of a time server, or unset ntp with \"ntp: null\"",
-		"ntp %s is a name, which Talos cannot read in ip=: a run leaves it out, and in static files it makes Talos ignore ip= and vlan= altogether", n.NTP)
+	return n.report(RuleTimeServerName, "ntp", "use the IP address of an NTP server, or unset ntp with \"ntp: null\"",
+		"ntp %s is a hostname, which Talos cannot parse in ip=: a run omits it, and in static files it makes Talos ignore ip= and vlan= altogether", n.NTP)
 }
 
 func broadcast(network netip.Prefix) netip.Addr {
@@ -152,7 +152,7 @@ func identifiable(n Node) Findings {
 		return nil
 	}
 	if n.NodeID != "" {
-		return n.reportNode(RuleUnidentified, "install", "write install: false into its file", "%s is marked install, but a nodeID identifies no machine that could be booted", n.Name)
+		return n.reportNode(RuleUnidentified, "install", "set install: false in its file", "%s is marked install, but a nodeID does not identify a bootable machine", n.Name)
 	}
 	return n.reportNode(RuleUnidentified, "install", "give it a bmc.address, serial, boardSerial, uuid or mac", "%s is marked install, but nothing identifies its machine", n.Name)
 }

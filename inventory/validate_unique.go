@@ -20,16 +20,16 @@ var unique = []struct {
 }{
 	{"name", RuleSameName, func(n Node) []string { return []string{n.Cluster + "/" + n.Name} }, "rename one of the files"},
 	{"ip", RuleSameIP, func(n Node) []string { return []string{canonicalIP(n.IP)} }, "give each node its own address"},
-	{"boardSerial", RuleSameBoardSerial, func(n Node) []string { return []string{identity.NormalizeSerial(n.BoardSerial)} }, "a board is one machine: correct one of them"},
-	{"uuid", RuleSameUUID, func(n Node) []string { return []string{identity.NormalizeUUID(n.UUID)} }, "correct one of them, or remove both if the machines really share it"},
-	{"mac", RuleSameMAC, func(n Node) []string { return mapped(n.MACs, identity.NormalizeMAC) }, "a network card is in one machine: correct one of them"},
+	{"boardSerial", RuleSameBoardSerial, func(n Node) []string { return []string{identity.NormalizeSerial(n.BoardSerial)} }, "a board belongs to one machine: fix one of them"},
+	{"uuid", RuleSameUUID, func(n Node) []string { return []string{identity.NormalizeUUID(n.UUID)} }, "fix one of them, or remove both if the machines really share it"},
+	{"mac", RuleSameMAC, func(n Node) []string { return mapped(n.MACs, identity.NormalizeMAC) }, "a NIC belongs to one machine: fix one of them"},
 	{"nodeID", RuleSameNodeID, func(n Node) []string { return []string{n.NodeID} }, "give each node the ID that `talosctl get identity` shows on it"},
 	{"interface", RuleSameMAC, func(n Node) []string { return cardMACs(n.Interface) }, ownCardHint},
 	{"bond.members", RuleSameMAC, func(n Node) []string { return cardMACs(n.Bond.Members...) }, ownCardHint},
-	{"bmc.address", RuleSameBMC, func(n Node) []string { return []string{n.BMC.Key()} }, "correct one of them, or set bmc.system if one BMC serves several systems"},
+	{"bmc.address", RuleSameBMC, func(n Node) []string { return []string{n.BMC.Key()} }, "fix one of them, or set bmc.system if one BMC serves several systems"},
 }
 
-const ownCardHint = "a network card is in one machine: give each node its own MAC, or use the card's name"
+const ownCardHint = "a NIC belongs to one machine: give each node its own MAC, or use the NIC's name"
 
 // duplicates reports shared values at every place where they are written.
 func duplicates(nodes []Node) Findings {
@@ -50,7 +50,7 @@ func duplicateSerials(nodes []Node) Findings {
 		if toldApart(sharing) {
 			continue
 		}
-		findings = append(findings, report(sharing, "serial", RuleSameSerial, "give each of them boardSerial, uuid, mac or bmc.address, or correct one")...)
+		findings = append(findings, report(sharing, "serial", RuleSameSerial, "give each of them boardSerial, uuid, mac or bmc.address, or fix one")...)
 	}
 	either := func(n Node) []string {
 		return mapped([]string{n.Serial, n.BoardSerial}, identity.NormalizeSerial)
@@ -76,7 +76,7 @@ func crossed(sharing group) Findings {
 		}
 		i := slices.IndexFunc(boards, func(other Node) bool { return other.File != n.File })
 		if i >= 0 {
-			findings = append(findings, n.report(RuleSameBoardSerial, "serial", "a board is one machine: correct one of them",
+			findings = append(findings, n.report(RuleSameBoardSerial, "serial", "a board belongs to one machine: fix one of them",
 				"serial %s of %s is the boardSerial of %s (%s)", n.Serial, n.Name, boards[i].Name, boards[i].Origin("boardSerial"))...)
 		}
 	}
@@ -160,7 +160,7 @@ func report(sharing group, field string, rule Rule, hint string) Findings {
 	if len(order) == 1 {
 		return Findings{{
 			Severity: rule.severity(), Rule: rule, File: order[0].File, Line: order[0].Line, Column: order[0].Column, Field: field, Hint: hint,
-			Message: fmt.Sprintf("%s gives one value to %s", field, some(names(sharing.nodes))),
+			Message: fmt.Sprintf("%s assigns the same value to %s", field, some(names(sharing.nodes))),
 		}}
 	}
 	var findings Findings
@@ -176,7 +176,7 @@ func report(sharing group, field string, rule Rule, hint string) Findings {
 		}
 		findings = append(findings, Finding{
 			Severity: rule.severity(), Rule: rule, File: o.File, Line: o.Line, Column: o.Column, Field: field, Hint: hint,
-			Message: fmt.Sprintf("%s is also that of %s", subject(places[o], field, sharing.value), some(others)),
+			Message: fmt.Sprintf("%s is also used by %s", subject(places[o], field, sharing.value), some(others)),
 		})
 	}
 	return findings

@@ -62,7 +62,7 @@ func walk(root *os.Root, most int) ([]file, Findings, error) {
 		return nil
 	})
 	if err == nil && len(w.files) > most {
-		err = fmt.Errorf("it has more than %d files, which is the limit: divide it into several inventories, each with a controller of its own", most)
+		err = fmt.Errorf("it has more than %d files, which is the limit: split it into several inventories, each with its own controller", most)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -88,10 +88,10 @@ func (w *walker) follow(name string) fs.FileInfo {
 		w.findings = append(w.findings, unreadable(name, err))
 	case info.IsDir():
 		w.findings = append(w.findings, Finding{
-			Rule: RuleNotAFile, File: name, Message: "a symbolic link to a folder is not followed", Hint: "move the folder here or link its files one by one",
+			Rule: RuleNotAFile, File: name, Message: "a symbolic link to a directory is not followed", Hint: "move the directory here or link its files one by one",
 		})
 	case !info.Mode().IsRegular():
-		w.findings = append(w.findings, Finding{Rule: RuleNotAFile, File: name, Message: "does not lead to a regular file", Hint: "remove it from the inventory"})
+		w.findings = append(w.findings, Finding{Rule: RuleNotAFile, File: name, Message: "does not point to a regular file", Hint: "remove it from the inventory"})
 	default:
 		return info
 	}
@@ -103,14 +103,14 @@ func (w *walker) file(name string, info fs.FileInfo) {
 	isDefaults := stem(name) == "_defaults"
 	switch other, twice := w.defaults[path.Dir(name)]; {
 	case isDefaults && twice:
-		w.findings = append(w.findings, Finding{Rule: RuleDefaultsTwice, File: name, Message: "the folder has two files of defaults", Hint: "move its values into " + other})
+		w.findings = append(w.findings, Finding{Rule: RuleDefaultsTwice, File: name, Message: "the directory has two defaults files", Hint: "move its values into " + other})
 		return
 	case isDefaults:
 		w.defaults[path.Dir(name)] = name
 	case strings.HasPrefix(path.Base(name), "_"):
 		if Nearest(stem(name), []string{"_defaults"}) != "" {
 			w.findings = append(w.findings, Finding{
-				Severity: Warning, Rule: RuleIgnored, File: name, Message: "the file is ignored, because its name begins with _", Hint: "did you mean _defaults.yaml?",
+				Severity: Warning, Rule: RuleIgnored, File: name, Message: "the file is ignored, because its name starts with _", Hint: "did you mean _defaults.yaml?",
 			})
 		}
 		return
@@ -139,9 +139,9 @@ func (w *walker) unread(name string) {
 	f := Finding{Severity: Warning, Rule: RuleIgnored, File: name, Message: "the file is not read, because its name does not end in .yaml"}
 	switch ext := path.Ext(base); {
 	case isYAML(strings.ToLower(base)):
-		f.Hint = "call it " + strings.TrimSuffix(base, ext) + ".yaml"
+		f.Hint = "rename it to " + strings.TrimSuffix(base, ext) + ".yaml"
 	case slices.Contains(spreadsheets, strings.ToLower(ext)):
-		f.Hint = "make a file for each machine of it: provision inventory import FILE --cluster NAME --write"
+		f.Hint = "generate node files from it: provision inventory import FILE --cluster NAME --write"
 	default:
 		return
 	}

@@ -15,10 +15,10 @@ import (
 func inventoryCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "inventory",
-		Short: "Show, check and write the inventory",
-		Long: `The inventory is a folder of YAML files. Each node has a file, and _defaults.yaml files
-contain what many nodes have in common (docs/inventory.md). These commands contact no
-machine. The exception is discover, which asks BMCs.`,
+		Short: "Show, validate and generate the inventory",
+		Long: `The inventory is a directory of YAML files. Each node has a file, and _defaults.yaml files
+hold shared values (docs/inventory.md). These commands do not contact any
+machine, except for discover, which queries BMCs.`,
 		Example: `  provision inventory validate
   provision inventory list --cluster k8s-prod`,
 	},

@@ -33,7 +33,7 @@ func discoverCommand(a *app) *cobra.Command {
 	var f discoverFlags
 	c := &cobra.Command{
 		Use:   "discover --bmc CIDR|LIST|FILE",
-		Short: "Ask BMCs for their machines, and write node files from the answers",
+		Short: "Query BMCs and generate node files for their machines",
 		Long: `discover logs in to each BMC once, reads serial, board serial, UUID and MACs, and
 logs out. It changes nothing on any machine. A machine that the inventory does not
 have gets a new node file. If a node has this bmc.address, or is recognised and has
@@ -42,12 +42,12 @@ what it would write. See docs/discover.md.
 
 With --complete, a new node also gets a role, the next free address of the cluster's
 range, and the network, NIC and install disk that its siblings have. It needs no state.
-A node whose disk cannot be told stops in maintenance, and discover says so.
+A node whose disk cannot be determined stops in maintenance mode, and discover reports it.
 
-User and password come from the flags. Without them, they come from the node with that
+Credentials come from the flags. Without them, they come from the node with that
 bmc.address, or from _defaults.yaml.
 
-Exit status: 0 done; 1 no BMC answered, one refused the password, or the scan was
+Exit status: 0 done; 1 no BMC responded, one rejected the credentials, or the scan was
 stopped; 2 usage, configuration or inventory error; 3 some machines are in conflict
 and need your decision, and the others were written.`,
 		Example: `  provision inventory discover --bmc 10.99.0.0/28 --cluster k8s-prod
@@ -61,7 +61,7 @@ and need your decision, and the others were written.`,
 	}
 	p := c.Flags()
 	f.addBMCFlags(p)
-	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "names of new nodes; the numbers continue after the highest one of the cluster")
+	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "name pattern for new nodes; numbering continues after the highest number in the cluster")
 	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
 	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
@@ -70,14 +70,14 @@ and need your decision, and the others were written.`,
 
 // addBMCFlags adds the flags that say which BMCs are asked, and how.
 func (f *discoverFlags) addBMCFlags(p *pflag.FlagSet) {
-	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, a list with commas (host, host:port, https://host), or a file with one on each line; ipmi:// before a host or a network asks by IPMI")
-	p.Uint16Var(&f.port, "port", 443, "port of addresses that have none")
-	p.StringVar(&f.username, "username", "", "user of the BMCs")
+	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, a comma-separated list (host, host:port, https://host), or a file with one per line; prefix a host or network with ipmi:// to use IPMI")
+	p.Uint16Var(&f.port, "port", 443, "port for addresses that do not specify one")
+	p.StringVar(&f.username, "username", "", "BMC username")
 	p.StringVar(&f.passwordEnv, "password-env", "", "environment variable that holds the password")
 	p.StringVar(&f.passwordFile, "password-file", "", "file that holds the password")
-	p.StringVar(&f.caFile, "ca-file", "", "PEM file of the authority that signed the BMCs' certificates")
+	p.StringVar(&f.caFile, "ca-file", "", "PEM file of the CA that signed the BMC certificates")
 	p.BoolVar(&f.insecure, "insecure", false, "accept any certificate")
-	p.DurationVar(&f.timeout, "timeout", 3*time.Second, "how long an address may take to accept a connection")
+	p.DurationVar(&f.timeout, "timeout", 3*time.Second, "connection timeout per address")
 }
 
 // clusterName matches the names that a folder of the inventory can have.
@@ -86,13 +86,13 @@ var clusterName = regexp.MustCompile(`^[^/\\\s._][^/\\\s]*$`)
 func (f discoverFlags) check(cluster string) error {
 	switch {
 	case f.bmcs == "":
-		return usageError("name the BMCs: --bmc 10.0.0.0/28, a list with commas, or a file")
+		return usageError("specify the BMCs: --bmc 10.0.0.0/28, a comma-separated list, or a file")
 	case !clusterName.MatchString(cluster):
-		return usageError("--cluster %q cannot be a folder of the inventory: give a name without spaces and slashes", cluster)
+		return usageError("--cluster %q is not a valid directory name: use a name without spaces or slashes", cluster)
 	case f.passwordEnv != "" && f.passwordFile != "":
-		return usageError("--password-env and --password-file: give one of them")
+		return usageError("--password-env and --password-file are mutually exclusive: pass only one")
 	case f.insecure && f.caFile != "":
-		return usageError("--insecure and --ca-file: give one of them")
+		return usageError("--insecure and --ca-file are mutually exclusive: pass only one")
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (a *app) checkAccounts(ctx context.Context, jobs []discovery.Job) error {
 	for _, j := range jobs {
 		b := j.BMC
 		if b.Username == "" || b.PasswordEnv == "" && b.PasswordFile == "" && len(b.PasswordCommand) == 0 {
-			return usageError("no user or password for BMC %s: give --username, and --password-env or --password-file, or bmc.username and bmc.passwordEnv in a _defaults.yaml", j.Address)
+			return usageError("missing credentials for BMC %s: pass --username, and --password-env or --password-file, or set bmc.username and bmc.passwordEnv in a _defaults.yaml", j.Address)
 		}
 		source := [2]string{b.PasswordEnv, b.PasswordFile}
 		if len(b.PasswordCommand) > 0 || checked[source] {

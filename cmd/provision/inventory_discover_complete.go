@@ -28,9 +28,9 @@ type completion struct {
 type driveKey struct{ address, system string }
 
 func (c *completion) addFlags(p *pflag.FlagSet) {
-	p.BoolVar(&c.complete, "complete", false, "give the new nodes a role, an address, and the network and install disk of their siblings")
-	p.StringVar(&c.role, "role", "", "with --complete: worker or controlplane (default: that of _defaults.yaml, or else worker)")
-	p.StringVar(&c.addresses, "addresses", "", "with --complete: the cluster's range as FIRST-LAST, which is recorded (default: addresses of _defaults.yaml)")
+	p.BoolVar(&c.complete, "complete", false, "assign the new nodes a role, an address, and the network and install disk of their siblings")
+	p.StringVar(&c.role, "role", "", "with --complete: worker or controlplane (default: the role in _defaults.yaml, otherwise worker)")
+	p.StringVar(&c.addresses, "addresses", "", "with --complete: the cluster's address range as FIRST-LAST, which is saved (default: addresses in _defaults.yaml)")
 }
 
 // prepare checks what can be checked before any BMC is asked.
@@ -39,20 +39,20 @@ func (c *completion) prepare(s *session, changed func(flag string) bool) error {
 	text := cmp.Or(c.addresses, l.RecordedPool())
 	switch {
 	case !c.complete && (changed("role") || changed("addresses")):
-		return usageError("--role and --addresses need --complete")
+		return usageError("--role and --addresses require --complete")
 	case !c.complete:
 		return nil
 	case changed("role") && c.role != layout.Worker && c.role != layout.ControlPlane:
-		return usageError("--role %q: give worker or controlplane", c.role)
+		return usageError("--role %q: specify worker or controlplane", c.role)
 	case !slices.ContainsFunc(l.Nodes, func(n *layout.Node) bool { return n.IP != "" }):
-		return usageError("no node of %s has an address that --complete could follow: leave it out, and run `provision cluster init %[1]s` afterwards", l.Name)
+		return usageError("no node of %s has an address that --complete could follow: omit the flag, and run `provision cluster init %[1]s` afterwards", l.Name)
 	case text == "":
-		return usageError("the inventory has no range of addresses for %s: give --addresses FIRST-LAST once, and it is recorded", l.Name)
+		return usageError("the inventory has no address range for %s: pass --addresses FIRST-LAST once, and it is saved", l.Name)
 	}
 	site := s.layoutSite()
 	pool, err := l.ParsePool(text, site)
 	if err != nil {
-		return usageError("the addresses %s: %v", text, err)
+		return usageError("address range %s: %v", text, err)
 	}
 	c.drives = &sync.Map{}
 	c.wanted = layout.Completion{Role: c.role, Pool: pool, Site: site, Unchecked: s.config.Talos.Delivery == string(provisioner.DeliverByURL)}

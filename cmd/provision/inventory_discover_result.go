@@ -42,15 +42,15 @@ func (d *discoveryResult) status(answered int) error {
 	conflicts := d.report.Count(discovery.Conflict)
 	switch {
 	case d.stopped:
-		return &statusError{exitFailed, "three BMCs in a row refused the user name or password: no other was asked, so that no account is locked, and nothing was written; check --username and the password"}
+		return &statusError{exitFailed, "three BMCs in a row rejected the credentials: the scan was stopped to avoid an account lockout, and nothing was written; check --username and the password"}
 	case answered == 0 && refused+d.bmcs(func(s discovery.Status) bool { return s == discovery.Failed }) > 0:
-		return &statusError{exitFailed, "no BMC has shown its machine: the reasons are above"}
+		return &statusError{exitFailed, "no BMC reported a machine: see the errors above"}
 	case answered == 0:
-		return &statusError{exitFailed, "no BMC answered: check --bmc, and the network to the BMCs"}
+		return &statusError{exitFailed, "no BMC responded: check --bmc and the connectivity to the BMCs"}
 	case conflicts > 0:
-		return &statusError{exitRefused, fmt.Sprintf("%d machines are in conflict, see above: nothing is written for them before a person decides", conflicts)}
+		return &statusError{exitRefused, fmt.Sprintf("%d machines are in conflict, see above: nothing is written for them until you resolve the conflicts", conflicts)}
 	case refused > 0:
-		return &statusError{exitFailed, fmt.Sprintf("%d BMCs refused the user name or password, see above", refused)}
+		return &statusError{exitFailed, fmt.Sprintf("%d BMCs rejected the credentials, see above", refused)}
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (d *discoveryResult) write() error {
 func writeNodeFiles(dir string, changes []discovery.Change) ([]string, error) {
 	written, err := discovery.Write(dir, changes)
 	if err != nil {
-		return written, &statusError{exitFailed, fmt.Sprintf("%v (%d files were written before)", err, len(written))}
+		return written, &statusError{exitFailed, fmt.Sprintf("%v (%d files were already written)", err, len(written))}
 	}
 	return written, nil
 }
@@ -114,13 +114,13 @@ func (d *discoveryResult) print(write bool, answered int) error {
 			say(d.out, "\n%s", lines(c.Diff()))
 		}
 	}
-	say(d.out, "\n%d BMCs answered of %d; new nodes: %d, added to: %d, unchanged: %d, conflicts: %d\n", answered, d.bmcs(func(discovery.Status) bool { return true }),
+	say(d.out, "\n%d of %d BMCs responded; new nodes: %d, updated: %d, unchanged: %d, conflicts: %d\n", answered, d.bmcs(func(discovery.Status) bool { return true }),
 		d.report.Count(discovery.Add), d.report.Count(discovery.Patch), d.report.Count(discovery.Unchanged), d.report.Count(discovery.Conflict))
 	switch {
 	case len(d.written) > 0:
-		say(d.out, "written below %s: %s\n", d.dir, strings.Join(d.written, ", "))
+		say(d.out, "written to %s: %s\n", d.dir, strings.Join(d.written, ", "))
 	case !write && len(d.report.Changes) > 0 && !d.stopped:
-		say(d.out, "nothing was written: give --write to write these files below %s\n", d.dir)
+		say(d.out, "nothing was written: pass --write to write these files to %s\n", d.dir)
 	}
 	return nil
 }
@@ -130,10 +130,10 @@ func (d *discoveryResult) printChassis() {
 	for _, c := range d.report.Chassis {
 		say(d.out, "\n%s: shared by %s", c, strings.Join(c.Nodes, ", "))
 		if c.ToldApartBy == "" {
-			say(d.out, "; nothing tells them apart\n")
+			say(d.out, "; nothing distinguishes them\n")
 			continue
 		}
-		say(d.out, "; told apart by %s:\n", c.ToldApartBy)
+		say(d.out, "; distinguished by %s:\n", c.ToldApartBy)
 		for i, node := range c.Nodes {
 			say(d.out, "  %s  %s\n", node, c.Values[i])
 		}

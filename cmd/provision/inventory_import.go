@@ -31,14 +31,14 @@ func (f importFlags) options() (sheet.Options, error) {
 	for _, text := range f.columns {
 		heading, field, found := strings.Cut(text, "=")
 		if !found {
-			return o, usageError("--column %s has no =: write it like --column 'Management IP=ip'", text)
+			return o, usageError("--column %s has no =: use a value like --column 'Management IP=ip'", text)
 		}
 		o.Columns[heading] = strings.TrimSpace(field)
 	}
 	for _, text := range f.where {
 		heading, value, found := strings.Cut(text, "=")
 		if !found || strings.HasSuffix(heading, "!") {
-			return o, usageError("--where %s is not HEADING=VALUE: name the rows that you want, as in --where Role=Server", text)
+			return o, usageError("--where %s is not HEADING=VALUE: select rows with a filter such as --where Role=Server", text)
 		}
 		heading = strings.ToLower(strings.TrimSpace(heading))
 		o.Where[heading] = append(o.Where[heading], strings.TrimSpace(value))
@@ -50,12 +50,12 @@ func importCommand(a *app) *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Write node files from a table that a spreadsheet saved as CSV",
-		Long: `import makes a node file for each row of a table, such as a spreadsheet or an export of
-NetBox's devices. Existing files are not changed. Without --write, it only shows what it
+		Short: "Generate node files from a CSV file",
+		Long: `import creates a node file for each row of a table, such as a spreadsheet or an export of
+NetBox devices. Existing files are not changed. Without --write, it only shows what it
 would write. It recognises separators, encodings and the usual headings: name, ip, mac,
-serial, board serial, uuid, bmc, site, rack, role and others. It says how it has read each
-column, and which rows it has left out. Rows without a cluster belong to the one of
+serial, board serial, uuid, bmc, site, rack, role and others. It reports how it mapped each
+column and which rows it skipped, and warns about doubtful values. Rows without a cluster use
 --cluster. FILE may be - for standard input.
 
 Exit status: 0 done; 1 a file could not be written; 2 the table, the configuration or
@@ -67,8 +67,8 @@ the inventory has an error, and nothing was written.`,
 	}
 	c.Flags().BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
 	c.Flags().BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
-	c.Flags().StringArrayVar(&f.columns, "column", nil, "read a column as this field, as `HEADING=FIELD`, or leave it out, as HEADING=; may be repeated")
-	c.Flags().StringArrayVar(&f.where, "where", nil, "only the rows with this value, as `HEADING=VALUE`; values of one column add up, and all columns must match")
+	c.Flags().StringArrayVar(&f.columns, "column", nil, "map a column to a field with `HEADING=FIELD`, or skip it with HEADING=; may be repeated")
+	c.Flags().StringArrayVar(&f.where, "where", nil, "import only rows that match `HEADING=VALUE`; values of one column are ORed, different columns are ANDed")
 	return c
 }
 
@@ -106,7 +106,7 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	}
 	a.printTableFindings(findings, file, rows)
 	if findings.HasErrors() {
-		return usageError("with these files the inventory would have the errors above: correct the table, or leave out rows with --where or a column with --column 'HEADING='; nothing was written")
+		return usageError("with these files the inventory would have the errors above: fix the table, or skip rows with --where or a column with --column 'HEADING='; nothing was written")
 	}
 	if f.write {
 		if _, err := writeNodeFiles(c.Inventory, changes); err != nil {
@@ -152,15 +152,15 @@ func (a *app) nodeFiles(table sheet.Table, folder, file string, install bool) (c
 		name, cluster := row.Values["name"], cmp.Or(row.Values["cluster"], a.flags.cluster)
 		switch {
 		case name == "":
-			return nil, nil, nil, usageError("%s, line %d: the machine has no name: fill in the column name", file, row.Line)
+			return nil, nil, nil, usageError("%s, line %d: the machine has no name: fill in the name column", file, row.Line)
 		case cluster == "":
-			return nil, nil, nil, usageError("%s, line %d: %s has no cluster: give --cluster NAME, or a column cluster", file, row.Line, name)
+			return nil, nil, nil, usageError("%s, line %d: %s has no cluster: pass --cluster NAME, or add a cluster column", file, row.Line, name)
 		case !clusterName.MatchString(cluster) || !clusterName.MatchString(name):
-			return nil, nil, nil, usageError("%s, line %d: %q and %q cannot be a folder and a file: write them without spaces and slashes", file, row.Line, cluster, name)
+			return nil, nil, nil, usageError("%s, line %d: %q and %q must be valid directory and file names: remove spaces and slashes", file, row.Line, cluster, name)
 		}
 		node := path.Join(cluster, name+".yaml")
 		if first, twice := rows[node]; twice {
-			return nil, nil, nil, usageError("%s, line %d: %s is in line %d too: give each machine a name of its own", file, row.Line, name, first.Line)
+			return nil, nil, nil, usageError("%s, line %d: %s is also on line %d: give each machine a unique name", file, row.Line, name, first.Line)
 		}
 		rows[node] = row
 		if _, err := os.Lstat(filepath.Join(folder, filepath.FromSlash(node))); err == nil {
@@ -224,26 +224,26 @@ func (a *app) printImport(r importResult, changes []discovery.Change, secret []s
 	for i, c := range r.Columns {
 		read[i] = c.Heading + " as " + c.Field
 	}
-	say(a.out, "These columns were read: %s\n", strings.Join(read, ", "))
+	say(a.out, "Mapped columns: %s\n", strings.Join(read, ", "))
 	for _, c := range r.Rivals {
-		say(a.out, "The column %s was left out, because another one gives %s. To read it, give --column '%s=FIELD'\n", c.Heading, c.Field, c.Heading)
+		say(a.out, "Skipped column %s: another column provides %s. To import it, pass --column '%s=FIELD'\n", c.Heading, c.Field, c.Heading)
 	}
 	for _, s := range r.Skipped {
-		say(a.out, "Line %d (%s) was left out, because %s\n", s.Line, cmp.Or(s.Name, "no name"), s.Reason)
+		say(a.out, "Skipped line %d (%s): %s\n", s.Line, cmp.Or(s.Name, "no name"), s.Reason)
 	}
 	if len(r.Ignored) > 0 {
-		say(a.out, "These columns are not known, so they were left out: %s\n", lines(strings.Join(r.Ignored, ", ")))
+		say(a.out, "Skipped unknown columns: %s\n", lines(strings.Join(r.Ignored, ", ")))
 	}
 	if len(secret) > 0 {
-		say(a.out, "The columns %s were left out: an inventory holds no password. Name a variable or a file in _defaults.yaml: bmc.passwordEnv or bmc.passwordFile\n", lines(strings.Join(secret, ", ")))
+		say(a.out, "Skipped columns %s: the inventory must not contain passwords. Reference a variable or a file in _defaults.yaml: bmc.passwordEnv or bmc.passwordFile\n", lines(strings.Join(secret, ", ")))
 	}
 	if len(r.Present) > 0 {
-		say(a.out, "%d files exist already and were not changed: %s\n", len(r.Present), strings.Join(r.Present, ", "))
+		say(a.out, "%d files already exist and were not changed: %s\n", len(r.Present), strings.Join(r.Present, ", "))
 	}
 	switch {
 	case r.Written:
-		say(a.out, "%d node files were written below %s\n", len(r.Files), folder)
+		say(a.out, "%d node files were written to %s\n", len(r.Files), folder)
 	case len(r.Files) > 0:
-		say(a.out, "%d node files would be written below %s: give --write to write them\n", len(r.Files), folder)
+		say(a.out, "%d node files would be written to %s: pass --write to write them\n", len(r.Files), folder)
 	}
 }

@@ -11,8 +11,8 @@ import (
 func inventoryListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the nodes, and how each of them will be recognised",
-		Long: `list shows the selected nodes, how each will be recognised, and whether that is unique
+		Short: "List the nodes and how each is identified",
+		Long: `list shows the selected nodes, how each is identified, and whether that is unique
 among all nodes of the inventory. It also lists an inventory with errors, and prints
 the errors to standard error.
 
@@ -102,7 +102,7 @@ func recognised(n listedNode) (by, unique string) {
 	case inventory.Unique:
 		return string(r.Key) + " " + r.Value, "yes"
 	case inventory.FromBMC:
-		unique = "learnt from the BMC"
+		unique = "read from the BMC"
 		if len(r.Traits) > 0 { // the inventory has values, but other nodes have the same
 			unique += " (" + r.Reason + ")"
 		}

@@ -29,11 +29,11 @@ func (r inventoryRead) String() string {
 	case r.Daemon && r.Commit != "":
 		return fmt.Sprintf("the daemon's, commit %.12s of %s", r.Commit, r.Source)
 	case r.Daemon:
-		return "the daemon's, folder " + r.Source
+		return "the daemon's, directory " + r.Source
 	case r.Commit != "":
-		return fmt.Sprintf("folder %s, a working copy of commit %.12s", r.Source, r.Commit)
+		return fmt.Sprintf("directory %s, a working copy of commit %.12s", r.Source, r.Commit)
 	}
-	return "folder " + r.Source
+	return "directory " + r.Source
 }
 
 // public is String for a comment, whose readers have no use for the paths of a host.
@@ -42,7 +42,7 @@ func (r inventoryRead) public() string {
 	case r.Daemon && r.Commit != "":
 		return fmt.Sprintf("the daemon's, commit %.12s", r.Commit)
 	case r.Daemon:
-		return "the daemon's folder"
+		return "the daemon's directory"
 	case r.Commit != "":
 		return fmt.Sprintf("a working copy of commit %.12s", r.Commit)
 	}
@@ -67,7 +67,7 @@ func (s *session) tellInventory(ctx context.Context, d client, evenLocal bool) i
 	}
 	info, err := d.remote.Inventory(ctx)
 	if err != nil {
-		s.log.Info("the daemon does not tell its inventory", "error", err) // the plan will fail for the same reason, if it matters
+		s.log.Info("the daemon does not report its inventory", "error", err) // the plan will fail for the same reason, if it matters
 		return inventoryRead{}
 	}
 	read := inventoryRead{Source: info.Source, Daemon: true}
@@ -76,10 +76,10 @@ func (s *session) tellInventory(ctx context.Context, d client, evenLocal bool) i
 	}
 	say(s.errOut, "inventory: %s\n", read)
 	if info.Refused != nil {
-		say(s.errOut, "warning: the daemon does not use its newest inventory: `provision reload` says why\n")
+		say(s.errOut, "warning: the daemon is not using its latest inventory: `provision reload` shows why\n")
 	}
 	if how := s.localDifference(ctx, info); how != "" {
-		say(s.errOut, "warning: this command does not use the folder %s, which %s\n", rootForReports(s.config.Inventory), how)
+		say(s.errOut, "warning: this command does not use the directory %s, which %s\n", rootForReports(s.config.Inventory), how)
 	}
 	return read
 }
@@ -95,7 +95,7 @@ func (s *session) localDifference(ctx context.Context, info web.InventoryInfo) s
 		case err != nil, digest == info.Generation && folder == info.Source:
 			return ""
 		case digest == info.Generation:
-			return "has the same node files, but may have other patches"
+			return "has the same node files, but may have different patches"
 		}
 		return "differs from the daemon's"
 	}

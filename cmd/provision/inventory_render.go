@@ -21,14 +21,14 @@ func renderCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "render --format dnsmasq|ipxe",
 		Short: "Print a static dnsmasq.conf, or the iPXE script for it",
-		Long: `render prints the files for a boot server without this program. The dnsmasq.conf is
-complete, and is made from network and dhcp in provision.yaml. The iPXE script
-recognises each node by its board serial or serial, and starts it with its own kernel
-command line. Machines that are unknown, in doubt or not marked install: true boot
-their own disk. See docs/migration.md.
+		Long: `render prints the files for a boot server without provision. The dnsmasq.conf is
+complete, and is generated from network and dhcp in provision.yaml. The iPXE script
+recognises each node by its board serial or serial, and boots it with its own kernel
+command line. Machines that are unknown, ambiguous or not marked install: true boot
+their local disk. See docs/migration.md.
 
 Exit status: 0 done; 1 written, but a static script cannot boot some of the nodes
-marked install: true, which standard error names; 2 usage, configuration or inventory
+marked install: true, listed on standard error; 2 usage, configuration or inventory
 error.`,
 		Example: `  provision inventory render --format dnsmasq > dnsmasq.conf
   provision inventory render --format ipxe --cluster k8s-prod > boot.ipxe`,
@@ -38,25 +38,25 @@ error.`,
 	p := c.Flags()
 	p.StringVar(&f.format, "format", "", "dnsmasq or ipxe")
 	p.StringVar(&f.assetsURL, "assets-url", "", "ipxe: base URL of kernel and initramfs (default: assets.factory)")
-	p.StringVar(&f.script, "script-url", "boot.ipxe", "dnsmasq: the iPXE script, a file below the TFTP root or an http:// URL")
-	p.StringVar(&f.tftpRoot, "tftp-root", "/srv/tftp", "dnsmasq: folder with the iPXE binaries and the script")
+	p.StringVar(&f.script, "script-url", "boot.ipxe", "dnsmasq: the iPXE script, a file under the TFTP root or an http:// URL")
+	p.StringVar(&f.tftpRoot, "tftp-root", "/srv/tftp", "dnsmasq: directory with the iPXE binaries and the script")
 	return c
 }
 
 func (a *app) inventoryRender(f renderFlags) error {
 	if a.flags.output != "table" {
-		return usageError("-o %s: render prints the file in its own format: leave -o out", a.flags.output)
+		return usageError("-o %s: render prints the file in its own format: omit -o", a.flags.output)
 	}
 	switch f.format {
 	case "dnsmasq":
 		if a.narrows() {
-			return usageError("dnsmasq.conf contains no nodes: leave out --cluster, --node, --selector and --exclude")
+			return usageError("dnsmasq.conf contains no nodes: omit --cluster, --node, --selector and --exclude")
 		}
 		return a.renderDNSMasq(f)
 	case "ipxe":
 		return a.renderIPXE(f)
 	}
-	return usageError("--format %q: it can be dnsmasq or ipxe", f.format)
+	return usageError("--format %q: must be dnsmasq or ipxe", f.format)
 }
 
 func (a *app) renderDNSMasq(f renderFlags) error {

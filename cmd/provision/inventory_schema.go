@@ -13,7 +13,7 @@ func inventorySchemaCommand(a *app) *cobra.Command {
 		Use:   "schema",
 		Short: "Print the JSON Schema of inventory files, for editors",
 		Long: `schema prints the JSON Schema (draft 2020-12) of node files and _defaults.yaml files.
-Editors with the YAML language server complete and check a file that begins with this
+Editors with the YAML language server complete and validate a file that starts with this
 line:
 
     # yaml-language-server: $schema=PATH-OR-URL-OF-THE-SCHEMA` + exitOfReading,

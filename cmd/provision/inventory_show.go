@@ -16,8 +16,8 @@ func inventoryShowCommand(a *app) *cobra.Command {
 	var withOrigin bool
 	c := &cobra.Command{
 		Use:   "show",
-		Short: "Show the values of a node, and where each of them comes from",
-		Long: `show prints the values of a node after the defaults of its folders were merged in. Each
+		Short: "Show a node's values and where each comes from",
+		Long: `show prints the values of a node merged with the defaults of its directories. Each
 value has the file and line that it comes from. show also prints the kernel command
 line. An inventory contains no passwords.` + exitOfReading,
 		Example: `  provision inventory show node-01
@@ -95,7 +95,7 @@ func (a *app) showNode(n inventory.Node) error {
 		return err
 	}
 	if n.SecureBoot {
-		args = "(that of the signed image)"
+		args = "(from the signed image)"
 	}
 	return tell(a.out, "\nkernel command line:\n%s\n", args)
 }

@@ -22,26 +22,26 @@ func inventoryValidateCommand(a *app) *cobra.Command {
 	var f validateFlags
 	c := &cobra.Command{
 		Use:   "validate",
-		Short: "Check every file of the inventory; exits 2 on errors, 0 with warnings only",
+		Short: "Validate all inventory files; exits 2 on errors, 0 with warnings only",
 		Long: `validate reads the whole inventory and reports all errors in one pass, with file,
-line, column and what to do. Of a file with many errors, it shows the first hundred. It
-also checks the machine configs that the inventory names, and says which secrets it
-had to leave out. It warns if a DHCP range in
+line, column and a suggested fix. It shows at most 100 findings per file. It
+also checks the machine configs that the inventory references, and reports which secrets it
+had to skip. It warns if a DHCP range in
 provision.yaml contains addresses of nodes, BMCs or servers.
 
-For a pipeline, -o sarif prints SARIF 2.1.0, -o github annotations of GitHub Actions,
+For a pipeline, -o sarif prints SARIF 2.1.0, -o github GitHub Actions annotations,
 and -o gitlab a code quality report.
 
-Exit status: 0 no errors, perhaps warnings; 2 errors, or warnings with --strict.`,
+Exit status: 0 no errors, possibly warnings; 2 errors, or warnings with --strict.`,
 		Example: `  provision inventory validate
   provision inventory validate --strict -o github`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.inventoryValidate(cmd.Context(), f) },
 	}
-	c.Flags().StringVar(&f.format, "format", "", "the same as -o")
+	c.Flags().StringVar(&f.format, "format", "", "alias for -o")
 	c.Flags().Lookup("format").Hidden = true
 	c.Flags().BoolVar(&f.strict, "strict", false, "treat warnings as errors")
-	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "run no exec: command and no sops, for files that you do not trust; warn of what is left out")
+	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "do not run exec: commands or sops, for untrusted files; warn about what is skipped")
 	return c
 }
 

@@ -61,7 +61,7 @@ func nodeConflicts() []Conflict {
 		{Key: "machine.nodeAnnotations", Kind: "KubeNodeConfig", Moves: move("", as, "annotations")},
 		{Key: "machine.nodeTaints", Kind: "KubeNodeConfig", Moves: move("", as, "taints")},
 		{
-			Key: "machine.kubelet", Kind: "KubeletConfig", Note: "in place of extraMounts, add a UserVolumeConfig, which the kubelet sees in /var/mnt",
+			Key: "machine.kubelet", Kind: "KubeletConfig", Note: "instead of extraMounts, add a UserVolumeConfig, which the kubelet sees in /var/mnt",
 			Moves: all(same("image", "extraArgs", "clusterDNS", "defaultRuntimeSeccompProfileEnabled"), move("extraConfig", as, "config"), move("disableManifestsDirectory", literal("true", ""))),
 		},
 		{Key: "machine.kubelet", Kind: "KubeCredentialProviderConfig", Moves: move("credentialProviderConfig", as, "configuration")},
@@ -72,8 +72,8 @@ func nodeConflicts() []Conflict {
 		{Key: "machine.features.kubernetesTalosAPIAccess", Kind: "KubeTalosAPIAccessConfig", ControlPlane: true, Moves: all(switched, same("allowedRoles", "allowedKubernetesNamespaces"))},
 		{Key: "machine.features.hostDNS", Kind: "ResolverConfig", Moves: move("", as, "hostDNS")},
 		{Key: "machine.features.imageCache", Kind: "ImageCacheConfig", Moves: move("localEnabled", as, "local", "enabled")},
-		{Key: "machine.features.stableHostname", Kind: "HostnameConfig", Note: "remove it: the HostnameConfig names the host"},
-		{Key: "machine.network.hostname", Kind: "HostnameConfig", Note: "name the host once: remove it, or the HostnameConfig; a generated config has the node's name already"},
+		{Key: "machine.features.stableHostname", Kind: "HostnameConfig", Note: "remove it: the HostnameConfig sets the hostname"},
+		{Key: "machine.network.hostname", Kind: "HostnameConfig", Note: "set the hostname only once: remove it, or the HostnameConfig; a generated config already has the node's name"},
 		{Key: "machine.network.nameservers", Kind: "ResolverConfig", Moves: move("", addresses(), "nameservers")},
 		{Key: "machine.network.searchDomains", Kind: "ResolverConfig", Moves: move("", as, "searchDomains", "domains")},
 		{Key: "machine.network.disableSearchDomain", Kind: "ResolverConfig", Moves: move("", as, "searchDomains", "disableDefault")},
@@ -102,7 +102,7 @@ func clusterConflicts() []Conflict {
 	return []Conflict{
 		{Key: "cluster.network", Kind: "KubeNetworkConfig", Moves: same("dnsDomain", "podSubnets", "serviceSubnets")},
 		{
-			Key: "cluster.network", Kind: "KubeFlannelCNIConfig", Note: "in place of cni.urls, add a KubeExternalManifestConfig or a bootstrap step",
+			Key: "cluster.network", Kind: "KubeFlannelCNIConfig", Note: "instead of cni.urls, add a KubeExternalManifestConfig or a bootstrap step",
 			Moves: all(move("cni.name", literal("none", deletion), directive), move("cni.name", literal("custom", deletion), directive), move("cni.name", literal("flannel", ""))),
 		},
 		{Key: "cluster.network.cni.flannel", Kind: "KubeFlannelCNIConfig", ControlPlane: true, Moves: same("extraArgs", "kubeNetworkPoliciesEnabled")},

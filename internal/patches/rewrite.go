@@ -9,7 +9,7 @@ import (
 )
 
 // ControlPlanesOnly precedes the documents of a replacement that a worker must not get.
-const ControlPlanesOnly = "# in a patch of its own that only control planes read, as in controlplane/\n"
+const ControlPlanesOnly = "# in a separate patch that only control planes read, as in controlplane/\n"
 
 // Hidden takes the place of a value that is not shown.
 const Hidden = "…"
@@ -33,7 +33,7 @@ func (r Replacement) Hint() string {
 	case len(r.Notes) > 0:
 		return strings.Join(r.Notes, "; ")
 	}
-	return "remove it: the config has these values already"
+	return "remove it: the config already has these values"
 }
 
 func (r *Replacement) note(text string) {
@@ -198,7 +198,7 @@ func ToLegacy(documents []*yaml.Node, shows Shows) Replacement {
 				continue
 			}
 			if len(c.Moves) == 0 {
-				r.note("in place of " + kind + ", set " + c.Key)
+				r.note("instead of " + kind + ", set " + c.Key)
 				root.Content = header(root)
 			}
 			for _, m := range c.Moves {

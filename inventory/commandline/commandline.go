@@ -43,7 +43,7 @@ func Word(arg string) (string, error) {
 	case slices.Contains(operators, word):
 		return "", &Unfit{arg, "which ends the command in iPXE", "remove it"}
 	case strings.HasPrefix(word, "#"):
-		return "", &Unfit{arg, "which begins a comment in iPXE", "remove it"}
+		return "", &Unfit{arg, "which starts a comment in iPXE", "remove it"}
 	case strings.Contains(word, "${"):
 		return "", &Unfit{arg, "in which iPXE would replace ${", "write the value itself"}
 	case strings.ContainsFunc(word, func(c rune) bool { return c <= ' ' || c > '~' }):
@@ -64,7 +64,7 @@ func InScript(args string) (string, error) {
 	}
 	line := strings.Join(words, " ")
 	if len(line) >= Max { // the kernel also counts the NUL at the end
-		return "", fmt.Errorf("the kernel command line has %d bytes, and the kernel reads %d: shorten kernelArgs", len(line), Max-1)
+		return "", fmt.Errorf("the kernel command line has %d bytes, and the kernel limit is %d: shorten kernelArgs", len(line), Max-1)
 	}
 	return line, nil
 }

@@ -27,26 +27,26 @@ func Compare(expected []Facts, observed Facts) (Key, bool, string) {
 
 	knowsBoard, sameBoard := c.knowsBoard(s.board)
 	if s.hasBoard && knowsBoard && !sameBoard {
-		return KeyBoardSerial, false, fmt.Sprintf("the machine's board serial is %s, expected %s: this is another board; correct boardSerial, or bmc.address if it leads to the wrong machine",
+		return KeyBoardSerial, false, fmt.Sprintf("the machine's board serial is %s, expected %s: this is a different board; fix boardSerial, or bmc.address if it points to the wrong machine",
 			s.board.principal, c.boards[0].principal)
 	}
 	if known, differs := s.differentUUID(c); differs && (!s.hasBoard || !sameBoard) {
-		return KeyUUID, false, fmt.Sprintf("the machine's UUID is %s, expected %s: this is another machine; correct uuid, or bmc.address if it leads to the wrong machine",
+		return KeyUUID, false, fmt.Sprintf("the machine's UUID is %s, expected %s: this is a different machine; fix uuid, or bmc.address if it points to the wrong machine",
 			s.uuid().text, known)
 	}
 	if wanted := systemSerials(expected); contradicts(wanted, s) {
-		return KeySerial, false, fmt.Sprintf("the machine shows %s, expected serial %s: this is another machine; correct serial, or bmc.address if it leads to the wrong machine",
+		return KeySerial, false, fmt.Sprintf("the machine reports %s, expected serial %s: this is a different machine; fix serial, or bmc.address if it points to the wrong machine",
 			list(s.serials(), "and"), join(wanted, "or"))
 	}
 	if len(s.identified) == 0 {
 		if slices.ContainsFunc(s.seen, claim.isNodeID) && slices.ContainsFunc(c.claims, claim.isNodeID) {
-			return KeyNodeID, false, fmt.Sprintf("the Talos node ID is %s, expected %s: this is another node; correct ip, or nodeID if the node was created anew",
+			return KeyNodeID, false, fmt.Sprintf("the Talos node ID is %s, expected %s: this is a different node; fix ip, or nodeID if the node was recreated",
 				s.seen[0].text, c.claims[0].text)
 		}
 		return "", false, unconfirmed(c, s)
 	}
 	own := s.strongestOwn(c)
-	return own.rank.key(), true, fmt.Sprintf("%s agrees", own)
+	return own.rank.key(), true, fmt.Sprintf("%s matches", own)
 }
 
 // systemSerials returns the normalised values of the field Serial.
@@ -71,9 +71,9 @@ func contradicts(wanted []string, s sight) bool {
 func unconfirmed(c candidate, s sight) string {
 	switch {
 	case len(s.seen) == 0:
-		return "the machine shows no usable serial, board serial, UUID or MAC, so nothing confirms it"
+		return "the machine reports no usable serial, board serial, UUID or MAC, so its identity cannot be verified"
 	case len(c.claims) == 0:
-		return "nothing is expected of the machine, so nothing confirms it: give its node a bmc.address, serial, boardSerial, uuid or mac"
+		return "the inventory has no identifiers to verify the machine against: give its node a bmc.address, serial, boardSerial, uuid or mac"
 	}
-	return fmt.Sprintf("the machine shows %s, of which nothing is known; expected %s", list(s.seen, "and"), list(c.claims, "or"))
+	return fmt.Sprintf("the machine reports %s, which cannot be compared; expected %s", list(s.seen, "and"), list(c.claims, "or"))
 }

@@ -22,15 +22,15 @@ func (o Outcome) String() string {
 func (s sight) match(c candidate, own claim, differentUUID string) Verdict {
 	reason := fmt.Sprintf("the machine is %s by %s", c.name, own)
 	if differentUUID != "" {
-		reason += fmt.Sprintf("; its UUID is now %s, not %s, which a Supermicro board does when its first network card changes",
+		reason += fmt.Sprintf("; its UUID is now %s, not %s, which happens on Supermicro boards when the first NIC changes",
 			s.uuid().text, differentUUID)
 	}
 	return Verdict{Outcome: Match, Name: c.name, Key: own.rank.key(), Value: own.text, Reason: reason}
 }
 
 func (s sight) nothingUsable() Verdict {
-	return Verdict{Reason: "the machine shows no usable serial, board serial, UUID or MAC (blank values and placeholders " +
-		"identify nothing): look at it through its BMC, or give its node a bmc.address"}
+	return Verdict{Reason: "the machine reports no usable serial, board serial, UUID or MAC (blank values and placeholders " +
+		"identify nothing): inspect it through its BMC, or give its node a bmc.address"}
 }
 
 func (s sight) nobody() Verdict {
@@ -46,14 +46,14 @@ func (s sight) onlyShared() Verdict {
 		ids = append(ids, s.ownersOf(c)...)
 	}
 	names := s.index.names(ids)
-	return unsettled(names, s.shared[0], "%s shared by %s and nothing else tells them apart: give each node its boardSerial, uuid or mac, or a bmc.address to learn them from",
+	return unsettled(names, s.shared[0], "%s shared by %s and nothing else distinguishes them: give each node its boardSerial, uuid or mac, or a bmc.address to read them from",
 		are(s.shared), join(names, "and"))
 }
 
 func (s sight) boardTwice() Verdict {
 	twice := s.seen[0] // a board serial is the strongest key
 	names := s.index.names(s.ownersOf(twice))
-	return conflict(names, twice, "%s is claimed by %s: a board is one machine, so none of them is touched until one boardSerial, serial or bmc.address is corrected",
+	return conflict(names, twice, "%s is claimed by %s: a board belongs to one machine, so none of them is touched until one boardSerial, serial or bmc.address is fixed",
 		twice, join(names, "and"))
 }
 
@@ -68,23 +68,23 @@ func (s sight) several() Verdict {
 		c := s.index.candidates[id]
 		parts = append(parts, fmt.Sprintf("%s of %s", s.strongestUnique(c), c.name))
 	}
-	return conflict(names, s.firstUnique(), "the machine shows %s: correct the node that is wrong; if a part was moved between machines, update both",
+	return conflict(names, s.firstUnique(), "the machine reports %s: fix the node that is wrong; if a part was moved between machines, update both",
 		join(parts, "and"))
 }
 
 func (s sight) otherBoard(c candidate, own claim) Verdict {
-	return conflict([]string{c.name}, s.seen[0], "%s is %s's, but the machine's board serial is %s and not %s: if the board was replaced, correct boardSerial of %s; if not, this is another machine of the same chassis",
+	return conflict([]string{c.name}, s.seen[0], "%s belongs to %s, but the machine's board serial is %s and not %s: if the board was replaced, fix boardSerial of %s; if not, this is a different machine in the same chassis",
 		own, c.name, s.board.principal, c.boards[0].principal, c.name)
 }
 
 func (s sight) otherUUID(c candidate, own claim, known string) Verdict {
-	return conflict([]string{c.name}, s.uuid(), "%s is %s's, but the machine's UUID is %s and not %s, and no board serial settles it: give %s its boardSerial, or correct its uuid",
+	return conflict([]string{c.name}, s.uuid(), "%s belongs to %s, but the machine's UUID is %s and not %s, and no board serial resolves the conflict: give %s its boardSerial, or fix its uuid",
 		own, c.name, s.uuid().text, known, c.name)
 }
 
 func (s sight) otherSerial(c candidate, own claim) Verdict {
 	serials := s.serials()
-	return conflict([]string{c.name}, serials[0], "%s is %s's, but the machine shows %s and not %s: if a card or board was moved, correct the node it came from; if not, correct serial of %s",
+	return conflict([]string{c.name}, serials[0], "%s belongs to %s, but the machine reports %s and not %s: if a NIC or board was moved, fix the node it came from; if not, fix serial of %s",
 		own, c.name, list(serials, "and"), list(c.serials, "or"), c.name)
 }
 
@@ -92,13 +92,13 @@ func (s sight) foreign(c candidate, own, shared claim) Verdict {
 	others := s.index.names(s.ownersOf(shared))
 	names := append([]string{c.name}, others...)
 	slices.Sort(names)
-	return conflict(slices.Compact(names), shared, "%s is %s's, but the machine also shows %s, which belongs to %s: correct the node that is wrong",
+	return conflict(slices.Compact(names), shared, "%s belongs to %s, but the machine also reports %s, which belongs to %s: fix the node that is wrong",
 		own, c.name, shared, join(others, "and"))
 }
 
 func (s sight) onlySerial(id int32, shared, unique claim) Verdict {
 	names := s.index.names(append(s.ownersOf(shared), id))
-	return unsettled(names, shared, "%s is shared by %s and only %s tells them apart, which is no board's own: give each node its boardSerial, uuid or mac",
+	return unsettled(names, shared, "%s is shared by %s and only %s distinguishes them, which is not unique to a board: give each node its boardSerial, uuid or mac",
 		shared, join(names, "and"), unique)
 }
 

@@ -25,7 +25,7 @@ type BootstrapStep struct {
 	Namespace string `yaml:"namespace" json:"namespace,omitempty"`
 	// Program is a list of a program on this host and its arguments, instead of `manifests`.
 	Program Program `yaml:"program" json:"program,omitempty"`
-	// Timeout is how long the step may take. Without it, the limit is 10 minutes.
+	// Timeout is how long the step may take. The default is 10 minutes.
 	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
 }
 
@@ -36,7 +36,7 @@ func (s BootstrapStep) Consistent() error {
 	const label = "write at most 63 lower-case letters, digits and hyphens"
 	switch {
 	case s.Name == "":
-		return errors.New("has no name: write one, which events and plans show")
+		return errors.New("has no name: write one to identify it in events and plans")
 	case !dnsLabel.MatchString(s.Name):
 		return fmt.Errorf("has the invalid name %q: %s", Shortened(s.Name), label)
 	case (s.Manifests == "") == (len(s.Program) == 0):

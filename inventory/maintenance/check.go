@@ -11,14 +11,14 @@ import (
 
 // Check is a condition that must hold before a node is begun, and again after it.
 type Check struct {
-	// Name is what events and findings call the check, which must pass before and after each node.
+	// Name identifies the check in events and findings. The check must pass before and after each node.
 	Name string `yaml:"name" json:"name"`
-	// Timeout is how long an upgrade waits for the check to pass. Without it, `upgrade.gateTimeout` counts.
+	// Timeout is how long an upgrade waits for the check to pass. The default is `upgrade.gateTimeout`.
 	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
 	// Object is one of three things that a check can look at. The others are Prometheus and Program.
 	Object     Object     `yaml:"object" json:"object,omitzero"`
 	Prometheus Prometheus `yaml:"prometheus" json:"prometheus,omitzero"`
-	// Program is a list of a program on this host and its arguments. The check passes if the exit status is 0.
+	// Program is a command to run on this host, as a list of arguments. The check passes if the exit status is 0.
 	Program Program `yaml:"program" json:"program,omitempty"`
 }
 
@@ -32,7 +32,7 @@ type Object struct {
 	Namespace string `yaml:"namespace" json:"namespace,omitempty"`
 	// Name is the name of a single object.
 	Name string `yaml:"name" json:"name,omitempty"`
-	// Selector is the labels of several objects, such as `app=ceph`. Without a name and a selector, the check reads
+	// Selector is a label selector, such as `app=ceph`. Without a name and a selector, the check reads
 	// all objects of the kind.
 	Selector Selector `yaml:"selector" json:"selector,omitempty"`
 	// Expression is the condition that every object must meet, in CEL (https://cel.dev).
@@ -41,13 +41,13 @@ type Object struct {
 
 // Prometheus is an alert that must not fire, or a query that must have no result.
 type Prometheus struct {
-	// URL is the address of the Prometheus that the check asks.
+	// URL is the address of the Prometheus server to query.
 	URL Address `yaml:"url" json:"url"`
 	// Alert is the name of an alert that must not fire.
 	Alert string `yaml:"alert" json:"alert,omitempty"`
-	// Query is a query that must have no result, instead of `alert`.
+	// Query is a query that must return no results, instead of `alert`.
 	Query string `yaml:"query" json:"query,omitempty"`
-	// CAFile is the file with the authorities that are trusted instead of the system's.
+	// CAFile is the CA bundle to trust instead of the system's.
 	CAFile string `yaml:"caFile" json:"caFile,omitempty"`
 	// TokenFile is the file with a bearer token for Prometheus.
 	TokenFile string `yaml:"tokenFile" json:"tokenFile,omitempty"`
@@ -68,9 +68,9 @@ func (c Check) Consistent() error {
 	}
 	switch {
 	case c.Name == "":
-		return errors.New("has no name: write one, which events and plans show")
+		return errors.New("has no name: write one to identify it in events and plans")
 	case kinds != 1:
-		return fmt.Errorf("has %d things to look at: write one of object, prometheus and program", kinds)
+		return fmt.Errorf("has %d check types: write exactly one of object, prometheus and program", kinds)
 	}
 	return nil
 }
@@ -79,11 +79,11 @@ func (c Check) Consistent() error {
 func (o Object) Consistent() error {
 	switch {
 	case o.APIVersion == "" || o.Kind == "" || o.Expression == "":
-		return errors.New("is not complete: write apiVersion, kind and expression")
+		return errors.New("is incomplete: write apiVersion, kind and expression")
 	case o.Name != "" && o.Selector != "":
 		return errors.New("has a name and a selector: write one of them")
 	case o.APIVersion == "v1" && o.Kind == "Secret": // the check itself refuses every spelling, by what the API resolves
-		return errors.New("reads a Secret, and events show what a check sees: write another kind")
+		return errors.New("reads a Secret, whose values would appear in events: write another kind")
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ type Selector string
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Selector) UnmarshalText(text []byte) error {
 	if _, err := labels.Parse(string(text)); err != nil {
-		return fmt.Errorf("%q is no selector: write labels, such as app=ceph", text)
+		return fmt.Errorf("%q is not a valid selector: write labels, such as app=ceph", text)
 	}
 	*s = Selector(text)
 	return nil
@@ -129,9 +129,9 @@ func (a *Address) UnmarshalText(text []byte) error {
 	u, err := url.Parse(string(text))
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return fmt.Errorf("%q is no address: write one such as https://prometheus.example.com", text)
+		return fmt.Errorf("%q is not a valid URL: write one such as https://prometheus.example.com", text)
 	case u.User != nil:
-		return errors.New("holds a user or a password: write the token into a file, and its name into tokenFile")
+		return errors.New("contains credentials: write the token into a file, and its name into tokenFile")
 	}
 	*a = Address(text)
 	return nil

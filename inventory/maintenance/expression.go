@@ -54,11 +54,11 @@ func (e Expression) compile() (*cel.Ast, cel.Program, error) {
 	compiled, issues := env.Compile(string(e))
 	if issues.Err() != nil {
 		first := issues.Errors()[0]
-		return nil, nil, fmt.Errorf("%q has a mistake at character %d, %s: write a condition on a part of the object, such as status.phase == \"Ready\"",
+		return nil, nil, fmt.Errorf("%q has an error at character %d, %s: write a condition on a field of the object, such as status.phase == \"Ready\"",
 			e, first.Location.Column()+1, strings.ReplaceAll(first.Message, "\n", " "))
 	}
 	if t := compiled.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
-		return nil, nil, fmt.Errorf("%q gives a value of type %s: write a condition, which is true or false", e, t)
+		return nil, nil, fmt.Errorf("%q returns a value of type %s: write a condition, which is true or false", e, t)
 	}
 	program, err := env.Program(compiled, cel.EvalOptions(cel.OptTrackState), cel.CostLimit(maxCost), cel.InterruptCheckFrequency(100))
 	return compiled, program, err
@@ -92,7 +92,7 @@ func (c Condition) Holds(ctx context.Context, object map[string]any) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return fmt.Errorf("%s has no result: %w", c.Expression, err)
+		return fmt.Errorf("%s cannot be evaluated: %w", c.Expression, err)
 	case result == types.True:
 		return nil
 	case result != types.False:

@@ -35,7 +35,7 @@ type Manifests string
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (m *Manifests) UnmarshalText(text []byte) error {
 	if !slices.Contains([]string{"prune", "apply", "skip"}, string(text)) {
-		return fmt.Errorf("%q is not a way to treat the manifests: write prune, apply or skip", text)
+		return fmt.Errorf("%q is not a valid manifests mode: write prune, apply or skip", text)
 	}
 	*m = Manifests(text)
 	return nil
@@ -62,7 +62,7 @@ func unique[T any](all []T, nameOf func(T) string) error {
 	for _, one := range all {
 		name := nameOf(one)
 		if taken[name] {
-			return fmt.Errorf("has two of the name %s: write another name for one of them", name)
+			return fmt.Errorf("has two entries named %s: write another name for one of them", name)
 		}
 		taken[name] = true
 	}

@@ -23,10 +23,10 @@ var fields = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cr
 func (c *Cron) UnmarshalText(text []byte) error {
 	schedule, err := fields.Parse(withSunday(string(text)))
 	if spec, ok := schedule.(*cron.SpecSchedule); err != nil || !ok || spec.Location != time.Local {
-		return fmt.Errorf("%q does not say when: write minute, hour, day of the month, month and day of the week, such as \"0 22 * * 1-5\"", text)
+		return fmt.Errorf("%q is not a valid cron expression: write minute, hour, day of the month, month and day of the week, such as \"0 22 * * 1-5\"", text)
 	}
 	if schedule.Next(time.Now()).IsZero() {
-		return fmt.Errorf("%q never comes: write a time that does, such as \"0 22 * * 1-5\"", text)
+		return fmt.Errorf("%q never matches: write a schedule that does, such as \"0 22 * * 1-5\"", text)
 	}
 	*c = Cron{string(text), schedule}
 	return nil
@@ -68,7 +68,7 @@ const (
 func (d *Duration) UnmarshalText(text []byte) error {
 	length, err := time.ParseDuration(string(text))
 	if err != nil || length < shortest || length > longest {
-		return fmt.Errorf("%q is no time from 1m to 168h: write it with its unit, such as 4h", text)
+		return fmt.Errorf("%q is not a duration from 1m to 168h: write it with its unit, such as 4h", text)
 	}
 	*d = Duration{string(text), length}
 	return nil
@@ -84,7 +84,7 @@ type Timeout struct{ limit time.Duration }
 func (t *Timeout) UnmarshalText(text []byte) error {
 	limit, err := time.ParseDuration(string(text))
 	if err != nil || limit <= 0 {
-		return fmt.Errorf("%q is no time: write it with its unit, such as 15m", text)
+		return fmt.Errorf("%q is not a valid duration: write it with its unit, such as 15m", text)
 	}
 	t.limit = limit
 	return nil
@@ -103,7 +103,7 @@ type Zone struct{ at *time.Location }
 func (z *Zone) UnmarshalText(text []byte) error {
 	at, err := time.LoadLocation(string(text))
 	if err != nil || at == time.Local {
-		return fmt.Errorf("%q is no time zone: write one of the IANA database, such as Europe/Berlin", text)
+		return fmt.Errorf("%q is not a valid time zone: write an IANA name, such as Europe/Berlin", text)
 	}
 	z.at = at
 	return nil

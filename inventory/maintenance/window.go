@@ -8,11 +8,11 @@ import (
 // Window is a recurring time in which upgrades may begin with a node.
 type Window struct {
 	// Cron is when a maintenance window opens: minute, hour, day of the month, month and day of the week. Without
-	// windows, a cluster may be upgraded at all times.
+	// windows, a cluster may be upgraded at any time.
 	Cron Cron `yaml:"cron" json:"cron"`
 	// Duration is how long the window is open, from `1m` to `168h`.
 	Duration Duration `yaml:"duration" json:"duration"`
-	// TimeZone is the time zone of `cron`, such as `Europe/Berlin`. Without it, UTC counts.
+	// TimeZone is the time zone of `cron`, such as `Europe/Berlin`. The default is UTC.
 	TimeZone Zone `yaml:"timeZone" json:"timeZone,omitzero"`
 }
 
@@ -61,7 +61,7 @@ func (all Windows) Check() error {
 		case w.Cron.schedule == nil:
 			return fmt.Errorf("windows[%d] has no cron: write when it opens, such as cron: \"0 22 * * 1-5\"", i)
 		case w.Duration.length == 0:
-			return fmt.Errorf("windows[%d] has no duration: write for how long it is open, such as duration: 4h", i)
+			return fmt.Errorf("windows[%d] has no duration: write how long it stays open, such as duration: 4h", i)
 		}
 	}
 	return nil

@@ -27,13 +27,13 @@ func argsOf(n inventory.Node) (args string, before []string, err error) {
 	}
 	// Talos names the VLAN after a hash of the card's name, which iPXE cannot compute.
 	if len(n.MACs) == 0 {
-		return "", nil, errors.New("a static script cannot name the vlan of an unknown card: set macs or interface")
+		return "", nil, errors.New("a static script cannot name the vlan of an unknown NIC: set macs or interface")
 	}
 	before = []string{"set vlan-link none"}
 	for _, mac := range n.MACs {
 		card, _ := n.BootedFrom(mac).Network()
 		before = append(before, "iseq ${mac} "+identity.NormalizeMAC(mac)+" && set vlan-link "+card.Link()+" ||")
 	}
-	before = append(before, "iseq ${vlan-link} none && echo provision: add the card ${mac} to the macs of this node && goto local ||")
+	before = append(before, "iseq ${vlan-link} none && echo provision: add the NIC ${mac} to the macs of this node && goto local ||")
 	return strings.ReplaceAll(args, w.Link(), "${vlan-link}"), before, nil
 }

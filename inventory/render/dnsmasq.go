@@ -71,7 +71,7 @@ func (d DNSMasq) Render() (string, error) {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# Written by `provision inventory render --format dnsmasq` from %s: do not edit.", comment(d.Source))
 	line("")
-	line("# DHCP and TFTP only; names are somebody else's job.")
+	line("# DHCP and TFTP only; DNS is disabled.")
 	line("port=0")
 	for _, name := range d.Interfaces {
 		line("interface=%s", name)
@@ -81,11 +81,11 @@ func (d DNSMasq) Render() (string, error) {
 	}
 	line("bind-dynamic") // with bind-interfaces and tftp-single-port, dnsmasq 2.90 fails to send its answers
 	line("")
-	line("# One lease a machine: firmware, iPXE and Talos give three client identifiers.")
+	line("# One lease per machine: firmware, iPXE and Talos send different client identifiers.")
 	line("dhcp-ignore-clid")
-	line("# Two machines that ask at once never get one address (rhbz#1301659).")
+	line("# Concurrent requests never get the same address (rhbz#1301659).")
 	line("dhcp-sequential-ip")
-	line("# The check by ping holds all other machines up for 3 s each time.")
+	line("# The ping check blocks all other machines for 3 s each time.")
 	line("no-ping")
 	line("log-dhcp")
 	if d.Authoritative {
@@ -93,7 +93,7 @@ func (d DNSMasq) Render() (string, error) {
 	}
 	d.subnets(line)
 	line("")
-	line("# iPXE says so by option 175, some builds by user class only.")
+	line("# iPXE identifies itself by option 175, some builds by user class only.")
 	line("dhcp-match=set:ipxe,175")
 	line("dhcp-userclass=set:ipxe,iPXE")
 	for _, f := range bootFiles {
@@ -172,14 +172,14 @@ func (d DNSMasq) check() error {
 	case len(d.Interfaces) == 0 && !d.Address.Is4():
 		return errors.New("neither interface nor IPv4 address: set network.interface or network.address in provision.yaml")
 	case slices.ContainsFunc(d.Interfaces, func(name string) bool { return !word.MatchString(name) }):
-		return fmt.Errorf("interfaces %q cannot be written into a dnsmasq.conf: correct network.interface", d.Interfaces)
+		return fmt.Errorf("interfaces %q cannot be written into a dnsmasq.conf: fix network.interface", d.Interfaces)
 	case !word.MatchString(d.TFTPRoot) || !strings.HasPrefix(d.TFTPRoot, "/"):
-		return fmt.Errorf("TFTP root %q is not an absolute path of plain characters: correct it", d.TFTPRoot)
+		return fmt.Errorf("TFTP root %q is not an absolute path of plain characters: fix it", d.TFTPRoot)
 	case !word.MatchString(d.Script):
-		return fmt.Errorf("script %q has characters that a dnsmasq.conf cannot carry: give a file name or an http:// URL", d.Script)
+		return fmt.Errorf("script %q has characters that are not allowed in dnsmasq.conf: specify a file name or an http:// URL", d.Script)
 	}
 	if u, err := url.Parse(d.Script); err != nil || u.User != nil {
-		return errors.New("the script is not a file name or URL without a user: correct it")
+		return errors.New("the script is not a file name or URL without credentials: fix it")
 	}
 	leasing := 0
 	for _, s := range d.Subnets {
@@ -191,20 +191,20 @@ func (d DNSMasq) check() error {
 		}
 	}
 	if leasing == 0 {
-		return errors.New("no subnet has addresses to lease: give dhcp.subnets with cidr and range in provision.yaml")
+		return errors.New("no subnet has addresses to lease: specify dhcp.subnets with cidr and range in provision.yaml")
 	}
 	return nil
 }
 
 func (s Subnet) check() error {
 	if !s.CIDR.IsValid() || !s.CIDR.Addr().Is4() {
-		return fmt.Errorf("subnet %s is not an IPv4 network: correct its cidr", s.CIDR)
+		return fmt.Errorf("subnet %s is not an IPv4 network: fix its cidr", s.CIDR)
 	}
 	if s.First.IsValid() != s.Last.IsValid() || s.First.IsValid() && (!s.CIDR.Contains(s.First) || !s.CIDR.Contains(s.Last) || s.Last.Less(s.First)) {
-		return fmt.Errorf("subnet %s: range %s-%s is not inside it in rising order: correct the range", s.CIDR, s.First, s.Last)
+		return fmt.Errorf("subnet %s: range %s-%s is not an ascending range inside it: fix the range", s.CIDR, s.First, s.Last)
 	}
 	if s.Lease != 0 && s.Lease < shortestLease {
-		return fmt.Errorf("subnet %s: dnsmasq leases no address for less than 2 minutes: lengthen lease %s", s.CIDR, s.Lease)
+		return fmt.Errorf("subnet %s: the minimum lease time of dnsmasq is 2 minutes: increase lease %s", s.CIDR, s.Lease)
 	}
 	return nil
 }

@@ -62,9 +62,9 @@ func assetsBase(text string) (string, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "":
-		return "", fmt.Errorf("assets URL %q is not http://HOST or https://HOST: give the Image Factory or a mirror of it", text)
+		return "", fmt.Errorf("assets URL %q is not http://HOST or https://HOST: specify the Image Factory or a mirror of it", text)
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || !plain.MatchString(strings.ReplaceAll(strings.ReplaceAll(text, "[", ""), "]", "")):
-		return "", fmt.Errorf("assets URL %q has characters that an iPXE script cannot carry: give scheme, host, port and a plain path", u.Redacted())
+		return "", fmt.Errorf("assets URL %q has characters that are not allowed in an iPXE script: specify scheme, host, port and a plain path", u.Redacted())
 	}
 	return strings.TrimRight(text, "/"), nil
 }
@@ -73,11 +73,11 @@ func unknowable(n inventory.Node) string {
 	const ask = "`provision inventory discover` reads them from its BMC"
 	switch {
 	case n.BoardSerial != "":
-		return fmt.Sprintf("another node has its boardSerial %s: correct one of them", n.BoardSerial)
+		return fmt.Sprintf("another node has its boardSerial %s: fix one of them", n.BoardSerial)
 	case n.Serial != "":
 		return fmt.Sprintf("other nodes share its serial %s and it has no boardSerial, uuid or mac of its own; %s", n.Serial, ask)
 	}
-	return "it has no serial, boardSerial, uuid or mac to be recognised by; " + ask
+	return "it has no serial, boardSerial, uuid or mac to identify it; " + ask
 }
 
 // entry is a node that the script can recognise.
@@ -130,7 +130,7 @@ func (w *scriptWriter) head(source string, entries []entry) {
 	}
 	w.line("#!ipxe")
 	w.line("# Written by `provision inventory render --format ipxe` from %s: do not edit.", comment(source))
-	w.line("# Nodes: %d, of which %d are marked install: true. Every other machine boots its own disk.", len(entries), install)
+	w.line("# Nodes: %d, of which %d are marked install: true. Every other machine boots its local disk.", len(entries), install)
 	w.line("set by-board none")
 	w.line("set by-serial none")
 	w.line("set by-other none")
@@ -224,7 +224,7 @@ func (w *scriptWriter) section(e entry) {
 // bootable checks the values that become part of a URL.
 func bootable(n inventory.Node) error {
 	if n.SecureBoot {
-		return errors.New("secureBoot needs the signed image by UEFI HTTP boot, and this script boots what is not signed: install it by `provision`")
+		return errors.New("secureBoot needs the signed image by UEFI HTTP boot, but this script boots unsigned images: install it with `provision`")
 	}
 	for _, part := range []struct{ name, value string }{
 		{"schematicID", n.SchematicID}, {"talosVersion", n.TalosVersion}, {"arch", n.Arch},
@@ -233,7 +233,7 @@ func bootable(n inventory.Node) error {
 		case part.value == "":
 			return fmt.Errorf("%s is not set: set it", part.name)
 		case !plain.MatchString(part.value) || strings.Contains(part.value, "/"):
-			return fmt.Errorf("%s %q cannot be part of a URL: correct it", part.name, part.value)
+			return fmt.Errorf("%s %q cannot be part of a URL: fix it", part.name, part.value)
 		}
 	}
 	return nil
@@ -251,7 +251,7 @@ sleep 5
 goto ${by-board}
 
 :conflict
-echo provision: this machine is claimed by two nodes, or its UUID is not the node's: correct the inventory
+echo provision: this machine is claimed by two nodes, or its UUID is not the node's: fix the inventory
 goto local
 
 :unknown

@@ -26,7 +26,7 @@ func (p Problem) String() string {
 	if where == "" {
 		where = p.Node
 	}
-	return fmt.Sprintf("%s: %s boots its own disk: %s", where, p.Node, p.Message)
+	return fmt.Sprintf("%s: %s boots its local disk: %s", where, p.Node, p.Message)
 }
 
 // comment makes text safe for a comment, as one line of printable ASCII.

@@ -64,7 +64,7 @@ func without(all, others []string) (rest []string) {
 // String describes the difference for people.
 func (c Diff) String() string {
 	if c.TargetUnknown {
-		return "another schematic, of which the inventory has only the ID"
+		return "a different schematic, known only by its ID"
 	}
 	adds := "adds"
 	if c.RunningUnknown {
@@ -87,7 +87,7 @@ func (c Diff) String() string {
 	case c.RunningUnknown && parts == nil:
 		parts = []string{"will have no extensions"}
 	case parts == nil:
-		return "the same extensions and kernel arguments in another order"
+		return "the same extensions and kernel arguments in a different order"
 	}
 	if c.RunningUnknown {
 		parts = append(parts, "its current extensions and kernel arguments are unknown")

@@ -83,24 +83,24 @@ var bootloaders = []string{"", "dual-boot", "sd-boot", "grub"}
 func Parse(text []byte) (Schematic, error) {
 	var s Schematic
 	if len(text) > maxText {
-		return s, fmt.Errorf("read the schematic: it has %d bytes, at most %d make sense", len(text), maxText)
+		return s, fmt.Errorf("read the schematic: it has %d bytes, the limit is %d", len(text), maxText)
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(&s); err != nil {
 		if errors.Is(err, io.EOF) {
-			err = errors.New("it is empty; a plain Talos is written \"customization: {}\"")
+			err = errors.New("it is empty; vanilla Talos is \"customization: {}\"")
 		}
 		return Schematic{}, fmt.Errorf("read the schematic: %w", err)
 	}
 	if err := decoder.Decode(new(any)); !errors.Is(err, io.EOF) {
-		return Schematic{}, errors.New("read the schematic: it has more than one document; give one")
+		return Schematic{}, errors.New("read the schematic: it has more than one document; keep only one")
 	}
 	if s.Customization.Bootloader == "none" {
 		s.Customization.Bootloader = ""
 	}
 	if !slices.Contains(bootloaders, s.Customization.Bootloader) {
-		return Schematic{}, fmt.Errorf("read the schematic: customization.bootloader %q is none of%s and none", s.Customization.Bootloader, strings.Join(bootloaders, " "))
+		return Schematic{}, fmt.Errorf("read the schematic: customization.bootloader %q is not one of%s or none", s.Customization.Bootloader, strings.Join(bootloaders, " "))
 	}
 	return s, nil
 }
@@ -114,7 +114,7 @@ func From(node *yaml.Node) (Schematic, error) {
 		return Schematic{}, fmt.Errorf("read the schematic: %w", err)
 	}
 	if budget <= 0 {
-		return Schematic{}, errors.New("read the schematic: its aliases repeat its values too often; write them out")
+		return Schematic{}, errors.New("read the schematic: its aliases expand to too many values; write them out")
 	}
 	return Parse(text)
 }
@@ -152,7 +152,7 @@ func (s Schematic) Text() ([]byte, error) {
 	err = yaml.Unmarshal(text, &back)
 	again, errAgain := marshal(back)
 	if err != nil || errAgain != nil || !bytes.Equal(text, again) {
-		return nil, errors.New("write the schematic: a value in it does not survive as YAML; take line breaks away from the beginning of its strings")
+		return nil, errors.New("write the schematic: a value in it does not survive a YAML round trip; remove leading line breaks from its strings")
 	}
 	return text, nil
 }

@@ -37,11 +37,11 @@ func (r record) value(i int) string {
 func damage(value string) error {
 	switch {
 	case strings.Contains(value, "\n"): // two stray quotes can enclose other rows
-		return errors.New("has several lines: correct the quotes there, or write it on one line")
+		return errors.New("has multiple lines: fix the quotes there, or write it on one line")
 	case rounded.MatchString(value):
-		return fmt.Errorf("is %q: the spreadsheet has rounded it; make the column one of text, enter the value again, and save", value)
+		return fmt.Errorf("is %q: the spreadsheet has rounded it; format the column as text, enter the value again, and save", value)
 	case failedFormula.MatchString(value):
-		return fmt.Errorf("is %q: correct its formula, and save again", value)
+		return fmt.Errorf("is %q: fix its formula, and save again", value)
 	}
 	return nil
 }

@@ -111,12 +111,12 @@ func (o Options) check(columns []column) error {
 	for _, heading := range slices.Concat(slices.Sorted(maps.Keys(o.Columns)), slices.Sorted(maps.Keys(o.Where))) {
 		switch field := o.Columns[heading]; {
 		case find(columns, heading) < 0:
-			return fmt.Errorf("no column has the heading %q: write it as the table does", heading)
+			return fmt.Errorf("no column has the heading %q: spell it as in the table", heading)
 		case field == "":
 		case secret.MatchString(columns[find(columns, heading)].Heading):
-			return fmt.Errorf("the column %q has passwords, which an inventory does not hold: leave it out", heading)
+			return fmt.Errorf("the column %q has passwords, which the inventory must not contain: skip it", heading)
 		case !isLabel(field) && !slices.Contains(knownFields(), field):
-			return fmt.Errorf("a column cannot give the field %q: name labels.KEY or one of %s", field, strings.Join(knownFields(), ", "))
+			return fmt.Errorf("a column cannot be mapped to the field %q: use labels.KEY or one of %s", field, strings.Join(knownFields(), ", "))
 		}
 	}
 	return nil

@@ -121,7 +121,7 @@ func (r *Row) splitPrefix() error {
 		r.set(Column{r.Headings["ip"], "netmask"}, bits)
 	case bits, net.IP(net.CIDRMask(length, 32)).String():
 	default:
-		return fmt.Errorf("line %d: %s ends with /%s, but %s is %s: correct one of them", r.Line, r.Headings["ip"], bits, r.Headings["netmask"], mask)
+		return fmt.Errorf("line %d: %s ends with /%s, but %s is %s: fix one of them", r.Line, r.Headings["ip"], bits, r.Headings["netmask"], mask)
 	}
 	return nil
 }

@@ -55,10 +55,10 @@ func (o Options) Read(raw []byte) (Table, error) {
 	}
 	rows, columns := bestReading(text, o.Columns)
 	if rows == nil {
-		return Table{}, errors.New("no row has headings that are known: name the columns like name, ip, mac, serial, bmc")
+		return Table{}, errors.New("no row has known headings: use column names such as name, ip, mac, serial, bmc")
 	}
 	if broken := rows[len(rows)-1].broken; broken != nil {
-		return Table{}, fmt.Errorf("%w: correct the quotes there, or save the table again", broken)
+		return Table{}, fmt.Errorf("%w: fix the quotes there, or save the table again", broken)
 	}
 	if err := o.check(columns); err != nil {
 		return Table{}, err
@@ -75,18 +75,18 @@ func (o Options) Read(raw []byte) (Table, error) {
 	case len(t.Rows) > 0:
 		return t, nil
 	case len(t.Skipped) > 0:
-		return Table{}, fmt.Errorf("no row is a machine: line %d is left out because %s; fill it in, and save it again", t.Skipped[0].Line, t.Skipped[0].Reason)
+		return Table{}, fmt.Errorf("no row is a machine: line %d is skipped because %s; fill it in, and save it again", t.Skipped[0].Line, t.Skipped[0].Reason)
 	case len(o.Where) > 0 && len(rows) > 1:
-		return Table{}, errors.New("no row has the values that were asked for: write them as the table does")
+		return Table{}, errors.New("no row matches the filter: spell the values as in the table")
 	}
-	return Table{}, errors.New("no machine is below its headings: fill it in, and save it again")
+	return Table{}, errors.New("it has no machines below its headings: fill it in, and save it again")
 }
 
 // decode converts the text of a file from UTF-8, UTF-16 or the encoding of Windows.
 func decode(raw []byte) (string, error) {
 	switch {
 	case len(raw) > MaxBytes:
-		return "", fmt.Errorf("it has %d bytes, and %d are read: split it", len(raw), MaxBytes)
+		return "", fmt.Errorf("it has %d bytes, the limit is %d: split it", len(raw), MaxBytes)
 	case bytes.HasPrefix(raw, []byte("PK\x03\x04")), bytes.HasPrefix(raw, []byte{0xd0, 0xcf, 0x11, 0xe0}):
 		return "", errors.New("it is a workbook: save its sheet as CSV, and import that")
 	}
@@ -102,7 +102,7 @@ func decode(raw []byte) (string, error) {
 	}
 	text, err := from.NewDecoder().Bytes(raw)
 	if err != nil {
-		return "", fmt.Errorf("its text cannot be read: %w; save it as CSV in UTF-8", err)
+		return "", fmt.Errorf("its text cannot be decoded: %w; save it as CSV in UTF-8", err)
 	}
 	// Spreadsheets on a Mac can end rows with a carriage return, and lines within a cell with a line feed.
 	return strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(string(text)), nil
@@ -152,7 +152,7 @@ func records(text string, separator rune) []record {
 		for i := range cells {
 			line, column := reader.FieldPos(i)
 			if rest := text[min(starts[line-1]+column-1, len(text)):]; strings.HasPrefix(rest, `"`) && !closed.MatchString(rest) {
-				return append(all, record{cells: cells, broken: fmt.Errorf("line %d: a cell begins with a quote, and does not end with one", line)})
+				return append(all, record{cells: cells, broken: fmt.Errorf("line %d: a cell starts with a quote but does not end with one", line)})
 			}
 		}
 		if line, _ := reader.FieldPos(0); slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) != "" }) {

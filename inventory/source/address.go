@@ -28,21 +28,21 @@ type address struct {
 // Its errors do not repeat the text, because it may contain a password.
 func parseAddress(text string) (address, error) {
 	if strings.ContainsFunc(text, unicode.IsControl) {
-		return address{}, errors.New("the URL of the inventory's remote has a control character: remove it")
+		return address{}, errors.New("the Git remote URL has a control character: remove it")
 	}
 	if scp, ok := parseSCP(text); ok {
 		return scp, nil
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		return address{}, errors.New("the URL of the inventory's remote cannot be parsed: give https://host/path, ssh://user@host/path or file:///path")
+		return address{}, errors.New("the Git remote URL cannot be parsed: specify https://host/path, ssh://user@host/path or file:///path")
 	}
 	a := address{scheme: u.Scheme, host: u.Host, path: u.Path}
 	if u.RawQuery != "" || u.Fragment != "" || u.ForceQuery {
-		return address{}, fmt.Errorf("the URL of the inventory's remote at %s has a query or a fragment: remove it, and give a token in a file", a)
+		return address{}, fmt.Errorf("the Git remote URL at %s has a query or a fragment: remove it, and give a token in a file", a)
 	}
 	if _, hasPassword := u.User.Password(); hasPassword || u.Scheme == schemeHTTPS && u.User != nil {
-		return address{}, fmt.Errorf("the URL of the inventory's remote at %s holds a user or a password: remove it, and give a token in a file or a key file", a)
+		return address{}, fmt.Errorf("the Git remote URL at %s contains credentials: remove it, and give a token in a file or a key file", a)
 	}
 	switch u.Scheme {
 	case schemeSSH:
@@ -50,16 +50,16 @@ func parseAddress(text string) (address, error) {
 		return a.ssh()
 	case schemeFile:
 		if u.Host != "" || !filepath.IsAbs(u.Path) {
-			return address{}, errors.New("the URL of the inventory's remote names no local folder: give file:///path")
+			return address{}, errors.New("the Git remote URL has no local directory: specify file:///path")
 		}
 	case schemeHTTPS:
 		if u.Hostname() == "" || strings.Trim(u.Path, "/") == "" {
-			return address{}, errors.New("the URL of the inventory's remote names no host or no path: give https://host/path")
+			return address{}, errors.New("the Git remote URL is missing a host or path: specify https://host/path")
 		}
 	case "http":
-		return address{}, fmt.Errorf("the inventory's remote at %s is used without TLS, so anybody on the way can change it: use https or ssh", a)
+		return address{}, fmt.Errorf("the Git remote at %s does not use TLS, so the inventory could be modified in transit: use https or ssh", a)
 	default:
-		return address{}, errors.New("the URL of the inventory's remote is of another kind: give https://host/path, ssh://user@host/path or file:///path")
+		return address{}, errors.New("the Git remote URL has an unsupported scheme: specify https://host/path, ssh://user@host/path or file:///path")
 	}
 	return a, nil
 }
@@ -85,7 +85,7 @@ func (a address) ssh() (address, error) {
 		host, port = strings.Trim(a.host, "[]"), "22"
 	}
 	if a.user == "" || host == "" || strings.Trim(a.path, "/") == "" || strings.HasPrefix(host, "-") {
-		return address{}, errors.New("the URL of the inventory's remote names no user, host or path: give ssh://user@host/path")
+		return address{}, errors.New("the Git remote URL is missing a user, host or path: specify ssh://user@host/path")
 	}
 	a.host = net.JoinHostPort(host, port)
 	return a, nil

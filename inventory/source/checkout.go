@@ -54,7 +54,7 @@ func (c *checkout) into(ctx context.Context, hash, folder string) error {
 
 func (c *checkout) tree(ctx context.Context, hash plumbing.Hash, folder string, depth int) error {
 	if depth > maxDepth {
-		return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s nests folders deeper than %d: remove them", c.what, maxDepth)}
+		return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s nests directories deeper than %d: remove them", c.what, maxDepth)}
 	}
 	tree, err := c.repository.TreeObject(hash)
 	if err != nil {
@@ -65,7 +65,7 @@ func (c *checkout) tree(ctx context.Context, hash plumbing.Hash, folder string, 
 			return err
 		}
 		if c.entries++; c.entries > maxEntries {
-			return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s has more than %d files: keep the inventory in a repository of its own", c.what, maxEntries)}
+			return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s has more than %d files: keep the inventory in a separate repository", c.what, maxEntries)}
 		}
 		name := path.Join(folder, entry.Name)
 		if !fit(entry.Name) {
@@ -82,7 +82,7 @@ func (c *checkout) tree(ctx context.Context, hash plumbing.Hash, folder string, 
 		case filemode.Regular, filemode.Deprecated, filemode.Executable, filemode.Symlink:
 			err = c.file(name, entry)
 		default:
-			err = c.unsafe("%q, which is neither file nor folder nor link", name)
+			err = c.unsafe("%q, which is not a file, directory or link", name)
 		}
 		if err != nil {
 			return err
@@ -120,7 +120,7 @@ func (c *checkout) file(name string, entry object.TreeEntry) error {
 			return err
 		}
 		if len(target) == 0 || len(target) > maxLink || strings.ContainsRune(string(target), 0) {
-			return c.unsafe("the symbolic link %q without a sound target", name)
+			return c.unsafe("the symbolic link %q without a valid target", name)
 		}
 		c.links = append(c.links, link{name, string(target)})
 		return nil
@@ -147,14 +147,14 @@ func (c *checkout) link() error {
 	}
 	for _, l := range c.links {
 		if _, err := c.root.Stat(l.name); path.IsAbs(l.target) || err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return c.unsafe("the symbolic link %q to %q, which leads out of the repository or round in circles", l.name, l.target)
+			return c.unsafe("the symbolic link %q to %q, which points outside the repository or forms a loop", l.name, l.target)
 		}
 	}
 	return nil
 }
 
 func (c *checkout) unsafe(format string, args ...any) error {
-	return &Refusal{Reason: Unsafe, Err: fmt.Errorf("%s holds %s: remove it from the repository", c.what, fmt.Sprintf(format, args...))}
+	return &Refusal{Reason: Unsafe, Err: fmt.Errorf("%s contains %s: remove it from the repository", c.what, fmt.Sprintf(format, args...))}
 }
 
 func (c *checkout) written(name string, err error) error {
@@ -164,5 +164,5 @@ func (c *checkout) written(name string, err error) error {
 	case errors.Is(err, fs.ErrExist):
 		return c.unsafe("%q twice", name)
 	}
-	return &Refusal{Reason: Unreadable, Err: fmt.Errorf("check out %q of %s: %w; see whether the disk is full", name, c.what, cause(err))}
+	return &Refusal{Reason: Unreadable, Err: fmt.Errorf("check out %q of %s: %w; check whether the disk is full", name, c.what, cause(err))}
 }

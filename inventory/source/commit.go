@@ -69,7 +69,7 @@ func follows(ctx context.Context, repository *gogit.Repository, hash, base strin
 			}
 		}
 		if len(seen) > maxCommits {
-			return false, &Refusal{Reason: TooLarge, Err: fmt.Errorf("the history has more than %d commits: allow rewinding, so that it is not looked at", maxCommits)}
+			return false, &Refusal{Reason: TooLarge, Err: fmt.Errorf("the history has more than %d commits: allow rewinding to skip the history check", maxCommits)}
 		}
 	}
 	return false, nil

@@ -66,7 +66,7 @@ func stampOf(info fs.FileInfo) stamp {
 func (d *digester) digest(ctx context.Context, folder string, visit func(folder string)) (string, error) {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
-		return "", fmt.Errorf("open the inventory's folder %s: %w; create it, or correct the path", folder, err)
+		return "", fmt.Errorf("open the inventory directory %s: %w; create it, or fix the path", folder, err)
 	}
 	defer func() { _ = root.Close() }()
 	w := digestWalk{digester: d, root: root, folder: folder, visit: visit, sum: sha256.New(), seen: make(map[string]fingerprint, len(d.known))}
@@ -97,24 +97,24 @@ type digestWalk struct {
 
 func (w *digestWalk) list(ctx context.Context, name string, depth int) error {
 	if depth > maxDepth {
-		return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s: folders are nested deeper than %d: remove them from the inventory", w.place(name), maxDepth)}
+		return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s: directories are nested deeper than %d: remove them from the inventory", w.place(name), maxDepth)}
 	}
 	if w.visit != nil {
 		w.visit(w.place(name))
 	}
 	entries, err := fs.ReadDir(w.root.FS(), name) // sorted
 	if err != nil {
-		return fmt.Errorf("list %s: %w; see whether it may be read", w.place(name), cause(err))
+		return fmt.Errorf("list %s: %w; check whether it is readable", w.place(name), cause(err))
 	}
 	for _, entry := range entries {
 		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("read %s: %w; see whether its disk answers", w.folder, err)
+			return fmt.Errorf("read %s: %w; check whether its disk responds", w.folder, err)
 		}
 		if strings.HasPrefix(entry.Name(), ".") && !w.hidden {
 			continue
 		}
 		if w.entries++; w.entries > maxEntries {
-			return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s has more than %d files: give the folder of the node files only", w.folder, maxEntries)}
+			return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s has more than %d files: specify the directory of the node files only", w.folder, maxEntries)}
 		}
 		if err := w.entry(ctx, path.Join(name, entry.Name()), entry, depth); err != nil {
 			return err
@@ -200,7 +200,7 @@ func (w *digestWalk) gone(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errUnsettled
 	}
-	return fmt.Errorf("read %s: %w; see whether it may be read", w.place(name), cause(err))
+	return fmt.Errorf("read %s: %w; check whether it is readable", w.place(name), cause(err))
 }
 
 func (w *digestWalk) place(name string) string {
@@ -217,5 +217,5 @@ func cause(err error) error {
 }
 
 func tooLarge(what string, limit int64) error {
-	return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s is larger than %d bytes: remove what is no inventory from it, or raise maxBytes", what, limit)}
+	return &Refusal{Reason: TooLarge, Err: fmt.Errorf("%s is larger than %d bytes: remove unrelated files from it, or raise maxBytes", what, limit)}
 }

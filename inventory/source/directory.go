@@ -35,14 +35,14 @@ type DirectoryOptions struct {
 // new generation. Except for schematic files, files elsewhere and files whose names begin with a dot are not included.
 func NewDirectory(o DirectoryOptions) (*Source, error) {
 	if o.Path == "" {
-		return nil, errors.New("inventory source: no folder is given: set its path")
+		return nil, errors.New("inventory source: no directory is configured: set its path")
 	}
 	folder, err := filepath.Abs(o.Path)
 	if err != nil {
-		return nil, fmt.Errorf("inventory source %s: %w; give an absolute path", o.Path, err)
+		return nil, fmt.Errorf("inventory source %s: %w; specify an absolute path", o.Path, err)
 	}
 	if o.Quiet < 0 || o.MaxQuiet < 0 || o.Rescan < 0 {
-		return nil, fmt.Errorf("inventory source %s: quiet, maxQuiet and rescan must not be negative: leave them out for the defaults", o.Path)
+		return nil, fmt.Errorf("inventory source %s: quiet, maxQuiet and rescan must not be negative: omit them to use the defaults", o.Path)
 	}
 	if err := o.check(); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (d *directory) head(ctx context.Context) (*candidate, error) {
 			},
 			keep: func() error {
 				if err := d.former.save(id, d.folder, d.loader.Files(), d.loader.Schematics()); err != nil {
-					d.options.Log.Warn("the inventory cannot be kept for the next start, which will need a good one", "file", d.former.file, "error", err)
+					d.options.Log.Warn("the inventory cannot be saved for the next start, which will need a valid one", "file", d.former.file, "error", err)
 				}
 				return nil
 			},
@@ -110,7 +110,7 @@ func (d *directory) digest(ctx context.Context, watched *watched) (string, error
 	}
 	id, err := d.digester.digest(ctx, real, visit)
 	if errors.Is(err, errUnsettled) {
-		return "", fmt.Errorf("read the inventory %s: %w; wait for whoever writes them", d.folder, errUnsettled)
+		return "", fmt.Errorf("read the inventory %s: %w; retry when the writes have finished", d.folder, errUnsettled)
 	}
 	if err != nil {
 		return "", err
@@ -157,7 +157,7 @@ func (d *directory) lasting() bool { return false }
 func (d *directory) watch(ctx context.Context, poke func()) error {
 	w, err := newWatched(d.options.Log)
 	if err != nil {
-		d.options.Log.Warn("changes of the inventory are seen by scanning only", "folder", d.folder, "every", d.options.Rescan, "error", err)
+		d.options.Log.Warn("inventory changes are detected by polling only", "folder", d.folder, "every", d.options.Rescan, "error", err)
 		<-ctx.Done()
 		return nil
 	}

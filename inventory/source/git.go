@@ -90,11 +90,11 @@ var gitRules = []struct {
 	broken func(o GitOptions, scheme string) bool
 	text   string
 }{
-	{func(o GitOptions, _ string) bool { return o.Folder == "" }, "no folder for its checkouts is given: set one below the state folder"},
-	{func(o GitOptions, _ string) bool { return o.Poll < 0 || o.Jitter < 0 || o.Jitter > o.Poll }, "poll must be positive, and jitter not longer than it: correct them"},
-	{func(o GitOptions, _ string) bool { return o.Keep < 1 }, "keep must be at least 1: the generation in use stays"},
-	{func(o GitOptions, _ string) bool { return !filepath.IsLocal(o.Path) }, "the path leads out of the repository: give a folder in it"},
-	{func(o GitOptions, _ string) bool { return !branchName(o.Branch) }, "the branch is no name of one: give one like main"},
+	{func(o GitOptions, _ string) bool { return o.Folder == "" }, "no checkout directory is configured: set one under the state directory"},
+	{func(o GitOptions, _ string) bool { return o.Poll < 0 || o.Jitter < 0 || o.Jitter > o.Poll }, "poll must be positive, and jitter not longer than it: fix them"},
+	{func(o GitOptions, _ string) bool { return o.Keep < 1 }, "keep must be at least 1: the generation in use is always kept"},
+	{func(o GitOptions, _ string) bool { return !filepath.IsLocal(o.Path) }, "the path points outside the repository: specify a directory in it"},
+	{func(o GitOptions, _ string) bool { return !branchName(o.Branch) }, "the branch name is invalid: use one like main"},
 	{func(o GitOptions, scheme string) bool {
 		return scheme == schemeSSH && (o.KeyFile == "" || o.KnownHosts == "")
 	}, "ssh needs a key file and a known_hosts file with the host's key: set both (ssh-keyscan prints host keys; compare them before you trust them)"},
@@ -129,7 +129,7 @@ func (o *GitOptions) complete(where address) error {
 	}
 	folder, err := filepath.Abs(o.Folder)
 	if err != nil {
-		return fmt.Errorf("inventory source %s: %w; give an absolute folder", where, err)
+		return fmt.Errorf("inventory source %s: %w; specify an absolute path", where, err)
 	}
 	o.Folder = folder
 	return nil
@@ -152,7 +152,7 @@ func (g *git) start() error {
 	}
 	base, err := g.shelf.open()
 	if err != nil {
-		return &Refusal{Reason: Unreadable, Err: fmt.Errorf("keep checkouts of %s in %s: %w; make the folder writable", g.where, g.options.Folder, cause(err))}
+		return &Refusal{Reason: Unreadable, Err: fmt.Errorf("keep checkouts of %s in %s: %w; make the directory writable", g.where, g.options.Folder, cause(err))}
 	}
 	g.started, g.base = true, base
 	return nil
@@ -176,7 +176,7 @@ func (g *git) unreachable(ctx context.Context, err error) error {
 	case errors.As(err, &refusal), errors.Is(err, errUnsettled):
 		return err
 	case ctx.Err() != nil:
-		return &Refusal{Reason: Unreachable, Err: fmt.Errorf("fetch the inventory from %s: no answer in time: %w; see whether the remote is up", g.where, ctx.Err())}
+		return &Refusal{Reason: Unreachable, Err: fmt.Errorf("fetch the inventory from %s: timed out: %w; check whether the remote is up", g.where, ctx.Err())}
 	}
 	return &Refusal{Reason: Unreachable, Err: fmt.Errorf("fetch the inventory from %s: %w", g.where, err)}
 }

@@ -40,7 +40,7 @@ func (g *git) open(ctx context.Context, hash string) (opened, error) {
 	}
 	tree, err := g.shelf.begin(hash)
 	if err != nil {
-		return opened{}, &Refusal{Reason: Unreadable, Err: fmt.Errorf("check out the inventory of %s: %w; make the folder writable", g.where, err)}
+		return opened{}, &Refusal{Reason: Unreadable, Err: fmt.Errorf("check out the inventory of %s: %w; make the directory writable", g.where, err)}
 	}
 	drop := func() { g.shelf.drop(hash) }
 	if err := g.checkOut(ctx, repository, hash, tree); err != nil {
@@ -57,7 +57,7 @@ func (g *git) opened(hash string, commit *Commit, tree string, keep func() error
 		if drop != nil {
 			drop()
 		}
-		return opened{}, &Refusal{Reason: Unreadable, Err: fmt.Errorf("commit %s of %s has no folder %q: correct the path", short(hash), g.where, g.options.Path)}
+		return opened{}, &Refusal{Reason: Unreadable, Err: fmt.Errorf("commit %s of %s has no directory %q: fix the path", short(hash), g.where, g.options.Path)}
 	}
 	return opened{
 		folder: folder, checkout: tree, commit: commit, keep: keep, drop: drop,
@@ -86,7 +86,7 @@ func (g *git) fetch(ctx context.Context, hash string) (*gogit.Repository, error)
 		return nil, g.unsound(ctx, err)
 	case !following:
 		return nil, &Refusal{Reason: Rewound, Err: fmt.Errorf(
-			"branch %s of %s was rewritten: its commit %s does not follow %s, which is in use; take changes back with a new commit on top of that, or allow rewinding",
+			"branch %s of %s was rewritten: its commit %s does not descend from %s, which is in use; revert changes with a new commit on top of that, or allow rewinding",
 			g.options.Branch, g.where, short(hash), short(base))}
 	}
 	return repository, nil
@@ -94,7 +94,7 @@ func (g *git) fetch(ctx context.Context, hash string) (*gogit.Repository, error)
 
 // unsound is the error for objects that a remote does not have, or that cannot be read.
 func (g *git) unsound(ctx context.Context, err error) error {
-	return g.unreachable(ctx, fmt.Errorf("%w; see whether the repository is sound (git fsck)", err))
+	return g.unreachable(ctx, fmt.Errorf("%w; check whether the repository is intact (git fsck)", err))
 }
 
 // verified describes a commit if its signature is valid.
@@ -149,13 +149,13 @@ func (g *git) use(hash string) error {
 	if err := g.shelf.use(hash); err != nil {
 		return g.notKept(err)
 	}
-	g.options.Log.Debug("the inventory moves on", "source", g.where.String(), "from", g.base, "to", hash)
+	g.options.Log.Debug("inventory updated", "source", g.where.String(), "from", g.base, "to", hash)
 	g.base = hash
 	return nil
 }
 
 func (g *git) notKept(err error) error {
-	return &Refusal{Reason: Unreadable, Err: fmt.Errorf("keep the inventory of %s in %s: %w; see whether its disk is full", g.where, g.options.Folder, cause(err))}
+	return &Refusal{Reason: Unreadable, Err: fmt.Errorf("store the inventory of %s in %s: %w; check whether its disk is full", g.where, g.options.Folder, cause(err))}
 }
 
 func short(hash string) string { return hash[:min(len(hash), 12)] }

@@ -56,7 +56,7 @@ func (s *Source) load(files opened) (Generation, error) {
 	}
 	if last := s.Status().Good.Tree; len(tree.Nodes) == 0 && last != nil && len(last.Nodes) > 0 && !s.options.AllowEmpty {
 		return Generation{}, &Refusal{Reason: Emptied, Findings: findings, Err: fmt.Errorf(
-			"the inventory of %s has no node any more, and had %d: see whether its folder is mounted, or allow an empty inventory", s.name, len(last.Nodes))}
+			"the inventory of %s has no nodes, but previously had %d: check whether its directory is mounted, or allow an empty inventory", s.name, len(last.Nodes))}
 	}
 	return Generation{Tree: tree, Folder: files.folder, Warnings: findings, Loaded: time.Now(), Commit: files.commit, checkout: files.checkout}, nil
 }

@@ -35,7 +35,7 @@ func (l *limited) Read(p []byte) (int, error) {
 
 // answer limits all that a server sends in a session.
 func answer(from io.Reader, maxBytes int64) io.Reader {
-	return &limited{from: from, limit: maxBytes + maxAnswer, what: "the server's answer"}
+	return &limited{from: from, limit: maxBytes + maxAnswer, what: "the server response"}
 }
 
 // packOf extracts the pack from the server's answer.
@@ -86,7 +86,7 @@ func measure(pack io.Reader, limit int64) error {
 			}
 		}
 		if size > uint64(limit) { //nolint:gosec // it is positive
-			return tooLarge("a file that is fetched", limit)
+			return tooLarge("a fetched file", limit)
 		}
 	}
 	return nil

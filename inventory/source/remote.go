@@ -83,7 +83,7 @@ func (s *server) head(ctx context.Context) (string, error) {
 	defer func() { _ = session.Close() }()
 	hash, there := refs.References[s.branch.String()]
 	if !there {
-		return "", fmt.Errorf("there is no branch %s: create it, or correct the branch", s.branch.Short())
+		return "", fmt.Errorf("there is no branch %s: create it, or fix the branch", s.branch.Short())
 	}
 	return hash.String(), nil
 }
@@ -91,7 +91,7 @@ func (s *server) head(ctx context.Context) (string, error) {
 func (s *server) fetch(ctx context.Context, hash, base string) (*gogit.Repository, error) {
 	// A former process may have left the folder. Nobody else may read the files of the inventory.
 	if err := errors.Join(os.RemoveAll(s.folder), os.Mkdir(s.folder, 0o700)); err != nil {
-		return nil, &Refusal{Reason: Unreadable, Err: fmt.Errorf("fetch the inventory into %s: %w; make the folder writable", s.folder, cause(err))}
+		return nil, &Refusal{Reason: Unreadable, Err: fmt.Errorf("fetch the inventory into %s: %w; make the directory writable", s.folder, cause(err))}
 	}
 	repository, err := gogit.PlainInit(s.folder, true)
 	if err != nil {
@@ -129,14 +129,14 @@ func (s *server) download(ctx context.Context, repository *gogit.Repository, has
 		return s.tell(err)
 	}
 	defer func() { _ = response.Close() }()
-	pack := &limited{from: packOf(request.Capabilities, response), limit: s.maxBytes, what: "what is fetched for commit " + short(hash)}
+	pack := &limited{from: packOf(request.Capabilities, response), limit: s.maxBytes, what: "the data fetched for commit " + short(hash)}
 	if err := unpack(pack, repository, s.folder, s.maxBytes); err != nil {
 		return s.tell(err)
 	}
 	return nil
 }
 
-var errLongHashes = errors.New("the repository has SHA-256 hashes, which this program cannot read: make it with `git init --object-format=sha1`, which is git's default, and push the inventory there")
+var errLongHashes = errors.New("the repository has SHA-256 hashes, which provision cannot read: create it with `git init --object-format=sha1`, which is git's default, and push the inventory there")
 
 // hasLongHashes recognises a repository with SHA-256 by the errors of go-git, which only supports
 // SHA-1.

@@ -23,10 +23,10 @@ func (r *fileRemote) head(ctx context.Context) (string, error) {
 	}
 	reference, err := repository.Reference(r.branch, true)
 	if errors.Is(err, plumbing.ErrReferenceNotFound) {
-		return "", fmt.Errorf("the repository %s has no branch %s: create it, or correct the branch", r.path, r.branch.Short())
+		return "", fmt.Errorf("the repository %s has no branch %s: create it, or fix the branch", r.path, r.branch.Short())
 	}
 	if err != nil {
-		return "", fmt.Errorf("read branch %s of %s: %w; see whether the repository is sound", r.branch.Short(), r.path, cause(err))
+		return "", fmt.Errorf("read branch %s of %s: %w; check whether the repository is intact", r.branch.Short(), r.path, cause(err))
 	}
 	return reference.Hash().String(), nil
 }
@@ -38,7 +38,7 @@ func (r *fileRemote) fetch(context.Context, string, string) (*gogit.Repository, 
 		return nil, errLongHashes
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the repository %s: %w; see whether it is there and may be read", r.path, cause(err))
+		return nil, fmt.Errorf("open the repository %s: %w; check whether it exists and is readable", r.path, cause(err))
 	}
 	return repository, nil
 }

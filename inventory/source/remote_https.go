@@ -93,7 +93,7 @@ func (c *httpsClient) token() (string, error) {
 		return "", nil
 	}
 	if token == "" || strings.ContainsAny(token, "\r\n\x00") {
-		return "", errors.New("the token is empty or has several lines: write the token alone to its file or variable")
+		return "", errors.New("the token is empty or has multiple lines: write only the token to its file or variable")
 	}
 	return token, nil
 }
@@ -105,10 +105,10 @@ func (c *httpsClient) certificates() ([]byte, error) {
 	}
 	content, err := readSmall(c.options.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the CA file: %w; correct its path", err)
+		return nil, fmt.Errorf("read the CA file: %w; fix its path", err)
 	}
 	if !x509.NewCertPool().AppendCertsFromPEM(content) {
-		return nil, fmt.Errorf("the CA file %s holds no certificate: write certificates in PEM to it", c.options.CAFile)
+		return nil, fmt.Errorf("the CA file %s contains no certificate: add PEM certificates to it", c.options.CAFile)
 	}
 	return content, nil
 }
@@ -118,13 +118,13 @@ func (c *httpsClient) certificates() ([]byte, error) {
 func (c *httpsClient) tell(err error) error {
 	switch {
 	case errors.Is(err, transport.ErrAuthenticationRequired):
-		return errors.New("the server asks for a token, or refuses the one it got: give one that may read the repository")
+		return errors.New("the server requires a token, or rejected the one it got: use one with read access to the repository")
 	case errors.Is(err, transport.ErrAuthorizationFailed):
-		return errors.New("the server does not let this token read the repository: give it the right to")
+		return errors.New("the server does not let this token read the repository: grant it read access")
 	case errors.Is(err, transport.ErrRepositoryNotFound):
-		return errors.New("the server has no such repository, or does not show it to this token: correct the URL or the token")
+		return errors.New("the server has no such repository, or does not show it to this token: fix the URL or the token")
 	}
-	return errors.New(clean(err.Error(), c.secrets) + "; see whether the server is up and the URL is right")
+	return errors.New(clean(err.Error(), c.secrets) + "; check whether the server is up and the URL is right")
 }
 
 // volatile matches our own port in a network error. It differs each time, so that the same error
@@ -157,7 +157,7 @@ func readSmall(file string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", file, cause(err))
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxSecret {
-		return nil, fmt.Errorf("%s is no regular file of at most %d bytes", file, maxSecret)
+		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", file, maxSecret)
 	}
 	content, err := os.ReadFile(file)
 	if err != nil {

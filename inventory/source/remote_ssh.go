@@ -49,18 +49,18 @@ func (c *sshClient) connect(ctx context.Context) (session, error) {
 func (c *sshClient) config() (*ssh.ClientConfig, error) {
 	content, err := readSmall(c.options.KeyFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the key for ssh: %w; correct its path", err)
+		return nil, fmt.Errorf("read the SSH key: %w; fix its path", err)
 	}
 	key, err := ssh.ParsePrivateKey(content)
 	if err != nil {
-		return nil, fmt.Errorf("the key for ssh in %s cannot be read: give a private key without passphrase", c.options.KeyFile)
+		return nil, fmt.Errorf("the SSH key in %s cannot be parsed: use a private key without a passphrase", c.options.KeyFile)
 	}
 	if _, err := readSmall(c.options.KnownHosts); err != nil {
-		return nil, fmt.Errorf("read the hosts' keys: %w; write the key of %s to it", err, c.where.host)
+		return nil, fmt.Errorf("read the known hosts file: %w; write the key of %s to it", err, c.where.host)
 	}
 	known, err := gitssh.NewKnownHostsDb(c.options.KnownHosts)
 	if err != nil {
-		return nil, fmt.Errorf("read the hosts' keys in %s: %w; correct that line", c.options.KnownHosts, err)
+		return nil, fmt.Errorf("read the known hosts file %s: %w; fix that line", c.options.KnownHosts, err)
 	}
 	return &ssh.ClientConfig{
 		User: c.where.user, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
@@ -72,11 +72,11 @@ func (c *sshClient) tell(err error) error {
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "knownhosts:"):
-		return fmt.Errorf("the host's key is not the one in %s, or none of it is there: %s; compare the key with the server's owner before you change the file", c.options.KnownHosts, clean(text, nil))
+		return fmt.Errorf("the host key does not match %s, or is missing from it: %s; verify the key with the server's owner before you change the file", c.options.KnownHosts, clean(text, nil))
 	case strings.Contains(text, "unable to authenticate"):
-		return fmt.Errorf("the server does not accept the key in %s: give it the right to read the repository", c.options.KeyFile)
+		return fmt.Errorf("the server does not accept the key in %s: grant it read access to the repository", c.options.KeyFile)
 	}
-	return errors.New(clean(text, nil) + "; see whether the server is up and the URL is right")
+	return errors.New(clean(text, nil) + "; check whether the server is up and the URL is right")
 }
 
 // quoted makes a path one word for the server's shell.
@@ -113,7 +113,7 @@ func (s *sshSession) AdvertisedReferencesContext(context.Context) (*packp.AdvRef
 	case errors.Is(err, packp.ErrEmptyAdvRefs):
 		return nil, transport.ErrEmptyRemoteRepository
 	case errors.Is(err, packp.ErrEmptyInput):
-		return nil, errors.New("the server shows no repository")
+		return nil, errors.New("the server advertises no repository")
 	}
 	transport.FilterUnsupportedCapabilities(refs.Capabilities)
 	return refs, err

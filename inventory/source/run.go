@@ -16,7 +16,7 @@ const maxUnsettled = 10
 // so that no change since Load is missed.
 func (s *Source) Run(ctx context.Context) error {
 	if !s.running.CompareAndSwap(false, true) {
-		return fmt.Errorf("watch %s: it is watched already: call Run once", s.name)
+		return fmt.Errorf("watch %s: it is already being watched: call Run once", s.name)
 	}
 	defer s.running.Store(false)
 	pokes := make(chan struct{}, 1)
@@ -95,13 +95,13 @@ func (r *runner) step(ctx context.Context, again bool) time.Duration {
 	switch {
 	case generation != nil:
 		r.told = nil
-		r.options.Log.Info("a new generation of the inventory", "source", r.name, "generation", generation.ID, "nodes", len(generation.Tree.Nodes), "warnings", len(generation.Warnings))
+		r.options.Log.Info("new inventory generation", "source", r.name, "generation", generation.ID, "nodes", len(generation.Tree.Nodes), "warnings", len(generation.Warnings))
 		r.options.OnGeneration(*generation)
 	case refusal == nil:
 		r.told = nil
 	case r.told == nil || !r.told.same(refusal):
 		r.told = refusal
-		r.options.Log.Warn("the newest inventory is refused, the last good one goes on", "source", r.name, "generation", refusal.ID, "reason", refusal.Reason, "error", refusal.Err)
+		r.options.Log.Warn("the latest inventory was rejected, keeping the last good one", "source", r.name, "generation", refusal.ID, "reason", refusal.Reason, "error", refusal.Err)
 		r.options.OnRefusal(*refusal)
 	}
 	if refusal == nil || refusal.Reason != Unreachable {

@@ -24,13 +24,13 @@ func (s signers) verify(commit *object.Commit) (string, error) {
 	signature := strings.TrimSpace(commit.PGPSignature)
 	switch {
 	case signature == "":
-		return "", errors.New("it is not signed: sign it with one of the keys to verify (git commit -S)")
+		return "", errors.New("it is not signed: sign it with one of the trusted keys (git commit -S)")
 	case strings.HasPrefix(signature, "-----BEGIN "+sshsig.PEMType):
 		return s.verifySSH(commit)
 	case strings.HasPrefix(signature, "-----BEGIN PGP"):
 		return s.verifyPGP(commit)
 	}
-	return "", errors.New("its signature is neither of OpenPGP nor of SSH: sign it with one of the keys to verify")
+	return "", errors.New("its signature is neither OpenPGP nor SSH: sign it with one of the trusted keys")
 }
 
 func (s signers) verifySSH(commit *object.Commit) (string, error) {
@@ -39,7 +39,7 @@ func (s signers) verifySSH(commit *object.Commit) (string, error) {
 	}
 	signature, err := sshsig.Unarmor([]byte(commit.PGPSignature))
 	if err != nil {
-		return "", errors.New("its SSH signature cannot be read: sign it again")
+		return "", errors.New("its SSH signature is malformed: sign it again")
 	}
 	name := ssh.FingerprintSHA256(signature.PublicKey)
 	text := &plumbing.MemoryObject{}
@@ -55,11 +55,11 @@ func (s signers) verifySSH(commit *object.Commit) (string, error) {
 			return "", err
 		}
 		if err := sshsig.Verify(r, signature, key.key, signature.HashAlgorithm, sshNamespace); err != nil {
-			return "", fmt.Errorf("its signature with the SSH key %s is bad: %w; sign it again", name, err)
+			return "", fmt.Errorf("its signature with the SSH key %s is invalid: %w; sign it again", name, err)
 		}
 		return name, nil
 	}
-	return "", fmt.Errorf("it is signed with the SSH key %s, which is not among the keys to verify, or was not valid then: add the key if you trust it", name)
+	return "", fmt.Errorf("it is signed with the SSH key %s, which is not among the trusted keys, or was not valid then: add the key if you trust it", name)
 }
 
 func (s signers) verifyPGP(commit *object.Commit) (string, error) {
@@ -73,14 +73,14 @@ func (s signers) verifyPGP(commit *object.Commit) (string, error) {
 		last = err
 	}
 	if last == nil {
-		last = errors.New("no OpenPGP key is given")
+		last = errors.New("no OpenPGP key is configured")
 	}
-	return "", fmt.Errorf("it is signed with the OpenPGP key %s, which is not among the keys to verify, or not valid (%s): add the key if you trust it", name, clean(last.Error(), nil))
+	return "", fmt.Errorf("it is signed with the OpenPGP key %s, which is not among the trusted keys, or not valid (%s): add the key if you trust it", name, clean(last.Error(), nil))
 }
 
 // issuer returns the key that an OpenPGP signature names.
 func issuer(signature string) string {
-	const unknown = "of an unknown name"
+	const unknown = "with an unknown ID"
 	block, err := armor.Decode(strings.NewReader(signature))
 	if err != nil {
 		return unknown

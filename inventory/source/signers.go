@@ -38,11 +38,11 @@ func readSigners(files []string) (signers, error) {
 	for _, file := range files {
 		content, err := readSmall(file)
 		if err != nil {
-			return signers{}, fmt.Errorf("read the keys to verify: %w; correct its path", err)
+			return signers{}, fmt.Errorf("read the trusted keys: %w; fix its path", err)
 		}
 		s, err := parseSigners(string(content))
 		if err != nil {
-			return signers{}, fmt.Errorf("read the keys to verify in %s: %w", file, err)
+			return signers{}, fmt.Errorf("read the trusted keys in %s: %w", file, err)
 		}
 		all.pgp, all.ssh = append(all.pgp, s.pgp...), append(all.ssh, s.ssh...)
 	}
@@ -51,7 +51,7 @@ func readSigners(files []string) (signers, error) {
 
 func parseSigners(text string) (signers, error) {
 	if strings.Contains(text, "PRIVATE KEY") {
-		return signers{}, errors.New("it holds a private key: write the public key to it, and remove the private one")
+		return signers{}, errors.New("it contains a private key: write the public key to it, and remove the private one")
 	}
 	var s signers
 	var err error
@@ -61,7 +61,7 @@ func parseSigners(text string) (signers, error) {
 		s.ssh, err = parseAllowed(text)
 	}
 	if err == nil && len(s.pgp)+len(s.ssh) == 0 {
-		err = errors.New("it holds no key for git: write an armored OpenPGP public key or lines of allowed_signers to it")
+		err = errors.New("it contains no key for git: write an armored OpenPGP public key or allowed_signers lines to it")
 	}
 	return s, err
 }
@@ -74,7 +74,7 @@ func parsePGP(text string) (blocks []string, err error) {
 		}
 		size := strings.Index(text[begin:], pgpEnd)
 		if size < 0 {
-			return nil, errors.New("an OpenPGP key has no end: export it again (gpg --armor --export)")
+			return nil, errors.New("an OpenPGP key is truncated: export it again (gpg --armor --export)")
 		}
 		block := text[begin:begin+size+len(pgpEnd)] + "\n"
 		if _, err := openpgp.ReadArmoredKeyRing(strings.NewReader(block)); err != nil {
@@ -115,7 +115,7 @@ func parseSigner(line string) (s sshSigner, forGit bool, err error) {
 	}
 	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(rest))
 	if err != nil {
-		return s, false, errors.New("it is no line of allowed_signers: write \"name type key\"")
+		return s, false, errors.New("it is not a valid allowed_signers line: write \"name type key\"")
 	}
 	s.key, forGit = key, true
 	for _, option := range options {
@@ -153,7 +153,7 @@ func afterPrincipals(line string) (string, error) {
 	}
 	i := strings.IndexAny(line, " \t")
 	if i < 0 {
-		return "", errors.New("it is no line of allowed_signers: write \"name type key\"")
+		return "", errors.New("it is not a valid allowed_signers line: write \"name type key\"")
 	}
 	return strings.TrimSpace(line[i:]), nil
 }
@@ -181,5 +181,5 @@ func parseTime(text string) (time.Time, error) {
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("the time %q is not like 20060102 or 20060102150405Z: correct it", text)
+	return time.Time{}, fmt.Errorf("the time %q is not in the format 20060102 or 20060102150405Z: fix it", text)
 }

@@ -69,7 +69,7 @@ func (o Options) withDefaults() Options {
 
 func (o Options) check() error {
 	if o.Timeout < 0 || o.MaxBytes < 0 {
-		return errors.New("inventory source: timeout and maxBytes must not be negative: leave them out for the defaults")
+		return errors.New("inventory source: timeout and maxBytes must not be negative: omit them to use the defaults")
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ type opened struct {
 }
 
 // errUnsettled means that the files have changed while they were read.
-var errUnsettled = errors.New("the files change while they are read")
+var errUnsettled = errors.New("the files changed while being read")
 
 // Source follows one inventory. It is safe for concurrent use.
 type Source struct {
@@ -233,7 +233,7 @@ func (s *Source) restore(ctx context.Context) {
 		return
 	}
 	generation.Restored = true
-	s.options.Log.Warn("the newest inventory is not available: going on with the last good one", "source", s.name, "generation", c.id)
+	s.options.Log.Warn("the latest inventory is unavailable: continuing with the last good one", "source", s.name, "generation", c.id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Good, s.known = generation, true
@@ -269,7 +269,7 @@ func (s *Source) content(newer *Generation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if newer == nil && s.status.Refusal != nil {
-		s.options.Log.Info("the inventory is again the one in use", "source", s.name, "generation", s.status.Good.ID)
+		s.options.Log.Info("the inventory matches the one in use again", "source", s.name, "generation", s.status.Good.ID)
 	}
 	if newer != nil {
 		s.status.Good, s.known = *newer, true
@@ -290,7 +290,7 @@ func (s *Source) refuse(id string, err error) *Refusal {
 		told.Time = time.Now()
 	}
 	if told.Err == nil {
-		told.Err = fmt.Errorf("%s is refused", s.name)
+		told.Err = fmt.Errorf("%s was rejected", s.name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

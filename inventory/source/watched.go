@@ -103,7 +103,7 @@ func (w *watched) add(path string, needed bool) {
 		w.folders[path] = info
 	case needed && !w.failed:
 		w.failed = true
-		w.log.Warn("a folder of the inventory cannot be watched and is scanned only; raise fs.inotify.max_user_watches", "folder", path, "error", err)
+		w.log.Warn("an inventory directory cannot be watched and is polled instead; raise fs.inotify.max_user_watches", "folder", path, "error", err)
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *watched) wait(ctx context.Context, poke func()) {
 			if !open {
 				return
 			}
-			w.log.Debug("events of the inventory's folders were lost", "error", err)
+			w.log.Debug("file system events for the inventory were lost", "error", err)
 			poke()
 		}
 	}

@@ -105,7 +105,7 @@ func (c Config) ForCard(n inventory.Node, mac string) (Config, error) {
 	}
 	other, err := c.BootedFrom("02:00:00:00:00:01")
 	if err == nil && other.Digest() != c.Digest() {
-		err = problem(n, "ip", inventory.RuleConfigLink, "set interface to the name or the MAC of that card", "it is not known which card of %s has its address", n.ID())
+		err = problem(n, "ip", inventory.RuleConfigLink, "set interface to the name or the MAC of that NIC", "cannot determine which NIC of %s has its address", n.ID())
 	}
 	return c, err
 }

@@ -17,7 +17,7 @@ import (
 const maxFilling = 5 * time.Second
 
 // errEndless marks the error about a template that takes too long.
-var errEndless = errors.New("it has no end")
+var errEndless = errors.New("it does not terminate")
 
 // budget stops a template that produces too much output, or takes too long. The library has no such
 // limits, and an endless loop would use all memory or processor time.
@@ -47,9 +47,9 @@ func (b *budget) check(size int) error {
 	switch {
 	case b.spent != nil:
 	case size > maxConfig || b.left < 0:
-		b.spent = hinted{atLine{b.line, fmt.Sprintf("it makes more than %d MiB, which is more than Talos takes", maxConfig>>20)}, "correct the loop there"}
+		b.spent = hinted{atLine{b.line, fmt.Sprintf("it renders more than %d MiB, which exceeds the Talos limit", maxConfig>>20)}, "fix the loop there"}
 	case time.Now().After(b.end):
-		b.spent = hinted{errors.Join(atLine{b.line, "it is not filled in after " + maxFilling.String()}, errEndless), "correct the loop there"}
+		b.spent = hinted{errors.Join(atLine{b.line, "rendering timed out after " + maxFilling.String()}, errEndless), "fix the loop there"}
 	}
 	return b.spent
 }
@@ -91,7 +91,7 @@ func (b *budget) functions(text []byte) template.FuncMap {
 		"html": bounded(template.HTMLEscaper), "js": bounded(template.JSEscaper), "urlquery": bounded(template.URLQueryEscaper),
 		"printf": func(format string, args ...any) (string, error) {
 			if addressVerb.MatchString(strings.ReplaceAll(format, "%%", "")) {
-				return "", errors.New("it prints an address")
+				return "", errors.New("it prints a memory address")
 			}
 			width := widest(format)
 			largest := width

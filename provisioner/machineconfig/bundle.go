@@ -20,7 +20,7 @@ import (
 // bundles are shared by all nodes of a cluster, and must not be changed.
 var bundles = memo.Table[*secrets.Bundle]{Keep: time.Hour, Size: 64}
 
-var errTwoEncryptions = errors.New("has both aescbcencryptionsecret and secretboxencryptionsecret, and a bundle takes one of them")
+var errTwoEncryptions = errors.New("has both aescbcencryptionsecret and secretboxencryptionsecret, but a bundle allows only one of them")
 
 // parseBundle reads a secrets bundle. Its errors contain nothing from it (I9).
 func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
@@ -42,7 +42,7 @@ func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
 		return nil, hinted{fmt.Errorf("%s %w", name, err), "keep the latter, and move the former into a secret patch for the control planes as cluster.aescbcEncryptionSecret, as `cluster adopt` does"}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is no whole secrets bundle as talosctl gen secrets writes it", name)
+		return nil, fmt.Errorf("%s is not a complete secrets bundle in the format of talosctl gen secrets", name)
 	}
 	return bundle, nil
 }
@@ -60,7 +60,7 @@ func (s Source) bundle(n inventory.Node) (*secrets.Bundle, part, error) {
 	}
 	bundle, err := parseBundle(p.file, p.data)
 	if err != nil {
-		return nil, p, problem(n, "secretsBundle", inventory.RuleConfigSyntax, cmp.Or(hintOf(err), "name the secrets that the cluster was made with"), "%w", err)
+		return nil, p, problem(n, "secretsBundle", inventory.RuleConfigSyntax, cmp.Or(hintOf(err), "specify the secrets that the cluster was created with"), "%w", err)
 	}
 	return bundle, p, nil
 }
@@ -93,7 +93,7 @@ func (s Source) issuedAccess(n inventory.Node) (*talos.Access, error) {
 	}
 	access, err := talos.IssueAccess(n.Cluster, bundle.Certs.OS.Crt, bundle.Certs.OS.Key, hosts)
 	if err != nil {
-		return nil, problem(n, "secretsBundle", inventory.RuleConfigPKI, "name the secrets that the cluster was made with", "%s: %w", p.file, err)
+		return nil, problem(n, "secretsBundle", inventory.RuleConfigPKI, "specify the secrets that the cluster was created with", "%s: %w", p.file, err)
 	}
 	return access, nil
 }

@@ -26,7 +26,7 @@ func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, 
 	address, _ := netip.ParseAddr(ip) // no link has the zero address
 	wanted := l.below(l.with(address))
 	if faults := l.faults(wanted, present); len(wanted) > 0 && len(faults) == len(wanted) {
-		return nil, fmt.Errorf("no card can carry the address %s, because %s; the machine's cards are%s", ip, strings.Join(faults, " and "), listCards(present))
+		return nil, fmt.Errorf("no NIC can carry the address %s, because %s; the machine's NICs are%s", ip, strings.Join(faults, " and "), listCards(present))
 	}
 	return l.faults(l.below(l.all), present), nil
 }
@@ -102,7 +102,7 @@ func (l *links) describe(ref linkRef) string {
 	for _, word := range ref.selector.Content {
 		words = append(words, word.Value)
 	}
-	return "the card with " + strings.Join(words, " ")
+	return "the NIC with " + strings.Join(words, " ")
 }
 
 func listCards(present []talos.Link) string {

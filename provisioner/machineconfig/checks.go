@@ -72,11 +72,11 @@ func (k *checker) machineType() {
 	switch k.MachineType() {
 	case "controlplane", "worker":
 	case "":
-		k.fail(inventory.RuleConfigType, "give the whole config: this looks like a patch", "has no machine.type: Talos would take it and stay in maintenance mode")
+		k.fail(inventory.RuleConfigType, "provide the full config: this looks like a patch", "has no machine.type: Talos would accept it and stay in maintenance mode")
 	case "init":
-		k.fail(inventory.RuleConfigType, "write controlplane", "has machine.type init, with which a node bootstraps a new cluster at each installation")
+		k.fail(inventory.RuleConfigType, "use controlplane", "has machine.type init, which bootstraps a new cluster on every installation")
 	default:
-		k.fail(inventory.RuleConfigType, "write controlplane or worker", "has a machine.type that Talos does not know")
+		k.fail(inventory.RuleConfigType, "use controlplane or worker", "has a machine.type that Talos does not support")
 	}
 }
 
@@ -87,7 +87,7 @@ func (k *checker) hostname() {
 	if short == "" || short == k.node.Name {
 		return
 	}
-	k.fail(inventory.RuleConfigHostname, "correct the hostname, or name the node's own file: a template may say {{ .name }}", "has the hostname %s", k.Hostname())
+	k.fail(inventory.RuleConfigHostname, "fix the hostname, or reference the node's own file: a template can use {{ .name }}", "has the hostname %s", k.Hostname())
 }
 
 func (k *checker) installDisk() {
@@ -103,20 +103,20 @@ func (k *checker) installDisk() {
 		return
 	}
 	if i.Match != "" && k.versionKnown && !k.atLeast(14) {
-		k.fail(inventory.RuleConfigDisk, "set machine.install instead", "has an UnattendedInstallConfig, which Talos %s does not know", k.node.TalosVersion)
+		k.fail(inventory.RuleConfigDisk, "set machine.install instead", "has an UnattendedInstallConfig, which Talos %s does not support", k.node.TalosVersion)
 		return
 	}
 	if _, err := i.matcher(); err != nil {
-		k.fail(inventory.RuleConfigDisk, "", "does not say on which disk to install: %v", err)
+		k.fail(inventory.RuleConfigDisk, "", "has no valid install disk: %v", err)
 	}
 }
 
 // image checks that the installed image is the one of the inventory. The check after the
 // installation expects this too.
 func (k *checker) image() {
-	hint := "correct machine.install.image, or talosVersion and schematicID"
+	hint := "fix machine.install.image, or talosVersion and schematicID"
 	if k.hasKind(unattendedKind) {
-		hint = "correct installer.image of " + unattendedKind + ", or talosVersion and schematicID"
+		hint = "fix installer.image of " + unattendedKind + ", or talosVersion and schematicID"
 	}
 	i := k.Install()
 	wanted := InstallerImage(k.node.TalosVersion, k.node.SchematicID, k.node.SecureBoot)
@@ -133,16 +133,16 @@ func (k *checker) image() {
 	}
 	image, isInstaller := parseImage(i.Image)
 	if !isInstaller {
-		k.warn(inventory.RuleConfigImage, "the image of the inventory is "+wanted, "installs %s, whose name is not that of a Talos installer: version and schematic cannot be compared", i.Image)
+		k.warn(inventory.RuleConfigImage, "the inventory's image is "+wanted, "installs %s, whose name is not that of a Talos installer: version and schematic cannot be compared", i.Image)
 		return
 	}
 	k.imageVersion(image, hint)
 	k.imageSchematic(image, wanted, hint)
 	if image.platform != "" && image.platform != "metal" {
-		k.fail(inventory.RuleConfigImage, "use "+wanted, "installs %s, which is made for %s", i.Image, image.platform)
+		k.fail(inventory.RuleConfigImage, "use "+wanted, "installs %s, which is built for %s", i.Image, image.platform)
 	}
 	if image.secureBoot != k.node.SecureBoot {
-		k.fail(inventory.RuleConfigImage, "use "+wanted+"; an upgrade cannot change it later", "installs %s, and secureBoot is %v in the inventory", i.Image, k.node.SecureBoot)
+		k.fail(inventory.RuleConfigImage, "use "+wanted+"; an upgrade cannot change it later", "installs %s, but secureBoot is %v in the inventory", i.Image, k.node.SecureBoot)
 	}
 }
 
@@ -152,7 +152,7 @@ func (k *checker) imageVersion(image installerImage, hint string) {
 	case !isVersion:
 		k.fail(inventory.RuleConfigImage, "use the tag "+k.node.TalosVersion, "installs %s, whose tag is not a version: its content may change", k.Install().Image)
 	default:
-		k.fail(inventory.RuleConfigImage, hint, "installs Talos %s, and talosVersion is %s (%s)", image.tag, k.node.TalosVersion, k.node.Origin("talosVersion"))
+		k.fail(inventory.RuleConfigImage, hint, "installs Talos %s, but talosVersion is %s (%s)", image.tag, k.node.TalosVersion, k.node.Origin("talosVersion"))
 	}
 }
 
@@ -168,9 +168,9 @@ func (k *checker) imageSchematic(image installerImage, wanted, hint string) {
 	switch {
 	case k.node.SchematicID == "" || id == k.node.SchematicID:
 	case id == "":
-		k.warn(inventory.RuleConfigImage, "the image of the inventory is "+wanted, "installs %s, whose name does not contain the schematic", k.Install().Image)
+		k.warn(inventory.RuleConfigImage, "the inventory's image is "+wanted, "installs %s, whose name does not contain the schematic", k.Install().Image)
 	default:
-		k.fail(inventory.RuleConfigImage, hint, "installs the schematic %.8s…, and schematicID is %.8s… (%s)", id, k.node.SchematicID, k.node.Origin("schematicID"))
+		k.fail(inventory.RuleConfigImage, hint, "installs the schematic %.8s…, but schematicID is %.8s… (%s)", id, k.node.SchematicID, k.node.Origin("schematicID"))
 	}
 }
 
@@ -178,8 +178,8 @@ func (k *checker) imageSchematic(image installerImage, wanted, hint string) {
 func (k *checker) kubernetes() {
 	written := k.KubernetesVersion()
 	if wanted := strings.TrimPrefix(k.node.KubernetesVersion, "v"); wanted != "" && written != "" && talos.ImageVersion(":"+written) != wanted {
-		k.warn(inventory.RuleConfigKube, "correct the tags of its images, or generate the config from secretsBundle",
-			"has Kubernetes %s, and kubernetesVersion is %s (%s), which an installation takes instead", written, k.node.KubernetesVersion, k.node.Origin("kubernetesVersion"))
+		k.warn(inventory.RuleConfigKube, "fix the tags of its images, or generate the config from secretsBundle",
+			"has Kubernetes %s, but kubernetesVersion is %s (%s), which an installation uses instead", written, k.node.KubernetesVersion, k.node.Origin("kubernetesVersion"))
 		written = wanted
 	}
 	kube, ok := parseVersion(written)
@@ -188,7 +188,7 @@ func (k *checker) kubernetes() {
 		return
 	}
 	if why := row.refuses(kube); why != "" {
-		k.fail(inventory.RuleConfigKube, "correct the tag of machine.kubelet.image and of the control plane's images, or talosVersion", "has Kubernetes %s: %s", written, why)
+		k.fail(inventory.RuleConfigKube, "fix the tag of machine.kubelet.image and of the control plane's images, or talosVersion", "has Kubernetes %s: %s", written, why)
 	}
 }
 
@@ -201,7 +201,7 @@ func (k *checker) kernelArgs() {
 	}
 	switch {
 	case i.UKICmdline && k.atLeast(12):
-		k.fail(inventory.RuleConfigArgs, "put the arguments into the schematic, or set grubUseUKICmdline: false", "has extraKernelArgs together with grubUseUKICmdline, which Talos %s refuses", k.node.TalosVersion)
+		k.fail(inventory.RuleConfigArgs, "put the arguments into the schematic, or set grubUseUKICmdline: false", "has extraKernelArgs together with grubUseUKICmdline, which Talos %s rejects", k.node.TalosVersion)
 	case k.atLeast(10):
 		k.warn(inventory.RuleConfigArgs, "put the arguments into the schematic", "has extraKernelArgs, which Talos %s ignores on a machine with UEFI", k.node.TalosVersion)
 	}
@@ -228,6 +228,6 @@ func (k *checker) twoDeliveries() {
 // node. Talos itself reports a missing one.
 func (k *checker) authority() {
 	if k.of().facts.machineCA != "" && k.machineCA() == "" {
-		k.fail(inventory.RuleConfigPKI, "take it from the cluster's secrets.yaml", "has a machine.ca.crt that is no certificate")
+		k.fail(inventory.RuleConfigPKI, "copy it from the cluster's secrets.yaml", "has a machine.ca.crt that is not a valid certificate")
 	}
 }

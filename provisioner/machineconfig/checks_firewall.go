@@ -95,8 +95,8 @@ func (k *checker) firewall() {
 		report = k.warn // the node answers on that link
 	}
 	if !f.admitsAnybody(constants.ApidPort) {
-		report(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that admits the networks of this program and of the control planes to the port",
-			"has a firewall that admits nobody to TCP port %d: the node would never answer", constants.ApidPort)
+		report(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that opens the port to the networks of provision and the control planes",
+			"has a firewall that blocks all access to TCP port %d: the node would be unreachable", constants.ApidPort)
 	}
 }
 
@@ -184,8 +184,8 @@ func (e exposure) shutsOut(n inventory.Node, peers []Peer) inventory.Findings {
 			}
 		}
 		if len(names) > 0 {
-			report(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that admits the nodes' network to the port",
-				"has a firewall that does not admit %s to %s on TCP port %d: open connections survive, so the cluster would break at a later restart", someOf(names), need.service, port)
+			report(inventory.RuleConfigFirewall, "add a NetworkRuleConfig that opens the port to the node network",
+				"has a firewall that blocks %s from reaching %s on TCP port %d: open connections survive, so the cluster would break at a later restart", someOf(names), need.service, port)
 		}
 	}
 	return k.findings

@@ -77,26 +77,26 @@ func repeats(list []*yaml.Node) bool {
 
 func (k *checker) createdFiles() {
 	for _, number := range k.of().facts.late.misplaced {
-		k.fail(inventory.RuleConfigCreate, "put the file below /var, or use op: overwrite for a file that exists",
-			"creates a file outside of /var in entry %d of machine.files: the installed node would never finish its boot", number)
+		k.fail(inventory.RuleConfigCreate, "put the file under /var, or use op: overwrite for a file that exists",
+			"creates a file outside of /var in entry %d of machine.files: the installed node would never finish booting", number)
 	}
 	for _, number := range k.of().facts.late.withoutOp {
 		k.fail(inventory.RuleConfigCreate, "write op: create, overwrite or append",
-			"has no valid op in entry %d of machine.files: the installed node would never finish its boot", number)
+			"has no valid op in entry %d of machine.files: the installed node would never finish booting", number)
 	}
 }
 
 func (k *checker) tpm() {
 	if k.of().facts.late.checksBoot && !k.node.SecureBoot {
-		k.foretell(inventory.RuleConfigTPM, "write secureBoot: true into the inventory, or remove the check",
+		k.foretell(inventory.RuleConfigTPM, "set secureBoot: true in the inventory, or remove the check",
 			"has a TPM key with checkSecurebootStatusOnEnroll, and the node boots without Secure Boot: the volume would get no key")
 	}
 }
 
 func (k *checker) podSecurity() {
 	if list := k.of().facts.late.exemptTwice; list != "" && k.ControlPlane() {
-		k.fail(inventory.RuleConfigExempt, "remove it from the patch: a patch adds to this list, in which Talos has kube-system already",
-			"has a name twice in exemptions.%s of PodSecurity: the API server would not start", list)
+		k.fail(inventory.RuleConfigExempt, "remove it from the patch: a patch appends to this list, which already contains kube-system",
+			"has a duplicate name in exemptions.%s of PodSecurity: the API server would not start", list)
 	}
 }
 

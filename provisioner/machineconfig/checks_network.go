@@ -26,7 +26,7 @@ func (k *checker) network() {
 	const longest = 15 // IFNAMSIZ without its NUL
 	for _, one := range l.all {
 		if one.virtual && len(one.name) > longest {
-			k.fail(inventory.RuleConfigLink, "shorten it, or "+useNodePatch, "creates the link %s, whose name has more than the %d characters that Linux takes", one.name, longest)
+			k.fail(inventory.RuleConfigLink, "shorten it, or "+useNodePatch, "creates the link %s, whose name has more than the %d characters that Linux allows", one.name, longest)
 		}
 	}
 }
@@ -36,19 +36,19 @@ func (k *checker) network() {
 func (k *checker) address(w inventory.Network, l *links) {
 	switch {
 	case k.node.GeneratesConfig() && l.count(w.Address.Addr()) > 1:
-		k.fail(inventory.RuleConfigLink, "remove it from the patch, or write networkFrom: patches into the inventory", "has its ip %s twice: from the inventory and from a patch", k.node.IP)
+		k.fail(inventory.RuleConfigLink, "remove it from the patch, or set networkFrom: patches in the inventory", "has its ip %s twice: from the inventory and from a patch", k.node.IP)
 	case l.addressless() && !strings.Contains(k.node.IP, ":") && !k.imageHas("ip="): // a router may give an address of IPv6
-		k.foretell(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the card", "has a document for a link, which ends the default DHCP, and gives no card an address: the installed node would have none")
+		k.foretell(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the NIC", "has a link document, which disables the default DHCP, and assigns no address to any NIC: the installed node would have none")
 	case !w.Address.IsValid() || l.leases > 0:
 	case k.node.NetworkFrom == inventory.NetworkFromPatches && len(k.Addresses()) == 0: // its patches leave it to DHCP
 	case len(l.with(w.Address.Addr())) == 0 && l.documented:
-		k.warn(inventory.RuleConfigAddress, "add it to the addresses of a link, or add a DHCPv4Config", "gives its ip %s (%s) to no interface, and its documents for links end the default DHCP: the installed node would not have this address", k.node.IP, k.node.Origin("ip"))
+		k.warn(inventory.RuleConfigAddress, "add it to the addresses of a link, or add a DHCPv4Config", "does not assign its ip %s (%s) to an interface, and its link documents disable the default DHCP: the installed node would not have this address", k.node.IP, k.node.Origin("ip"))
 	case len(l.with(w.Address.Addr())) == 0:
-		k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "gives its ip %s (%s) to no interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
+		k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "does not assign its ip %s (%s) to an interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
 	case !l.routed && k.node.Install:
-		k.warn(inventory.RuleNoRoute, "set gateway in the inventory, or add a route to a config of your own", "has a fixed address and no route: the node cannot pull its installer from another network")
+		k.warn(inventory.RuleNoRoute, "set gateway in the inventory, or add a route to your own config", "has a static address and no route: the node cannot pull its installer from another network")
 	case l.routed && w.GatewayNeedsRoute() && !slices.ContainsFunc(l.onLink, func(p netip.Prefix) bool { return p.Contains(w.Gateway) }):
-		k.warn(inventory.RuleNoRoute, "add a route to "+hostRoute(w.Gateway).String()+", or "+useNodePatch, "has no route to the gateway %s, so Linux refuses the default route", w.Gateway)
+		k.warn(inventory.RuleNoRoute, "add a route to "+hostRoute(w.Gateway).String()+", or "+useNodePatch, "has no route to the gateway %s, so Linux rejects the default route", w.Gateway)
 	}
 }
 
@@ -90,8 +90,8 @@ func (k *checker) vip(w inventory.Network, l *links) {
 	switch {
 	case !w.VIP.IsValid() || !k.ControlPlane():
 	case !slices.Contains(l.vips, w.VIP):
-		k.warn(inventory.RuleConfigAddress, "add it to the config, or give the node an ip and "+useNodePatch, "lacks the virtual IP %s (%s)", w.VIP, k.node.Origin("vip"))
+		k.warn(inventory.RuleConfigAddress, "add it to the config, or give the node an ip and "+useNodePatch, "is missing the VIP %s (%s)", w.VIP, k.node.Origin("vip"))
 	case w.Address.IsValid() && !w.Address.IsSingleIP() && !w.Address.Contains(w.VIP):
-		k.warn(inventory.RuleConfigAddress, "choose a free address in that network", "has the virtual IP %s (%s) outside of the node's network %s", w.VIP, k.node.Origin("vip"), w.Address.Masked())
+		k.warn(inventory.RuleConfigAddress, "choose a free address in that network", "has the VIP %s (%s) outside of the node's network %s", w.VIP, k.node.Origin("vip"), w.Address.Masked())
 	}
 }

@@ -121,7 +121,7 @@ func (c Cluster) installerDocument(contract *config.VersionContract) string {
 // check returns errors in the request before keys are made, and the version of Kubernetes.
 func (c Cluster) check() (kubernetes, string, error) {
 	if !clusterName.MatchString(c.Name) {
-		return kubernetes{}, "", fmt.Errorf("%q cannot be a cluster's name: write lower-case letters, digits and hyphens", c.Name)
+		return kubernetes{}, "", fmt.Errorf("%q is not a valid cluster name: use lower-case letters, digits and hyphens", c.Name)
 	}
 	if err := checkEndpoint(c.Endpoint); err != nil {
 		return kubernetes{}, "", err
@@ -136,10 +136,10 @@ func (c Cluster) check() (kubernetes, string, error) {
 	}
 	v, ok := parseVersion(kube)
 	if !ok {
-		return kubernetes{}, "", fmt.Errorf("%q is not a version of Kubernetes: write it like 1.36.3", c.KubernetesVersion)
+		return kubernetes{}, "", fmt.Errorf("%q is not a Kubernetes version: use a value like 1.36.3", c.KubernetesVersion)
 	}
 	if why := row.refuses(v); why != "" {
-		return kubernetes{}, "", fmt.Errorf("kubernetes %s does not fit: %s", kube, why)
+		return kubernetes{}, "", fmt.Errorf("kubernetes %s is not compatible: %s", kube, why)
 	}
 	if err := c.checkSubnets(); err != nil {
 		return kubernetes{}, "", err
@@ -163,7 +163,7 @@ func (c Cluster) checkSubnets() error {
 		}
 		prefix, err := netip.ParsePrefix(subnet.given)
 		if err != nil || prefix != prefix.Masked() {
-			return fmt.Errorf("%q is no subnet: write it like 172.30.0.0/16", subnet.given)
+			return fmt.Errorf("%q is not a valid subnet: use a value like 172.30.0.0/16", subnet.given)
 		}
 		*subnet.target = []string{subnet.given}
 	}
@@ -173,7 +173,7 @@ func (c Cluster) checkSubnets() error {
 	}
 	for _, address := range machines {
 		if subnet := s.around(address); subnet != "" {
-			return fmt.Errorf("the address %s lies in the cluster's %s, and Talos would leave it out of its certificates: give the cluster other subnets with --pod-subnet and --service-subnet, such as 172.20.0.0/16 and 172.30.0.0/16", address, subnet)
+			return fmt.Errorf("the address %s is in the cluster's %s, and Talos would omit it from its certificates: give the cluster other subnets with --pod-subnet and --service-subnet, such as 172.20.0.0/16 and 172.30.0.0/16", address, subnet)
 		}
 	}
 	return nil
@@ -186,7 +186,7 @@ func checkEndpoint(endpoint string) error {
 		return errors.New("the endpoint must be the URL of the cluster's Kubernetes API, like https://10.20.0.10:6443 or https://k8s.example.com:6443")
 	}
 	if addr, err := netip.ParseAddr(u.Hostname()); err == nil && (addr.String() == "127.0.0.1" || addr == netip.IPv6Loopback() || addr.IsUnspecified()) {
-		return fmt.Errorf("the endpoint %s is each node's own loopback: give the address of a control plane node, of a virtual IP or of a load balancer", endpoint)
+		return fmt.Errorf("the endpoint %s is each node's own loopback: specify the address of a control plane node, of a VIP or of a load balancer", endpoint)
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bund
 	if c.Secrets == "" {
 		bundle, err = secrets.NewBundle(secrets.NewFixedClock(time.Now()), contract)
 		if err != nil {
-			return nil, false, fmt.Errorf("make the secrets of %s: %w", c.Name, err)
+			return nil, false, fmt.Errorf("generate the secrets of %s: %w", c.Name, err)
 		}
 		return bundle, true, nil
 	}

@@ -78,7 +78,7 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	}
 	o, _ := p.first(func(e entry) bool { return e.isKey && e.kind == mainKind && slices.Contains(keys, e.String()) })
 	o.part = p
-	j.refuse(o, fmt.Sprintf("%s cannot be set beside the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
+	j.refuse(o, fmt.Sprintf("%s cannot be set together with the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
 	return true
 }
 
@@ -110,9 +110,9 @@ func (j *judge) tellDocuments(p part, documents []document, clash map[string][]s
 		return false
 	}
 	o, _ := p.first(at(kinds[0], "kind").isKeyOf)
-	why := "this config has " + itOrThem(kinds) + " as keys of v1alpha1"
+	why := "this config has " + itOrThem(kinds) + " as v1alpha1 keys"
 	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
-		why = "Talos " + j.node.TalosVersion + " does not know " + itOrThem(kinds)
+		why = "Talos " + j.node.TalosVersion + " does not support " + itOrThem(kinds)
 	}
 	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), patches.ToLegacy(roots, j.shows(p)))
 	return true
@@ -126,7 +126,7 @@ func itOrThem(names []string) string {
 }
 
 func (j *judge) refuse(o origin, what string, r patches.Replacement) {
-	text := fmt.Sprintf("the machine config of %s is refused by Talos: %s%s", j.node.ID(), o.where(), what)
+	text := fmt.Sprintf("the machine config of %s is rejected by Talos: %s%s", j.node.ID(), o.where(), what)
 	j.findings = append(j.findings, o.locate(findingAt(j.node, o.field, inventory.Error, inventory.RuleConfigTalos, text, r.Hint())))
 }
 

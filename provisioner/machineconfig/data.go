@@ -75,7 +75,7 @@ func (s Source) readDataFile(n inventory.Node, r inventory.Reference, into *data
 	into.values, err = parsedData.Get(memo.KeyOf([]byte(l.Path), into.data), func() (inventory.Data, error) {
 		values, findings := inventory.ParseData(l.Path, into.data)
 		if len(findings) > 0 && into.protected { // YAML may take the beginning of a value for a tag or an alias
-			findings[0].Message = "it is not valid as data"
+			findings[0].Message = "it is not a valid data file"
 		}
 		if len(findings) > 0 {
 			return nil, hinted{fmt.Errorf("%s:%d: %s", l.Path, findings[0].Line, findings[0].Message), findings[0].Hint}

@@ -80,7 +80,7 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 	nodes := slices.Clone(running)
 	i := slices.IndexFunc(nodes, func(r RunningNode) bool { return r.Config.ControlPlane() })
 	if i < 0 {
-		return Derivation{}, errors.New("no control plane was read, and only its config has the cluster's secrets: give a talosconfig whose endpoints are control planes")
+		return Derivation{}, errors.New("no control plane was read, and only its config has the cluster's secrets: specify a talosconfig whose endpoints are control planes")
 	}
 	for i := range nodes {
 		if err := nodes[i].prepare(); err != nil {
@@ -92,7 +92,7 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 		bundle, err = g.Secrets.inPlaceOf(bundle)
 	}
 	if err != nil {
-		return Derivation{}, fmt.Errorf("take the cluster's secrets from %s: %w", nodes[i].Node.Name, err)
+		return Derivation{}, fmt.Errorf("extract the cluster's secrets from %s: %w", nodes[i].Node.Name, err)
 	}
 	for i := range nodes {
 		nodes[i].Node.ClusterEndpoint = endpoint
@@ -102,7 +102,7 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 		return Derivation{}, err
 	}
 	if err := d.findPatches(); err != nil {
-		return Derivation{}, fmt.Errorf("%w; keep whole configs with machineConfig instead", err)
+		return Derivation{}, fmt.Errorf("%w; keep full configs with machineConfig instead", err)
 	}
 	return d.Derivation, d.sorter.checkNames()
 }
@@ -121,7 +121,7 @@ func (s *Secrets) inPlaceOf(derived []byte) ([]byte, error) {
 		return nil, redacted(err)
 	}
 	if !bytes.Equal(theirs, ours) {
-		return nil, errors.New("the given bundle has other CAs or keys than the cluster: give the one that the cluster was made with, or none")
+		return nil, errors.New("the given bundle has different CAs or keys than the cluster: specify the one that the cluster was created with, or none")
 	}
 	return data, nil
 }
@@ -138,7 +138,7 @@ func (r *RunningNode) prepare() error {
 	for i, d := range t {
 		var known bool
 		if t[i], known = d.normalized(); !known {
-			return fmt.Errorf("this program does not know all of its document %s, so no patch can carry it: take a newer release, or keep whole configs with machineConfig", d.kind)
+			return fmt.Errorf("this version of provision does not fully support its document %s, so no patch can express it: use a newer release, or keep full configs with machineConfig", d.kind)
 		}
 	}
 	role := "worker"
@@ -172,7 +172,7 @@ func (r RunningNode) clusterInputs() (data []byte, endpoint string, err error) {
 	}
 	cluster := provider.K8sClusterConfig()
 	if cluster == nil || cluster.ClusterEndpoint() == nil {
-		return nil, "", errors.New("its config has no Kubernetes cluster: keep whole configs with machineConfig")
+		return nil, "", errors.New("its config has no Kubernetes cluster: keep full configs with machineConfig")
 	}
 	if endpoint = cluster.ClusterEndpoint().String(); checkEndpoint(endpoint) != nil { // such as 127.0.0.1: a patch has the real one
 		endpoint = "https://" + net.JoinHostPort(r.Node.IP, "6443")
@@ -302,5 +302,5 @@ func (r RunningNode) Matches(c Config) error {
 	if err != nil || len(drift.Keys) == 0 {
 		return err
 	}
-	return fmt.Errorf("the files would give %s another machine config than it runs: %v", r.Node.Name, drift.Keys)
+	return fmt.Errorf("the files would give %s a machine config that differs from the running one: %v", r.Node.Name, drift.Keys)
 }

@@ -34,11 +34,11 @@ const onlyFromPatches = `{{ if and (has "ip") (has "networkFrom") (eq .networkFr
 
 // patchFrames have the text before and after the documents of a file.
 var patchFrames = map[string][2]string{
-	removedFile:        {"# These defaults of Talos, or settings of an earlier folder, are removed. A later patch may set them anew.\n"},
-	networkRemovedFile: {"# These defaults of Talos are in the way of " + networkFile + ".\n" + onlyFromPatches, "{{ end }}\n"},
-	settingsFile:       {"# These settings differ from the defaults of Talos.\n"},
+	removedFile:        {"# These Talos defaults, or settings from an earlier directory, are removed. A later patch may set them again.\n"},
+	networkRemovedFile: {"# These Talos defaults conflict with " + networkFile + ".\n" + onlyFromPatches, "{{ end }}\n"},
+	settingsFile:       {"# These settings differ from the Talos defaults.\n"},
 	networkFile:        {"# The nodes share these links. Their other addresses are in node/.\n" + onlyFromPatches, "{{ end }}\n"},
-	imagesFile:         {"# These images have their version from the inventory.\n"},
+	imagesFile:         {"# These images take their version from the inventory.\n"},
 }
 
 // fileOfPiece returns the file for one of sorter.pieces. A list keeps its order through further files.

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrInstallDisk means that it is not certain on which disk Talos would be installed.
-var ErrInstallDisk = errors.New("the install disk is not certain")
+var ErrInstallDisk = errors.New("the install disk cannot be determined")
 
 // SelectDisk returns the disk on which the config installs Talos. disks are those that the node
 // reports. If a path or selector matches none of them, or several, the error lists the disks. Talos
@@ -43,7 +43,7 @@ func (c Config) SelectDisk(disks []talos.Disk) (talos.Disk, error) {
 	case err != nil:
 		return disk, err
 	case held && slices.ContainsFunc(other.Symlinks, IsMirror): // a wipe of the system disk leaves the array
-		err = fmt.Errorf("%s means %s, which is a part of the array %s: correct it, or %s", c.Install().says(), disk.DevPath, other.DevPath, wipeArray(other))
+		err = fmt.Errorf("%s matches %s, which is part of the array %s: fix it, or %s", c.Install().says(), disk.DevPath, other.DevPath, wipeArray(other))
 	case mirrored:
 		disk.Members, err = a.members(disk, disks)
 	}
@@ -73,18 +73,18 @@ func (i Install) selectDisk(disks []talos.Disk) (talos.Disk, error) {
 	})
 	switch {
 	case len(disks) == 0:
-		return talos.Disk{}, fmt.Errorf("%w: the node reports no disk at all: look at its disk controller and the drivers in its image", ErrInstallDisk)
+		return talos.Disk{}, fmt.Errorf("%w: the node reports no disks: check its disk controller and the drivers in its image", ErrInstallDisk)
 	case len(found) == 0:
-		return talos.Disk{}, fmt.Errorf("%w: %s matches none of the node's disks: correct it; they are\n%s", ErrInstallDisk, i.says(), list(disks, nil))
+		return talos.Disk{}, fmt.Errorf("%w: %s matches none of the node's disks: fix it; the disks are\n%s", ErrInstallDisk, i.says(), list(disks, nil))
 	case len(found) > 1:
-		return talos.Disk{}, fmt.Errorf("%w: %s means %d of the node's disks, and Talos would take any of them: %s; they are (* means that it matches)\n%s",
+		return talos.Disk{}, fmt.Errorf("%w: %s matches %d of the node's disks, and Talos could pick any of them: %s; the disks are (* marks a match)\n%s",
 			ErrInstallDisk, i.says(), len(found), i.apart(found), list(disks, found))
 	case found[0].ReadOnly || found[0].CDROM:
-		return talos.Disk{}, fmt.Errorf("%w: %s means %s, which cannot be written: correct it; the disks are\n%s", ErrInstallDisk, i.says(), found[0].DevPath, list(disks, found))
+		return talos.Disk{}, fmt.Errorf("%w: %s matches %s, which is not writable: fix it; the disks are\n%s", ErrInstallDisk, i.says(), found[0].DevPath, list(disks, found))
 	}
 	for _, d := range disks {
 		if d.System && d.DevPath != found[0].DevPath {
-			return talos.Disk{}, fmt.Errorf("%w: %s means %s, but Talos was installed on %s before and would stay there: wipe that disk, or name it in the config; the disks are\n%s",
+			return talos.Disk{}, fmt.Errorf("%w: %s matches %s, but Talos was installed on %s before and would stay there: wipe that disk, or select it in the config; the disks are\n%s",
 				ErrInstallDisk, i.says(), found[0].DevPath, d.DevPath, list(disks, found))
 		}
 	}
@@ -118,7 +118,7 @@ func (i Install) apart(found []talos.Disk) string {
 		}
 		return fmt.Sprintf("for %s add %s: %s", one.DevPath, p.key, value)
 	}
-	return "no property tells them apart, so name a path in machine.install.disk"
+	return "no property distinguishes them, so set a path in machine.install.disk"
 }
 
 // canInstall has Talos' conditions for a disk of machine.install.
@@ -143,17 +143,17 @@ func (i Install) says() string {
 func (i Install) matcher() (func(talos.Disk) (bool, error), error) {
 	switch {
 	case i.bothForms:
-		return nil, errors.New("the config has machine.install and an UnattendedInstallConfig, which Talos refuses: keep one of them")
+		return nil, errors.New("the config has machine.install and an UnattendedInstallConfig, which Talos rejects: keep one of them")
 	case i.Match != "":
 		expression, err := cel.ParseBooleanExpression(i.Match, celenv.DiskLocator())
 		if err != nil {
-			return nil, fmt.Errorf("%s is not understood: %w", i.says(), withoutPosition(err))
+			return nil, fmt.Errorf("%s is invalid: %w", i.says(), withoutPosition(err))
 		}
 		return func(d talos.Disk) (bool, error) { return evaluate(expression, d) }, nil
 	case i.selectorNode != nil:
 		expression, err := i.selector()
 		if err != nil {
-			return nil, fmt.Errorf("%s is not understood: %w", i.says(), err)
+			return nil, fmt.Errorf("%s is invalid: %w", i.says(), err)
 		}
 		return func(d talos.Disk) (bool, error) {
 			if !canInstall(d) {
@@ -164,7 +164,7 @@ func (i Install) matcher() (func(talos.Disk) (bool, error), error) {
 	case i.Disk != "":
 		return i.isPath, nil
 	}
-	return nil, errors.New("the config names no disk: set machine.install.disk or diskSelector, or with Talos 1.14 provisioning.diskSelector.match of an UnattendedInstallConfig")
+	return nil, errors.New("the config specifies no disk: set machine.install.disk or diskSelector, or with Talos 1.14 provisioning.diskSelector.match of an UnattendedInstallConfig")
 }
 
 // isPath compares device paths. A path such as /dev/disk/by-id/… is one of the disk's symlinks.
@@ -181,7 +181,7 @@ var selectorKeys = []string{"size", "model", "serial", "modalias", "uuid", "wwid
 func (i Install) selector() (cel.Expression, error) {
 	for key := range i.Selector {
 		if !slices.Contains(selectorKeys, key) {
-			return cel.Expression{}, fmt.Errorf("there is no key %s: there are %s", key, strings.Join(selectorKeys, ", "))
+			return cel.Expression{}, fmt.Errorf("unknown key %s: valid keys are %s", key, strings.Join(selectorKeys, ", "))
 		}
 	}
 	var selector v1alpha1.InstallDiskSelector

@@ -37,7 +37,7 @@ func note(d talos.Disk) string {
 	for _, n := range []struct {
 		holds bool
 		text  string
-	}{{d.CDROM, "CD-ROM"}, {d.ReadOnly, "read-only"}, {d.Virtual, "no disk of the machine"}, {d.System, "Talos was installed here"}} {
+	}{{d.CDROM, "CD-ROM"}, {d.ReadOnly, "read-only"}, {d.Virtual, "not a local disk"}, {d.System, "Talos was installed here"}} {
 		if n.holds {
 			notes = append(notes, n.text)
 		}

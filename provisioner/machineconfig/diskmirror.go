@@ -101,7 +101,7 @@ func (a array) members(device talos.Disk, disks []talos.Disk) (paths []string, e
 		}
 	}
 	if why := a.refuses(device, found, disks); why != "" {
-		return nil, fmt.Errorf("%s %s; the disks are (* means that it matches)\n%s", a.says(), why, list(disks, found))
+		return nil, fmt.Errorf("%s %s; the disks are (* marks a match)\n%s", a.says(), why, list(disks, found))
 	}
 	return paths, nil
 }
@@ -110,22 +110,22 @@ func (a array) members(device talos.Disk, disks []talos.Disk) (paths []string, e
 func (a array) refuses(device talos.Disk, found, others []talos.Disk) string {
 	for _, d := range found {
 		if !canInstall(d) {
-			return "matches " + d.DevPath + ", which cannot be a part of a mirror: correct it"
+			return "matches " + d.DevPath + ", which cannot be part of a mirror: fix it"
 		}
 		if other, held := arrayOf(d, others); held {
-			return fmt.Sprintf("matches %s, which is a part of the array %s: correct it, or %s", d.DevPath, other.DevPath, wipeArray(other))
+			return fmt.Sprintf("matches %s, which is part of the array %s: fix it, or %s", d.DevPath, other.DevPath, wipeArray(other))
 		}
 	}
 	for _, path := range device.Members {
 		if !slices.ContainsFunc(found, func(d talos.Disk) bool { return d.DevPath == path }) {
-			return fmt.Sprintf("does not match %s, which is a part of the array already: correct it, or %s", path, wipeArray(device))
+			return fmt.Sprintf("does not match %s, which is already part of the array: fix it, or %s", path, wipeArray(device))
 		}
 	}
 	switch {
 	case len(found) < 2:
-		return fmt.Sprintf("matches %d of the node's disks, and a mirror needs two: correct it", len(found))
+		return fmt.Sprintf("matches %d of the node's disks, and a mirror needs two: fix it", len(found))
 	case len(found) > 2 && slices.ContainsFunc(found, func(d talos.Disk) bool { return !a.names(d) }):
-		return fmt.Sprintf("matches %d of the node's disks, and Talos would overwrite them all: select two, or name each by its serial or WWID", len(found))
+		return fmt.Sprintf("matches %d of the node's disks, and Talos would overwrite them all: select two, or identify each by its serial or WWID", len(found))
 	}
 	return ""
 }

@@ -32,7 +32,7 @@ var separator = regexp.MustCompile(`(?m)^---(?:[ \t].*)?\r?$\n?`)
 // there is no document.
 func documentsOf(data []byte) ([]document, error) {
 	if len(data) > maxConfig {
-		return nil, fmt.Errorf("it has %d bytes, and Talos takes %d: this is no machine config", len(data), maxConfig)
+		return nil, fmt.Errorf("it has %d bytes, but Talos limits a machine config to %d", len(data), maxConfig)
 	}
 	var documents []document
 	line := 0
@@ -83,7 +83,7 @@ func anyYAML(part []byte) (root *yaml.Node, err error) {
 		// The YAML library has crashed on malformed input before (go-yaml CVE-2022-28948). A file
 		// must not end the program.
 		if r := recover(); r != nil {
-			root, err = nil, errors.New("it cannot be read as YAML")
+			root, err = nil, errors.New("it is not valid YAML")
 		}
 	}()
 	var node yaml.Node
@@ -100,10 +100,10 @@ func misreadYAML(err error, before int) error {
 	message := err.Error()
 	if m := lineOfError.FindStringSubmatchIndex(message); m != nil {
 		if line, convErr := strconv.Atoi(message[m[2]:m[3]]); convErr == nil {
-			return atLine{line + before, "it is not YAML: " + withoutValues(message[m[1]:])}
+			return atLine{line + before, "it is not valid YAML: " + withoutValues(message[m[1]:])}
 		}
 	}
-	return errors.New("it is not YAML: " + withoutValues(message))
+	return errors.New("it is not valid YAML: " + withoutValues(message))
 }
 
 // atLine is an error at a line of a file. The name of the file is elsewhere.

@@ -142,11 +142,11 @@ func (c comparison) refusal(found []difference, verdicts []verdict) string {
 		return "it would change its role from " + c.before.MachineType() + " to " + c.after.MachineType()
 	}
 	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return slices.Contains(v.breaks, breaksSecrets) }); i >= 0 {
-		return "it would get other authorities or secrets than its cluster has (" + found[i].key(c.after.Config, verdicts[i]).String() + ")"
+		return "it would get different CAs or secrets than its cluster has (" + found[i].key(c.after.Config, verdicts[i]).String() + ")"
 	}
 	for _, volume := range systemVolumes {
 		if c.switchesEncryption(volume) {
-			return "the encryption of " + volume + " would be switched on or off, and Talos cannot open the volume then"
+			return "the encryption of " + volume + " would be enabled or disabled, after which Talos cannot open the volume"
 		}
 	}
 	return ""

@@ -22,7 +22,7 @@ const BreaksEndpoint = "endpoint"
 const BreaksHostname = "hostname"
 
 var (
-	breaksEndpoint   = &breakage{name: BreaksEndpoint, harm: "the kubelet moves to another endpoint of the Kubernetes API, and kubeconfigs keep the old one", rendered: true}
+	breaksEndpoint   = &breakage{name: BreaksEndpoint, harm: "the kubelet moves to a different Kubernetes API endpoint, and kubeconfigs keep the old one", rendered: true}
 	breaksIssuer     = &breakage{name: "issuer", harm: "the API server rejects the service account tokens of running pods until they are renewed"}
 	breaksSubnets    = &breakage{name: "subnets", harm: "existing Nodes, pods and Services keep addresses of the old subnet", rendered: true}
 	breaksDomain     = &breakage{name: "dns-domain", harm: "running pods and their certificates keep the old cluster domain", rendered: true}
@@ -75,7 +75,7 @@ func ParseBreaks(list string) ([]string, error) {
 	known := breakageNames(func(b *breakage) bool { return !b.forbidden })
 	for _, name := range given {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("%q is none of %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(known, ", "))
 		}
 	}
 	return breakageNames(func(b *breakage) bool { return slices.Contains(given, b.name) }), nil

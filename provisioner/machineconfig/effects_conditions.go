@@ -31,18 +31,18 @@ var (
 	onWholeDisk     = &condition{"`volumeType` is `disk`", func(c comparison, d difference) bool {
 		return d.volumeExists() && scalar(c.before.root(d.id()), "volumeType") == "disk"
 	}}
-	systemEncryptionSwitched = &condition{"switched on or off for STATE or EPHEMERAL", func(c comparison, d difference) bool {
+	systemEncryptionSwitched = &condition{"enabled or disabled for STATE or EPHEMERAL", func(c comparison, d difference) bool {
 		return slices.ContainsFunc(systemVolumes, func(volume string) bool {
 			return (d.name == volume || slices.Contains(d.path, strings.ToLower(volume))) && c.switchesEncryption(volume)
 		})
 	}}
-	dataEncryptionSwitched = &condition{"switched on or off for another volume that exists", func(c comparison, d difference) bool {
+	dataEncryptionSwitched = &condition{"enabled or disabled for another existing volume", func(c comparison, d difference) bool {
 		system := d.kind == "VolumeConfig" && slices.Contains(systemVolumes, d.name)
 		return !system && d.volumeExists() && c.before.encrypts(d.id()) != c.after.encrypts(d.id())
 	}}
 
 	tokensRejected      = &condition{"the old issuer or audience is no longer accepted", func(c comparison, _ difference) bool { return c.rejectsTokens() }}
-	nodeRenamed         = &condition{"the name of the Node may change", func(c comparison, _ difference) bool { return c.renames() }}
+	nodeRenamed         = &condition{"the Node name may change", func(c comparison, _ difference) bool { return c.renames() }}
 	otherEtcdEncryption = &condition{anotherValue, func(c comparison, _ difference) bool { return c.changesEtcdEncryption() }}
 )
 

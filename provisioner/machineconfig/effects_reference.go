@@ -23,7 +23,7 @@ func EffectTables() string {
 		}
 		fmt.Fprintf(&page, "\n### `%s`\n\n%s: %s.\n\n", b.name, accepted, b.harm)
 		if b.rendered {
-			page.WriteString("The rollout ends with the manifests, which contain the value.\n\n")
+			page.WriteString("The rollout finishes by applying the manifests, which contain the value.\n\n")
 		}
 		writeRules(&page, func(r rule) bool { return r.breaks == b })
 	}

@@ -55,7 +55,7 @@ var machineRules = []rule{
 	{keys: "machine.install.grubUseUKICmdline machine.install.legacyBIOSSupport", effect: EffectUpgrade, source: "/cmd/installer/cmd/installer/install.go"},
 	{
 		keys: "machine.install.image UnattendedInstallConfig.installer.image", effect: EffectUpgrade, source: bootTasks + " runtime/unattended_install.go",
-		note: "Never a difference: an upgrade takes its image from the inventory.",
+		note: "Never counts as drift: an upgrade takes its image from the inventory.",
 	},
 	{keys: "machine.install UnattendedInstallConfig", when: installMoved, effect: EffectNow, source: "runtime/unattended_install.go"},
 	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, source: bootTasks + " runtime/unattended_install.go"},
@@ -97,7 +97,7 @@ var kubernetesRules = []rule{
 	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, source: "k8s/static_pod_config.go"},
 	{
 		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints, effect: EffectNow, needs: "kubectl taint", source: "k8s/kubelet_spec.go k8s/node_apply.go",
-		note: "A worker may not change its taints (NodeRestriction), so the trial fails unless `kubectl taint` has made the change.",
+		note: "A worker may not change its taints (NodeRestriction), so try mode fails unless `kubectl taint` has made the change.",
 	},
 	{
 		keys: "machine.nodeLabels machine.nodeAnnotations machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig", effect: EffectNow,
@@ -125,7 +125,7 @@ var kubernetesRules = []rule{
 	{keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, source: renderedManifests},
 	{
 		keys: "machine.features.kubePrism KubePrismConfig", effect: EffectManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
-		note: "KubePrism changes at once, but the manifests of kube-proxy and Flannel have its port.",
+		note: "KubePrism changes immediately, but the kube-proxy and Flannel manifests contain its port.",
 	},
 	{keys: podSubnetKeys, when: appended(podSubnets), effect: EffectManifests, source: renderedManifests, note: "An existing Node keeps its pod CIDRs."},
 	{keys: serviceSubnetKeys, when: appended(serviceSubnets), effect: EffectManifests, source: renderedManifests},
@@ -140,7 +140,7 @@ const (
 	formatVolume  = "block/internal/volumes/format.go"
 	encryptVolume = "block/internal/volumes/encrypt.go"
 	userVolumes   = "block/internal/volumes/volumeconfig/user_volumes.go"
-	sizeNote      = "With `grow`, a boot extends the partition into free space behind it."
+	sizeNote      = "With `grow`, a boot extends the partition into free space after it."
 )
 
 var volumeRules = []rule{

@@ -60,7 +60,7 @@ func (e encryption) mayBeIn(data []byte) bool {
 }
 
 func (e encryption) refuses(what string) error {
-	return hinted{errors.New(what + " encrypted with " + e.tool), "decrypt it (" + e.undo + "), name a command that prints it with exec:, or encrypt the whole file with sops"}
+	return hinted{errors.New(what + " encrypted with " + e.tool), "decrypt it (" + e.undo + "), use an exec: command that prints it, or encrypt the whole file with sops"}
 }
 
 // refuseValues looks for the first encrypted value below a node. before is the number of lines

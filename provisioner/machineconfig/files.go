@@ -76,7 +76,7 @@ func (f Files) Write(dir string) error {
 	}
 	const ownerOnly = 0o700
 	if err := os.MkdirAll(dir, ownerOnly); err != nil {
-		return fmt.Errorf("make the folder of the configs: %w", err)
+		return fmt.Errorf("create the config directory: %w", err)
 	}
 	staging, err := os.MkdirTemp(dir, ".init-")
 	if err != nil {
@@ -112,9 +112,9 @@ var ErrExists = errors.New("nothing was written")
 
 func existing(file string) error {
 	if filepath.Base(file) == SecretsFile {
-		return fmt.Errorf("%w: %s exists, and without it a cluster cannot be reached or grown: give it with --secrets to make configs from it, or write to another folder", ErrExists, file)
+		return fmt.Errorf("%w: %s exists, and without it a cluster cannot be reached or scaled: pass it with --secrets to generate configs from it, or write to another directory", ErrExists, file)
 	}
-	return fmt.Errorf("%w: %s exists: move it away, or write to another folder", ErrExists, file)
+	return fmt.Errorf("%w: %s exists: move it away, or write to another directory", ErrExists, file)
 }
 
 // publish gives the files their names. If one fails, the others are removed again.

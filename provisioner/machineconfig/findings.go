@@ -79,10 +79,10 @@ func sameCluster(members []member) inventory.Findings {
 		case m.config == "":
 		case m.talosconfig != "" && m.talosconfig != m.config:
 			findings = append(findings, findingAt(m.node, "talosconfig", inventory.Error, inventory.RuleConfigPKI,
-				"the talosconfig of "+m.node.ID()+" is not of the cluster of its machine config: the node would not let it in; it has the contexts "+m.contexts, "use the talosconfig that was made with the config"))
+				"the talosconfig of "+m.node.ID()+" belongs to a different cluster than its machine config: the node would reject it; it has the contexts "+m.contexts, "use the talosconfig that was generated with the config"))
 		case m.config != members[first].config:
 			findings = append(findings, findingAt(m.node, "machineConfig", inventory.Error, inventory.RuleConfigPKI,
-				"the machine config of "+m.node.ID()+" is of another cluster than that of "+members[first].node.ID(), "make them from one secrets.yaml"))
+				"the machine config of "+m.node.ID()+" belongs to a different cluster than that of "+members[first].node.ID(), "generate them from the same secrets.yaml"))
 		}
 	}
 	return findings
@@ -120,11 +120,11 @@ func (s Source) checkTalosconfig(m *member, c Config) (faults inventory.Findings
 	file, data := p.file, p.data
 	config, err := clientconfig.FromBytes(data)
 	if err != nil || config.Contexts[config.Context] == nil {
-		return nil, problem(n, "talosconfig", inventory.RuleConfigSyntax, "make it with talosctl config, or with provision cluster init", "%s is no talosconfig with a current context", file)
+		return nil, problem(n, "talosconfig", inventory.RuleConfigSyntax, "create it with talosctl config, or with provision cluster init", "%s is not a talosconfig with a current context", file)
 	}
 	authority := config.Contexts[talos.ChooseContext(config, c.Authority())].CA
 	if m.talosconfig = hashOfPEM(authority); m.talosconfig == "" && authority != "" {
-		return nil, problem(n, "talosconfig", inventory.RuleConfigPKI, "take the talosconfig that was made with the machine config", "%s has a ca that is no certificate", file)
+		return nil, problem(n, "talosconfig", inventory.RuleConfigPKI, "use the talosconfig that was generated with the machine config", "%s has a ca that is not a valid certificate", file)
 	}
 	m.contexts = strings.Join(slices.Sorted(maps.Keys(config.Contexts)), ", ")
 	access, _ := talos.ParseAccess(data, c.Authority()) // a talosconfig that cannot be used is reported when it is needed

@@ -44,7 +44,7 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 	}
 	own, err := generatePatch(n, base, n.VersionContract)
 	if err != nil {
-		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "correct or remove it", "%w", err)
+		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "fix or remove it", "%w", err)
 	}
 	patches, err := ownPatch(own)
 	return base.generatedFrom(from.data), patches, err
@@ -66,11 +66,11 @@ func contractOf(n inventory.Node) (*config.VersionContract, error) {
 	case n.Labels["role"] == "":
 		return nil, noRole(n)
 	case n.MachineType() == "":
-		return nil, problem(n, "labels.role", inventory.RuleConfigType, "write worker or controlplane", "%s has the role %q, for which no machine config can be generated", n.ID(), n.Labels["role"])
+		return nil, problem(n, "labels.role", inventory.RuleConfigType, "use worker or controlplane", "%s has the role %q, for which no machine config can be generated", n.ID(), n.Labels["role"])
 	case err != nil || contract.Minor > newestKnown:
-		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("write the minor version of Talos that the cluster was made with, at most v1.%d", newestKnown), "this program cannot generate configs for the version contract %q", n.VersionContract)
+		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("use the minor Talos version that the cluster was created with, at most v1.%d", newestKnown), "this version of provision cannot generate configs for the version contract %q", n.VersionContract)
 	case contract.Minor > runs[1]:
-		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, "write the minor version of Talos that the cluster was made with", "the version contract %s is newer than Talos %s of %s", n.VersionContract, n.TalosVersion, n.ID())
+		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, "use the minor Talos version that the cluster was created with", "the version contract %s is newer than Talos %s of %s", n.VersionContract, n.TalosVersion, n.ID())
 	case errEndpoint != nil:
 		return nil, problem(n, "clusterEndpoint", inventory.RuleConfigInputs, "", "%w", errEndpoint)
 	}

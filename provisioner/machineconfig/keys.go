@@ -91,7 +91,7 @@ func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
 		if !found {
 			o.part = parts[0]
 		}
-		message := fmt.Sprintf("the machine config of %s is refused by Talos: %sit has the key %s, which Talos %s does not know", n.ID(), o.where(), key.place, n.TalosVersion)
+		message := fmt.Sprintf("the machine config of %s is rejected by Talos: %sit has the key %s, which Talos %s does not support", n.ID(), o.where(), key.place, n.TalosVersion)
 		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", key.since[0], key.since[1], key.since[2])
 		findings = append(findings, o.locate(findingAt(n, o.field, inventory.Error, inventory.RuleConfigTalos, message, hint)))
 	}

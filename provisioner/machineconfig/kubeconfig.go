@@ -17,17 +17,17 @@ func MergeKubeconfig(existing, added []byte) ([]byte, error) {
 	}
 	base, err := parse(existing)
 	if err != nil || base == nil {
-		return nil, errors.New("it is no kubeconfig: write to another file")
+		return nil, errors.New("it is not a valid kubeconfig: write to another file")
 	}
 	fresh, err := parse(added)
 	if err != nil || fresh == nil {
-		return nil, errors.New("what the node gave is no kubeconfig: look at the node's version")
+		return nil, errors.New("the node returned an invalid kubeconfig: check the node's version")
 	}
 	for _, list := range []string{"clusters", "users", "contexts"} {
 		from, into := find(fresh, list), find(base, list)
 		switch {
 		case from == nil || from.Kind != yaml.SequenceNode:
-			return nil, fmt.Errorf("what the node gave has no %s: look at the node's version", list)
+			return nil, fmt.Errorf("the kubeconfig from the node has no %s: check the node's version", list)
 		case into == nil || into.Kind != yaml.SequenceNode:
 			set(base, list, from)
 		default:

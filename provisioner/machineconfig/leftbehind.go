@@ -34,7 +34,7 @@ func (c Config) Lacks(n inventory.Node, running Config, was string) error {
 			}
 		}
 		if losesNetwork && len(own) == 0 && filepath.Base(folder) == n.Name {
-			return problem(n, r.Field, inventory.RuleConfigMissing, "restore the folder; if the node is to use DHCP, leave a .yaml file with a comment in it",
+			return problem(n, r.Field, inventory.RuleConfigMissing, "restore the directory; if the node should use DHCP, leave a .yaml file with a comment in it",
 				"%s has no patches, and the node would lose its hostname or its static addresses", folder)
 		}
 	}

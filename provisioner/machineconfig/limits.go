@@ -70,7 +70,7 @@ func measure(data []byte) (extent, error) {
 	}
 	switch {
 	case len(data) > maxConfig:
-		return extent{}, fmt.Errorf("has %d bytes, and Talos takes %d", len(data), maxConfig)
+		return extent{}, fmt.Errorf("has %d bytes, but the Talos limit is %d", len(data), maxConfig)
 	case marks > maxMarks:
 		return extent{}, fmt.Errorf("has more than %d lines, commas and brackets", maxMarks)
 	}
@@ -103,7 +103,7 @@ type meter struct {
 func (m *meter) stream(data []byte) (err error) {
 	defer func() {
 		if recover() != nil { // see anyYAML
-			err = errors.New("cannot be read as YAML")
+			err = errors.New("is not valid YAML")
 		}
 	}()
 	m.anchors = map[*yaml4.Node]extent{}
@@ -175,7 +175,7 @@ func measureJSON(data []byte) (e extent, err error) {
 		}
 		e.values, e.depth = e.values+1, max(e.depth, depth)
 		if e.values > 2*maxKeys { // its mappings are not measured one by one
-			return e, fmt.Errorf("is JSON that is no valid YAML, and has more than %d values", 2*maxKeys)
+			return e, fmt.Errorf("is JSON that is not valid YAML, and has more than %d values", 2*maxKeys)
 		}
 	}
 	return e, err

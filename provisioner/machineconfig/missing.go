@@ -94,7 +94,7 @@ func isBelow(folder, path string) bool {
 func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (part, error) {
 	p, err := s.content(n, r.Field, l)
 	if err == nil && p.protected && p.refill == nil && len(bytes.TrimSpace(p.data)) == 0 {
-		return p, problem(n, r.Field, inventory.RuleConfigMissing, "correct what writes it; if it is meant to have no settings, let it have a comment such as `# none`",
+		return p, problem(n, r.Field, inventory.RuleConfigMissing, "fix whatever generates it; if it is intentionally empty, add a comment such as `# none`",
 			"%w", incomplete{fmt.Errorf("%s is empty, so the machine config would lack its settings", p.file)})
 	}
 	if l.Command != nil || !errors.Is(err, fs.ErrNotExist) || filepath.Base(r.Written) == filepath.Base(l.Path) {
@@ -108,6 +108,6 @@ func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location,
 	case c.replace(named[i]):
 		return part{}, nil
 	}
-	hint := fmt.Sprintf("%s; to do without its settings, remove the line %s from %s", commitEncrypted, named[i].line, named[i].by)
+	hint := fmt.Sprintf("%s; to drop its settings, remove the line %s from %s", commitEncrypted, named[i].line, named[i].by)
 	return p, problem(n, r.Field, inventory.RuleConfigMissing, hint, "%w", incomplete{fmt.Errorf("the patch %s is ignored by git and missing here, so the machine config would lack its settings", l.Path)})
 }

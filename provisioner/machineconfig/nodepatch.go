@@ -25,10 +25,10 @@ import (
 // nodePatch returns a patch template with what differs between nodes. Kernel arguments only apply
 // to the boot from the network, so without this patch an installed node would use DHCP.
 func nodePatch(contract *config.VersionContract) []byte {
-	return fmt.Appendf(nil, `# This patch is made from the inventory for each node. It sets the hostname, the card or bond,
-# VLAN, MTU, address, gateway, virtual IP, DNS and time servers, and the install disk.
-# The version is the one that the configs beside it were generated for. An upgrade leaves it as it is.
-# Put your own settings into another file of configPatches.
+	return fmt.Appendf(nil, `# This patch is generated from the inventory for each node. It sets the hostname, the NIC or bond,
+# VLAN, MTU, address, gateway, VIP, DNS and time servers, and the install disk.
+# The version is the one that the configs next to it were generated for. An upgrade does not change it.
+# Put your own settings into another file in configPatches.
 {{ nodePatch "v%d.%d" }}
 `, contract.Major, contract.Minor)
 }
@@ -63,7 +63,7 @@ type generatedPatch struct {
 func generatePatch(n inventory.Node, base Config, version string) (string, error) {
 	contract, err := config.ParseContractFromVersion(version)
 	if err != nil {
-		return "", errors.New(`nodePatch takes a version of Talos, like "v1.14"`)
+		return "", errors.New(`nodePatch takes a Talos version, like "v1.14"`)
 	}
 	w, err := networkOf(n)
 	if err != nil {
@@ -223,7 +223,7 @@ func matchOfPath(path string) string {
 }
 
 // useNodePatch is the remedy for a config that lacks what the inventory says.
-const useNodePatch = `let the inventory set it: the whole of ` + NodePatchFile + ` can be {{ nodePatch "VERSION" }}, with the version of Talos that the configs were generated for`
+const useNodePatch = `let the inventory set it: the entire content of ` + NodePatchFile + ` can be {{ nodePatch "VERSION" }}, with the Talos version that the configs were generated for`
 
 // inventoryDisk refuses a config that would overwrite another disk than the inventory names.
 func (k *checker) inventoryDisk() {
@@ -236,5 +236,5 @@ func (k *checker) inventoryDisk() {
 	if disk == "" || !i.Given || follows || i.Match == matchOfNode(k.node) {
 		return
 	}
-	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, and %s is %s (%s)", i.says(), field, disk, k.node.Origin(field))
+	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, but %s is %s (%s)", i.says(), field, disk, k.node.Origin(field))
 }

@@ -68,7 +68,7 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		loaded, err := configpatcher.LoadPatch(p.data)
 		if err != nil {
 			o, hint := p.unreadable(err)
-			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is no patch of a machine config: %w", p.name(), redacted(err)))
+			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err)))
 		}
 		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
 		next, err := used.steps(n, p, loaded)
@@ -155,9 +155,9 @@ func isUnknownKind(err error) bool { return strings.Contains(err.Error(), "not r
 
 func patchHint(err error) string {
 	if isUnknownKind(err) {
-		return "correct the kind, or if it is a new one: this program knows the kinds up to Talos 1." + strconv.Itoa(newestKnown) + ": put the document into the file of machineConfig, where it is passed on unchanged"
+		return "fix the kind; this version of provision supports kinds up to Talos 1." + strconv.Itoa(newestKnown) + ", so put a newer document into the machineConfig file, where it is passed through unchanged"
 	}
-	return "try it with talosctl machineconfig patch"
+	return "test it with talosctl machineconfig patch"
 }
 
 // redacted removes the values from an error of the library. It contains an unknown key with

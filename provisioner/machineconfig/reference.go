@@ -54,7 +54,7 @@ func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error
 	case secret.IsCommand(r.Written):
 		words, err := secret.Words(name)
 		if err != nil {
-			return Location{}, problem(n, r.Field, inventory.RuleConfigFile, "write it like exec:op read op://vault/talos/secrets", "%w", err)
+			return Location{}, problem(n, r.Field, inventory.RuleConfigFile, "use a value like exec:op read op://vault/talos/secrets", "%w", err)
 		}
 		return Location{Path: folder, Command: words}, nil
 	case filepath.IsAbs(name):
@@ -105,7 +105,7 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 }
 
 func notRun(name string) error {
-	return fmt.Errorf("%s needs a program, and none is run: %w", name, secret.ErrUnavailable)
+	return fmt.Errorf("%s requires a command, but running commands is disabled: %w", name, secret.ErrUnavailable)
 }
 
 // loadField returns the plain text of what a field with one value names.
@@ -180,12 +180,12 @@ func listPatches(path, written string) ([]string, error) {
 		matches, err := filepath.Match(pattern, e.Name())
 		switch {
 		case err != nil:
-			return nil, hinted{fmt.Errorf("%s is not a valid pattern", path), "write it like all/*.yaml"}
+			return nil, hinted{fmt.Errorf("%s is not a valid pattern", path), "use a value like all/*.yaml"}
 		case !matches || e.IsDir() || strings.HasPrefix(e.Name(), "."):
 		case isPatchName(e.Name()):
 			files = append(files, e.Name())
 		case slices.Contains(foreignTemplates, filepath.Ext(e.Name())):
-			return nil, hinted{fmt.Errorf("%s is a template of another tool", filepath.Join(folder, e.Name())), "make it a .tmpl file with the values of the inventory, or render it with exec:"}
+			return nil, hinted{fmt.Errorf("%s is a template for another tool", filepath.Join(folder, e.Name())), "make it a .tmpl file with the values of the inventory, or render it with exec:"}
 		}
 	}
 	files = slices.Compact(slices.Sorted(slices.Values(append(files, expectedIn(folder, pattern, files)...))))
@@ -202,7 +202,7 @@ func misspeltFolder(folder string) error {
 	siblings, _ := os.ReadDir(filepath.Dir(folder)) // without them, nothing is misspelt
 	for _, e := range siblings {
 		if e.IsDir() && strings.EqualFold(letters.Replace(e.Name()), letters.Replace(filepath.Base(folder))) {
-			return hinted{fmt.Errorf("there is no folder %s, but there is %s", folder, e.Name()), "give the folder and the node's value the same spelling"}
+			return hinted{fmt.Errorf("there is no directory %s, but there is %s", folder, e.Name()), "spell the directory and the node's value the same way"}
 		}
 	}
 	return nil

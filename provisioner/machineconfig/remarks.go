@@ -15,7 +15,7 @@ type remark struct {
 	hint  string
 }
 
-const oneHostname = "name the host once: remove it from machine.network, or remove the HostnameConfig"
+const oneHostname = "set the hostname only once: remove it from machine.network, or remove the HostnameConfig"
 
 // remarks come from a comparison of v1alpha1_validation.go, and of the validation of the other
 // documents, between the Talos branches release-1.9 and release-1.14.

@@ -128,7 +128,7 @@ func (r *Reviewer) tell(done *atomic.Int64, nodes int) (stop func()) {
 			case <-ended:
 				return
 			case <-tick.C:
-				r.Log.Warn("checking the machine configs takes a while", "done", done.Load(), "nodes", nodes)
+				r.Log.Warn("still validating machine configs", "done", done.Load(), "nodes", nodes)
 			}
 		}
 	})

@@ -38,7 +38,7 @@ func ReadSecrets(file string) (*Secrets, error) {
 	}
 	bundle, err := parseBundle(file, data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, cmp.Or(hintOf(err), "give another file, or none to make new secrets"))
+		return nil, fmt.Errorf("%w: %s", err, cmp.Or(hintOf(err), "specify another file, or none to generate new secrets"))
 	}
 	return &Secrets{&held{map[string][]byte{SecretsFile: stored}}, bundle}, nil
 }

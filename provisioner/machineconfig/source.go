@@ -191,9 +191,9 @@ func readFile(file string) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", file, withoutPath(err))
 	case !info.Mode().IsRegular(): // opening a named pipe would block
-		return nil, hinted{fmt.Errorf("read %s: it is not a regular file", file), "give the path of the file itself"}
+		return nil, hinted{fmt.Errorf("read %s: it is not a regular file", file), "specify the path of the file itself"}
 	case info.Size() > maxConfig:
-		return nil, hinted{fmt.Errorf("read %s: it has %d bytes, and Talos takes %d: this is no machine config", file, info.Size(), maxConfig), "give the path of a smaller file"}
+		return nil, hinted{fmt.Errorf("read %s: it has %d bytes, but Talos limits a machine config to %d", file, info.Size(), maxConfig), "specify the path of a smaller file"}
 	}
 	data, err := os.ReadFile(file) //nolint:gosec // as above
 	if err != nil {
@@ -216,7 +216,7 @@ func unreadHint(err error) string {
 	case hint != "":
 		return hint
 	case errors.Is(err, fs.ErrNotExist):
-		return "write the file, or correct the path: relative ones begin in the folder of the file that states them"
+		return "create the file, or fix the path: a relative path is resolved from the file that contains it"
 	}
-	return "make it a file that this user may read"
+	return "make the file readable by this user"
 }

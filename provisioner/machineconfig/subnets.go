@@ -56,7 +56,7 @@ func (c Cluster) SubnetPatch(versionContract string) string {
 			text += fmt.Sprintf("%s%s: [%q]\n", indent, subnet[0], subnet[1])
 		}
 	}
-	return "# The subnets cannot be changed once the cluster runs.\n" + text
+	return "# The subnets cannot be changed once the cluster is running.\n" + text
 }
 
 // around returns the subnet that contains an address, or "".
@@ -100,14 +100,14 @@ func (c Config) Overlap(n inventory.Node) string {
 			}
 		}
 	}
-	return fmt.Sprintf("the %s, and the node's ip %s lies in it", subnet, network)
+	return fmt.Sprintf("the %s, which contains the node's ip %s", subnet, network)
 }
 
 // OverlapHint says what to do about an overlap.
-const OverlapHint = "give the cluster podSubnets and serviceSubnets in which no machine is, such as 172.20.0.0/16 and 172.30.0.0/16; once the cluster runs they cannot be changed"
+const OverlapHint = "give the cluster podSubnets and serviceSubnets that contain no machine addresses, such as 172.20.0.0/16 and 172.30.0.0/16; once the cluster is running they cannot be changed"
 
 func (k *checker) overlap() {
 	if overlap := k.Overlap(k.node); overlap != "" {
-		k.fail(inventory.RuleConfigSubnets, OverlapHint, "has %s: Talos would leave the address out of its certificate, and nobody could reach the node", overlap)
+		k.fail(inventory.RuleConfigSubnets, OverlapHint, "has %s: Talos would omit the address from its certificate, and the node would be unreachable", overlap)
 	}
 }

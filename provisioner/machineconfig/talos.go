@@ -126,9 +126,9 @@ func (j *judge) tell(severity inventory.Severity, message string) {
 			place = j.parts[0].file + ":" + line[1] + ": "
 		}
 	}
-	verb := "is refused by Talos"
+	verb := "is rejected by Talos"
 	if severity == inventory.Warning {
-		verb = "is taken by Talos with a warning"
+		verb = "is accepted by Talos with a warning"
 	}
 	text := fmt.Sprintf("the machine config of %s %s: %s%s", j.node.ID(), verb, place, j.hidden(message))
 	j.findings = append(j.findings, o.locate(findingAt(j.node, o.field, severity, inventory.RuleConfigTalos, text, r.hint)))
@@ -206,7 +206,7 @@ func (c Config) knownTo(n inventory.Node) (data []byte, errs []error) {
 		known := isKnown(kind)
 		plain = plain && known
 		if versioned && (!known && !newer || v.less(version{1, kindSince[kind], 0})) {
-			errs = append(errs, fmt.Errorf("it has a document of the kind %s, which Talos %s does not know", strings.Trim(strconv.Quote(kind), `"`), n.TalosVersion))
+			errs = append(errs, fmt.Errorf("it has a document of the kind %s, which Talos %s does not support", strings.Trim(strconv.Quote(kind), `"`), n.TalosVersion))
 		}
 	}
 	if len(errs) > 0 || plain && !newer {

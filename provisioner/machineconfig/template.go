@@ -98,7 +98,7 @@ func fillWithin(b *budget, name string, text []byte, n inventory.Node, d nodeDat
 		return nil, b.spent
 	case patchErr != nil:
 		line, _ := lineIn(name, err)
-		return nil, hinted{atLine{line, patchErr.Error()}, "correct or remove it"}
+		return nil, hinted{atLine{line, patchErr.Error()}, "fix or remove it"}
 	case err != nil:
 		return nil, misfilled(name, text, err, values, n)
 	}
@@ -124,15 +124,15 @@ func lineIn(name string, err error) (line int, message string) {
 
 func misreadTemplate(name string, err error) error {
 	line, message := lineIn(name, err)
-	hint := "correct the part between {{ and }}"
+	hint := "fix the part between {{ and }}"
 	if m := unknownFunction.FindStringSubmatch(message); m != nil {
-		message = "there is no function " + m[1]
-		hint = "a value of the node begins with a dot, like {{ .name }}"
+		message = "unknown function " + m[1]
+		hint = "a node value starts with a dot, like {{ .name }}"
 		if sprig.GenericFuncMap()[m[1]] != nil {
-			hint = "templates lack the functions of sprig that depend on the host or change a value: put the value into data"
+			hint = "sprig functions that depend on the host or mutate a value are not available: put the value into data"
 		}
 	}
-	return hinted{atLine{line, "it is no valid template: " + withoutValues(message)}, hint}
+	return hinted{atLine{line, "it is not a valid template: " + withoutValues(message)}, hint}
 }
 
 // misfilled explains the error of a template with a text. The library's message may have any value, so only what stands in
@@ -143,31 +143,31 @@ func misfilled(name string, text []byte, err error, values map[string]any, n inv
 		return unset
 	}
 	if function, is := errors.AsType[tooLarge](err); is {
-		return hinted{atLine{line, function.Error()}, "give it smaller ones"}
+		return hinted{atLine{line, function.Error()}, "use smaller values"}
 	}
 	if r, is := errors.AsType[refusal](err); is {
 		if !bytes.Contains(text, []byte(strconv.Quote(string(r)))) {
-			r = "its message is not shown, because it may have a secret"
+			r = "its message is not shown, because it may contain a secret"
 		}
-		return hinted{atLine{line, fmt.Sprintf("it refuses %s: %s", n.ID(), r)}, "give the node the value that the template asks for"}
+		return hinted{atLine{line, fmt.Sprintf("it rejects %s: %s", n.ID(), r)}, "give the node the value that the template requires"}
 	}
 	if m := missingKey.FindStringSubmatch(message); m != nil && bytes.Contains(text, []byte("."+m[1])) {
-		hint := fmt.Sprintf("set it, or leave the part out with {{ if has %q }}; set are %s", m[1], strings.Join(namesOf(values), ", "))
+		hint := fmt.Sprintf("set it, or guard that part with {{ if has %q }}; available values are %s", m[1], strings.Join(namesOf(values), ", "))
 		switch _, isLabel := n.Labels[m[1]]; {
 		case m[1] == "RuntimeData":
 			hint = "a config does not depend on the running node: use .TalosVersion or .SchematicID"
 		case belowData.MatchString(message):
-			hint = "set it below data, or give it a default; the values of dataFiles are only for the content of files"
+			hint = "set it under data, or give it a default; the values of dataFiles are only for the content of files"
 		case isLabel:
 			hint = fmt.Sprintf("did you mean .labels.%s?", m[1])
 		}
 		return hinted{atLine{line, fmt.Sprintf("%s has no value for %s", n.ID(), m[1])}, hint}
 	}
 	if strings.Contains(message, "exceeded maximum template depth") { // a fast host gets there before the time limit
-		return hinted{atLine{line, "it calls itself without an end"}, "correct the loop there"}
+		return hinted{atLine{line, "it recurses infinitely"}, "fix the loop there"}
 	}
 	// Otherwise, a function was used with an unsuitable value.
-	return hinted{atLine{line, "it cannot be filled in for " + n.ID()}, "correct the part between {{ and }}"}
+	return hinted{atLine{line, "it cannot be rendered for " + n.ID()}, "fix the part between {{ and }}"}
 }
 
 // namesOf returns the names as they are written in the inventory.

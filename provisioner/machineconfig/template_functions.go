@@ -89,7 +89,7 @@ func FunctionTable() string {
 	return rows.String()
 }
 
-var errArguments = errors.New("the arguments do not fit the function")
+var errArguments = errors.New("invalid function arguments")
 
 // arguments returns values as the function takes them.
 func (f function) arguments(args []any) ([]any, error) {

@@ -26,14 +26,14 @@ var (
 	vals        = regexp.MustCompile(`\b(secret)?ref\+\w+://`)
 
 	anyTemplate = placeholder{
-		what: "an unfilled template", hint: "give the file the extension .tmpl, or name a command that prints the result with exec:",
+		what: "an unrendered template", hint: "give the file the extension .tmpl, or use an exec: command that prints the result",
 		pattern: regexp.MustCompile(`\{\{-?\s*[.$\w].*\}\}`),
 	}
 	placeholders = []placeholder{
-		{"an unfilled reference of 1Password", "name a command that fills it in, like exec:op inject -i FILE", onePassword, onePassword},
-		{"an unfilled reference of vals", "name a command that fills it in, like exec:vals eval -f FILE", vals, vals},
+		{"an unresolved 1Password reference", "use a command that resolves it, like exec:op inject -i FILE", onePassword, onePassword},
+		{"an unresolved vals reference", "use a command that resolves it, like exec:vals eval -f FILE", vals, vals},
 		{
-			"an unfilled variable of envsubst", "write the value and encrypt the file with sops, or name a command that prints the result with exec:",
+			"an unresolved envsubst variable", "write the value and encrypt the file with sops, or use an exec: command that prints the result",
 			regexp.MustCompile(`\$\{[A-Za-z_]\w*(:?[-=?+][^}]*)?\}|(^|^\w+=)\$[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$|^\$[A-Z]+$`),
 			regexp.MustCompile(`\$\{\w*(PASSWORD|PASSPHRASE|SECRET|TOKEN|AUTHKEY)\w*\}`),
 		},
@@ -105,7 +105,7 @@ func (u unfilled) finding(n inventory.Node, field, where string) inventory.Findi
 	if u.severity == inventory.Warning {
 		verb = "seems to contain"
 	}
-	return findingAt(n, field, u.severity, inventory.RuleConfigUnfilled, fmt.Sprintf("%s%s %s %s, which Talos would use as it is written", where, u.place, verb, u.what), u.hint)
+	return findingAt(n, field, u.severity, inventory.RuleConfigUnfilled, fmt.Sprintf("%s%s %s %s, which Talos would use literally", where, u.place, verb, u.what), u.hint)
 }
 
 // unfilled reports the placeholders that are left in a config. A patch may have replaced others.

@@ -17,8 +17,8 @@ var ErrNoRole = errors.New("has no role")
 var roleInPath = regexp.MustCompile(`\{\{[^}]*\.([lL]abels\.role|Node\.Role)\b`)
 
 func noRole(n inventory.Node) *Problem {
-	return problem(n, "labels.role", inventory.RuleConfigUnfinished, "write labels: {role: worker} or labels: {role: controlplane} into its file",
-		"%s %w, so its machine config cannot be made", n.ID(), ErrNoRole)
+	return problem(n, "labels.role", inventory.RuleConfigUnfinished, "set labels: {role: worker} or labels: {role: controlplane} in its file",
+		"%s %w, so its machine config cannot be generated", n.ID(), ErrNoRole)
 }
 
 // configByRole reports whether a node's config is that of its role, filled in from the inventory. A file of
@@ -79,8 +79,8 @@ func (s Source) unfinished(n inventory.Node, c Config) (findings inventory.Findi
 	if len(values) > 0 && (n.Install || n.IP != "") {
 		findings = inventory.Findings{{
 			Severity: inventory.Warning, Rule: inventory.RuleConfigUnfinished, File: n.File, Line: 1, Column: 1,
-			Message: fmt.Sprintf("%s has no %s, so a run takes it no further than maintenance", n.ID(), strings.Join(values, " and no ")),
-			Hint:    Completion(n) + "; if it is installed, restore what it had",
+			Message: fmt.Sprintf("%s has no %s, so a run leaves it in maintenance mode", n.ID(), strings.Join(values, " and no ")),
+			Hint:    Completion(n) + "; if it is installed, restore its previous values",
 		}}
 	}
 	return findings, len(values) > 0, len(values) == 0 || n.IP != "" && !slices.Contains(values, "role")

@@ -206,10 +206,10 @@ func (s Source) unread(members []member, installsOnly bool) (findings inventory.
 
 // finding returns the warning about a stray, at the place that names a folder beside it.
 func (one stray) finding(at patchFolder) inventory.Finding {
-	f := findingAt(at.node, at.reference.Field, inventory.Warning, inventory.RuleConfigUnread, "no node reads the patch "+one.path, "move it into a folder of configPatches, or delete it")
+	f := findingAt(at.node, at.reference.Field, inventory.Warning, inventory.RuleConfigUnread, "no node reads the patch "+one.path, "move it into a directory listed in configPatches, or delete it")
 	if one.named != nil {
-		f.Message = one.named.by + " names the patch " + one.path + ", which no node reads"
-		f.Hint = "if its node was renamed, write the new folder into the line " + one.named.line + "; otherwise remove that line"
+		f.Message = one.named.by + " lists the patch " + one.path + ", which no node reads"
+		f.Hint = "if its node was renamed, write the new directory into the line " + one.named.line + "; otherwise remove that line"
 	}
 	if o := at.reference.Origin; o.File != "" {
 		f.File, f.Line, f.Column = o.File, o.Line, o.Column
@@ -222,11 +222,11 @@ func (r *usage) refusal(one stray, at patchFolder) (f inventory.Finding, lacks b
 	switch folder := filepath.Dir(one.path); {
 	case folder == at.path && filepath.Ext(one.path) == ".patch":
 		f = one.finding(at)
-		f.Hint = "give it the extension .yaml, or .bak to leave it out"
+		f.Hint = "give it the extension .yaml, or .bak to skip it"
 	case at.varies && r.folders[at.path] == 0 && filepath.Dir(folder) == at.around() && at.misses(one):
 		f = one.finding(at)
 		f.Message += ", and " + at.node.ID() + " has none in " + at.path
-		f.Hint = "rename the folder to " + filepath.Base(at.path) + ", also in .gitignore, or delete it if it is not meant for this node"
+		f.Hint = "rename the directory to " + filepath.Base(at.path) + ", also in .gitignore, or delete it if it is not meant for this node"
 	default:
 		return f, false
 	}

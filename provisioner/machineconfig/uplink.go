@@ -135,11 +135,11 @@ func (c Config) CheckBoot(n inventory.Node) (remedy string, err error) {
 	switch {
 	case !known || !slices.Contains(u.top.addresses, w.Address.Addr()) || n.SecureBoot:
 	case u.bond.bond && w.Bond == nil && !slices.Contains(anySwitch, u.bondMode()):
-		return fmt.Sprintf("write bond: {members: [NIC, NIC], mode: %s} into its file", u.bondMode()),
-			fmt.Errorf("its machine config has %s on the bond %s, and its boot from the network has no bond", n.IP, u.bond.name)
+		return fmt.Sprintf("set bond: {members: [NIC, NIC], mode: %s} in its file", u.bondMode()),
+			fmt.Errorf("its machine config has %s on the bond %s, but its network boot has no bond", n.IP, u.bond.name)
 	case u.vlan.vlan != "" && n.VLAN == "" && !strings.Contains(n.KernelArgs, "vlan="):
-		return fmt.Sprintf("write vlan: %s into its file", u.vlan.vlan),
-			fmt.Errorf("its machine config has %s in the VLAN %s, and its boot from the network has no VLAN", n.IP, u.vlan.vlan)
+		return fmt.Sprintf("set vlan: %s in its file", u.vlan.vlan),
+			fmt.Errorf("its machine config has %s in the VLAN %s, but its network boot has no VLAN", n.IP, u.vlan.vlan)
 	}
 	return "", nil
 }

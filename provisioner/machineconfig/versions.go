@@ -65,13 +65,13 @@ func rowOf(talosVersion string) (kubernetes, error) {
 		}
 	}
 	first, last := kubernetesOf[0], kubernetesOf[len(kubernetesOf)-1]
-	return kubernetes{}, fmt.Errorf("talos version %q is not known: write one from v1.%d to v1.%d, like v1.14.1", talosVersion, first.talos, last.talos)
+	return kubernetes{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, first.talos, last.talos)
 }
 
 // refuses says why a version of Kubernetes is not supported, or returns "".
 func (k kubernetes) refuses(kube version) string {
 	if kube[0] != 1 || kube[1] < k.oldest || kube[1] > k.newest {
-		return fmt.Sprintf("Talos 1.%d runs Kubernetes 1.%d to 1.%d", k.talos, k.oldest, k.newest)
+		return fmt.Sprintf("Talos 1.%d supports Kubernetes 1.%d to 1.%d", k.talos, k.oldest, k.newest)
 	}
 	return ""
 }

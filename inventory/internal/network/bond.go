@@ -46,11 +46,11 @@ func ParseBond(value string) (bond *Bond, mtu uint32, err error) {
 		}
 	}
 	if _, err := nethelpers.BondModeByName(bond.Mode); err != nil {
-		return nil, 0, fmt.Errorf("bond= has the mode %q, which Talos does not know", bond.Mode)
+		return nil, 0, fmt.Errorf("bond= has the mode %q, which Talos does not support", bond.Mode)
 	}
 	size, err := strconv.ParseUint(cmp.Or(fields[3], "0"), 10, 16)
 	if err != nil {
-		return nil, 0, fmt.Errorf("bond= has %q in the place of the MTU", fields[3])
+		return nil, 0, fmt.Errorf("bond= has the invalid MTU %q", fields[3])
 	}
 	return bond, uint32(size), nil
 }
