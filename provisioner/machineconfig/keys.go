@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"fmt"
+	"slices"
 
 	"gopkg.in/yaml.v3"
 
@@ -61,6 +62,21 @@ var newKeys = []newKey{
 	{at("TimeSyncConfig", "ntp.useNTS"), version{1, 14, 0}},
 }
 
+// backports are the patch releases of an earlier minor version that got one of newKeys too.
+var backports = []newKey{
+	{at("OOMConfig", "strictCgroupClassOrdering"), version{1, 12, 9}},
+}
+
+// firstFor returns the first release with the key for a node that runs a version.
+func (k newKey) firstFor(runs version) version {
+	for _, b := range backports {
+		if b.kind == k.kind && slices.Equal(b.path, k.path) && b.since[1] == runs[1] {
+			return b.since
+		}
+	}
+	return k.since
+}
+
 // newKeysIn returns the new keys that a document has.
 func newKeysIn(kind string, d *yaml.Node) []newKey {
 	var found []newKey
@@ -84,7 +100,8 @@ func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
 	runs, known := parseVersion(n.TalosVersion)
 	var findings inventory.Findings
 	for _, key := range c.of().facts.newKeys {
-		if !known || !runs.less(key.since) || runs.less(version{1, kindSince[key.kind], 0}) { // knownTo reports a new kind
+		since := key.firstFor(runs)
+		if !known || !runs.less(since) || runs.less(version{1, kindSince[key.kind], 0}) { // knownTo reports a new kind
 			continue
 		}
 		o, found := originOf(parts, key.isKeyOf)
@@ -92,7 +109,7 @@ func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
 			o.part = parts[0]
 		}
 		message := fmt.Sprintf("the machine config of %s is rejected by Talos: %sit has the key %s, which Talos %s does not support", n.ID(), o.where(), key.place, n.TalosVersion)
-		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", key.since[0], key.since[1], key.since[2])
+		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", since[0], since[1], since[2])
 		findings = append(findings, o.locate(findingAt(n, o.field, inventory.Error, inventory.RuleConfigTalos, message, hint)))
 	}
 	return findings

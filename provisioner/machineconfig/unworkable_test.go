@@ -76,6 +76,8 @@ func TestAKeyIsRefusedUntilTheVersionThatKnowsIt(t *testing.T) {
 		{doc("ResolverConfig", "nameservers: [{address: 10.0.0.1}, {address: 10.0.0.2, protocol: DoT, tlsServerName: dns.example.net}]"), "nameservers.protocol", "v1.13.9", "v1.14.0"},
 		{"machine:\n  install:\n    grubUseUKICmdline: false", "p.yaml:3: it has the key machine.install.grubUseUKICmdline", "v1.11.6", "v1.12.0"},
 		{"machine: {network: {kubespan: {filters: {excludeAdvertisedNetworks: [10.0.0.0/8]}}}}", "excludeAdvertisedNetworks", "v1.12.3", "v1.12.4"},
+		{doc("OOMConfig", "strictCgroupClassOrdering: true"), "strictCgroupClassOrdering", "v1.12.8", "v1.12.9"},
+		{doc("OOMConfig", "strictCgroupClassOrdering: true"), "strictCgroupClassOrdering", "v1.13.3", "v1.13.4"},
 	} {
 		old := patchedSite(t, tc.lastWithout, "", tc.patch)
 		contains(t, old.refused(t), tc.key, tc.lastWithout, tc.firstWith)
