@@ -115,9 +115,7 @@ func (v *values) dataLeaf(key string) *leaf {
 // ParseData reads one of the dataFiles. The findings have its keys, but none of its values, which may be secret (I9).
 func ParseData(file string, content []byte) (Data, Findings) {
 	p, l := &parser{file: file}, leaf{}
-	if root := p.root(content); root != nil {
-		p.readData(root, &l)
-	}
+	p.readFile(content, func(p *parser, root *yaml.Node) { p.readData(root, &l) })
 	return l.value.data, p.findings
 }
 
@@ -170,7 +168,7 @@ func (r *dataReader) mapping(node *yaml.Node, path string, depth int) Data {
 		case key.Kind != yaml.ScalarNode:
 			r.drop(at(key, RuleSyntax, path, "a key is not a string", "write lines like \"subnet: 10.20.0.0/24\""))
 		case key.ShortTag() == "!!merge":
-			r.drop(at(key, RuleUnknownKey, below, "unknown key "+below, misplaced["<<"]))
+			r.drop(at(key, RuleUnknownKey, below, "unknown key "+below, suggestKey("", "<<")))
 		case twice:
 			r.drop(at(key, RuleKeyTwice, below, below+" is set twice", "remove one of them"))
 		default:

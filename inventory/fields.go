@@ -310,23 +310,6 @@ const schematicPath = "schematic"
 // labelsPath is the field whose keys users choose.
 const labelsPath = "labels"
 
-// misplaced explains keys that people expect, but that have another name or place.
-var misplaced = map[string]string{
-	"bmc.host":      "did you mean bmc.address?",
-	"bmc.hostname":  "did you mean bmc.address?",
-	"bmc.ip":        "did you mean bmc.address?",
-	"bmc.url":       "did you mean bmc.address?",
-	"bmc.user":      "did you mean bmc.username?",
-	"hostname":      "a node's hostname is the name of its file",
-	"name":          "a node's hostname is the name of its file",
-	"secureboot":    "did you mean secureBoot?",
-	"filename":      "a node's hostname is the name of its file",
-	"version":       "did you mean talosVersion?",
-	"dns":           "did you mean dns0 and dns1?",
-	"customization": "a schematic file is not a node: move it out of the inventory, or start its name with _",
-	"<<":            "merge keys are not supported: put shared values into a _defaults.yaml, or write them out",
-}
-
 // FieldInfo describes one field of the inventory for people.
 type FieldInfo struct {
 	Path    string // as in the files; those of bmc have a dot

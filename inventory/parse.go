@@ -47,8 +47,8 @@ func parse(file string, content []byte, schematics SchematicReader) (layer, Find
 			Rule: RuleUnreadable, Line: 1, Message: "the file is encrypted with sops, but inventory files must be plaintext",
 			Hint: "run `sops decrypt --in-place` on it, and move its secrets into an encrypted file listed in dataFiles, outside of the inventory or with a name that starts with _",
 		})
-	} else if root := p.root(content); root != nil {
-		p.mapping(root, "")
+	} else {
+		p.readFile(content, func(p *parser, root *yaml.Node) { p.mapping(root, "") })
 	}
 	return p.layer, p.findings
 }

@@ -2,9 +2,7 @@ package inventory
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -120,11 +118,7 @@ func (p *parser) keysFit(node *yaml.Node, s schema, path string) bool {
 		first[key.Value] = key.Line
 		switch {
 		case !known:
-			hint := "the keys here are " + strings.Join(slices.Sorted(maps.Keys(s.Properties)), ", ")
-			if near := Nearest(key.Value, slices.Sorted(maps.Keys(s.Properties))); near != "" {
-				hint = "did you mean " + near + "?"
-			}
-			p.drop(at(key, RuleUnknownKey, below, "unknown key "+below, hint))
+			p.drop(at(key, RuleUnknownKey, below, "unknown key "+below, suggestKey(path, key.Value)))
 		case twice:
 			p.drop(at(key, RuleKeyTwice, below, below+" is set twice", fmt.Sprintf("remove it here or in line %d", line)))
 		case p.fits(node.Content[i+1], *property, below):

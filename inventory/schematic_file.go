@@ -118,12 +118,12 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 		return false
 	}
 	file := &parser{file: name}
-	switch root := file.root(content); {
-	case secret.Encrypted(content):
+	if secret.Encrypted(content) {
 		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory receives it unchanged"})
-	case root != nil:
-		file.readSchematic(root, l)
-	case !file.layer.damaged:
+	} else {
+		file.readFile(content, func(p *parser, root *yaml.Node) { p.readSchematic(root, l) })
+	}
+	if l.value.schematic == nil && !file.layer.damaged {
 		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is empty", Hint: "vanilla Talos is \"customization: {}\""})
 	}
 	l.value.file, p.findings, p.layer.damaged = name, append(p.findings, file.findings...), p.layer.damaged || file.layer.damaged

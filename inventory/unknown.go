@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/yamlhint"
 )
 
 // unknownKey reports an unknown key without its value, because it may be a password.
@@ -13,7 +15,7 @@ func unknownKey(key *yaml.Node, path, parent string) Finding {
 	if isSecret(key.Value) {
 		return clearPassword(key, path, parent+word)
 	}
-	return at(key, RuleUnknownKey, path, fmt.Sprintf("unknown key %s%s", parent, word), suggestKey(key.Value, parent))
+	return at(key, RuleUnknownKey, path, fmt.Sprintf("unknown key %s%s", parent, word), suggestKey(strings.TrimSuffix(parent, "."), key.Value))
 }
 
 // clearPassword reports a key with a password, without its value (I9).
@@ -31,8 +33,8 @@ func isSecret(key string) bool {
 			return true
 		}
 	}
-	for _, way := range []string{"passwordenv", "passwordfile", "passwordcommand"} {
-		if strings.HasSuffix(word, way) || distance(word, way) <= 2 {
+	for _, way := range []string{"passwordenv", "passwordfile", "passwordcommand", "secretsbundle"} {
+		if strings.HasSuffix(word, way) || yamlhint.Distance(word, way) <= 2 {
 			return false
 		}
 	}
@@ -50,42 +52,6 @@ func dropPunctuation(r rune) rune {
 		return -1
 	}
 	return r
-}
-
-// suggestKey returns the key that was probably meant. It searches this section first.
-func suggestKey(word, parent string) string {
-	if hint, ok := misplaced[parent+word]; ok {
-		return hint
-	}
-	var here, elsewhere []string
-	for _, f := range fields {
-		name, inside := strings.CutPrefix(f.path, parent)
-		switch {
-		case inside && !strings.Contains(name, "."):
-			here = append(here, name)
-		default:
-			elsewhere = append(elsewhere, f.path)
-		}
-	}
-	if near := Nearest(word, here); near != "" {
-		return "did you mean " + parent + near + "?"
-	}
-	for _, path := range elsewhere {
-		last := path[strings.LastIndexByte(path, '.')+1:]
-		if strings.EqualFold(word, last) || strings.EqualFold(word, path) {
-			return "did you mean " + path + "?" + nesting(path)
-		}
-	}
-	return "the keys here are " + strings.Join(here, ", ")
-}
-
-// nesting shows how to write a dotted path in YAML.
-func nesting(path string) string {
-	section, key, nested := strings.Cut(path, ".")
-	if !nested {
-		return " It belongs outside of bmc"
-	}
-	return fmt.Sprintf(" Write %s below %s:", key, section)
 }
 
 // expandsTooFar reports whether the aliases expand to more values than any real file has, or are

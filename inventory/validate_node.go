@@ -14,13 +14,17 @@ func judge(n Node) Findings {
 	for _, rule := range rules {
 		findings = append(findings, rule(n)...)
 	}
-	if !n.values.damaged {
+	if !n.Damaged() {
 		for _, rule := range completeness {
 			findings = append(findings, rule(n)...)
 		}
 	}
 	return findings
 }
+
+// Damaged reports whether a part of the node's files could not be read, which Load reports as an error. A value that
+// seems to be missing may be in that part.
+func (n Node) Damaged() bool { return n.values != nil && n.values.damaged }
 
 // once removes duplicates, because an error in a _defaults.yaml concerns every node below it.
 func once(findings Findings) Findings {

@@ -16,6 +16,9 @@ import (
 
 // review checks the config and the talosconfig of one node.
 func (s Source) review(n inventory.Node) (inventory.Findings, member) {
+	if n.Damaged() { // any finding could be a consequence of the error in the inventory
+		return nil, member{node: n}
+	}
 	c, parts, err := s.read(n)
 	todo, lacks, checkable := s.unfinished(n, c)
 	if !checkable {

@@ -59,7 +59,7 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		case s.leftOut.skips(err), err == nil && isEmpty(p.data):
 			continue
 		case err != nil:
-			return nil, err
+			return nil, moveInto(s.fromInventory(r, l), err)
 		}
 		if err := used.take(n, p); err != nil {
 			return nil, err
@@ -67,6 +67,10 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		p.relative = s.fromInventory(r, l)
 		loaded, err := configpatcher.LoadPatch(p.data)
 		if err != nil {
+			if c := p.invisible(); c != nil {
+				o := origin{p, entry{line: c.Line, node: &yaml.Node{Column: c.Column}}}
+				return nil, o.problem(n, c.Hint, "%s%s", o.where(), c.Message)
+			}
 			o, hint := p.unreadable(err)
 			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err)))
 		}

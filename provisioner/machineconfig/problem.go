@@ -14,6 +14,7 @@ type Problem struct {
 	Finding inventory.Finding
 	cause   error
 	located bool // the finding is at the line of a patch
+	line    int  // of the cause in the file that the finding names, or 0
 }
 
 // Error returns "CLUSTER/NAME: machineConfig (FILE:LINE): message; hint".
@@ -42,6 +43,23 @@ func findingAt(n inventory.Node, field string, severity inventory.Severity, rule
 	return inventory.Finding{
 		Severity: severity, Rule: rule, File: o.File, Line: o.Line, Column: o.Column, Field: field, Message: message, Hint: hint,
 	}
+}
+
+// syntaxProblem returns an error about the text of a file, with the line that err may have.
+func (p part) syntaxProblem(n inventory.Node, rule inventory.Rule, err error) error {
+	found := problem(n, p.field, rule, hintOf(err), "%s: %w", filePlace(p.file, err), bare(err))
+	if at, has := errors.AsType[atLine](err); has && !p.protected { // decrypted text has other lines
+		found.line = at.line
+	}
+	return found
+}
+
+// moveInto moves a syntaxProblem from the inventory to its line in the file, if that is in the repository.
+func moveInto(file string, err error) error {
+	if p, is := errors.AsType[*Problem](err); is && p.line > 0 && file != "" {
+		p.Finding.File, p.Finding.Line, p.Finding.Column, p.located = file, p.line, 0, true
+	}
+	return err
 }
 
 // filePlace returns "file:line" if the error has a line, and the file otherwise.

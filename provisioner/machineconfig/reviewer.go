@@ -103,8 +103,10 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 		findings = append(findings, unlikeSiblings(clusters[name])...)
 	}
-	unread, _ := s.unread(members, r.InstallsOnly)
-	findings = append(findings, unread...)
+	if !slices.ContainsFunc(nodes, inventory.Node.Damaged) { // otherwise it is unknown which patches are read
+		unread, _ := s.unread(members, r.InstallsOnly)
+		findings = append(findings, unread...)
+	}
 	seen := map[inventory.Finding]bool{}
 	return slices.DeleteFunc(findings, func(f inventory.Finding) bool {
 		repeated := seen[f]

@@ -120,19 +120,26 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 
 // readWhole reads the config that machineConfig names.
 func (s Source) readWhole(n inventory.Node) (Config, part, error) {
-	l, err := s.Locate(n, referenceOf(n, "machineConfig", n.MachineConfig))
+	r := referenceOf(n, "machineConfig", n.MachineConfig)
+	l, err := s.Locate(n, r)
 	if err != nil {
 		return Config{}, part{}, err
 	}
 	p, err := s.content(n, "machineConfig", l)
 	if err != nil {
-		return Config{}, p, err
+		return Config{}, p, moveInto(s.fromInventory(r, l), err)
 	}
 	c, err := Parse(p.data)
-	if err != nil {
-		return Config{}, p, problem(n, "machineConfig", inventory.RuleConfigSyntax, "", "%s: %w", filePlace(p.file, err), bare(err))
+	if err == nil {
+		return c, p, nil
 	}
-	return c, p, nil
+	if char := p.invisible(); char != nil {
+		err = hinted{atLine{char.Line, char.Message}, char.Hint}
+	}
+	if err = p.syntaxProblem(n, inventory.RuleConfigSyntax, err); p.refill == nil { // a rendered template has other lines
+		err = moveInto(s.fromInventory(r, l), err)
+	}
+	return Config{}, p, err
 }
 
 // Talosconfig returns the path of the talosconfig for the node's cluster. ok is false for a node
@@ -165,7 +172,7 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	case errors.Is(err, secret.ErrUnavailable):
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
 	case err != nil:
-		return p, problem(n, field, inventory.RuleConfigTemplate, hintOf(err), "%s: %w", filePlace(p.file, err), bare(err))
+		return p, p.syntaxProblem(n, inventory.RuleConfigTemplate, err)
 	}
 	return p, encryptedFile(n, field, p.file, p.data)
 }

@@ -1,0 +1,32 @@
+package machineconfig
+
+import (
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+
+	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/yamlhint"
+)
+
+// invisibles spares searching a shared file once more for each node.
+var invisibles = memo.Table[*yamlhint.Character]{Keep: 5 * time.Minute, Size: 256}
+
+// invisible returns the invisible character because of which a patch or a config cannot be loaded, or nil.
+func (p part) invisible() *yamlhint.Character {
+	c, _ := invisibles.Get(memo.KeyOf(p.data), func() (*yamlhint.Character, error) {
+		return yamlhint.Invisible(p.data, loadErrors), nil
+	})
+	return c
+}
+
+func loadErrors(text []byte) []string {
+	_, err := measure(text) // a syntax error may have hidden the rest of the file from the limits
+	if err == nil {
+		_, err = configpatcher.LoadPatch(text)
+	}
+	if err != nil {
+		return []string{redacted(err).Error()}
+	}
+	return nil
+}
