@@ -55,8 +55,8 @@ func importCommand(a *app) *cobra.Command {
 NetBox devices. Existing files are not changed. Without --write, it only shows what it
 would write. It recognises separators, encodings and the usual headings: name, ip, mac,
 serial, board serial, uuid, bmc, site, rack, role and others. It reports how it mapped each
-column and which rows it skipped, and warns about doubtful values. Rows without a cluster use
---cluster. FILE may be - for standard input.
+column and which rows it skipped, and warns about doubtful values. Rows without a
+cluster use --cluster. FILE may be - for standard input.
 
 Exit status: 0 done; 1 a file could not be written; 2 the table, the configuration or
 the inventory has an error, and nothing was written.`,
@@ -74,13 +74,14 @@ the inventory has an error, and nothing was written.`,
 
 // importResult is the output of -o json.
 type importResult struct {
-	Files   []string        `json:"files"`   // new files
-	Present []string        `json:"present"` // files that existed and were not changed
-	Ignored []string        `json:"ignored"` // headings that the inventory has no field for
-	Written bool            `json:"written"`
-	Columns []sheet.Column  `json:"columns"`           // how the columns were read
-	Rivals  []sheet.Column  `json:"rivals,omitempty"`  // columns whose field another one gives
-	Skipped []sheet.Skipped `json:"skipped,omitempty"` // rows that are not machines
+	Files    []string        `json:"files"`   // new files
+	Present  []string        `json:"present"` // files that existed and were not changed
+	Ignored  []string        `json:"ignored"` // headings that the inventory has no field for
+	Written  bool            `json:"written"`
+	Columns  []sheet.Column  `json:"columns"`            // how the columns were read
+	Rivals   []sheet.Column  `json:"rivals,omitempty"`   // columns whose field another one gives
+	Skipped  []sheet.Skipped `json:"skipped,omitempty"`  // rows that are not machines
+	Warnings []sheet.Warning `json:"warnings,omitempty"` // doubtful values
 }
 
 func (a *app) inventoryImport(file string, f importFlags) error {
@@ -100,10 +101,13 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	if err != nil {
 		return err
 	}
-	findings, err := discovery.Check(c.Inventory, changes)
+	_, findings, err := discovery.Load(c.Inventory, changes)
 	if err != nil {
 		return &statusError{exitFailed, err.Error()}
 	}
+	warnings := importWarnings(table, findings, rows)
+	defer a.printImportWarnings(file, warnings) // last, so that a long diff does not hide them
+	findings = slices.DeleteFunc(findings, func(f inventory.Finding) bool { return f.Severity != inventory.Error })
 	a.printTableFindings(findings, file, rows)
 	if findings.HasErrors() {
 		return usageError("with these files the inventory would have the errors above: fix the table, or skip rows with --where or a column with --column 'HEADING='; nothing was written")
@@ -115,7 +119,7 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	}
 	result := importResult{
 		Files: []string{}, Present: append([]string{}, present...), Ignored: append([]string{}, table.Ignored...), Written: f.write,
-		Columns: table.Columns, Rivals: table.Rivals, Skipped: table.Skipped,
+		Columns: table.Columns, Rivals: table.Rivals, Skipped: table.Skipped, Warnings: warnings,
 	}
 	for _, change := range changes {
 		result.Files = append(result.Files, change.File)

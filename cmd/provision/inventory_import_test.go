@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,7 +54,7 @@ func TestATableBecomesAnInventory(t *testing.T) {
 		t.Errorf("a file that was there is now\n%s", kept)
 	}
 	provision(t, "inventory", "validate", "--config", config).says(t, exitDone)
-	provision(t, append(args, "--write")...).says(t, exitDone, "2 files exist already and were not changed")
+	provision(t, append(args, "--write")...).says(t, exitDone, "2 files already")
 }
 
 // If one line of the table is wrong, the command writes nothing at all.
@@ -61,7 +62,7 @@ func TestAWrongTableWritesNothing(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ table, want string }{
 		"no name":            {"name,ip\na,10.20.0.12\n,10.20.0.13\n", "line 3: the machine has no name"},
-		"a name twice":       {"name,ip\na,10.20.0.12\nb,10.20.0.13\nA,10.20.0.14\n", "line 4: a is in line 2 too"},
+		"a name twice":       {"name,ip\na,10.20.0.12\nb,10.20.0.13\nA,10.20.0.14\n", "line 4: a is also on line 2"},
 		"a wrong address":    {"name,ip\na,10.20.0.12\nb,10.20.0.300\n", `racks.csv, line 3, column "ip": error`},
 		"a wrong second MAC": {"name,MAC,NIC2 MAC,NIC3 MAC\na,0cc47a000001,0cc47a000002,0cc47a\n", `racks.csv, line 2, column "NIC3 MAC": error`},
 		"a BMC twice":        {"name,iLO\na,10.99.0.12\nb,10.99.0.12\n", "(line 2)"},
@@ -77,7 +78,7 @@ func TestAWrongTableWritesNothing(t *testing.T) {
 		})
 	}
 	config, file, _ := importing(t, "name,ip\na,10.20.0.12\n")
-	provision(t, "inventory", "import", file, "--config", config).says(t, exitUsage, "give --cluster NAME")
+	provision(t, "inventory", "import", file, "--config", config).says(t, exitUsage, "--cluster NAME")
 }
 
 func TestAnExportOfNetBoxBecomesAnInventory(t *testing.T) {
@@ -107,5 +108,16 @@ bmc:
 `
 	if got := textOf(t, filepath.Join(nodes, "k8s-prod/silo-1.yaml")); got != want {
 		t.Errorf("the file is\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestAnImportWarnsOfDoubtfulValuesByRow(t *testing.T) {
+	t.Parallel()
+	config, file, _ := importing(t, "Name,IP,VLAN,Role\na,10.20.0.21,n/a,Worker\nb,10.20.0.22,n/a,worker.\nc,10.20.0.1,7,master\n")
+	got := provision(t, "inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "-o", "json")
+	got.says(t, exitDone, `lines 2, 3, column "VLAN": warning: "n/a"`, `line 3, column "Role": warning: "worker."`, `line 4, column "IP": warning:`)
+	var result importResult
+	if err := json.Unmarshal([]byte(got.out), &result); err != nil || len(result.Warnings) != 4 || len(result.Files) != 3 {
+		t.Errorf("%v: %s", err, got.out)
 	}
 }

@@ -21,16 +21,21 @@ var (
 	failedFormula = regexp.MustCompile(`^#[A-Z/0]+[!?]$`)
 )
 
-// value returns a cell without what surrounds it, or "" if it says that it is empty.
-func (r record) value(i int) string {
+// typed returns a cell without what surrounds it.
+func (r record) typed(i int) string {
 	if i >= len(r.cells) {
 		return ""
 	}
 	value := strings.TrimFunc(r.cells[i], func(c rune) bool { return unicode.IsSpace(c) || !unicode.IsPrint(c) })
-	if value = asText.ReplaceAllString(value, "$1$2"); nothing.MatchString(value) {
-		return ""
+	return asText.ReplaceAllString(value, "$1$2")
+}
+
+// value is like typed, but "" if the cell says that it is empty.
+func (r record) value(i int) string {
+	if value := r.typed(i); !nothing.MatchString(value) {
+		return value
 	}
-	return value
+	return ""
 }
 
 // damage returns an error if the value that a person entered is lost.

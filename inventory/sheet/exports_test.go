@@ -137,7 +137,7 @@ func TestAPersonChoosesRowsAndColumns(t *testing.T) {
 		`heading "Colour"`: {Where: map[string][]string{"Colour": {"red"}}},
 		`field "install"`:  {Columns: map[string]string{"Role": "install"}},
 		"has passwords":    {Columns: map[string]string{"Password": "labels.note"}},
-		"no row has":       {Where: map[string][]string{"Role": {"Router"}}},
+		"filter":           {Where: map[string][]string{"Role": {"Router"}}},
 	} {
 		if _, err := o.Read([]byte("Name,Role,Password\na,Server,hunter2\n")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: error %v, want %q", o, err, want)

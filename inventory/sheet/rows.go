@@ -59,7 +59,7 @@ func (t *Table) add(r record, columns []column, o Options) error {
 	case !slices.ContainsFunc(identifying, hasIdentity) && slices.ContainsFunc(columns, column.identifies):
 		skipped.Reason = "it has no address, serial, UUID or MAC"
 	default:
-		t.Rows = append(t.Rows, row)
+		t.Rows, t.Warnings = append(t.Rows, row), append(t.Warnings, r.warnings(columns, row)...)
 		return nil
 	}
 	t.Skipped = append(t.Skipped, skipped)

@@ -26,6 +26,7 @@ type Table struct {
 	// Columns are those that were read. Rivals were left out, because another column gives their field.
 	Columns, Rivals []Column
 	Skipped         []Skipped
+	Warnings        []Warning
 }
 
 // Options say what a table cannot say itself. Case, spaces and punctuation in headings do not matter.

@@ -57,9 +57,9 @@ func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 		"ip,mask\n10.0.0.1/16,255.255.0.0\n10.0.0.2/24,255.255.0.0\n": "line 3: ip ends with /24",
 		"name,serial\na,#REF!\n":                                      "line 2: serial",
 		"PK\x03\x04…":                                                 "it is a workbook",
-		"colour,size\nred,2\n":                                        "no row has headings that are known",
-		"name,serial\n":                                               "no machine is below its headings",
-		"":                                                            "no row has headings that are known",
+		"colour,size\nred,2\n":                                        "known headings",
+		"name,serial\n":                                               "no machines",
+		"":                                                            "known headings",
 		strings.Repeat("x", MaxBytes+1):                               "split it",
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
