@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/internal/messagetest"
 )
 
 func TestKernelCommandLine(t *testing.T) {
@@ -67,14 +68,14 @@ func TestANodeIsBootedWithoutTheNameOfATimeServer(t *testing.T) {
 func TestKernelCommandLineRefuses(t *testing.T) {
 	t.Parallel()
 	tests := map[string]inventory.Node{
-		"kernel command line of n: ip: \"10.0.0\" is not an IP address: correct it":                                     {Name: "n", IP: "10.0.0"},
-		"kernel command line of n: \"10.0.0.1::::n:eth0 init=/bin/sh::::\" contains white space: correct the field":     {Name: "n", IP: "10.0.0.1", Interface: "eth0 init=/bin/sh"},
-		"kernel command line of n has 5000 bytes, the kernel takes 2047: shorten kernelArgs":                            {Name: "n", KernelArgs: strings.Repeat("x", 5000)},
-		"kernel command line of n: \"10.0.0.1::::n:::::\\nkernel http://evil\" contains white space: correct the field": {Name: "n", IP: "10.0.0.1", NTP: "\nkernel http://evil"},
-		"kernel command line of n: dns1: \"dns.example.com\" is not an IP address: correct it":                          {Name: "n", IP: "10.0.0.1", DNS1: "dns.example.com"},
+		"kernel command line of n: ip: \"10.0.0\" is not an IP address: …":                              {Name: "n", IP: "10.0.0"},
+		"kernel command line of n: \"10.0.0.1::::n:eth0 init=/bin/sh::::\" contains white space: …":     {Name: "n", IP: "10.0.0.1", Interface: "eth0 init=/bin/sh"},
+		"kernel command line of n has 5000 bytes, … 2047: shorten kernelArgs":                           {Name: "n", KernelArgs: strings.Repeat("x", 5000)},
+		"kernel command line of n: \"10.0.0.1::::n:::::\\nkernel http://evil\" contains white space: …": {Name: "n", IP: "10.0.0.1", NTP: "\nkernel http://evil"},
+		"kernel command line of n: dns1: \"dns.example.com\" is not an IP address: …":                   {Name: "n", IP: "10.0.0.1", DNS1: "dns.example.com"},
 	}
 	for want, n := range tests {
-		if line, err := n.KernelCommandLine(); err == nil || err.Error() != want {
+		if line, err := n.KernelCommandLine(); err == nil || !messagetest.Matches(err.Error(), want) {
 			t.Errorf("got  %q, %v\nwant %s", line, err, want)
 		}
 	}

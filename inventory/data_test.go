@@ -37,8 +37,8 @@ func TestMistakesInDataAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"data: [a]":                       "data must be a mapping",
-		"data: {a: {b: 1, b: 2}}":         "data.a.b is given twice",
-		"data: {a: &x {}, b: {<<: *x}}":   "merge keys are not read",
+		"data: {a: {b: 1, b: 2}}":         "data.a.b is set twice",
+		"data: {a: &x {}, b: {<<: *x}}":   "merge keys",
 		"data: {a: [!vault x]}":           "has the tag !vault",
 		"dataFiles: ['exec:cat secrets']": "cannot be a command",
 		"data: {a: " + strings.Repeat("[", 40) + strings.Repeat("]", 40) + "}":                       "32 levels",

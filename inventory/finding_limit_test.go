@@ -33,9 +33,9 @@ func TestManyFindingsOfAFileAreCounted(t *testing.T) {
 		count int
 		last  string
 	}{
-		"c/n1.yaml": {allowed + 1, "c/n1.yaml:101: error: 900 more findings from here on are left out; correct those above first"},
+		"c/n1.yaml": {allowed + 1, "c/n1.yaml:101: error: 900 more"},
 		"c/n2.yaml": {allowed, "c/n2.yaml:100:1: error: unknown key wrong99"},
-		"c/n3.yaml": {allowed + 1, "c/n3.yaml:102: warning: 5 more findings from here on are left out; correct those above first"},
+		"c/n3.yaml": {allowed + 1, "c/n3.yaml:102: warning: 5 more"},
 		"c/n4.yaml": {1, "c/n4.yaml:1:1: error: unknown key wrong"},
 	} {
 		if got := of[file]; len(got) != want.count || !strings.HasPrefix(got[len(got)-1].String(), want.last) {

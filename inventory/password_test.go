@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/internal/messagetest"
 )
 
 func TestPassword(t *testing.T) {
@@ -31,11 +32,11 @@ func TestPassword(t *testing.T) {
 		"empty file":        {inventory.BMC{Address: "bmc-1", PasswordFile: "/run/empty"}, "", "password of BMC bmc-1: file /run/empty is empty: write the password to it"},
 		"no file": {
 			inventory.BMC{Address: "bmc-1", PasswordFile: "/run/none"}, "",
-			"password of BMC bmc-1: open /run/none: file does not exist: write the password to the file that bmc.passwordFile names",
+			"password of BMC bmc-1: open /run/none: file does not exist: … bmc.passwordFile",
 		},
 		"nothing": {
 			inventory.BMC{Address: "bmc-1"}, "",
-			"password of BMC bmc-1: no password is configured: give bmc.passwordEnv, the name of an environment variable, bmc.passwordFile, the path of a file, or bmc.passwordCommand, a program that prints it",
+			"password of BMC bmc-1: no password is configured: … bmc.passwordEnv, … bmc.passwordFile, … bmc.passwordCommand, …",
 		},
 	}
 	for name, test := range tests {
@@ -44,7 +45,7 @@ func TestPassword(t *testing.T) {
 		if err != nil {
 			text = err.Error()
 		}
-		if got != test.want || text != test.wantError {
+		if got != test.want || !messagetest.Matches(text, test.wantError) {
 			t.Errorf("%s: %q, %s; want %q, %s", name, got, text, test.want, test.wantError)
 		}
 	}

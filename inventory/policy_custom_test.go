@@ -5,32 +5,34 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/inventory/internal/messagetest"
 )
 
 func TestMistakesInChecksAndHooksAreToldAtTheirPlace(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"checks:\n- {program: [x]}":                                                                              "_defaults.yaml:3:5: error: upgrade.checks[0] has no name",
-		"checks:\n- {name: a, program: [x]}\n- {name: b}":                                                        "_defaults.yaml:4:5: error: upgrade.checks[1] has 0 things to look at",
-		"checks:\n- {name: a, program: [x], prometheus: {url: http://p, alert: x}}":                              "has 2 things to look at",
-		"checks:\n- {name: a, timeout: -5m, program: [x]}":                                                       `upgrade.checks[0].timeout: "-5m" is no time`,
-		"checks:\n- {name: a, program: [x]}\n- {name: a, program: [y]}":                                          "upgrade.checks has two of the name a",
+		"checks:\n- {name: a, program: [x]}\n- {name: b}":                                                        "_defaults.yaml:4:5: error: upgrade.checks[1] has 0 check types",
+		"checks:\n- {name: a, program: [x], prometheus: {url: http://p, alert: x}}":                              "has 2 check types",
+		"checks:\n- {name: a, timeout: -5m, program: [x]}":                                                       `upgrade.checks[0].timeout: "-5m" … duration`,
+		"checks:\n- {name: a, program: [x]}\n- {name: a, program: [y]}":                                          "upgrade.checks has two … a;",
 		"checks:\n- {name: a, prometheus: {alert: x}}":                                                           "_defaults.yaml:3:27: error: upgrade.checks[0].prometheus has no url",
 		"checks:\n- {name: a, prometheus: {url: http://p, alert: x, query: y}}":                                  "needs an alert or a query",
 		"checks:\n- {name: a, prometheus: {url: http://p, alert: x, tokenEnv: A, tokenFile: b}}":                 "has a tokenFile and a tokenEnv",
-		"checks:\n- {name: a, prometheus: {url: p, alert: x}}":                                                   "upgrade.checks[0].prometheus.url: \"p\" is no address",
-		"checks:\n- {name: a, prometheus: {url: 'http://u:secret@p', alert: x}}":                                 "holds a user or a password",
-		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node}}":                                             "upgrade.checks[0].object is not complete",
+		"checks:\n- {name: a, prometheus: {url: p, alert: x}}":                                                   "upgrade.checks[0].prometheus.url: \"p\" … URL",
+		"checks:\n- {name: a, prometheus: {url: 'http://u:secret@p', alert: x}}":                                 "… credentials",
+		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node}}":                                             "upgrade.checks[0].object … apiVersion, kind and expression",
 		"checks:\n- {name: a, object: {apiVersion: v1, kind: Secret, expression: 'true'}}":                       "reads a Secret",
 		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, name: n, selector: a=b, expression: 'true'}}": "has a name and a selector",
-		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, selector: 'a=(', expression: 'true'}}":        "is no selector",
-		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, expression: 'status.phase = 1'}}":             "has a mistake at character 14, Syntax error",
+		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, selector: 'a=(', expression: 'true'}}":        `object.selector: "a=("`,
+		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, expression: 'status.phase = 1'}}":             "character 14,",
 		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, expression: 'ceph.health'}}":                  "undeclared reference to 'ceph'",
-		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, expression: '1 + 1'}}":                        "gives a value of type int",
+		"checks:\n- {name: a, object: {apiVersion: v1, kind: Node, expression: '1 + 1'}}":                        "type int",
 		"checks:\n- {name: a, object: {apiVersion: v1, kindd: Node}}":                                            "unknown key upgrade.checks[0].object.kindd",
-		"hooks:\n- {name: a, before: {program: [x]}}":                                                            "upgrade.hooks[0] has no around",
+		"hooks:\n- {name: a, before: {program: [x]}}":                                                            "upgrade.hooks[0] … around",
 		"hooks:\n- {name: a, around: node}":                                                                      "upgrade.hooks[0] does nothing",
-		"hooks:\n- {name: a, around: run, before: {program: [x]}}":                                               `"run" is nothing that a hook can be around`,
+		"hooks:\n- {name: a, around: run, before: {program: [x]}}":                                               `"run" … node or upgrade`,
 		"hooks:\n- {name: a, around: node, after: {program: [x], jobFile: y}}":                                   "upgrade.hooks[0].after has a program and a jobFile",
 		"hooks:\n- {name: a, around: node, after: {program: ['']}}":                                              "upgrade.hooks[0].after.program has no name",
 	} {
@@ -40,7 +42,7 @@ func TestMistakesInChecksAndHooksAreToldAtTheirPlace(t *testing.T) {
 		for _, f := range findings {
 			told += f.String() + "\n"
 		}
-		if !strings.Contains(told, want) {
+		if !messagetest.Contains(told, want) {
 			t.Errorf("%s\ngives %s\nwant  %s", text, told, want)
 		}
 		if strings.Contains(told, "secret") {

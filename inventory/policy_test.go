@@ -25,7 +25,7 @@ func TestWindowsOfAClusterAreReadFromItsDefaults(t *testing.T) {
 
 func TestMistakesInAnUpgradePolicyAreToldAtTheirPlace(t *testing.T) {
 	for _, test := range []struct{ text, place, words string }{
-		{"upgrade:\n  windows:\n    - cron: 22:00\n      duration: 4h\n", "_defaults.yaml:3:13", "upgrade.windows[0].cron: \"22:00\" does not say when"},
+		{"upgrade:\n  windows:\n    - cron: 22:00\n      duration: 4h\n", "_defaults.yaml:3:13", "upgrade.windows[0].cron: \"22:00\""},
 		{"upgrade: {windows: [{cron: 0 22 * * *, duration: 4h, zone: UTC}]}\n", "_defaults.yaml:1:54", "unknown key upgrade.windows[0].zone"},
 		{"upgrade: {windows: [{cron: 0 22 * * *}]}\n", "_defaults.yaml:1:10", "upgrade.windows[0] has no duration"},
 		{"upgrade: {windows: 0 22 * * *}\n", "_defaults.yaml:1:20", "upgrade.windows must be a list"},

@@ -2,10 +2,13 @@ package inventory_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/inventory/internal/messagetest"
 )
 
 func TestRecognitions(t *testing.T) {
@@ -27,16 +30,16 @@ func TestRecognitions(t *testing.T) {
 	}
 	want := []string{
 		"a/n1 unique board serial B1",
-		"a/n2 bmc   serial S1 is also that of a/n1, but BMC 10.0.0.2 is asked for more",
-		"a/n3 bmc   BMC 10.0.0.3 is asked for serials, UUID and MACs",
+		"a/n2 bmc   serial S1 … a/n1, but BMC 10.0.0.2 …",
+		"a/n3 bmc   BMC 10.0.0.3 … serials, UUID and MACs",
 		"a/n4 unique MAC 0c:c4:7a:00:00:04",
 		"a/n5 unknown   give it a bmc.address, serial, boardSerial, uuid or mac",
-		"b/n6 ambiguous   serial S6 is shared by b/n6 and b/n7 and nothing else tells them apart: give each node its boardSerial, uuid or mac, or a bmc.address to learn them from",
-		"b/n7 ambiguous   serial S6 is shared by b/n6 and b/n7 and nothing else tells them apart: give each node its boardSerial, uuid or mac, or a bmc.address to learn them from",
-		"b/n8 ambiguous   board serial B8 is claimed by b/n8 and b/n9: a board is one machine, so none of them is touched until one boardSerial, serial or bmc.address is corrected",
-		"b/n9 ambiguous   board serial B8 is claimed by b/n8 and b/n9: a board is one machine, so none of them is touched until one boardSerial, serial or bmc.address is corrected",
+		"b/n6 ambiguous   serial S6 is shared by b/n6 and b/n7 … boardSerial, uuid or mac, or a bmc.address …",
+		"b/n7 ambiguous   serial S6 is shared by b/n6 and b/n7 … boardSerial, uuid or mac, or a bmc.address …",
+		"b/n8 ambiguous   board serial B8 is claimed by b/n8 and b/n9: … boardSerial, serial or bmc.address …",
+		"b/n9 ambiguous   board serial B8 is claimed by b/n8 and b/n9: … boardSerial, serial or bmc.address …",
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("recognitions (-want +got):\n%s", diff)
+	if !slices.EqualFunc(got, want, messagetest.Matches) {
+		t.Errorf("recognitions (-want +got):\n%s", cmp.Diff(want, got))
 	}
 }

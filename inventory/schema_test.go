@@ -41,9 +41,9 @@ func TestDocumentationHoldsTheSchemaOfToday(t *testing.T) {
 	generated(t, "../docs/inventory.schema.json", string(schema))
 }
 
-const referencePage = `# Fields and rules of the inventory
+const referencePage = `# Inventory fields and rules
 
-<!-- Made from the code: UPDATE=1 go test ./inventory -run Documentation -->
+<!-- Generated from the code: UPDATE=1 go test ./inventory -run Documentation -->
 
 [The inventory](../inventory.md) explains the files and how their values are merged.
 
@@ -52,7 +52,7 @@ const referencePage = `# Fields and rules of the inventory
 %s
 ## Rules
 
-Each finding of the validation belongs to one of these rules. Their names do not change.
+Each validation finding belongs to one of these rules. Their names do not change.
 
 %s`
 

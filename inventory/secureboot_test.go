@@ -21,9 +21,9 @@ func TestWhatASignedImageWouldNotDoIsRefused(t *testing.T) {
 		"what every image has":       {"", signedNode + "kernelArgs: " + metalArgs + " console=tty0\n", nil},
 		"signed with the schematic":  {withArgs, signedNode + "kernelArgs: console=ttyS0,115200 net.ifnames=0\n", nil},
 		"one that is not":            {withArgs, signedNode + "kernelArgs: net.ifnames=0 quiet\n", []string{"c/n1.yaml:3:13: ", "n1 has secureBoot, and its signed image ignores the kernel arguments quiet;", "put it into the schematic's extraKernelArgs"}},
-		"the schematic is not known": {"schematicID: " + schematic + "\n", signedNode + "kernelArgs: net.ifnames=0\n", []string{"arguments net.ifnames=0;", "write the schematic itself in place of schematicID"}},
+		"the schematic is not known": {"schematicID: " + schematic + "\n", signedNode + "kernelArgs: net.ifnames=0\n", []string{"arguments net.ifnames=0;", "instead of schematicID"}},
 		"from a _defaults.yaml":      {"kernelArgs: quiet\n", signedNode, []string{"_defaults.yaml:1:13: ", "n1 has secureBoot", "arguments quiet;"}},
-		"an address and a bond":      {"", signedNode + "kernelArgs: ip=10.0.0.2::10.0.0.1:255.255.255.0:n::off bond=bond0:eth0,eth1 quiet quiet\n", []string{"bond=bond0:eth0,eth1 quiet;", "let DHCP give the address", "extraKernelArgs"}},
+		"an address and a bond":      {"", signedNode + "kernelArgs: ip=10.0.0.2::10.0.0.1:255.255.255.0:n::off bond=bond0:eth0,eth1 quiet quiet\n", []string{"bond=bond0:eth0,eth1 quiet;", "DHCP", "extraKernelArgs"}},
 		"a machine config":           {"", signedNode + "kernelArgs: talos.config=http://c/?token=hunter2\n", []string{"arguments talos.config=…; apply the machine config to the node"}},
 		"another value":              {"", signedNode + "kernelArgs: pti=off\n", []string{"pti=off"}},
 

@@ -26,9 +26,9 @@ func TestFilesThatLookLikeNodesAndAreNotReadAreTold(t *testing.T) {
 		}
 	}
 	want := map[string]string{
-		"c/silo-5.YAML": "call it silo-5.yaml", "c/silo-6.yaml.txt": "call it silo-6.yaml", "c/Silo-7.Yml": "call it Silo-7.yaml",
-		"c/racks.csv":  "make a file for each machine of it: provision inventory import FILE --cluster NAME --write",
-		"c/Racks.XLSX": "make a file for each machine of it: provision inventory import FILE --cluster NAME --write",
+		"c/silo-5.YAML": "rename it to silo-5.yaml", "c/silo-6.yaml.txt": "rename it to silo-6.yaml", "c/Silo-7.Yml": "rename it to Silo-7.yaml",
+		"c/racks.csv":  "generate node files from it: provision inventory import FILE --cluster NAME --write",
+		"c/Racks.XLSX": "generate node files from it: provision inventory import FILE --cluster NAME --write",
 	}
 	if diff := cmp.Diff(want, hints); diff != "" {
 		t.Errorf("files that are not read (-want +got):\n%s", diff)

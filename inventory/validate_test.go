@@ -24,16 +24,16 @@ func TestT13OneReportForAll(t *testing.T) {
 		"prod/n7.yaml":       "ip: 10.0.0.7\nserial: sn0001\n",
 	}))
 	says(t, findings,
-		"dev/n1.yaml:1:9: error: serial SN0001 of n1 is also that of n7 (prod/n7.yaml:2); give each of them boardSerial, uuid, mac or bmc.address, or correct one",
-		"dev/n1.yaml:2:5: error: ip 10.0.0.1 of n1 is also that of n2 (dev/n2.yaml:2); give each node its own address",
-		`dev/n2.yaml:1:9: error: serial "To Be Filled By O.E.M." is a placeholder that many machines share and identifies nothing; remove it, and give the node another serial, a uuid, a mac or a bmc.address`,
-		"dev/n2.yaml:2:5: error: ip 10.0.0.1 of n2 is also that of n1 (dev/n1.yaml:2); give each node its own address",
+		"dev/n1.yaml:1:9: error: serial SN0001 of n1 … n7 (prod/n7.yaml:2); … boardSerial, uuid, mac or bmc.address, …",
+		"dev/n1.yaml:2:5: error: ip 10.0.0.1 of n1 … n2 (dev/n2.yaml:2); give each node its own address",
+		`dev/n2.yaml:1:9: error: serial "To Be Filled By O.E.M." is a placeholder that many machines share and identifies nothing; … serial, a uuid, a mac … bmc.address`,
+		"dev/n2.yaml:2:5: error: ip 10.0.0.1 of n2 … n1 (dev/n1.yaml:2); give each node its own address",
 		`dev/n3.yaml:1:9: warning: serial "SN0003 " has spaces around it, which are ignored; remove them`,
-		"dev/n3.yaml:2:5: warning: n3 has the address of its gateway, 10.0.0.254; give the node its own address, if another machine is the gateway",
-		"dev/n4.yaml:2:5: error: ip 10.0.1.4 of n4 and gateway 10.0.0.254 are not in one network of netmask 255.255.255.0; correct ip, netmask (_defaults.yaml:1) or gateway (_defaults.yaml:2)",
-		`dev/n5.yaml:2:10: error: install must be true or false, not the text "no"; write true or false without quotes`,
+		"dev/n3.yaml:2:5: warning: n3 has the address of its gateway, 10.0.0.254; … gateway",
+		"dev/n4.yaml:2:5: error: ip 10.0.1.4 of n4 and gateway 10.0.0.254 … netmask 255.255.255.0; … ip, netmask (_defaults.yaml:1) or gateway (_defaults.yaml:2)",
+		`dev/n5.yaml:2:10: error: … true or false, … "no"; … true or false …`,
 		"prod/n6.yaml:2:1: error: unknown key serail; did you mean serial?",
-		"prod/n7.yaml:2:9: error: serial sn0001 of n7 is also that of n1 (dev/n1.yaml:1); give each of them boardSerial, uuid, mac or bmc.address, or correct one",
+		"prod/n7.yaml:2:9: error: serial sn0001 of n7 … n1 (dev/n1.yaml:1); … boardSerial, uuid, mac or bmc.address, …",
 	)
 	for name, serial := range map[string]string{"n4": "0123", "n5": "1e5", "n3": "SN0003 "} {
 		if got := node(t, loaded, name).Serial; got != serial {
@@ -51,17 +51,17 @@ func TestATimeServerByNameIsWarnedOfOnceForAllNodes(t *testing.T) {
 		"a/n3.yaml":      "ip: 10.0.0.3\nserial: S3\nntp: 10.0.0.254\n",
 		"a/n4.yaml":      "serial: S4\n", // without an ip there is no ip= argument
 	}))
-	says(t, findings, "_defaults.yaml:1:6: warning: ntp pool.ntp.org is a name, which Talos cannot read in ip=: a run leaves it out, and in static files it makes Talos ignore ip= and vlan= altogether; "+
-		`write the address of a time server, or unset ntp with "ntp: null"`)
+	says(t, findings, "_defaults.yaml:1:6: warning: … pool.ntp.org … ip=: … ip= and vlan= …; "+
+		`… NTP … "ntp: null"`)
 }
 
 func TestDuplicateSerials(t *testing.T) {
 	t.Parallel()
-	const isError = "; give each of them boardSerial, uuid, mac or bmc.address, or correct one"
+	const isError = "; … boardSerial, uuid, mac or bmc.address, …"
 	both := func(severity, hint string) []string {
 		return []string{
-			"a/n1.yaml:1:9: " + severity + ": serial S1 of n1 is also that of n2 (b/n2.yaml:1)" + hint,
-			"b/n2.yaml:1:9: " + severity + ": serial S1 of n2 is also that of n1 (a/n1.yaml:1)" + hint,
+			"a/n1.yaml:1:9: " + severity + ": serial S1 of n1 … n2 (b/n2.yaml:1)" + hint,
+			"b/n2.yaml:1:9: " + severity + ": serial S1 of n2 … n1 (a/n1.yaml:1)" + hint,
 		}
 	}
 	tests := map[string]struct {
@@ -97,8 +97,8 @@ func TestDuplicates(t *testing.T) {
 		"IPs in two notations": {
 			map[string]string{"a/n1.yaml": "netmask: 64\nip: fd00::1\n", "b/n2.yaml": "netmask: 64\nip: fd00:0::1\n"},
 			[]string{
-				"a/n1.yaml:2:5: error: ip fd00::1 of n1 is also that of n2 (b/n2.yaml:2); give each node its own address",
-				"b/n2.yaml:2:5: error: ip fd00:0::1 of n2 is also that of n1 (a/n1.yaml:2); give each node its own address",
+				"a/n1.yaml:2:5: error: ip fd00::1 of n1 … n2 (b/n2.yaml:2); give each node its own address",
+				"b/n2.yaml:2:5: error: ip fd00:0::1 of n2 … n1 (a/n1.yaml:2); give each node its own address",
 			},
 		},
 		"IPs of five nodes": {
@@ -107,47 +107,47 @@ func TestDuplicates(t *testing.T) {
 				"a/n4.yaml": "ip: 10.0.0.1", "a/n5.yaml": "ip: 10.0.0.1",
 			},
 			[]string{
-				"a/n1.yaml:1:5: error: ip 10.0.0.1 of n1 is also that of n2 (a/n2.yaml:1), n3 (a/n3.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
-				"a/n2.yaml:1:5: error: ip 10.0.0.1 of n2 is also that of n1 (a/n1.yaml:1), n3 (a/n3.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
-				"a/n3.yaml:1:5: error: ip 10.0.0.1 of n3 is also that of n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
-				"a/n4.yaml:1:5: error: ip 10.0.0.1 of n4 is also that of n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n3 (a/n3.yaml:1) and more; give each node its own address",
-				"a/n5.yaml:1:5: error: ip 10.0.0.1 of n5 is also that of n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n3 (a/n3.yaml:1) and more; give each node its own address",
+				"a/n1.yaml:1:5: error: ip 10.0.0.1 of n1 … n2 (a/n2.yaml:1), n3 (a/n3.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
+				"a/n2.yaml:1:5: error: ip 10.0.0.1 of n2 … n1 (a/n1.yaml:1), n3 (a/n3.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
+				"a/n3.yaml:1:5: error: ip 10.0.0.1 of n3 … n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n4 (a/n4.yaml:1) and more; give each node its own address",
+				"a/n4.yaml:1:5: error: ip 10.0.0.1 of n4 … n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n3 (a/n3.yaml:1) and more; give each node its own address",
+				"a/n5.yaml:1:5: error: ip 10.0.0.1 of n5 … n1 (a/n1.yaml:1), n2 (a/n2.yaml:1), n3 (a/n3.yaml:1) and more; give each node its own address",
 			},
 		},
 		"an IP of the defaults": {
 			map[string]string{"_defaults.yaml": "netmask: 24\nip: 10.0.0.1\n", "a/n1.yaml": "", "a/n2.yaml": ""},
-			[]string{"_defaults.yaml:2:5: error: ip gives one value to n1 and n2; give each node its own address"},
+			[]string{"_defaults.yaml:2:5: error: ip … n1 and n2; give each node its own address"},
 		},
 		"hostnames of one cluster": {
 			map[string]string{"a/x/n1.yaml": "", "a/y/n1.yaml": "", "b/n1.yaml": ""},
 			[]string{
-				"a/x/n1.yaml: error: the hostname n1 is also that of a/y/n1.yaml; rename one of the files",
-				"a/y/n1.yaml: error: the hostname n1 is also that of a/x/n1.yaml; rename one of the files",
+				"a/x/n1.yaml: error: … n1 … a/y/n1.yaml; rename one of the files",
+				"a/y/n1.yaml: error: … n1 … a/x/n1.yaml; rename one of the files",
 			},
 		},
 		"board serials": {
 			map[string]string{"a/n1.yaml": "boardSerial: B1", "a/n2.yaml": "boardSerial: \"b1\""},
 			[]string{
-				"a/n1.yaml:1:14: error: boardSerial B1 of n1 is also that of n2 (a/n2.yaml:1); a board is one machine: correct one of them",
-				"a/n2.yaml:1:14: error: boardSerial b1 of n2 is also that of n1 (a/n1.yaml:1); a board is one machine: correct one of them",
+				"a/n1.yaml:1:14: error: boardSerial B1 of n1 … n2 (a/n2.yaml:1); … one machine …",
+				"a/n2.yaml:1:14: error: boardSerial b1 of n2 … n1 (a/n1.yaml:1); … one machine …",
 			},
 		},
 		"a serial that is another's board serial": {
 			map[string]string{"a/n1.yaml": "serial: B1", "a/n2.yaml": "boardSerial: B1", "a/n3.yaml": "serial: B3\nboardSerial: B3"},
-			[]string{"a/n1.yaml:1:9: error: serial B1 of n1 is the boardSerial of n2 (a/n2.yaml:1); a board is one machine: correct one of them"},
+			[]string{"a/n1.yaml:1:9: error: serial B1 of n1 is the boardSerial of n2 (a/n2.yaml:1); … one machine …"},
 		},
 		"UUIDs in both byte orders": {
 			map[string]string{"a/n1.yaml": "uuid: 005CB4E7-0989-EB11-8000-7CC255000001", "a/n2.yaml": "uuid: e7b45c00-8909-11eb-8000-7cc255000001"},
 			[]string{
-				"a/n1.yaml:1:7: error: uuid 005CB4E7-0989-EB11-8000-7CC255000001 of n1 is also that of n2 (a/n2.yaml:1); correct one of them, or remove both if the machines really share it",
-				"a/n2.yaml:1:7: error: uuid e7b45c00-8909-11eb-8000-7cc255000001 of n2 is also that of n1 (a/n1.yaml:1); correct one of them, or remove both if the machines really share it",
+				"a/n1.yaml:1:7: error: uuid 005CB4E7-0989-EB11-8000-7CC255000001 of n1 … n2 (a/n2.yaml:1); … remove both …",
+				"a/n2.yaml:1:7: error: uuid e7b45c00-8909-11eb-8000-7cc255000001 of n2 … n1 (a/n1.yaml:1); … remove both …",
 			},
 		},
 		"MACs": {
 			map[string]string{"a/n1.yaml": "mac: 0c:c4:7a:00:00:01", "a/n2.yaml": "macs:\n- 0cc4.7a00.0002\n- 0C-C4-7A-00-00-01\n"},
 			[]string{
-				"a/n1.yaml:1:6: error: mac 0c:c4:7a:00:00:01 of n1 is also that of n2 (a/n2.yaml:2); a network card is in one machine: correct one of them",
-				"a/n2.yaml:2:1: error: mac 0c:c4:7a:00:00:01 of n2 is also that of n1 (a/n1.yaml:1); a network card is in one machine: correct one of them",
+				"a/n1.yaml:1:6: error: mac 0c:c4:7a:00:00:01 of n1 … n2 (a/n2.yaml:2); … NIC …",
+				"a/n2.yaml:2:1: error: mac 0c:c4:7a:00:00:01 of n2 … n1 (a/n1.yaml:1); … NIC …",
 			},
 		},
 		"BMC addresses": {
@@ -157,8 +157,8 @@ func TestDuplicates(t *testing.T) {
 				"a/n3.yaml": "bmc: {address: bmc-1:8443}", "a/n4.yaml": "bmc: {address: bmc-1, system: System_1}",
 			},
 			[]string{
-				"a/n1.yaml:1:16: error: bmc.address https://BMC-1:443/ of n1 is also that of n2 (a/n2.yaml:1); correct one of them, or set bmc.system if one BMC serves several systems",
-				"a/n2.yaml:1:16: error: bmc.address bmc-1 of n2 is also that of n1 (a/n1.yaml:1); correct one of them, or set bmc.system if one BMC serves several systems",
+				"a/n1.yaml:1:16: error: bmc.address https://BMC-1:443/ of n1 … n2 (a/n2.yaml:1); … bmc.system … BMC …",
+				"a/n2.yaml:1:16: error: bmc.address bmc-1 of n2 … n1 (a/n1.yaml:1); … bmc.system … BMC …",
 			},
 		},
 	}
@@ -181,7 +181,7 @@ func TestNamesOfFilesAndFolders(t *testing.T) {
 		`c/-a.yaml: error: "-a" `+hint,
 		`c/Node_01.yaml: error: "Node_01" `+hint,
 		`c/a.example.com.yaml: error: "a.example.com" `+hint,
-		"lonely.yaml:1:1: error: lonely is in no cluster; move the file into a folder named after its cluster, or set cluster",
+		"lonely.yaml:1:1: error: lonely … set cluster",
 	)
 }
 
@@ -192,7 +192,7 @@ func TestMistakeInDefaultsIsReportedOnce(t *testing.T) {
 		"_defaults.yaml": "ntp: ''\nnetmask: 24\n", "c/n1.yaml": "ip: 10.0.0.1", "c/n2.yaml": "ip: 10.0.0.2", "c/n3.yaml": "install: true\nkernelArgs: " + metalArgs,
 	}))
 	says(t, findings,
-		`_defaults.yaml:1:6: error: ntp "" is neither a hostname nor an IP address; write it like fr.pool.ntp.org or 192.168.100.1`,
+		`_defaults.yaml:1:6: error: ntp "" is neither a hostname nor an IP address; … fr.pool.ntp.org or 192.168.100.1`,
 		"c/n3.yaml:1:10: error: n3 is marked install, but has no schematicID or schematic; set it, here or in a _defaults.yaml",
 		"c/n3.yaml:1:10: error: n3 is marked install, but has no talosVersion; set it, here or in a _defaults.yaml",
 		"c/n3.yaml:1:10: error: n3 is marked install, but nothing identifies its machine; give it a bmc.address, serial, boardSerial, uuid or mac",

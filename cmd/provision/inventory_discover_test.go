@@ -52,7 +52,7 @@ func TestDiscoverWritesAnInventoryThatPlanAccepts(t *testing.T) {
 		t.Errorf("status %d\n%s%s", shown.status, shown.out, shown.err)
 	}
 	for _, text := range []string{
-		"chassis serial C4EMU0000002: shared by demo/node-05, demo/node-06, demo/node-07, demo/node-08; told apart by board serial:\n  demo/node-05  ZM4EMU000005\n",
+		"chassis serial C4EMU0000002: shared by demo/node-05, demo/node-06, demo/node-07, demo/node-08; distinguished by board serial:\n  demo/node-05  ZM4EMU000005\n",
 		"+boardSerial: ZM4EMU000012\n",
 	} {
 		if !strings.Contains(shown.out, text) {
@@ -130,7 +130,7 @@ func TestDiscoverReportsConflictsAndWritesTheRest(t *testing.T) {
 	}})
 	forget(t, f, nil)
 	r := discover(t, f, "--write")
-	if r.status != exitRefused || strings.Count(r.out, "\nconflict: ") != 2 || !strings.Contains(r.out, "board serial ZM4EMU000001 is that of") || !strings.Contains(r.out, "written below") {
+	if r.status != exitRefused || strings.Count(r.out, "\nconflict: ") != 2 || !strings.Contains(r.out, "board serial ZM4EMU000001 is that of") || !strings.Contains(r.out, "written to") {
 		t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 	if text, err := os.ReadFile(filepath.Join(filepath.Dir(f.ConfigFile()), "nodes/demo/node-01.yaml")); err != nil || !strings.Contains(string(text), "ZM4EMU000003") {
@@ -147,7 +147,7 @@ func TestDiscoverStopsBeforeItLocksAccounts(t *testing.T) {
 	for _, m := range f.Machines() {
 		refused += m.BMC().RefusedLogins()
 	}
-	if r.status != exitFailed || refused != 3 || !strings.Contains(r.err, "no other was asked") || strings.Contains(r.out, "written below") {
+	if r.status != exitFailed || refused != 3 || !strings.Contains(r.err, "lockout") || strings.Contains(r.out, "written to") {
 		t.Errorf("status %d after %d refusals\n%s%s", r.status, refused, r.out, r.err)
 	}
 	if strings.Contains(r.out+r.err, "wrong-password-of-the-test") {
@@ -159,17 +159,17 @@ func TestDiscoverWithoutAnyAnswer(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "nodes")
 	r := provision(t, "inventory", "discover", "--config", os.DevNull, "--inventory", dir, "--cluster", "prod", "--bmc", "127.0.0.0/30", "--port", "9", "--username", "u", "--password-env", "PATH", "--write")
-	if r.status != exitFailed || !strings.Contains(r.out, "unreachable: 127.0.0.0-127.0.0.3:9") || !strings.Contains(r.err, "no BMC answered") {
+	if r.status != exitFailed || !strings.Contains(r.out, "unreachable: 127.0.0.0-127.0.0.3:9") || !strings.Contains(r.err, "check --bmc") {
 		t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 	for want, args := range map[string][]string{
-		"name the BMCs":           {"--cluster", "prod"},
-		"name the cluster":        {"--bmc", "10.0.0.1"},
-		"folder of the inventory": {"--bmc", "10.0.0.1", "--cluster", "../x"},
-		"give one of them":        {"--bmc", "10.0.0.1", "--cluster", "x", "--password-env", "A", "--password-file", "b"},
-		"no user or password":     {"--bmc", "10.0.0.1", "--cluster", "x", "--username", "u"},
-		"CIDR":                    {"--bmc", "10.0.0.1/x", "--cluster", "x", "--username", "u", "--password-env", "A"},
-		"DISCOVER_NOT_SET":        {"--bmc", "10.0.0.1", "--cluster", "x", "--username", "u", "--password-env", "DISCOVER_NOT_SET"},
+		"--bmc 10.0.0.0/28":                  {"--cluster", "prod"},
+		"name the cluster":                   {"--bmc", "10.0.0.1"},
+		`--cluster "../x"`:                   {"--bmc", "10.0.0.1", "--cluster", "../x"},
+		"--password-env and --password-file": {"--bmc", "10.0.0.1", "--cluster", "x", "--password-env", "A", "--password-file", "b"},
+		"missing credentials":                {"--bmc", "10.0.0.1", "--cluster", "x", "--username", "u"},
+		"CIDR":                               {"--bmc", "10.0.0.1/x", "--cluster", "x", "--username", "u", "--password-env", "A"},
+		"DISCOVER_NOT_SET":                   {"--bmc", "10.0.0.1", "--cluster", "x", "--username", "u", "--password-env", "DISCOVER_NOT_SET"},
 	} {
 		r := provision(t, append([]string{"inventory", "discover", "--config", os.DevNull, "--inventory", dir}, args...)...)
 		if r.status != exitUsage || !strings.Contains(r.err, want) {

@@ -82,7 +82,7 @@ func TestRenderTellsWhichNodesAStaticScriptCannotBoot(t *testing.T) {
 	dir := renderSite(t, map[string]string{"prod/a.yaml": "serial: S1ABC\ninstall: true\nschematicID: 376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba\ntalosVersion: v1.13.9\nkernelArgs: talos.platform=metal slab_nomerge pti=on\n" +
 		"bmc: {address: 10.0.0.1}\n", "prod/b.yaml": "serial: S1ABC\nbmc: {address: 10.0.0.2}\n"})
 	r := provision(t, "inventory", "render", "--config", os.DevNull, "--inventory", dir, "--format", "ipxe")
-	if r.status != exitFailed || !strings.Contains(r.err, "prod/a boots its own disk: other nodes share its serial S1ABC") || strings.Contains(r.err, "prod/b boots") || !strings.HasPrefix(r.out, "#!ipxe\n") {
+	if r.status != exitFailed || !strings.Contains(r.err, "prod/a boots its local disk: other nodes share its serial S1ABC") || strings.Contains(r.err, "prod/b boots") || !strings.HasPrefix(r.out, "#!ipxe\n") {
 		t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 }

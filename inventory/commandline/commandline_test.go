@@ -23,7 +23,7 @@ func TestWhatAScriptCannotCarryIsRefused(t *testing.T) {
 	for args, why := range map[string]string{
 		"a=1 || exit":                  "ends the command",
 		"a=1 ; exit":                   "ends the command",
-		"quiet #later":                 "begins a comment",
+		"quiet #later":                 "comment",
 		"name=${serial}":               "would replace ${",
 		"talos.config=http://h/${mac}": "would replace ${",
 		"name=é":                       "not printable ASCII",

@@ -98,15 +98,15 @@ func TestWhatADNSMasqConfigurationCannotHoldIsRefused(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*render.DNSMasq){
 		"set network.interface":       func(d *render.DNSMasq) { d.Interfaces = nil },
-		"correct network.interface":   func(d *render.DNSMasq) { d.Interfaces = []string{"eth0", "eth1\nport=53"} },
+		"fix network.interface":       func(d *render.DNSMasq) { d.Interfaces = []string{"eth0", "eth1\nport=53"} },
 		"TFTP root":                   func(d *render.DNSMasq) { d.TFTPRoot = "tftp" },
 		"script":                      func(d *render.DNSMasq) { d.Script = "a,b" },
-		"without a user":              func(d *render.DNSMasq) { d.Script = "http://u:p@h/x" },
+		"credentials":                 func(d *render.DNSMasq) { d.Script = "http://u:p@h/x" },
 		"no subnet has addresses":     func(d *render.DNSMasq) { d.Subnets = nil },
 		"not an IPv4 network":         func(d *render.DNSMasq) { d.Subnets[0].CIDR = netip.MustParsePrefix("fd00::/64") },
-		"not inside it":               func(d *render.DNSMasq) { d.Subnets[0].Last = netip.MustParseAddr("192.168.43.1") },
-		"in rising order":             func(d *render.DNSMasq) { d.Subnets[0].Last = netip.MustParseAddr("192.168.42.9") },
-		"less than 2 minutes":         func(d *render.DNSMasq) { d.Subnets[0].Lease = time.Minute },
+		"192.168.42.100-192.168.43.1": func(d *render.DNSMasq) { d.Subnets[0].Last = netip.MustParseAddr("192.168.43.1") },
+		"192.168.42.100-192.168.42.9": func(d *render.DNSMasq) { d.Subnets[0].Last = netip.MustParseAddr("192.168.42.9") },
+		"lease 1m0s":                  func(d *render.DNSMasq) { d.Subnets[0].Lease = time.Minute },
 		"interface nor IPv4 address:": func(d *render.DNSMasq) { d.Interfaces, d.Address = nil, netip.MustParseAddr("fd00::1") },
 	} {
 		d := reference()

@@ -158,7 +158,7 @@ func TestWhatAScriptCannotBootIsTold(t *testing.T) {
 		nodes []inventory.Node
 		want  []string
 	}{
-		{"nothing to know it by", []inventory.Node{node("node-01", func(*inventory.Node) {})}, []string{"metal/node-01.yaml: metal/node-01 boots its own disk: it has no serial"}},
+		{"nothing to know it by", []inventory.Node{node("node-01", func(*inventory.Node) {})}, []string{"metal/node-01.yaml: metal/node-01 boots its local disk: it has no serial"}},
 		{"a shared serial", []inventory.Node{node("node-01", shared), node("node-02", shared)}, []string{"share its serial SHARED01", "share its serial SHARED01"}},
 		{"one board twice", []inventory.Node{
 			node("node-01", func(n *inventory.Node) { n.BoardSerial = "ZM1ABC" }), node("node-02", func(n *inventory.Node) { n.BoardSerial = "zm1abc " }),

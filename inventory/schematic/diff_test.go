@@ -14,10 +14,10 @@ func TestADiffNamesWhatDiffersOrWhatIsUnknown(t *testing.T) {
 	for _, tc := range []struct{ running, target, want string }{
 		{ab, "customization: {extraKernelArgs: [quiet], systemExtensions: {officialExtensions: [b, c]}}", "adds extensions c, removes extensions a, adds kernel arguments quiet"},
 		{"customization: {extraKernelArgs: [quiet], embeddedMachineConfiguration: hunter2}", "{}", "removes kernel arguments quiet, changes the schematic's embeddedMachineConfiguration"},
-		{ab, "customization: {systemExtensions: {officialExtensions: [b, a]}}", "the same extensions and kernel arguments in another order"},
+		{ab, "customization: {systemExtensions: {officialExtensions: [b, a]}}", "the same extensions and kernel arguments in a different order"},
 		{"", ab, "will have extensions a b, its current extensions and kernel arguments are unknown"},
 		{"", "{}", "will have no extensions, its current extensions and kernel arguments are unknown"},
-		{ab, "", "another schematic, of which the inventory has only the ID"},
+		{ab, "", "a different schematic, known only by its ID"},
 	} {
 		if got := Compare(read(tc.running), read(tc.target)).String(); got != tc.want {
 			t.Errorf("from %q to %q: %s\nwant %s", tc.running, tc.target, got, tc.want)

@@ -162,7 +162,7 @@ func TestARewrittenHistoryIsRefusedUnlessAllowed(t *testing.T) {
 		u.reset(t, root) // back to the first commit
 		looked(t, strict)
 		looked(t, lax)
-		if r := w.refusal(t, source.Rewound, "does not follow"); r.ID != root || !strings.Contains(r.Error(), inUse.ID[:12]) {
+		if r := w.refusal(t, source.Rewound, "rewritten"); r.ID != root || !strings.Contains(r.Error(), inUse.ID[:12]) {
 			t.Errorf("refusal %+v", r)
 		}
 		lw.until(t, "the commit before", has("n1=S1"))
@@ -170,7 +170,7 @@ func TestARewrittenHistoryIsRefusedUnlessAllowed(t *testing.T) {
 		other := u.commit(t, map[string]string{"a/n1.yaml": "serial: S3\n"}) // a different history
 		looked(t, strict)
 		looked(t, lax)
-		if r := w.refusal(t, source.Rewound, "does not follow"); r.ID != other || strict.Status().Good.ID != inUse.ID {
+		if r := w.refusal(t, source.Rewound, "rewritten"); r.ID != other || strict.Status().Good.ID != inUse.ID {
 			t.Errorf("refusal %+v", r)
 		}
 		lw.until(t, "the other commit", has("n1=S3"))
@@ -364,11 +364,11 @@ func TestWhatACommitMustNotHoldIsRefused(t *testing.T) {
 			link("a", "d")(t, u)
 			link("d/../../outside", "x")(t, u)
 		}, source.Unsafe, "d/../../outside"},
-		{"links in a circle", func(t *testing.T, u *upstream) { link("x", "y")(t, u); link("y", "x")(t, u) }, source.Unsafe, "circles"},
+		{"links in a circle", func(t *testing.T, u *upstream) { link("x", "y")(t, u); link("y", "x")(t, u) }, source.Unsafe, "loop"},
 		{"a link to a file of it", link("a/n1.yaml", "x"), "", ""},
 		{"a link that leads nowhere", link("a/n9.yaml", "x"), "", ""},
 		{"much", func(t *testing.T, u *upstream) { write(t, u.dir, map[string]string{"big": strings.Repeat("x", 3000)}) }, source.TooLarge, "2000 bytes"},
-		{"no folder of the inventory", func(t *testing.T, u *upstream) { must(t, os.RemoveAll(filepath.Join(u.dir, "a"))) }, source.Unreadable, `no folder "a"`},
+		{"no folder of the inventory", func(t *testing.T, u *upstream) { must(t, os.RemoveAll(filepath.Join(u.dir, "a"))) }, source.Unreadable, `directory "a"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -412,9 +412,9 @@ func TestOptionsOfAGitSourceAreChecked(t *testing.T) {
 	}{
 		"https":                {good(), func(*source.GitOptions) {}, ""},
 		"ssh":                  {ssh(), func(*source.GitOptions) {}, ""},
-		"no folder":            {good(), func(o *source.GitOptions) { o.Folder = "" }, "folder"},
-		"a path out":           {good(), func(o *source.GitOptions) { o.Path = "../x" }, "leads out"},
-		"an absolute path":     {good(), func(o *source.GitOptions) { o.Path = "/x" }, "leads out"},
+		"no folder":            {good(), func(o *source.GitOptions) { o.Folder = "" }, "checkout directory"},
+		"a path out":           {good(), func(o *source.GitOptions) { o.Path = "../x" }, "outside"},
+		"an absolute path":     {good(), func(o *source.GitOptions) { o.Path = "/x" }, "outside"},
 		"a bad branch":         {good(), func(o *source.GitOptions) { o.Branch = "refs/heads/x" }, "branch"},
 		"a negative poll":      {good(), func(o *source.GitOptions) { o.Poll = -1 }, "poll"},
 		"too much jitter":      {good(), func(o *source.GitOptions) { o.Poll, o.Jitter = 1, 2 }, "jitter"},
@@ -428,7 +428,7 @@ func TestOptionsOfAGitSourceAreChecked(t *testing.T) {
 		"a token in the query": {good(), func(o *source.GitOptions) { o.URL = "https://h.example/x?token=hunter2" }, "query"},
 		"a URL that is none":   {good(), func(o *source.GitOptions) { o.URL = "https://u:hunter2@h.example:x/%zz" }, "cannot be parsed"},
 		"http":                 {good(), func(o *source.GitOptions) { o.URL = "http://h.example/x" }, "TLS"},
-		"a program":            {good(), func(o *source.GitOptions) { o.URL = "ext::sh -c hunter2" }, "another kind"},
+		"a program":            {good(), func(o *source.GitOptions) { o.URL = "ext::sh -c hunter2" }, "scheme"},
 	} {
 		c.change(&c.options)
 		_, err := source.NewGit(c.options)

@@ -233,11 +233,11 @@ func TestAllowedSigners(t *testing.T) {
 		"a@b cert-authority " + someKey:                                  "not supported",
 		`a@b valid-after="tomorrow" ` + someKey:                          "tomorrow",
 		`"a@b ` + someKey:                                                "quotes",
-		"a@b":                                                            "no line",
-		"a@b ssh-ed25519 nonsense":                                       "no line",
+		"a@b":                                                            "valid allowed_signers",
+		"a@b ssh-ed25519 nonsense":                                       "valid allowed_signers",
 		"# nothing":                                                      "no key for git",
 		"-----BEGIN OPENSSH PRIVATE KEY-----":                            "private key",
-		pgpBegin + "\n\nnonsense":                                        "no end",
+		pgpBegin + "\n\nnonsense":                                        "truncated",
 		pgpBegin + "\n\nnonsense\n" + pgpEnd:                             "cannot be read",
 	} {
 		s, err := parseSigners("\n" + line + "\n")

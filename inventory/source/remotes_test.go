@@ -281,7 +281,7 @@ func TestSecretsAreInNoError(t *testing.T) {
 		{"it may not read", func() { web.instead.Store(answer(http.StatusForbidden)) }, "right"},
 		{"it is not there", func() { web.instead.Store(answer(http.StatusNotFound)) }, "no such repository"},
 		{"the server fails", func() { web.instead.Store(answer(http.StatusInternalServerError)) }, "500"},
-		{"the server speaks otherwise", func() { web.instead.Store(answer(http.StatusOK)) }, "see whether"},
+		{"the server speaks otherwise", func() { web.instead.Store(answer(http.StatusOK)) }, "server is up"},
 		{"it leads elsewhere", func() { web.instead.Store(answer(http.StatusFound)) }, "redirect"},
 		{"it is gone", gone, "refused"},
 	} {
@@ -348,7 +348,7 @@ func TestAServerIsTrustedByItsKeyOnly(t *testing.T) {
 		"a key that the server does not know": {func(o *source.GitOptions) { reach(o); o.KeyFile = otherKey }, "does not accept the key"},
 		"no known_hosts file":                 {func(o *source.GitOptions) { reach(o); o.KnownHosts = "/nonexistent" }, "/nonexistent"},
 		"no key file":                         {func(o *source.GitOptions) { reach(o); o.KeyFile = "/nonexistent" }, "/nonexistent"},
-		"no repository":                       {func(o *source.GitOptions) { reach(o); o.URL += ".not" }, "see whether"},
+		"no repository":                       {func(o *source.GitOptions) { reach(o); o.URL += ".not" }, "server is up"},
 	} {
 		s, _ := following(t, u, c.change)
 		if _, err := s.Load(t.Context()); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -371,7 +371,7 @@ func TestASilentServerIsGivenUp(t *testing.T) {
 	} {
 		s, _ := following(t, u, func(o *source.GitOptions) { change(o); o.Timeout = 200 * time.Millisecond })
 		begin := time.Now()
-		if _, err := s.Load(t.Context()); err == nil || !strings.Contains(err.Error(), "no answer in time") || time.Since(begin) > 10*time.Second {
+		if _, err := s.Load(t.Context()); err == nil || !strings.Contains(err.Error(), "timed out") || time.Since(begin) > 10*time.Second {
 			t.Errorf("after %v: %v", time.Since(begin), err)
 		}
 	}

@@ -33,55 +33,55 @@ var checkCases = map[string]struct {
 	"sound, older name":             {config: rack(disk + "image: 'factory.talos.dev/installer/" + vanilla + ":v1.13.9'")},
 	"sound, the release's":          {config: rack(disk + "image: 'ghcr.io/siderolabs/installer:v1.13.9'")},
 	"sound, no image":               {config: rack(disk + "wipe: false")},
-	"sound, arguments":              {config: rack(disk + "extraKernelArgs: [a=b], image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.9.5'"), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigKube, want: "Talos 1.9 runs Kubernetes 1.27 to 1.32"},
+	"sound, arguments":              {config: rack(disk + "extraKernelArgs: [a=b], image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.9.5'"), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigKube, want: "Talos 1.9 supports Kubernetes 1.27 to 1.32"},
 	"sound, its address":            {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.0.0.2/24}]\n", node: "ip: 10.0.0.2\nnetmask: 24\n"},
 	"no machine.type":               {config: whole("install: {" + disk + metalImage + "}"), rule: inventory.RuleConfigType, want: "stay in maintenance mode"},
 	"a document alone":              {config: "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: node-01\n---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\ninstaller: {image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.14.0'}\nprovisioning: {diskSelector: {match: 'true'}}\n", node: "talosVersion: v1.14.0\n", rule: inventory.RuleConfigType, want: "no machine.type"},
-	"type init":                     {config: strings.NewReplacer("worker", "init", authority+"}", authority+", key: AAAA}").Replace(rack(disk + metalImage)), rule: inventory.RuleConfigType, want: "bootstraps a new cluster at each installation"},
-	"unknown type":                  {config: strings.Replace(rack(disk+metalImage), "worker", "hunter2", 1), rule: inventory.RuleConfigType, want: "does not know"},
+	"type init":                     {config: strings.NewReplacer("worker", "init", authority+"}", authority+", key: AAAA}").Replace(rack(disk + metalImage)), rule: inventory.RuleConfigType, want: "machine.type init"},
+	"unknown type":                  {config: strings.Replace(rack(disk+metalImage), "worker", "hunter2", 1), rule: inventory.RuleConfigType, want: "machine.type that"},
 	"hostname":                      {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostname: node-02\n", rule: inventory.RuleConfigHostname, want: "has the hostname node-02"},
 	"hostname, older form":          {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {hostname: node-02}", 1), rule: inventory.RuleConfigHostname, want: "node-02"},
 	"no install":                    {config: whole("type: worker"), rule: inventory.RuleConfigDisk, want: "installs nothing"},
-	"no disk":                       {config: rack(metalImage), rule: inventory.RuleConfigDisk, want: "names no disk"},
-	"document of 1.14":              {config: whole("type: worker") + "---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\ninstaller: {image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.13.9'}\nprovisioning: {diskSelector: {match: 'true'}}\n", rule: inventory.RuleConfigDisk, want: "which Talos v1.13.9 does not know"},
-	"version":                       {config: rack(disk + "image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.12.0'"), rule: inventory.RuleConfigImage, want: "installs Talos v1.12.0, and talosVersion is v1.13.9 (_defaults.yaml:1)"},
+	"no disk":                       {config: rack(metalImage), rule: inventory.RuleConfigDisk, want: "no disk"},
+	"document of 1.14":              {config: whole("type: worker") + "---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\ninstaller: {image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.13.9'}\nprovisioning: {diskSelector: {match: 'true'}}\n", rule: inventory.RuleConfigDisk, want: "UnattendedInstallConfig, which Talos v1.13.9"},
+	"version":                       {config: rack(disk + "image: 'factory.talos.dev/metal-installer/" + vanilla + ":v1.12.0'"), rule: inventory.RuleConfigImage, want: "installs Talos v1.12.0, but talosVersion is v1.13.9 (_defaults.yaml:1)"},
 	"latest":                        {config: rack(disk + "image: 'factory.talos.dev/metal-installer/" + vanilla + ":latest'"), rule: inventory.RuleConfigImage, want: "whose tag is not a version"},
 	"no tag":                        {config: rack(disk + "image: factory.talos.dev/metal-installer/" + vanilla), rule: inventory.RuleConfigImage, want: "whose tag is not a version"},
-	"schematic":                     {config: rack(disk + "image: 'factory.talos.dev/metal-installer/" + other + ":v1.13.9'"), rule: inventory.RuleConfigImage, want: "installs the schematic b8e8fbbe…, and schematicID is 37656798…"},
-	"the release's, with a schema":  {config: rack(disk + "image: 'ghcr.io/siderolabs/installer:v1.13.9'"), node: "schematicID: " + other + "\n", rule: inventory.RuleConfigImage, want: "installs the schematic 37656798…, and schematicID is b8e8fbbe…"},
+	"schematic":                     {config: rack(disk + "image: 'factory.talos.dev/metal-installer/" + other + ":v1.13.9'"), rule: inventory.RuleConfigImage, want: "installs the schematic b8e8fbbe…, but schematicID is 37656798…"},
+	"the release's, with a schema":  {config: rack(disk + "image: 'ghcr.io/siderolabs/installer:v1.13.9'"), node: "schematicID: " + other + "\n", rule: inventory.RuleConfigImage, want: "installs the schematic 37656798…, but schematicID is b8e8fbbe…"},
 	"no image, with a schematic":    {config: rack(disk + "wipe: false"), node: "schematicID: " + other + "\n", rule: inventory.RuleConfigImage, want: "without the schematic's extensions"},
 	"the release's, since 1.14":     {config: rack(disk + "image: 'ghcr.io/siderolabs/installer:v1.14.0'"), node: "talosVersion: v1.14.0\n", rule: inventory.RuleConfigImage, want: "no longer published since Talos 1.14"},
-	"other platform":                {config: rack(disk + "image: 'factory.talos.dev/aws-installer/" + vanilla + ":v1.13.9'"), rule: inventory.RuleConfigImage, want: "made for aws"},
+	"other platform":                {config: rack(disk + "image: 'factory.talos.dev/aws-installer/" + vanilla + ":v1.13.9'"), rule: inventory.RuleConfigImage, want: "for aws"},
 	"secure boot":                   {config: rack(disk + "image: 'factory.talos.dev/metal-installer-secureboot/" + vanilla + ":v1.13.9'"), rule: inventory.RuleConfigImage, want: "secureBoot is false"},
 	"no secure boot":                {config: rack(disk + metalImage), node: "secureBoot: true\nmac: 0c:c4:7a:00:00:01\n", rule: inventory.RuleConfigImage, want: "secureBoot is true"},
 	"image of one's own":            {config: rack(disk + "image: 'registry.local/mine:v1.13.9'"), rule: inventory.RuleConfigImage, severity: inventory.Warning, want: "whose name is not that of a Talos installer"},
 	"image without a schematic":     {config: rack(disk + "image: 'registry.local/metal-installer:v1.13.9'"), rule: inventory.RuleConfigImage, severity: inventory.Warning, want: "whose name does not contain the schematic"},
-	"kubernetes":                    {config: strings.Replace(rack(disk+metalImage), "v1.36.3", "v1.37.0", 1), rule: inventory.RuleConfigKube, want: "has Kubernetes 1.37.0: Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-	"extraKernelArgs, grubUseUKI":   {config: rack(disk + "extraKernelArgs: [a=b], grubUseUKICmdline: true, " + metalImage), rule: inventory.RuleConfigArgs, want: "which Talos v1.13.9 refuses"}, // devantler-tech/platform#2099
+	"kubernetes":                    {config: strings.Replace(rack(disk+metalImage), "v1.36.3", "v1.37.0", 1), rule: inventory.RuleConfigKube, want: "has Kubernetes 1.37.0: Talos 1.13 supports Kubernetes 1.31 to 1.36"},
+	"extraKernelArgs, grubUseUKI":   {config: rack(disk + "extraKernelArgs: [a=b], grubUseUKICmdline: true, " + metalImage), rule: inventory.RuleConfigArgs, want: "grubUseUKICmdline, which Talos v1.13.9"}, // devantler-tech/platform#2099
 	"extraKernelArgs, before 1.12":  {config: strings.NewReplacer("v1.13.9", "v1.11.6", "1.36.3", "1.34.1").Replace(rack(disk + "extraKernelArgs: [a=b], " + metalImage)), node: "talosVersion: v1.11.6\n", rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "ignores"},
 	"extraKernelArgs":               {config: rack(disk + "extraKernelArgs: [a=b], " + metalImage), rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "ignores on a machine with UEFI"},
 	"variable in the path":          {config: strings.Replace(strings.Replace(rack(disk+"extraKernelArgs: ['talos.config=https://c/${uuid}'], "+metalImage), "v1.13.9", "v1.9.5", 1), "1.36.3", "1.32.3", 1), node: "talosVersion: v1.9.5\n", rule: inventory.RuleConfigArgs, want: "variable in the path"}, // siderolabs/talos#10225
 	"variable in the query":         {config: strings.Replace(strings.Replace(rack(disk+"extraKernelArgs: ['talos.config=https://c/?u=${uuid}'], "+metalImage), "v1.13.9", "v1.9.5", 1), "1.36.3", "1.32.3", 1), node: "talosVersion: v1.9.5\n"},
 	"talos.config besides":          {config: rack(disk + metalImage), node: "kernelArgs: talos.config=https://c/\n", rule: inventory.RuleConfigArgs, severity: inventory.Warning, want: "makes the machine fetch one itself"},
-	"address":                       {config: rack(disk + metalImage), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "gives its ip 10.0.0.2 (k8s/node-01.yaml:1) to no interface"},
-	"address in another place":      {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, certSANs: [10.0.0.2], network: {interfaces: [{interface: eth0, mtu: 9000}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "to no interface"},
+	"address":                       {config: rack(disk + metalImage), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "ip 10.0.0.2 (k8s/node-01.yaml:1)"},
+	"address in another place":      {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, certSANs: [10.0.0.2], network: {interfaces: [{interface: eth0, mtu: 9000}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "by DHCP"},
 	"a bond that is not defined":    {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {interfaces: [{interface: bond0, dhcp: true}]}", 1), node: "kernelArgs: bond=bond0:a,b\n", rule: inventory.RuleConfigLink, want: "bond0"},
-	"address that begins alike":     {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {interfaces: [{interface: eth0, addresses: [10.0.0.20/24]}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "to no interface"},
+	"address that begins alike":     {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {interfaces: [{interface: eth0, addresses: [10.0.0.20/24]}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigAddress, severity: inventory.Warning, want: "by DHCP"},
 	"sound, address of a VLAN":      {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {interfaces: [{interface: eth0, vlans: [{vlanId: 7, addresses: [10.0.0.2/24]}]}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n"},
 	"sound, reserved in DHCP":       {config: strings.Replace(rack(disk+metalImage), "type: worker", "type: worker, network: {interfaces: [{interface: eth0, dhcp: true}]}", 1), node: "ip: 10.0.0.2\nnetmask: 24\n"},
-	"address in the services":       {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.98.0.11/24}]\n", node: "ip: 10.98.0.11\nnetmask: 24\n", rule: inventory.RuleConfigSubnets, want: "has the service subnet 10.96.0.0/12, and the node's ip 10.98.0.11 (network 10.98.0.0/24) lies in it"},
+	"address in the services":       {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.98.0.11/24}]\n", node: "ip: 10.98.0.11\nnetmask: 24\n", rule: inventory.RuleConfigSubnets, want: "service subnet 10.96.0.0/12, which contains the node's ip 10.98.0.11 (network 10.98.0.0/24)"},
 	"address in the pods":           {config: strings.Replace(rack(disk+metalImage), "cluster: {", "cluster: {network: {podSubnets: [10.0.0.0/16]}, ", 1) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.0.0.2/24}]\n", node: "ip: 10.0.0.2\nnetmask: 24\n", rule: inventory.RuleConfigSubnets, want: "has the pod subnet 10.0.0.0/16"},
 	"sound, other services":         {config: strings.Replace(rack(disk+metalImage), "cluster: {", "cluster: {network: {serviceSubnets: [172.30.0.0/16]}, ", 1) + "---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.98.0.11/24}]\n", node: "ip: 10.98.0.11\nnetmask: 24\n"},
 	"refused by Talos":              {config: rack(disk+metalImage) + "---\napiVersion: v1alpha1\nkind: HostnameConfig\n", rule: inventory.RuleConfigTalos, want: "either auto or hostname must be set"},
 	"a warning of Talos":            {config: rack(disk + "extensions: [{image: x}], " + metalImage), rule: inventory.RuleConfigTalos, severity: inventory.Warning, want: "machine.install.extensions is deprecated"},
-	"no certificate":                {config: strings.Replace(rack(disk+metalImage), authority, "AAAA", 1), rule: inventory.RuleConfigPKI, want: "no certificate"},
+	"no certificate":                {config: strings.Replace(rack(disk+metalImage), authority, "AAAA", 1), rule: inventory.RuleConfigPKI, want: "machine.ca.crt"},
 	"encrypted":                     {config: "machine:\n  ca:\n    key: ENC[AES256_GCM,data:c3RvcmU=,type:str]\n", rule: inventory.RuleConfigSecret, want: "c.yaml:3: machine.ca.key is encrypted with sops"},
-	"not YAML":                      {config: "[", rule: inventory.RuleConfigSyntax, want: "not YAML"},
+	"not YAML":                      {config: "[", rule: inventory.RuleConfigSyntax, want: "valid YAML"},
 	"a template that needs a value": {config: "a: b", node: "machineConfig: ../../{{ .vlan }}.yaml\n", rule: inventory.RuleConfigTemplate, want: "no value for vlan"},
 	"no file":                       {config: "a: b", node: "machineConfig: ../../none.yaml\n", rule: inventory.RuleConfigFile, want: "no such file"},
 	"no talosconfig":                {config: rack(disk + metalImage), node: "talosconfig: ../../none\n", rule: inventory.RuleConfigFile, want: "no such file"},
-	"a talosconfig that is none":    {config: rack(disk + metalImage), node: "talosconfig: ../../c.yaml\n", rule: inventory.RuleConfigSyntax, want: "no talosconfig"},
-	"a patch that does not fit":     {config: "machine: {type: worker, hunter2: 1}\n", node: "configPatches: [../../c.yaml]\n", rule: inventory.RuleConfigPatch, want: "no patch"},
+	"a talosconfig that is none":    {config: rack(disk + metalImage), node: "talosconfig: ../../c.yaml\n", rule: inventory.RuleConfigSyntax, want: "current context"},
+	"a patch that does not fit":     {config: "machine: {type: worker, hunter2: 1}\n", node: "configPatches: [../../c.yaml]\n", rule: inventory.RuleConfigPatch, want: "unknown keys"},
 }
 
 func TestChecksFindWhatIsWrongAndOnlyThat(t *testing.T) {
@@ -150,10 +150,10 @@ func TestConfigsOfDifferentClustersAreTold(t *testing.T) {
 	if len(findings) != 2 || findings[0].Rule != inventory.RuleConfigPKI || findings[1].Rule != inventory.RuleConfigPKI {
 		t.Fatalf("findings:\n%s", findings)
 	}
-	contains(t, findings.String(), "the talosconfig of a/n2 is not of the cluster of its machine config", "the talosconfig of b/n3 is not of the cluster")
+	contains(t, findings.String(), "the talosconfig of a/n2 belongs to a different cluster", "the talosconfig of b/n3 belongs to a different cluster")
 	s = newSite(t, map[string]string{
 		"nodes/_defaults.yaml": "talosVersion: v1.13.9\nschematicID: " + vanilla + "\nmachineConfig: ../{{ .name }}.yaml\n",
 		"nodes/a/n1.yaml":      "", "nodes/a/n2.yaml": "", "n1.yaml": config(authority), "n2.yaml": config(stranger),
 	})
-	contains(t, s.check(t).String(), "the machine config of a/n2 is of another cluster than that of a/n1")
+	contains(t, s.check(t).String(), "the machine config of a/n2 belongs to a different cluster than that of a/n1")
 }

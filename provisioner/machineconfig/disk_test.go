@@ -113,10 +113,10 @@ func TestAnExpressionMeansMoreThanDisks(t *testing.T) {
 		{DevPath: "/dev/sda", Size: 480e9, Model: "SSD", Serial: "S1", Transport: "sata"}, {DevPath: "/dev/sr0", Size: 1e9, ReadOnly: true, CDROM: true},
 	}
 	for match, want := range map[string]string{
-		`disk.size > 100u * GB`:                        `means 2 of the node's disks, and Talos would take any of them: for /dev/sda write disk.serial == "S1"; they are`,
+		`disk.size > 100u * GB`:                        `for /dev/sda write disk.serial == "S1";`,
 		`disk.serial == "S1"`:                          "",
 		`disk.size > 100u * GB && disk.size < 1u * TB`: "",
-		`disk.size == 1u * GB`:                         "means /dev/sr0, which cannot be written",
+		`disk.size == 1u * GB`:                         "/dev/sr0, which is not writable",
 	} {
 		c := install(t, "machine: {type: worker}\n---\nkind: UnattendedInstallConfig\nprovisioning: {diskSelector: {match: '"+match+"'}}\n")
 		d, err := c.SelectDisk(disks)
@@ -140,7 +140,7 @@ func TestTheAdviceNamesWhatTellsTheDisksApart(t *testing.T) {
 		t.Errorf("error: %v", err)
 	}
 	_, err = selector(t, "serial: V1").SelectDisk([]talos.Disk{path("/dev/sda", ""), path("/dev/sdb", "")})
-	if err == nil || !strings.Contains(err.Error(), "no property tells them apart, so name a path") {
+	if err == nil || !strings.Contains(err.Error(), "a path in machine.install.disk") {
 		t.Errorf("error: %v", err)
 	}
 }
@@ -152,7 +152,7 @@ func TestSelectorsThatAreNotCertainAreRefusedWithTheList(t *testing.T) {
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	const want = `the install disk is not certain: machine.install.diskSelector {type: nvme} means 2 of the node's disks, and Talos would take any of them: for /dev/nvme0n1 add serial: S1; they are (* means that it matches)
+	const want = `the install disk cannot be determined: machine.install.diskSelector {type: nvme} matches 2 of the node's disks, and Talos could pick any of them: for /dev/nvme0n1 add serial: S1; the disks are (* marks a match)
   DISK          SIZE    TYPE  MODEL                 SERIAL  WWID          BUS PATH                             NOTE
 * /dev/nvme0n1  960 GB  nvme  SAMSUNG MZQL2960HCJR  S1      eui.36344830  /pci0000:00/0000:00:1d.0/nvme
 * /dev/nvme1n1  960 GB  nvme  SAMSUNG MZQL2960HCJR  S2      eui.36344831  /pci0000:00/0000:00:1e.0/nvme
@@ -177,7 +177,7 @@ func TestADiskWithTalosOnItIsKept(t *testing.T) {
 	disks := theDisks()
 	disks[3].System = true
 	_, err := selector(t, "type: hdd").SelectDisk(disks)
-	if err == nil || !strings.Contains(err.Error(), "means /dev/sda, but Talos was installed on /dev/sdb before and would stay there") {
+	if err == nil || !strings.Contains(err.Error(), "/dev/sda, but Talos was installed on /dev/sdb before and would stay there") {
 		t.Errorf("error: %v", err)
 	}
 	if d, err := selector(t, "model: SATADOM").SelectDisk(disks); err != nil || d.DevPath != "/dev/sdb" {
@@ -188,21 +188,21 @@ func TestADiskWithTalosOnItIsKept(t *testing.T) {
 func TestSelectorsThatAreNotUnderstoodAreRefused(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"machine: {type: worker}\n":                                                       "names no disk",
-		"machine: {install: {wipe: true}}\n":                                              "names no disk",
-		"machine: {install: {diskSelector: {colour: x}}}\n":                               "there is no key colour",
-		"machine: {install: {diskSelector: {name: sda}}}\n":                               "there is no key name",
+		"machine: {type: worker}\n":                                                       "no disk",
+		"machine: {install: {wipe: true}}\n":                                              "no disk",
+		"machine: {install: {diskSelector: {colour: x}}}\n":                               "unknown key colour",
+		"machine: {install: {diskSelector: {name: sda}}}\n":                               "unknown key name",
 		"machine: {install: {diskSelector: {size: big}}}\n":                               "failed to parse disk size",
 		"machine: {install: {diskSelector: {type: floppy}}}\n":                            "unsupported disk type",
 		"machine: {install: {disk: /dev/sda}}\n---\nkind: UnattendedInstallConfig\n":      "keep one of them",
-		"kind: UnattendedInstallConfig\nprovisioning: {diskSelector: {match: 'disk.'}}\n": "is not understood",
+		"kind: UnattendedInstallConfig\nprovisioning: {diskSelector: {match: 'disk.'}}\n": "Syntax error",
 	} {
 		_, err := install(t, text).SelectDisk(theDisks())
 		if err == nil || !strings.Contains(err.Error(), want) || !errors.Is(err, machineconfig.ErrInstallDisk) {
 			t.Errorf("%s: error %v, want %q", text, err, want)
 		}
 	}
-	if _, err := selector(t, "type: hdd").SelectDisk(nil); err == nil || !strings.Contains(err.Error(), "reports no disk at all") {
+	if _, err := selector(t, "type: hdd").SelectDisk(nil); err == nil || !strings.Contains(err.Error(), "reports no disks") {
 		t.Errorf("without disks: %v", err)
 	}
 }

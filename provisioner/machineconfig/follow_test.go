@@ -41,7 +41,7 @@ func TestTheInstallerOfWholeConfigsFollowsTheInventory(t *testing.T) {
 			}
 		}
 		// Without the patch a person must correct the file, so the hint names the key that it has.
-		contains(t, fmt.Sprint(scriptSite(t, cluster, version).check(t)), "correct "+tt.key)
+		contains(t, fmt.Sprint(scriptSite(t, cluster, version).check(t)), "fix "+tt.key)
 	}
 }
 

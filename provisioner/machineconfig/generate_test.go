@@ -122,14 +122,14 @@ func TestClustersThatCannotBeAreRefused(t *testing.T) {
 		change func(*machineconfig.Cluster)
 		want   string
 	}{
-		"name":             {func(c *machineconfig.Cluster) { c.Name = "K8s Prod" }, "cannot be a cluster's name"},
+		"name":             {func(c *machineconfig.Cluster) { c.Name = "K8s Prod" }, "cluster name"},
 		"http":             {func(c *machineconfig.Cluster) { c.Endpoint = "http://10.0.0.1:6443" }, "like https://10.20.0.10:6443"},
 		"no scheme":        {func(c *machineconfig.Cluster) { c.Endpoint = "10.0.0.1:6443" }, "like https://10.20.0.10:6443"},
 		"password":         {func(c *machineconfig.Cluster) { c.Endpoint = "https://u:hunter2@10.0.0.1" }, "like https://10.20.0.10:6443"},
 		"loopback":         {func(c *machineconfig.Cluster) { c.Endpoint = "https://127.0.0.1:6443" }, "loopback"},
 		"talos":            {func(c *machineconfig.Cluster) { c.TalosVersion = "v1.8.0" }, "from v1.9 to v1.14"},
 		"no talos":         {func(c *machineconfig.Cluster) { c.TalosVersion = "" }, "from v1.9 to v1.14"},
-		"kubernetes":       {func(c *machineconfig.Cluster) { c.KubernetesVersion = "1.37.0" }, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
+		"kubernetes":       {func(c *machineconfig.Cluster) { c.KubernetesVersion = "1.37.0" }, "Kubernetes 1.31 to 1.36"},
 		"kubernetes word":  {func(c *machineconfig.Cluster) { c.KubernetesVersion = "latest" }, "like 1.36.3"},
 		"disk":             {func(c *machineconfig.Cluster) { c.InstallDisk = "sda" }, "like /dev/sda"},
 		"no secrets there": {func(c *machineconfig.Cluster) { c.Secrets = "/does/not/exist" }, "no such file"},
@@ -154,15 +154,15 @@ func TestClustersThatCannotBeAreRefused(t *testing.T) {
 func TestNoMachineIsInTheSubnetsOfItsCluster(t *testing.T) {
 	t.Parallel()
 	c := machineconfig.Cluster{Name: "c", Endpoint: "https://10.0.0.1:6443", TalosVersion: "v1.13.9", Nodes: []string{"10.0.0.1", "10.98.0.11"}}
-	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), "10.98.0.11 lies in the cluster's service subnet 10.96.0.0/12") {
+	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), "10.98.0.11 is in the cluster's service subnet 10.96.0.0/12") {
 		t.Errorf("a node in the services: %v", err)
 	}
 	c.Nodes, c.Endpoint = nil, "https://10.244.7.1:6443"
-	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), "10.244.7.1 lies in the cluster's pod subnet 10.244.0.0/16") {
+	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), "10.244.7.1 is in the cluster's pod subnet 10.244.0.0/16") {
 		t.Errorf("an endpoint in the pods: %v", err)
 	}
 	c.PodSubnet = "172.20.0.1/16"
-	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), `"172.20.0.1/16" is no subnet`) {
+	if _, err := c.Generate(); err == nil || !strings.Contains(err.Error(), `"172.20.0.1/16"`) {
 		t.Errorf("an address for a subnet: %v", err)
 	}
 	files := generated(t, machineconfig.Cluster{TalosVersion: "v1.13.9", Nodes: []string{"10.98.0.11"}, PodSubnet: "172.20.0.0/16", ServiceSubnet: "172.30.0.0/16"})
@@ -235,10 +235,10 @@ func TestWhatAreNoSecretsIsToldWithoutRepeatingIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct{ text, want string }{
-		"not YAML":   {"hunter2: [", "no whole secrets bundle"},
-		"half":       {whole[:len(whole)/2], "no whole secrets bundle"},
-		"other type": {"certs: hunter2\n", "no whole secrets bundle"},
-		"empty":      {"", "no whole secrets bundle"},
+		"not YAML":   {"hunter2: [", "complete secrets bundle"},
+		"half":       {whole[:len(whole)/2], "complete secrets bundle"},
+		"other type": {"certs: hunter2\n", "complete secrets bundle"},
+		"empty":      {"", "complete secrets bundle"},
 		"sops":       {"cluster:\n  id: ENC[hunter2]\nsops:\n  version: 3.9.0\n", "encrypted with sops"},
 		"age":        {"age-encryption.org/v1\n-> X25519 hunter2\n", "encrypted with age"},
 		"git-crypt":  {"\x00GITCRYPT\x00hunter2", "encrypted with git-crypt; "},

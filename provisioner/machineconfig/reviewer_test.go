@@ -100,7 +100,7 @@ func TestATemplateThatNeverEndsIsTriedOnce(t *testing.T) {
 	r.patience = 200 * time.Millisecond
 	r.write("c.yaml.tmpl", "a: 1\n{{ range 2000000000 }}{{ end }}")
 	findings, _ := r.check()
-	if !strings.Contains(findings.String(), "c.yaml.tmpl:2: it is not filled in after") {
+	if !strings.Contains(findings.String(), "c.yaml.tmpl:2: rendering timed out") {
 		t.Errorf("found %s", findings)
 	}
 	if most := int64(runtime.GOMAXPROCS(0)); r.filled.Load() > most {

@@ -156,7 +156,7 @@ func unlikeSiblings(members []member) (findings inventory.Findings) {
 		}
 		if lacks := m.lacks(usual[role]); len(lacks) > 0 {
 			findings = append(findings, findingAt(m.node, "", inventory.Warning, inventory.RuleConfigLacks,
-				fmt.Sprintf("the machine config of %s is missing what %s have: %s", m.node.ID(), others, strings.Join(lacks, ", ")),
+				fmt.Sprintf("the machine config of %s is missing settings that %s have: %s", m.node.ID(), others, strings.Join(lacks, ", ")),
 				"give it a patch like theirs; if it is meant to differ, set install: false once it is installed"))
 		}
 	}

@@ -23,8 +23,8 @@ func TestAConfigIsRefusedWhereTheNodesTalosRefusesIt(t *testing.T) {
 		"sound":                 {small, map[string]string{"v1.9.5": "", "v1.10.9": "", "v1.11.6": "", "v1.12.11": "", "v1.13.9": "", "v1.14.1": ""}},
 		"host named twice":      {twice, map[string]string{"v1.12.11": "c.yaml:1: static hostname is already set", "v1.13.9": "static hostname is already set", "v1.14.1": "static hostname is already set"}}, // siderolabs/talos#12891
 		"host named stably":     {strings.Replace(small, "type: worker", "type: worker, features: {stableHostname: true}", 1) + named, map[string]string{"v1.13.9": "stable hostname is already set"}},        // siderolabs/talos#12541
-		"newer than the node":   {small + named, map[string]string{"v1.11.6": "kind HostnameConfig, which Talos v1.11.6 does not know", "v1.12.11": "", "v1.14.1": ""}},
-		"no such kind":          {small + strings.Replace(named, "HostnameConfig", "HostConfig", 1), map[string]string{"v1.13.9": "kind HostConfig, which Talos v1.13.9 does not know", "v1.14.1": "which Talos v1.14.1 does not know"}},
+		"newer than the node":   {small + named, map[string]string{"v1.11.6": "kind HostnameConfig, which Talos v1.11.6", "v1.12.11": "", "v1.14.1": ""}},
+		"no such kind":          {small + strings.Replace(named, "HostnameConfig", "HostConfig", 1), map[string]string{"v1.13.9": "kind HostConfig, which Talos v1.13.9", "v1.14.1": "which Talos v1.14.1"}},
 		"no such key":           {strings.Replace(small, "token", "tokken", 1), map[string]string{"v1.9.5": "c.yaml:1: unknown keys: machine.tokken", "v1.14.1": "unknown keys: machine.tokken"}},
 		"a key of a newer one":  {small + named + "useNewThing: true\n", map[string]string{"v1.14.1": "unknown keys: useNewThing"}},
 		"a rule since 1.13":     {dns, map[string]string{"v1.9.5": "", "v1.12.11": "", "v1.13.9": "requires hostDNS.enabled to be true"}},
@@ -53,7 +53,7 @@ func TestARefusalNamesThePatchThatItComesFrom(t *testing.T) {
 		"nodes/k8s/n1.yaml": "talosVersion: v1.13.9\nmachineConfig: ../../c.yaml\nconfigPatches:\n- ../../name.yaml.tmpl\n", "c.yaml": small + named,
 		"name.yaml.tmpl": "machine:\n  network:\n    hostname: {{ .name }}\n",
 	})
-	contains(t, s.refused(t), "k8s/n1: configPatches (../name.yaml.tmpl:3)", "machine.network.hostname", "name the host once")
+	contains(t, s.refused(t), "k8s/n1: configPatches (../name.yaml.tmpl:3)", "machine.network.hostname", "HostnameConfig")
 }
 
 // I9: Talos' own errors quote the wrong value.

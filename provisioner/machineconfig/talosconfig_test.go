@@ -45,7 +45,7 @@ func TestTheTalosconfigsContextOfTheClusterIsChecked(t *testing.T) {
 	}{
 		{"harbour", "", nil},
 		{"depot", inventory.RuleConfigClient, []string{"warning", "expires soon", "talosctl config new", "--context depot"}},
-		{"elsewhere", inventory.RuleConfigPKI, []string{"not of the cluster of its machine config", "depot, harbour"}},
+		{"elsewhere", inventory.RuleConfigPKI, []string{"different cluster", "depot, harbour"}},
 	} {
 		s := newSite(t, map[string]string{
 			"nodes/_defaults.yaml":             "talosVersion: v1.13.9\nschematicID: " + vanilla + "\nmachineConfig: ../c.yaml\ntalosconfig: ../talosconfig\n",

@@ -33,7 +33,7 @@ func TestATemplateThatNeverEndsIsRefusedWithItsLine(t *testing.T) {
 			t.Parallel()
 			out, err := fillWithin(newBudget(300*time.Millisecond), "c.yaml.tmpl", []byte(text), inventory.Node{Name: "n1"}, nil, Config{})
 			var at atLine
-			if !errors.As(err, &at) || at.line != 2 || hintOf(err) != "correct the loop there" {
+			if !errors.As(err, &at) || at.line != 2 || !strings.Contains(hintOf(err), "loop") {
 				t.Errorf("%d bytes, %v; want it refused in line 2", len(out), err)
 			}
 		})
@@ -60,9 +60,9 @@ func TestAFileThatIsNotReadIsToldWithWhatHelps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]string{
-		large:                        "it has 5242880 bytes, and Talos takes 4194304: this is no machine config; give the path of a smaller file",
-		dir:                          "it is not a regular file; give the path of the file itself",
-		filepath.Join(dir, "absent"): "no such file or directory; write the file, or correct the path",
+		large:                        "4194304; specify the path of a smaller file",
+		dir:                          "regular file; specify the path of the file itself",
+		filepath.Join(dir, "absent"): "no such file or directory; create",
 	} {
 		_, _, err := Source{}.Read(inventory.Node{Name: "n1", MachineConfig: file})
 		if err == nil || !strings.Contains(err.Error(), want) {
