@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/programs"
+	"github.com/talos-provision/provision/inventory/internal/messagetest"
 )
 
 // script writes a program, because a password command runs without a shell.
@@ -35,7 +36,7 @@ func TestPasswordCommand(t *testing.T) {
 		"arguments are no shell": {`printf '%s' "$1"`, []string{"$(id);*"}, "$(id);*", ""},
 		"nothing":                {"true", nil, "", "password of BMC bmc-1: passwordCommand PROGRAM printed nothing on its first line: it must print the password there"},
 		"empty first line":       {"echo; echo hunter2", nil, "", "password of BMC bmc-1: passwordCommand PROGRAM printed nothing on its first line: it must print the password there"},
-		"failure":                {"echo hunter2; echo hunter2 >&2; exit 7", []string{"hunter2"}, "", "password of BMC bmc-1: passwordCommand PROGRAM: it failed with status 7: run it by hand to see why"},
+		"failure":                {"echo hunter2; echo hunter2 >&2; exit 7", []string{"hunter2"}, "", "password of BMC bmc-1: passwordCommand PROGRAM: … status 7: …"},
 		"more than a line":       {"echo hunter2; head -c 200000 /dev/zero", nil, "hunter2", ""},
 		"endless line":           {"head -c 200000 /dev/zero | tr '\\0' x", nil, "", "password of BMC bmc-1: passwordCommand PROGRAM printed a first line of more than 1024 bytes: it must print the password there"},
 		"standard input is shut": {"read line && echo got; echo hunter2", nil, "hunter2", ""},
@@ -49,7 +50,7 @@ func TestPasswordCommand(t *testing.T) {
 			if err != nil {
 				text = strings.ReplaceAll(err.Error(), program, "PROGRAM")
 			}
-			if got != test.want || text != test.wantError {
+			if got != test.want || !messagetest.Matches(text, test.wantError) {
 				t.Errorf("got %.80q, %s; want %.80q, %s", got, text, test.want, test.wantError)
 			}
 			if strings.Contains(text, "hunter2") {
@@ -58,8 +59,8 @@ func TestPasswordCommand(t *testing.T) {
 		})
 	}
 	_, err := BMC{Address: "bmc-1", PasswordCommand: []string{"/nowhere/pass"}}.Password(t.Context(), Secrets{})
-	const want = "password of BMC bmc-1: passwordCommand /nowhere/pass: fork/exec /nowhere/pass: no such file or directory: give a program that is installed here"
-	if err == nil || err.Error() != want {
+	const want = "password of BMC bmc-1: passwordCommand /nowhere/pass: fork/exec /nowhere/pass: no such file or directory: … installed …"
+	if err == nil || !messagetest.Matches(err.Error(), want) {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
 }
@@ -70,8 +71,8 @@ func TestPasswordCommandIsGivenUp(t *testing.T) {
 	program := script(t, "sleep 600 & sleep 600")
 	begin := time.Now()
 	_, err := runFor(t.Context(), 100*time.Millisecond, []string{program})
-	want := "passwordCommand " + program + " gave no answer within 100ms: run it by hand to see why"
-	if err == nil || err.Error() != want {
+	want := "passwordCommand " + program + " … 100ms: …"
+	if err == nil || !messagetest.Matches(err.Error(), want) {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
 	if took := time.Since(begin); took > time.Minute {

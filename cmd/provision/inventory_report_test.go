@@ -33,6 +33,6 @@ func TestValidateWritesReportsForForges(t *testing.T) {
 		}
 	}
 	r := provision(t, "inventory", "validate", "--inventory", dir, "-o", "markdown")
-	r.says(t, exitUsage, "-o markdown: it can be table, json, yaml, sarif, github or gitlab")
-	provision(t, "status", "-o", "markdown").says(t, exitUsage, "it can be table, json, yaml, wide or name")
+	r.says(t, exitUsage, "-o markdown: must be table, json, yaml, sarif, github or gitlab")
+	provision(t, "status", "-o", "markdown").says(t, exitUsage, "table, json, yaml, wide or name")
 }

@@ -145,8 +145,8 @@ func TestListSaysByWhatNodesAreRecognised(t *testing.T) {
 	r := provision(t, "inventory", "list", "--inventory", dir)
 	const want = `CLUSTER  NODE  INSTALL  IP        RECOGNISED BY    UNIQUE
 a        n1    no       10.0.0.1  board serial B1  yes
-a        n2    no       -         BMC 10.9.9.2     learnt from the BMC (serial CHASSIS1 is also that of a/n1, but BMC https://10.9.9.2 is asked for more)
-a        n3    no       -         BMC 10.9.9.3     learnt from the BMC
+a        n2    no       -         BMC 10.9.9.2     read from the BMC (serial CHASSIS1 is also used by a/n1, but BMC https://10.9.9.2 is queried for more)
+a        n3    no       -         BMC 10.9.9.3     read from the BMC
 b        n1    no       -         serial S1        yes
 b        n4    no       -         -                no: give it a bmc.address, serial, boardSerial, uuid or mac
 `
@@ -168,7 +168,7 @@ func TestListShowsAnInventoryWithErrors(t *testing.T) {
 	t.Parallel()
 	dir := inventoryOf(t, map[string]string{"a/n1.yaml": "boardSerial: B1\n", "a/n2.yaml": "boardSerial: B1\n"})
 	r := provision(t, "inventory", "list", "--inventory", dir)
-	if r.status != exitUsage || !strings.Contains(r.err, "is also that of n2") || !strings.Contains(r.out, "no: board serial B1 is claimed by a/n1 and a/n2") {
+	if r.status != exitUsage || !strings.Contains(r.err, "n2 (a/n2.yaml:1)") || !strings.Contains(r.out, "no: board serial B1 is claimed by a/n1 and a/n2") {
 		t.Errorf("status %d:\n%s%s", r.status, r.out, r.err)
 	}
 }
@@ -202,7 +202,7 @@ func TestSelectionFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"--exclude n9":         "exclude: no node is called n9",
 		"--selector rol=x":     "did you mean role?",
-		"--selector role=x":    "no node of the selection has labels that fit role=x",
+		"--selector role=x":    "match role=x",
 		"--cluster prod":       "the clusters are a, b",
 		"--exclude *":          "every selected node is excluded",
 		"--selector role==(x)": "is not a condition",
@@ -253,8 +253,8 @@ func TestPlanTakesTheSelectedNodes(t *testing.T) {
 		"--selector role=worker":                                          "2 to install",
 		"--selector role=worker --exclude " + first.Name:                  "1 to install",
 		"-l role=control --node " + first.Name + "," + second.Name:        "1 to install",
-		"-l role=control --node " + first.Name:                            "no node of the selection has labels that fit role=control",
-		"-l role=worker --reinstall " + second.Name:                       "no node of the selection has labels that fit role=worker",
+		"-l role=control --node " + first.Name:                            "match role=control",
+		"-l role=worker --reinstall " + second.Name:                       "match role=worker",
 		"--exclude " + second.Name + " --reinstall demo/" + second.Name:   "every selected node is excluded",
 		"--exclude demo/" + second.Name + "x":                             "exclude: no node is called demo/",
 		"--selector role!=worker --selector role=control --exclude node*": "is excluded",

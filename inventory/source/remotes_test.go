@@ -278,7 +278,7 @@ func TestSecretsAreInNoError(t *testing.T) {
 		want   string
 	}{
 		{"the token is refused", func() { web.token.Store(&other) }, "token"},
-		{"it may not read", func() { web.instead.Store(answer(http.StatusForbidden)) }, "right"},
+		{"it may not read", func() { web.instead.Store(answer(http.StatusForbidden)) }, "read access"},
 		{"it is not there", func() { web.instead.Store(answer(http.StatusNotFound)) }, "no such repository"},
 		{"the server fails", func() { web.instead.Store(answer(http.StatusInternalServerError)) }, "500"},
 		{"the server speaks otherwise", func() { web.instead.Store(answer(http.StatusOK)) }, "server is up"},
@@ -339,12 +339,12 @@ func TestAServerIsTrustedByItsKeyOnly(t *testing.T) {
 		want   string
 	}{
 		"https of an unknown CA": {func(o *source.GitOptions) { web.reach(o); o.CAFile = "" }, "certificate"},
-		"ssh of an unknown host": {func(o *source.GitOptions) { reach(o); o.KnownHosts = keep(t, "k", "other.example "+otherPublic+"\n") }, "compare the key"},
+		"ssh of an unknown host": {func(o *source.GitOptions) { reach(o); o.KnownHosts = keep(t, "k", "other.example "+otherPublic+"\n") }, "host key"},
 		"ssh of another host": {func(o *source.GitOptions) {
 			reach(o)
 			host := strings.Split(strings.TrimPrefix(o.URL, "ssh://git@"), "/")[0]
 			o.KnownHosts = keep(t, "k", knownhosts.Normalize(host)+" "+otherPublic+"\n")
-		}, "compare the key"},
+		}, "host key"},
 		"a key that the server does not know": {func(o *source.GitOptions) { reach(o); o.KeyFile = otherKey }, "does not accept the key"},
 		"no known_hosts file":                 {func(o *source.GitOptions) { reach(o); o.KnownHosts = "/nonexistent" }, "/nonexistent"},
 		"no key file":                         {func(o *source.GitOptions) { reach(o); o.KeyFile = "/nonexistent" }, "/nonexistent"},
