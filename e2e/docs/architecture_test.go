@@ -1,0 +1,83 @@
+package docs
+
+import (
+	"go/build"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// arrows maps each package of the architecture's diagram to those that it points to.
+type arrows map[string][]string
+
+func drawnArrows(t *testing.T) arrows {
+	t.Helper()
+	drawn := arrows{}
+	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(textOf(t, "docs/architecture.md"), -1) {
+		for to := range strings.SplitSeq(line[2], ", ") {
+			if len(drawn[to]) > 0 || to == line[1] {
+				t.Fatalf("%s -> %s does not point down", line[1], to)
+			}
+			drawn[line[1]], drawn[to] = append(drawn[line[1]], to), nil
+		}
+	}
+	if len(drawn["cmd/provision"]) == 0 {
+		t.Fatal("docs/architecture.md has no diagram that starts at cmd/provision")
+	}
+	return drawn
+}
+
+func (a arrows) lead(from, to string) bool {
+	return slices.ContainsFunc(a[from], func(next string) bool { return next == to || a.lead(next, to) })
+}
+
+// importsOf returns the packages of this module that a package imports outside its tests.
+func importsOf(t *testing.T, dir string) []string {
+	t.Helper()
+	pkg, err := build.ImportDir(filepath.Join(root, dir), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var own []string
+	for _, path := range pkg.Imports {
+		if name, ok := strings.CutPrefix(path, "github.com/talos-provision/provision/"); ok {
+			own = append(own, name)
+		}
+	}
+	return own
+}
+
+func TestEveryArrowOfTheArchitectureIsAnImport(t *testing.T) {
+	t.Parallel()
+	for from, targets := range drawnArrows(t) {
+		imports := importsOf(t, from)
+		for _, to := range targets {
+			if !slices.Contains(imports, to) {
+				t.Errorf("docs/architecture.md draws %s -> %s, which is not an import", from, to)
+			}
+		}
+	}
+}
+
+// This includes imports through packages that the diagram omits.
+func TestEveryDependencyFollowsTheArrowsOfTheArchitecture(t *testing.T) {
+	t.Parallel()
+	drawn := drawnArrows(t)
+	for from := range drawn {
+		seen := map[string]bool{}
+		for queue := importsOf(t, from); len(queue) > 0; queue = queue[1:] {
+			to := queue[0]
+			_, isDrawn := drawn[to]
+			switch {
+			case seen[to]:
+			case !isDrawn:
+				queue = append(queue, importsOf(t, to)...)
+			case !drawn.lead(from, to):
+				t.Errorf("%s depends on %s, but no arrows of docs/architecture.md lead there", from, to)
+			}
+			seen[to] = true
+		}
+	}
+}
