@@ -14,7 +14,7 @@ func TestWhatTheScreenShowsIsExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "## What the server's screen shows")
+	_, section, _ := strings.Cut(string(text), "## Console messages")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, shown := range []string{"PXE-E16", "PXE-E18", "PXE-E21", "PXE-E51", "PXE-E53", "PXE-E55", "PXE-E99", "No more network devices", "UEFI shell"} {
 		row := regexp.MustCompile(`(?m)^\|[^|\n]*` + shown + `[^|\n]*\|\s*([^|\n]+?)\s*\|\s*([^|\n]+?)\s*\|$`).FindStringSubmatch(section)

@@ -18,54 +18,54 @@ var proofs = map[string][]string{
 	},
 	"A node without a BMC": {"TestI3AMachineWithoutABMCGetsItsScriptOnceAndAlone"},
 	"A machine config":     {"TestI5AWrongMachineAtTheNodesAddressIsNotConfirmed", "TestI5AMachineThatTakesTheAddressMeanwhileGetsNoConfig"},
-	"A config's URL": {
+	"A config URL": {
 		"TestI3AConfigIsHandedToItsArmedNodeAlone",
 		"TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript",
 		"TestEachBootHasATokenOfItsOwn",
 		"TestATokenIsUsedUpByAWholeDownloadAndGivenBackByABrokenOne",
 	},
-	"A second DHCP server": {"TestRivalIsNoticedOnAWire"},
+	"A rogue DHCP server":  {"TestRivalIsNoticedOnAWire"},
 	"Kernel and initramfs": {"TestSecureBootStartsWhatIsSignedAndNothingElse"},
-	"Addresses and transfers": {
+	"Leases and transfer slots": {
 		"TestFloodKeepsNoReservedMachineOut",
 		"TestOneAbuserDoesNotTakeAllTransfers",
 		"TestCaps",
 		"TestSlowReadersLoseTheirPlace",
 	},
-	"Broken requests": {"FuzzDecide", "FuzzWire", "FuzzParseRequest", "FuzzPath", "FuzzPackets", "TestResolve", "FuzzResolve"},
+	"Malformed requests": {"FuzzDecide", "FuzzWire", "FuzzParseRequest", "FuzzPath", "FuzzPackets", "TestResolve", "FuzzResolve"},
 	"Markup in a serial": {
 		"TestWhatMachinesSendIsHarmless",
 		"TestNoPageHasAnythingInline",
 		"TestAnUnknownMachineIsAFileThatTheInventoryTakes",
 		"FuzzInventoryYAML",
 	},
-	"The password":                 {"TestUntrustedCertificateIsRefusedUnlessSaidOtherwise", "TestAnotherKeyThanThePinnedIsRefused"},
-	"Redirects and links":          {"TestRedirects", "TestAbsoluteReferencesStayOnTheBMC"},
-	"A false identity":             {"TestI1ABMCOfAnotherMachineIsNotTouched", "TestI1TwoBMCsWithOneBoardSerialFreezeBothNodes"},
-	"A claimed network boot":       {"TestLyingPatchIsFoundOutForEveryVendor", "TestI4RequestsOfTheNodeTellItsBootStage"},
-	"An endless answer":            {"TestEndlessBodyIsCutOff", "TestSilentBMCIsBounded", "TestMoreMembersThanAServerHasAreRefusedAtOnce", "FuzzDocuments"},
-	"Errors and traces":            {"TestSecretsStayOutOfLogTraceAndErrors", "TestTraceHidesSecretsWhereverTheyAre", "TestBMCSecretsAreNeverShown"},
-	"A wrong password":             {"TestWrongPasswordIsTriedOnce", "TestI10AWrongPasswordIsTriedOnceByIPMI"},
-	"The serial console":           {"TestATapeIsBoundedPlainText", "TestI9LastWordsHaveNoTokenNorAPieceOfOne"},
-	"Without credentials":          {"TestWhoMayDoWhat", "TestHealthTellsAliveFromReadyAndStrangersLittle"},
-	"An open listener":             {"TestWhatWouldBeOpenToStrangersIsRefusedAtTheStart"},
-	"The read-only token":          {"TestWhoMayDoWhat", "TestWhatACertificateMayDoIsInTheLists"},
-	"The socket":                   {"TestTheSocketIsForItsOwnerWhateverItsMode"},
-	"Guessing":                     {"TestASourceHasTenLoginsAtOnceAndThenOneInSixSeconds", "TestWrongTokensHaveTheLimitOfTheLoginForm"},
-	"Other sites":                  {"TestAForeignPageCannotActThroughTheBrowser", "TestAPageOfAnotherSiteCannotAsk", "TestALoginLeadsToAPathOfThisServer"},
-	"A stolen session":             {"TestASessionEndsAfterItsLifeAndWhenItIsIdle", "TestWhatATokenLetInEndsWithIt"},
-	"A login link":                 {"TestATicketWorksOnceAndForAMinute"},
-	"Every action":                 {"TestAnAuditLineForEveryPostAndNoTokenAnywhere"},
-	"Slow clients":                 {"TestASlowReaderIsCutOffAndKeepsNobodyWaiting", "TestOneStreamTooManyIsRefusedAndCanComeLater"},
-	"A forged or repeated message": {"TestAMessageIsSignedAndTellsOfTheEvent"},
-	"Messages":                     {"TestAReceiverThatCannotBeMeantIsRefusedAndNoSecretIsTold"},
-	"The inventory is obeyed":      {"TestOnlyCommitsSignedByAKeyToVerifyAreUsed", "TestTheDaemonFollowsSignedCommits"},
+	"The password":                   {"TestUntrustedCertificateIsRefusedUnlessSaidOtherwise", "TestAnotherKeyThanThePinnedIsRefused"},
+	"Redirects and links":            {"TestRedirects", "TestAbsoluteReferencesStayOnTheBMC"},
+	"A spoofed identity":             {"TestI1ABMCOfAnotherMachineIsNotTouched", "TestI1TwoBMCsWithOneBoardSerialFreezeBothNodes"},
+	"A reported network boot":        {"TestLyingPatchIsFoundOutForEveryVendor", "TestI4RequestsOfTheNodeTellItsBootStage"},
+	"An oversized response":          {"TestEndlessBodyIsCutOff", "TestSilentBMCIsBounded", "TestMoreMembersThanAServerHasAreRefusedAtOnce", "FuzzDocuments"},
+	"Errors and traces":              {"TestSecretsStayOutOfLogTraceAndErrors", "TestTraceHidesSecretsWhereverTheyAre", "TestBMCSecretsAreNeverShown"},
+	"A wrong password":               {"TestWrongPasswordIsTriedOnce", "TestI10AWrongPasswordIsTriedOnceByIPMI"},
+	"Serial console output":          {"TestATapeIsBoundedPlainText", "TestI9LastWordsHaveNoTokenNorAPieceOfOne"},
+	"Without credentials":            {"TestWhoMayDoWhat", "TestHealthTellsAliveFromReadyAndStrangersLittle"},
+	"An exposed listener":            {"TestWhatWouldBeOpenToStrangersIsRefusedAtTheStart"},
+	"The read-only token":            {"TestWhoMayDoWhat", "TestWhatACertificateMayDoIsInTheLists"},
+	"The socket":                     {"TestTheSocketIsForItsOwnerWhateverItsMode"},
+	"Failed logins":                  {"TestASourceHasTenLoginsAtOnceAndThenOneInSixSeconds", "TestWrongTokensHaveTheLimitOfTheLoginForm"},
+	"Cross-site requests":            {"TestAForeignPageCannotActThroughTheBrowser", "TestAPageOfAnotherSiteCannotAsk", "TestALoginLeadsToAPathOfThisServer"},
+	"A stolen session":               {"TestASessionEndsAfterItsLifeAndWhenItIsIdle", "TestWhatATokenLetInEndsWithIt"},
+	"A login link":                   {"TestATicketWorksOnceAndForAMinute"},
+	"Every action":                   {"TestAnAuditLineForEveryPostAndNoTokenAnywhere"},
+	"Slow clients":                   {"TestASlowReaderIsCutOffAndKeepsNobodyWaiting", "TestOneStreamTooManyIsRefusedAndCanComeLater"},
+	"Forged or replayed messages":    {"TestAMessageIsSignedAndTellsOfTheEvent"},
+	"Messages":                       {"TestAReceiverThatCannotBeMeantIsRefusedAndNoSecretIsTold"},
+	"The inventory is authoritative": {"TestOnlyCommitsSignedByAKeyToVerifyAreUsed", "TestTheDaemonFollowsSignedCommits"},
 	"A running node": {
 		"TestI2AConfiguredNodeIsNotTouched",
 		"TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName",
 		"TestI11ADaemonLeavesAClusterAloneThatWasRenamedAndRenumbered",
 	},
-	"A broken inventory": {
+	"An invalid inventory": {
 		"TestAnInvalidCommitIsRefusedAndTheLastGoodOneGoesOn",
 		"TestARestartGoesOnWithTheLastGoodGenerationOfAFolder",
 		"TestADamagedCheckoutIsNotUsed",
@@ -77,35 +77,35 @@ var proofs = map[string][]string{
 		"TestMoreFilesThanAnInventoryMayHaveAreRefused",
 		"FuzzTemplate",
 	},
-	"Programs, Jobs, variables and files": {
+	"Commands, Jobs, host variables and files": {
 		"TestTheDaemonRefusesACommitThatReachesForItsHost",
 		"TestEachFieldNeedsAPermissionOfItsOwn",
 		"TestAValueIsJudgedByWhatItLeadsTo",
 		"TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless",
 	},
-	"An error about a file":    {"TestI9NoFindingQuotesAFileThatWasNamedByMistake"},
-	"A check":                  {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
+	"File errors":              {"TestI9NoFindingQuotesAFileThatWasNamedByMistake"},
+	"Checks":                   {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
 	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},
 	"etcd snapshots":           {"TestI9TheDaemonBacksUpToS3ReportsAnOutageAndTellsNoKey", "TestTheAgeProgramDecryptsASnapshot"},
-	"State, its backups, logs, events and metrics": {
+	"State, state backups, logs, events and metrics": {
 		"TestI9TheStateHoldsNoMachineConfigAndNoToken",
 		"TestI9NoSecretOfAClusterIsLoggedOrStored",
 		"TestI9TheDaemonTellsNoSecret",
 		"TestNothingOfAMachineConfigIsReturned",
 		"TestI9NoTokenAndNoSecretIsLoggedWhenAConfigIsFetched",
 	},
-	"A controller that lost its claim": {"TestAControllerThatLostItsSessionIsFencedOff"},
-	"Links in the state's folder":      {"TestOnlyTheProgramsOwnFilesGoToTheOwnerOfTheirFolder"},
-	"Dependencies":                     {"TestOnlyModulesWithAnAllowedLicencePass"},
-	"A published vulnerability":        {"TestACalledVulnerabilityFails", "TestTheStandardLibraryIsToldOfAndFailsARelease"},
-	"Images of Talos":                  {"TestARedirectFromHTTPSToHTTPIsRefused", "TestADamagedFileIsNeverServed"},
+	"A controller that lost leadership": {"TestAControllerThatLostItsSessionIsFencedOff"},
+	"Symlinks in the state directory":   {"TestOnlyTheProgramsOwnFilesGoToTheOwnerOfTheirFolder"},
+	"Dependencies":                      {"TestOnlyModulesWithAnAllowedLicencePass"},
+	"A known vulnerability":             {"TestACalledVulnerabilityFails", "TestTheStandardLibraryIsToldOfAndFailsARelease"},
+	"Talos images":                      {"TestARedirectFromHTTPSToHTTPIsRefused", "TestADamagedFileIsNeverServed"},
 }
 
 // A claim about what an attacker can do needs a test, and a test that was renamed or taken away proves nothing.
 func TestEveryClaimAboutSecurityHasATestThatIsThere(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
-	_, section, _ := strings.Cut(textOf(t, "docs/security.md"), "## Attackers by position")
+	_, section, _ := strings.Cut(textOf(t, "docs/security.md"), "## Threat model")
 	section, _, _ = strings.Cut(section, "\n## ")
 	claimed := map[string]bool{}
 	for _, claim := range regexp.MustCompile(`(?m)^- (?:\*\*)?([^*\n]+)`).FindAllStringSubmatch(section, -1) {

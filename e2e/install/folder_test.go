@@ -15,7 +15,7 @@ func TestTheManualLeadsFromTheFolderOfInitToTheService(t *testing.T) {
 	folder := share(t, map[string]string{
 		"provision.deb": built(t), "ipxe": filepath.Join(cache(t), "ipxe"), "service.sh": script(t, "folder.sh"),
 	})
-	_, steps, _ := strings.Cut(read(t, repository(t), "docs/operations.md"), "## From your folder to the service\n")
+	_, steps, _ := strings.Cut(read(t, repository(t), "docs/operations.md"), "## Serve a local directory\n")
 	_, steps, _ = strings.Cut(steps, "```sh\n")
 	steps, _, _ = strings.Cut(steps, "```")
 	write(t, filepath.Join(folder, "share/steps.sh"), steps)
