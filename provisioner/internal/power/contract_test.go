@@ -3,6 +3,7 @@ package power_test
 import (
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/ipmisim"
+	"github.com/talos-provision/provision/e2e/ipmisim/embedded"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -35,39 +37,53 @@ var drivers = map[string]driver{
 		})
 		must(t, s.Start("127.0.0.1:0"))
 		t.Cleanup(s.Close)
-		return dial(t, s.URL(), permit)
+		return dial(t, nil, s.URL(), permit)
 	}},
 	"manual": {byHand: true, open: func(t *testing.T, _ *redfishtest.NullMachine, _ func() error) power.Client {
 		c, err := power.BMCs{}.Connect(t.Context(), inventory.Node{Name: "mini-pc"})
 		must(t, err)
 		return c
 	}},
-	"IPMI": {open: func(t *testing.T, m *redfishtest.NullMachine, permit func() error) power.Client {
-		needs.Program(t, ipmisim.Name, ipmisim.Folder())
-		device := ipmisim.None
-		s, err := ipmisim.Start(t.Context(), ipmisim.Config{
-			Username: "adm", Password: "secret", Serial: server.Serial, BoardSerial: server.BoardSerial, UUID: server.UUID,
-			Powered: m.Powered, Boot: func() string { return device },
-			SetBoot: func(d string) error { device = d; return nil },
-			SetPower: func(on bool) error {
-				if !on {
-					return m.PowerOff(t.Context())
-				}
-				target := map[string]string{ipmisim.PXE: "Pxe"}[device]
-				device = ipmisim.None
-				return m.PowerOn(t.Context(), redfishtest.Boot{Target: target})
-			},
-		})
-		must(t, err)
-		t.Cleanup(s.Close)
-		return dial(t, s.URL(), permit)
-	}},
+	"IPMI":                           simulatedIPMI(ipmisim.Network{}),
+	"IPMI with duplicated responses": simulatedIPMI(ipmisim.Network{Responses: ipmisim.Duplicate}),
+	"IPMI with late responses":       simulatedIPMI(ipmisim.Network{Responses: ipmisim.Replay}),
 }
 
-func dial(t *testing.T, address string, permit func() error) power.Client {
+func simulatedIPMI(network ipmisim.Network) driver {
+	return driver{open: func(t *testing.T, m *redfishtest.NullMachine, permit func() error) power.Client {
+		needs.Program(t, ipmisim.Name, ipmisim.Folder())
+		s, err := ipmisim.Start(t.Context(), board(t, m))
+		must(t, err)
+		t.Cleanup(s.Close)
+		return dial(t, network.Over(new(net.Dialer).DialContext), s.URL(), permit)
+	}}
+}
+
+func board(t *testing.T, m *redfishtest.NullMachine) ipmisim.Config {
+	device := ipmisim.None
+	return ipmisim.Config{
+		Username: "adm", Password: "secret", Serial: server.Serial, BoardSerial: server.BoardSerial, UUID: server.UUID,
+		Powered: m.Powered, Boot: func() string { return device },
+		SetBoot: func(d string) error { device = d; return nil },
+		SetPower: func(on bool) error {
+			if !on {
+				return m.PowerOff(t.Context())
+			}
+			target := map[string]string{ipmisim.PXE: "Pxe"}[device]
+			device = ipmisim.None
+			return m.PowerOn(t.Context(), redfishtest.Boot{Target: target})
+		},
+	}
+}
+
+func dial(t *testing.T, through ipmisim.Dialer, address string, permit func() error) power.Client {
 	t.Helper()
-	c, err := bmc.Dial(t.Context(), bmc.Config{
-		Address: address, Username: "adm", Password: "secret", Insecure: true, Permit: permit, Timeouts: bmc.Timeouts{Poll: 10 * time.Millisecond},
+	timeouts := bmc.Timeouts{Poll: 10 * time.Millisecond}
+	if address == embedded.URL { // its time is simulated
+		timeouts = bmc.Timeouts{}
+	}
+	c, err := (&bmc.Pool{DialContext: through}).Dial(t.Context(), bmc.Config{
+		Address: address, Username: "adm", Password: "secret", Insecure: true, Permit: permit, Timeouts: timeouts,
 	})
 	must(t, err)
 	return c
@@ -179,6 +195,15 @@ func wantNetworkBoots(t *testing.T, m *redfishtest.NullMachine, want ...bool) {
 	}
 }
 
+func (d driver) keeps(t *testing.T, check func(*testing.T, power.Client, *redfishtest.NullMachine, func())) {
+	var mu sync.Mutex
+	var refusal error
+	m := new(redfishtest.NullMachine)
+	c := d.open(t, m, func() error { mu.Lock(); defer mu.Unlock(); return refusal })
+	check(t, c, m, func() { mu.Lock(); defer mu.Unlock(); refusal = errors.New("another controller works") })
+	must(t, c.Close(t.Context()))
+}
+
 func TestEveryDriverKeepsTheContract(t *testing.T) {
 	for name, d := range drivers {
 		kept := maps.Clone(honesty)
@@ -187,12 +212,8 @@ func TestEveryDriverKeepsTheContract(t *testing.T) {
 		}
 		for rule, check := range kept {
 			t.Run(name+"/"+rule, func(t *testing.T) {
-				var mu sync.Mutex
-				var refusal error
-				m := new(redfishtest.NullMachine)
-				c := d.open(t, m, func() error { mu.Lock(); defer mu.Unlock(); return refusal })
-				check(t, c, m, func() { mu.Lock(); defer mu.Unlock(); refusal = errors.New("another controller works") })
-				must(t, c.Close(t.Context()))
+				t.Parallel()
+				d.keeps(t, check)
 			})
 		}
 	}
