@@ -64,7 +64,7 @@ func TestI21ChangedManifestsAreAppliedOrStayPending(t *testing.T) {
 	apply("--manifests", "skip").says(t, exitDone, "(manifests-skipped)", "(pending): node-01: "+key)
 	s.wantPending("node-01 " + key)
 	s.provision("config", "apply").says(t, exitRefused, "--yes")
-	apply().says(t, exitDone, "ends with the manifests")
+	apply().says(t, exitDone, "applied last")
 	s.wantPending()
 
 	// The plan cannot name what this change makes obsolete (I16).

@@ -182,7 +182,7 @@ func TestAStateThatIsInUseIsBackedUpByWhoHasIt(t *testing.T) {
 	}{
 		"a run":                    {serve: serveGuests, want: exitDone},
 		"somebody else":            {serve: serveNothing, want: exitFailed, says: "check that it is a `provision serve`"},
-		"nobody that can be asked": {want: exitFailed, says: "wait for it to end"},
+		"nobody that can be asked": {want: exitFailed, says: "wait for it to exit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -81,7 +81,7 @@ func TestKubernetesIsUpgradedAfterTheRemediesForGatesManifestsAndDigests(t *test
 		Kubernetes: true, TalosVersion: "v1.13.9", ReadyTime: 100 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}},
 	})
 	pin := func(version, digest string) string {
-		return "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:" + version + "@sha256:" + digest + "'}}\n"
+		return "cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:" + version + "@sha256:" + digest + "'}}\n"
 	}
 	old, next := strings.Repeat("a", 64), strings.Repeat("b", 64)
 	put(t, s.Fleet, "p.yaml", pin("v1.35.0", old)+"machine: {kubelet: {extraConfig: {featureGates: {MemoryManager: true}}}}")
@@ -105,7 +105,7 @@ func TestKubernetesIsUpgradedAfterTheRemediesForGatesManifestsAndDigests(t *test
 	put(t, s.Fleet, "p.yaml", pin("v1.36.3", old))
 	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitRefused,
 		"refused (obsolete)", "featureGates.MemoryManager", "config apply --cluster prod", "refused (manifest)", "spec.selector", "refused (component-image)")
-	if got := s.kubernetes()["node-01"]; got != "v1.35.0 v1.35.0 v1.35.0 "+old {
+	if got := s.kubernetes()["node-01"]; got != "v1.35.0 "+old+" v1.35.0 v1.35.0" {
 		t.Errorf("after the refusal it runs %s", got)
 	}
 
@@ -114,7 +114,7 @@ func TestKubernetesIsUpgradedAfterTheRemediesForGatesManifestsAndDigests(t *test
 	s.command("--kubernetes", "v1.36.3", "--dry-run", "--manifests", "skip").says(t, exitDone)
 	deleteProxy()
 	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone)
-	if got := s.kubernetes()["node-01"]; got != "v1.36.3 v1.36.3 v1.36.3 "+next {
+	if got := s.kubernetes()["node-01"]; got != "v1.36.3 "+next+" v1.36.3 v1.36.3" {
 		t.Errorf("it runs %s", got)
 	}
 	s.provision("config", "diff").says(t, exitDone)

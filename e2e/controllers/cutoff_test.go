@@ -70,7 +70,7 @@ func (l *lab) heals(cut *controller, heal func()) {
 	l.t.Helper()
 	effects := l.effects()
 	heal()
-	await(l.t, cut.name+" has a new session", func() bool { return strings.Contains(cut.log(), "a new session with etcd has begun") })
+	await(l.t, cut.name+" has a new session", func() bool { return strings.Contains(cut.log(), "new etcd session has started") })
 	cut.awaitStandby()
 	if after := l.effects(); !slices.Equal(after, effects) {
 		l.t.Errorf("after it reached the state again the BMCs got %q, before %q", after, effects)
@@ -129,7 +129,7 @@ func TestTheRunGoesOnWhenEtcdIsBack(t *testing.T) {
 // lost reports whether a controller has lost its session with etcd and says so.
 func lost(c *controller) bool {
 	leads, _ := c.standing()
-	return !leads && strings.Contains(c.log(), "the session with etcd was lost")
+	return !leads && strings.Contains(c.log(), "etcd session was lost")
 }
 
 // some returns the first n entries of a table, or all of them in long tests.

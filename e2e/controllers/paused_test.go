@@ -97,7 +97,7 @@ func (l *lab) wakes(c *controller) {
 	effects, events := l.effects(), l.state.count()
 	c.signal(syscall.SIGCONT)
 	await(l.t, "it finds out that its session was lost", func() bool {
-		return strings.Contains(c.log(), "the session with etcd was lost")
+		return strings.Contains(c.log(), "etcd session was lost")
 	})
 	c.awaitStandby()
 	if after := l.effects(); !slices.Equal(after, effects) {

@@ -232,8 +232,11 @@ func (k *kubernetes) tellPods(ctx context.Context, name string, n talosnode.Node
 	return nil
 }
 
-// tagOf is the version that an image's name ends in.
-func tagOf(image string) string { return image[strings.LastIndexByte(image, ':')+1:] }
+// tagOf is the version that an image's name ends in, before any digest.
+func tagOf(image string) string {
+	name, _, _ := strings.Cut(image, "@")
+	return name[strings.LastIndexByte(name, ':')+1:]
+}
 
 func (k *kubernetes) close() error {
 	k.stop()

@@ -116,12 +116,12 @@ const (
 	CodeKubernetesDowngrade Code = "kubernetes-downgrade"   // a node runs a newer Kubernetes version than the target
 	CodeTalosUnsupported    Code = "talos-unsupported"      // the Talos version of a node does not support the target Kubernetes version
 	CodeComponentsUnknown   Code = "components-unknown"     // a node does not report which Kubernetes version it runs
-	CodeComponentImage      Code = "component-image"        // a machine config names a Kubernetes image whose tag is not a release version
+	CodeComponentImage      Code = "component-image"        // a machine config names a Kubernetes image whose tag is not a release version, or pins the target to the digest that runs now. A digest pin that is dropped is only a note
 	CodeKubeletSkew         Code = "kubelet-skew"           // a kubelet would be more than three minor versions older than the API server
 	CodeControlPlaneLeftOut Code = "control-plane-left-out" // a control plane is excluded or held
-	CodeObsolete            Code = "obsolete"               // a component has a flag or feature gate that was removed in the target, or a client uses an API that was removed in it
-	CodeObsoleteUnknown     Code = "obsolete-unknown"       // the API server does not report which deprecated APIs are in use
-	CodeManifest            Code = "manifest"               // an object of the Talos bootstrap manifests will be created, changed or deleted, or is skipped
+	CodeObsolete            Code = "obsolete"               // a component has a flag, admission plugin or feature gate that is removed or locked in the target, or a client uses an API that was removed in it
+	CodeObsoleteUnknown     Code = "obsolete-unknown"       // the API server does not report which deprecated APIs are in use. Feature gates that cannot be checked are only a note
+	CodeManifest            Code = "manifest"               // an object of the Talos bootstrap manifests will be created, changed or deleted, or is skipped. An object that the dry run rejects blocks a Kubernetes upgrade
 	CodeVIPMoves            Code = "vip-moves"              // the node holds the VIP, and its kubelet is restarted to hand it over before its API server restarts
 
 	// These codes only appear in a change of machine configs.

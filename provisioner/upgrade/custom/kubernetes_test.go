@@ -188,7 +188,7 @@ func TestAHookRunsAJobAndTakesItAwayAgain(t *testing.T) {
 		}
 	}
 	err = set.After(t.Context(), "noout", "node-1")
-	if err == nil || !strings.HasSuffix(err.Error(), "it failed: Job has reached the specified backoff limit; it said: asking the monitors; no monitor answers") {
+	if err == nil || !strings.HasSuffix(err.Error(), "it failed: Job has reached the specified backoff limit; output: asking the monitors; no monitor answers") {
 		t.Error(err)
 	}
 	if err := set.Before(t.Context(), "hangs", ""); err == nil || !strings.Contains(err.Error(), "timed out") {
