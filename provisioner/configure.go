@@ -83,6 +83,13 @@ func diskID(disk talos.Disk, all []talos.Disk) string {
 	return "a mirror of " + strings.Join(ids, " and ")
 }
 
+func describeDisk(disk talos.Disk, all []talos.Disk) string {
+	if id := diskID(disk, all); id != "" {
+		return disk.DevPath + " (" + id + ")"
+	}
+	return disk.DevPath
+}
+
 // apply sends the config. The step was stored before, so every later process knows that the node
 // may have the config.
 func (n *node) apply(ctx context.Context) (transition, error) {

@@ -73,6 +73,8 @@ type PlanNode struct {
 	Manual bool `json:"manual,omitempty"`
 	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// InstallDisk describes the disk that Talos would be installed on. It is empty if the machine's disks are unknown.
+	InstallDisk string `json:"installDisk,omitempty"`
 	// Lacks names the values without which a new node stops in maintenance.
 	Lacks []string `json:"lacks,omitempty"`
 	// Warnings say what could not be checked, and what else the run would change.

@@ -75,7 +75,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if refusal != nil {
 		return p.refuse(refusal)
 	}
-	m.Declared = declaredVolumes(p.config.Data())
+	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
 	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
 		return p
 	}

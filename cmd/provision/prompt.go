@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,7 +43,11 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 		}
 	}
 	if len(installed) > 0 {
-		say(s.errOut, "Talos will be INSTALLED on a disk of these %d, by their machine configs:\n  %s\n", len(installed), strings.Join(installed, ", "))
+		say(s.errOut, "Talos will be INSTALLED on:\n")
+		disk := func(n provisioner.PlanNode) string { return n.InstallDisk }
+		for _, g := range grouped(installed, disk, func(n provisioner.PlanNode) string { return n.Node }) {
+			say(s.errOut, "  %s: %s\n", foldNames(g.names), cmp.Or(g.key, "the disk that the machine config selects"))
+		}
 	}
 	say(s.errOut, "Continue? Type yes: ")
 	return s.askYes(ctx)
@@ -50,7 +55,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 
 // affected returns the nodes whose machines the plan would power cycle, and those whose disks it would
 // write to.
-func (s *session) affected(plan provisioner.Plan) (cycled, installed []string) {
+func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []provisioner.PlanNode) {
 	for _, n := range plan.Nodes {
 		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > 0
 		if install && !n.Manual {
@@ -64,7 +69,7 @@ func (s *session) affected(plan provisioner.Plan) (cycled, installed []string) {
 			cycled = append(cycled, name)
 		}
 		if n.Until.Installs() && (install || n.Action == provisioner.ActionConfigure) {
-			installed = append(installed, n.Node)
+			installed = append(installed, n)
 		}
 	}
 	return cycled, installed
