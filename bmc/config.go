@@ -21,6 +21,8 @@ type Config struct {
 	// Username and Password belong to a BMC account that may configure boot and power.
 	Username string
 	Password string
+	// PasswordSource tells where the password is from, such as a file. The error of a rejected login names it.
+	PasswordSource string
 	// IPMIPrivilege is the privilege level of an IPMI session: "operator" or "administrator". Empty means
 	// operator, which RecordConsole raises if the BMC demands it. Redfish ignores it.
 	IPMIPrivilege string

@@ -149,6 +149,9 @@ func (c *Client) explain(operation string, err error) error {
 			break
 		}
 	}
+	if errors.Is(err, ErrUnauthorized) && c.cfg.PasswordSource != "" {
+		told.Hint += "; the password is from " + c.cfg.PasswordSource
+	}
 	byHand := ""
 	if strings.HasPrefix(c.endpoint, "http") {
 		byHand = strings.Replace(tryIt, "ADDRESS", c.endpoint, 1)

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/discovery"
 )
@@ -150,8 +152,19 @@ func (d *discoveryResult) printProblems() {
 			say(d.out, "\nnote: BMC %s (%s): %s\n", p.Address, orDash(p.Name), note)
 		}
 	}
+	remedy := func(p discovery.Proposal) string {
+		if told, is := errors.AsType[*bmc.Error](p.Err); is && p.Status == discovery.Refused {
+			return told.Hint
+		}
+		return ""
+	}
+	for _, g := range grouped(d.report.Proposals, remedy, func(p discovery.Proposal) string { return p.Address }) {
+		if g.key != "" {
+			say(d.out, "\n%s: BMC %s: %s\n", discovery.Refused, strings.Join(g.names, ", "), g.key)
+		}
+	}
 	for _, p := range d.report.Proposals {
-		if p.Status == discovery.Refused || p.Status == discovery.Failed {
+		if p.Status == discovery.Refused && remedy(p) == "" || p.Status == discovery.Failed {
 			say(d.out, "\n%s: BMC %s: %v\n", p.Status, p.Address, p.Err)
 		}
 	}

@@ -37,6 +37,14 @@ func BMC(b inventory.BMC) bmc.Config {
 		Address: b.Address, Username: b.Username, Insecure: b.Insecure, CAFile: b.CAFile, Fingerprint: b.Fingerprint,
 		LegacyTLS: b.LegacyTLS, System: b.System, BootMode: b.BootMode, Boot: bmc.BootKind(b.Boot),
 	}
+	switch {
+	case b.PasswordEnv != "":
+		c.PasswordSource = "the environment variable " + b.PasswordEnv
+	case b.PasswordFile != "":
+		c.PasswordSource = "the file " + b.PasswordFile
+	case len(b.PasswordCommand) > 0:
+		c.PasswordSource = "bmc.passwordCommand" // its arguments may be secret (I9)
+	}
 	if slow, err := time.ParseDuration(b.Timeout); err == nil { // the inventory has checked it
 		c.Timeouts = c.Timeouts.Allowing(slow)
 	}
