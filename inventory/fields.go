@@ -85,6 +85,10 @@ var fields = []field{
 		doc: "Accept any certificate. Prefer caFile or fingerprint.",
 	},
 	{
+		path: "bmc.ipmiPrivilege", format: enumerated("operator", "administrator"), example: "administrator", set: func(n *Node, v value) { n.BMC.IPMIPrivilege = v.text },
+		doc: "Privilege level of IPMI sessions. Default: operator, raised to administrator for the console if the BMC requires it.",
+	},
+	{
 		path: "bmc.legacyTLS", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.LegacyTLS = v.flag },
 		doc: "Allow legacy TLS for old BMCs: TLS 1.0 and 1.1, and ciphers without forward secrecy.",
 	},

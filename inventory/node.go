@@ -139,6 +139,7 @@ type BMC struct {
 	PasswordEnv     string   `json:"passwordEnv,omitempty"`
 	PasswordFile    string   `json:"passwordFile,omitempty"`
 	PasswordCommand []string `json:"passwordCommand,omitempty"` // runs without a shell, see Password
+	IPMIPrivilege   string   `json:"ipmiPrivilege,omitempty"`   // operator (default) or administrator
 	Insecure        bool     `json:"insecure,omitempty"`
 	CAFile          string   `json:"caFile,omitempty"`
 	Fingerprint     string   `json:"fingerprint,omitempty"` // SHA-256 of the certificate's public key, hex or base64

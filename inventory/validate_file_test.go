@@ -36,6 +36,7 @@ var fileCases = map[string]fileCase{
 	"BMC with a path":                       {"bmc: {address: bmc-1/redfish, passwordEnv: P}", "1:16: error: bmc.address has a path after the host; … 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11"},
 	"BMC address":                           {"bmc: {address: 'b m c', passwordEnv: P}", "1:16: error: bmc.address is not an address; … 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11"},
 	"bootMode":                              {"bmc: {bootMode: UEFI}", "1:17: error: bmc.bootMode \"UEFI\" … uefi or legacy"},
+	"ipmiPrivilege":                         {"bmc: {ipmiPrivilege: root}", "1:22: error: bmc.ipmiPrivilege \"root\" … operator or administrator"},
 	"arch":                                  {"arch: x86_64", "1:7: error: arch \"x86_64\" … amd64 or arm64"},
 	"list for a value":                      {"ip: [10.0.0.1]", "1:5: error: ip must be one value, not a list; write it on one line, without brackets"},
 	"mapping for a value":                   {"ip: {v4: 10.0.0.1}", "1:5: error: ip must be one value, not a mapping; write it on one line, without brackets"},

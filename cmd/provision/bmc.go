@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
@@ -61,9 +63,21 @@ func (c *bmcCommands) bindFlags(root *cobra.Command) {
 		_, err := time.ParseDuration(v)
 		return err
 	})
+	privilegeFlag(f, &b.IPMIPrivilege, "with --address: ")
 	f.StringVar(&b.System, "system", "", "with --address: Redfish name of the system, if the BMC has several")
 	f.StringVar(&b.BootMode, "boot-mode", "", "with --address: firmware mode of a one-time boot, uefi (default) or legacy")
 	f.StringVar(&c.given.trace, "trace", "", "write every exchange with the BMCs to this file, without passwords and tokens")
+}
+
+// privilegeFlag checks its value early, because discover writes it into node files.
+func privilegeFlag(f *pflag.FlagSet, into *string, scope string) {
+	f.Func("ipmi-privilege", scope+"IPMI privilege `level`, operator (default) or administrator", func(level string) error {
+		if level != "operator" && level != "administrator" {
+			return errors.New("use operator or administrator")
+		}
+		*into = level
+		return nil
+	})
 }
 
 // exitOfBMC says what the exit statuses of the commands of `provision bmc` mean.

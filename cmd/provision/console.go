@@ -78,7 +78,11 @@ func accessTo(c bmc.Console, at *url.URL, t outofband.Target) consoleAccess {
 	case c.Via == "SSH":
 		access.words = []string{"ssh", "-p", strconv.Itoa(cmp.Or(c.Port, 22)), user + "@" + at.Hostname()}
 	case c.Via == "IPMI":
-		access.words = []string{"ipmitool", "-I", "lanplus", "-H", at.Hostname(), "-p", strconv.Itoa(cmp.Or(c.Port, 623)), "-U", user, "-a", "sol", "activate"}
+		access.words = []string{"ipmitool", "-I", "lanplus", "-H", at.Hostname(), "-p", strconv.Itoa(cmp.Or(c.Port, 623)), "-U", user}
+		if level := t.BMC.IPMIPrivilege; level != "" { // ipmitool's default is administrator
+			access.words = append(access.words, "-L", strings.ToUpper(level))
+		}
+		access.words = append(access.words, "-a", "sol", "activate")
 		access.Leave = "~." // ipmitool(1), ESCAPE SEQUENCES
 	default:
 		access.words = []string{strings.ToLower(c.Via), at.Hostname(), strconv.Itoa(cmp.Or(c.Port, 23))}

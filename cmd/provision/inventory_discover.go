@@ -22,6 +22,7 @@ import (
 // discoverFlags are the flags of `inventory discover`.
 type discoverFlags struct {
 	bmcs, username, passwordEnv, passwordFile, caFile, nameFormat string
+	privilege                                                     string
 	port                                                          uint16
 	timeout                                                       time.Duration
 	insecure, write, install                                      bool
@@ -77,6 +78,7 @@ func (f *discoverFlags) addBMCFlags(p *pflag.FlagSet) {
 	p.StringVar(&f.passwordFile, "password-file", "", "file that holds the password")
 	p.StringVar(&f.caFile, "ca-file", "", "PEM file of the CA that signed the BMC certificates")
 	p.BoolVar(&f.insecure, "insecure", false, "accept any certificate")
+	privilegeFlag(p, &f.privilege, "")
 	p.DurationVar(&f.timeout, "timeout", 3*time.Second, "connection timeout per address")
 }
 
@@ -225,6 +227,7 @@ func isRegular(name string) bool {
 // applyTo returns the settings of a BMC from the inventory, with those of the flags in their place.
 func (f discoverFlags) applyTo(b inventory.BMC) inventory.BMC {
 	b.Username = cmp.Or(f.username, b.Username)
+	b.IPMIPrivilege = cmp.Or(f.privilege, b.IPMIPrivilege)
 	if f.passwordEnv != "" || f.passwordFile != "" {
 		b.PasswordEnv, b.PasswordFile, b.PasswordCommand = f.passwordEnv, f.passwordFile, nil
 	}
@@ -243,6 +246,7 @@ func (f discoverFlags) newFields(defaults inventory.BMC) []discovery.Field {
 		{"bmc.username", b.Username, defaults.Username},
 		{"bmc.passwordEnv", b.PasswordEnv, defaults.PasswordEnv},
 		{"bmc.passwordFile", b.PasswordFile, defaults.PasswordFile},
+		{"bmc.ipmiPrivilege", b.IPMIPrivilege, defaults.IPMIPrivilege},
 		{"bmc.insecure", strconv.FormatBool(b.Insecure), strconv.FormatBool(defaults.Insecure)},
 		{"bmc.caFile", b.CAFile, defaults.CAFile},
 	} {

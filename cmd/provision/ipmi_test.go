@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +78,33 @@ func TestDiscoverAsksByIPMIOnlyWhereItIsTold(t *testing.T) {
 	if text := textOf(t, file); !strings.Contains(text, "ipmi://"+second.String()) || !strings.Contains(text, f.Machines()[1].Hardware.BoardSerial) || strings.Contains(text, "uuid") {
 		t.Errorf("it wrote:\n%s", text)
 	}
+}
+
+func TestThePrivilegeLevelReachesTheBMC(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, fleet.Config{Nodes: 1, TimeScale: 0.01, Adjust: byIPMI(t)})
+	file := filepath.Join(folderOf(f), "nodes/demo/node-01.yaml")
+	address := regexp.MustCompile(`ipmi://[\d.:]+`).FindString(textOf(t, file))
+	edit(t, f, "nodes/_defaults.yaml", "bmc:\n", "bmc:\n  ipmiPrivilege: administrator\n")
+	r, _ := install(t, f)
+	r.says(t, exitDone)
+	provision(t, onFleet(f, "node-01", "info")...).says(t, exitDone)
+	console := []string{"console", "node-01", "--config", f.ConfigFile(), "--cluster", "demo"}
+	provision(t, console...).says(t, exitDone, "-L ADMINISTRATOR")
+	discover := []string{"inventory", "discover", "--config", f.ConfigFile(), "--cluster", "demo", "--bmc", address}
+	provision(t, discover...).says(t, exitDone)
+	adHoc := []string{"bmc", "info", "--address", address, "--username", "provisioner", "--password-file", filepath.Join(folderOf(f), "bmc-password"), "--ipmi-privilege"}
+	provision(t, append(adHoc, "administrator")...).says(t, exitDone)
+	provision(t, append(adHoc, "root")...).says(t, exitUsage, "--ipmi-privilege")
+	if log := f.Machines()[0].IPMILog(); !strings.Contains(log, "max priv 4") || strings.Contains(log, "max priv 3") {
+		t.Errorf("not every session had level 4: %q", regexp.MustCompile(`max priv .`).FindAllString(log, -1))
+	}
+
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	provision(t, append(discover, "--ipmi-privilege", "operator", "--write")...).says(t, exitDone)
+	provision(t, console...).says(t, exitDone, "-L OPERATOR") // the new file overrides the defaults
 }
 
 func TestAFailedBootShowsTheLastLinesOfTheConsole(t *testing.T) {

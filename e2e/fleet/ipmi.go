@@ -60,3 +60,6 @@ func (m *Machine) bootDevice() string {
 	}
 	return ipmisim.None
 }
+
+// IPMILog returns what the machine's ipmi_sim has printed.
+func (m *Machine) IPMILog() string { return m.ipmi.Log() }

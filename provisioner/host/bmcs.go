@@ -35,7 +35,7 @@ func (h *Host) dial(ctx context.Context, n inventory.Node) (provisioner.BMC, err
 func BMC(b inventory.BMC) bmc.Config {
 	c := bmc.Config{
 		Address: b.Address, Username: b.Username, Insecure: b.Insecure, CAFile: b.CAFile, Fingerprint: b.Fingerprint,
-		LegacyTLS: b.LegacyTLS, System: b.System, BootMode: b.BootMode, Boot: bmc.BootKind(b.Boot),
+		LegacyTLS: b.LegacyTLS, System: b.System, BootMode: b.BootMode, Boot: bmc.BootKind(b.Boot), IPMIPrivilege: b.IPMIPrivilege,
 	}
 	switch {
 	case b.PasswordEnv != "":
