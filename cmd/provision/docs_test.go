@@ -33,12 +33,12 @@ func TestMistakesInTheConfigurationAreToldByFileAndLine(t *testing.T) {
 		text string
 		want []string
 	}{
-		"unknown key":     {"dhcp:\n  mod: server\n", []string{"provision.yaml:2:3: dhcp.mod is no setting; did you mean mode?"}},
-		"odd key":         {"client: {zzz: 1}\n", []string{"provision.yaml:1:10: client.zzz is no setting; there are server, tokenFile"}},
+		"unknown key":     {"dhcp:\n  mod: server\n", []string{"provision.yaml:2:3: unknown key dhcp.mod; did you mean dhcp.mode?"}},
+		"odd key":         {"client: {zzz: 1}\n", []string{"provision.yaml:1:10: unknown key client.zzz;", "server, tokenFile"}},
 		"no settings":     {"network: eno1\n", []string{"provision.yaml:1:10: network takes settings of its own: interface, interfaces, address"}},
 		"no unit":         {"budgets: {bootTimeout: 15}\n", []string{`provision.yaml:1:24: budgets.bootTimeout is "15": write a time with its unit, such as 15m`}},
 		"half a range":    {"dhcp:\n  subnets:\n  - {cidr: 10.0.0.0/24, range: 10.0.0.100-120}\n", []string{`provision.yaml:3:32: dhcp.subnets[0].range is "10.0.0.100-120": write two whole addresses`}},
-		"all at once":     {"state: [a]\nnetwrk: {}\n", []string{"provision.yaml:1:8: state is ", "provision.yaml:2:1: netwrk is no setting; did you mean network?"}},
+		"all at once":     {"state: [a]\nnetwrk: {}\n", []string{"provision.yaml:1:8: state is ", "provision.yaml:2:1: unknown key netwrk; did you mean network?"}},
 		"broken":          {"dhcp: {\n", []string{"provision.yaml:"}},
 		"twice":           {"state: a\nstate: b\n", []string{"provision.yaml:2: mapping key"}},
 		"bad range":       {"dhcp:\n  subnets:\n  - {cidr: 10.0.0.0/24, range: 10.0.0.9}\n", []string{"provision.yaml", "10.0.0.9", "two whole addresses"}},

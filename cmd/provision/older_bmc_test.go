@@ -62,7 +62,7 @@ func TestABMCWithoutALicenceHasAnswered(t *testing.T) {
 	body := redfishtest.ErrorBody("Base.v1_4_0.GeneralError", "Base.v1_4_0.OemLicenseNotPassed", "Not licensed to perform this request.")
 	f.Machines()[0].BMC().Inject(redfishtest.Fault{Path: "/redfish/v1/Systems/**", Action: redfishtest.Respond(http.StatusForbidden, body)})
 	r := discover(t, f)
-	if r.says(t, exitFailed, "licence", "IPMI"); strings.Contains(r.err, "no BMC answered") {
+	if r.says(t, exitFailed, "licence", "IPMI"); strings.Contains(r.err, "check --bmc") {
 		t.Error(r.err)
 	}
 }

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/internal/yamlhint"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
@@ -25,13 +26,20 @@ func (c *File) readFile(file string) (places, error) {
 	if file == "" {
 		return nil, nil
 	}
-	f, err := os.Open(file)
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-	defer func() { _ = f.Close() }()
+	found, err := c.decode(file, text)
+	if err != nil {
+		return nil, cmp.Or(invisibleIn(file, text), err)
+	}
+	return found, nil
+}
+
+func (c *File) decode(file string, text []byte) (places, error) {
 	var document yaml.Node
-	switch err := yaml.NewDecoder(f).Decode(&document); {
+	switch err := yaml.NewDecoder(bytes.NewReader(text)).Decode(&document); {
 	case errors.Is(err, io.EOF): // an empty file means that everything has its default
 		return nil, nil
 	case err != nil:
@@ -186,11 +194,7 @@ func (r *configReader) settings(n *yaml.Node, t reflect.Type, above string) {
 		key := strings.TrimPrefix(above+"."+name.Value, ".")
 		at := slices.Index(keysOf(t), name.Value)
 		if at < 0 {
-			hint := "there are " + strings.Join(keysOf(t), ", ")
-			if near := inventory.Nearest(name.Value, keysOf(t)); near != "" {
-				hint = "did you mean " + near + "?"
-			}
-			r.mistake(name, "%s is no setting; %s", key, hint)
+			r.mistake(name, "unknown key %s; %s", key, yamlhint.Key(above, name.Value, keyPaths(reflect.TypeFor[File](), "")))
 			continue
 		}
 		r.read(value, t.Field(at).Type, key)

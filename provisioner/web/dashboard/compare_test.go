@@ -27,7 +27,7 @@ func TestWhatObserversSayIsComparedInWords(t *testing.T) {
 		want                     []string
 	}{
 		{"all agree", facts("A1B2C3", "", "", ""), facts("a1b2c3 ", "", "", ""), facts("A1B2C3", "", "", ""), []string{"Serial A1B2C3 a1b2c3 A1B2C3 – = equal", "BMC : it is the node's machine: serial"}},
-		{"another serial", facts("A1B2C3", "", "", ""), facts("X9Y8Z7", "", "", ""), facts("", "", "", ""), []string{"Serial A1B2C3 X9Y8Z7 – – ≠ different", "this is another machine"}},
+		{"another serial", facts("A1B2C3", "", "", ""), facts("X9Y8Z7", "", "", ""), facts("", "", "", ""), []string{"Serial A1B2C3 X9Y8Z7 – – ≠ different", "different machine"}},
 		{"the inventory names the board", facts("BRD0001", "", "", ""), facts("CHS0001", "BRD0001", "", ""), facts("", "", "", ""), []string{"= equal to its board serial", "Board serial – BRD0001 – – only the BMC reports it"}},
 		{"a UUID in both byte orders", facts("", "", uuid, ""), facts("", "", swapped, ""), facts("", "", "", ""), []string{"UUID " + uuid + " " + swapped + " – – = equal"}},
 		{"a placeholder", facts("", "", "", ""), facts("To be filled by O.E.M.", "", "", ""), facts("", "", "", ""), []string{"a placeholder: it identifies nothing"}},
