@@ -17,21 +17,6 @@ func givenFlags(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// checkAbandonFlags refuses the flags that --abandon would ignore. The hooks that it still runs use --kubeconfig.
-func checkAbandonFlags(cmd *cobra.Command) error {
-	if abandon, err := cmd.Flags().GetBool("abandon"); !abandon {
-		return err
-	}
-	ignored := slices.DeleteFunc(givenFlags(cmd), func(name string) bool {
-		global := cmd.Root().PersistentFlags().Lookup(name) != nil && !slices.Contains([]string{"node", "selector", "exclude"}, name)
-		return global || slices.Contains([]string{"abandon", "yes", "kubeconfig"}, name)
-	})
-	if len(ignored) > 0 {
-		return usageError("--abandon applies to the whole unfinished run, and changes no node: omit --%s", strings.Join(ignored, ", --"))
-	}
-	return nil
-}
-
 // checkContinueFlags refuses the flags that the unfinished rollout would ignore. Only the plan tells its kind, because
 // `provision upgrade --continue` resumes every kind.
 func checkContinueFlags(plan upgrade.Plan, given []string) error {

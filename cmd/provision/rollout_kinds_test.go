@@ -50,7 +50,7 @@ func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.
 				provision(t, slices.Concat(command, site, []string{"--continue", "--yes"})...).says(t, exitRefused, run.ID)
 			}
 			if kind != stored && command[0] != "upgrade" {
-				provision(t, slices.Concat(strings.Fields(rollout.Of(kind).Command), site, []string{"--abandon"})...).says(t, exitRefused, run.ID)
+				provision(t, slices.Concat(command, site, []string{"--abandon"})...).says(t, exitRefused, run.ID)
 			}
 		}
 		s.withState(func(state *store.Store) error {

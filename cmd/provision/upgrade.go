@@ -60,7 +60,7 @@ and after each node.
 
 The first failure stops the run. --continue resumes it, even after provision was
 killed. The target is kept, but other flags must be repeated. A flag that cannot take
-effect with --continue or --abandon is refused.
+effect with --continue is refused.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (--continue resumes the run).`,
@@ -127,9 +127,6 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 
 // upgrade plans an upgrade and, unless --dry-run is given, carries it out.
 func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
-	if err := checkAbandonFlags(cmd); err != nil {
-		return err
-	}
 	ctx := cmd.Context()
 	s, err := a.openForCluster(ctx)
 	if err != nil {
