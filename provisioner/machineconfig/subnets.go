@@ -56,7 +56,8 @@ func (c Cluster) SubnetPatch(versionContract string) string {
 			text += fmt.Sprintf("%s%s: [%q]\n", indent, subnet[0], subnet[1])
 		}
 	}
-	return "# The subnets cannot be changed once the cluster is running.\n" + text
+	// `cluster init` compares existing files with this text to detect edits, so it must not be reworded.
+	return "# The subnets cannot be changed once the cluster runs.\n" + text
 }
 
 // around returns the subnet that contains an address, or "".
