@@ -14,14 +14,15 @@ import (
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
 	"github.com/talos-provision/provision/e2e/ipmisim"
-	"github.com/talos-provision/provision/e2e/ipmisim/embedded"
+	"github.com/talos-provision/provision/internal/ipmitest"
+	"github.com/talos-provision/provision/internal/ipmitest/embedded"
 )
 
 // board is an embedded BMC, with the privilege levels that each login has requested.
 type board struct {
 	embedded.BMC
 	cfg           Config
-	responses     ipmisim.Fault
+	responses     ipmitest.Fault
 	opened, named []byte // in Open Session, and in RAKP 1
 }
 
@@ -49,7 +50,7 @@ func (b *board) pool(t *testing.T) *Pool {
 		}
 		return [][]byte{datagram}
 	}
-	return &Pool{DialContext: ipmisim.Network{Requests: watch, Responses: b.responses}.Over(b.Dial)}
+	return &Pool{DialContext: ipmitest.Network{Requests: watch, Responses: b.responses}.Over(b.Dial)}
 }
 
 func (b *board) login(t *testing.T) error {
@@ -85,7 +86,7 @@ func TestI10StrayDatagramsNeitherFailNorRepeatALogin(t *testing.T) {
 		padded[int(datagram[14])-1] ^= 0x80 // in CBC, this flips a bit of the pad length
 		return [][]byte{short, padded, datagram}
 	}
-	for name, fault := range map[string]ipmisim.Fault{"duplicated": ipmisim.Duplicate, "late": ipmisim.Replay, "foreign": foreign, "damaged": damaged} {
+	for name, fault := range map[string]ipmitest.Fault{"duplicated": ipmitest.Duplicate, "late": ipmitest.Replay, "foreign": foreign, "damaged": damaged} {
 		for password, want := range map[string]error{"hunter2": nil, "wrong": ErrUnauthorized} {
 			onBoard(t, name+"/"+password, func(t *testing.T, b *board) {
 				b.responses, b.cfg.Password = fault, password
@@ -214,7 +215,7 @@ func TestAnUnusablePrivilegeLevelNamesItsSetting(t *testing.T) {
 func TestLateDatagramsDoNotRepeatConsoleOutput(t *testing.T) {
 	t.Parallel()
 	s, accept := withSerialPort(t)
-	c := dialIPMI(t, &Pool{DialContext: ipmisim.Network{Responses: ipmisim.Replay}.Over(new(net.Dialer).DialContext)}, s.config())
+	c := dialIPMI(t, &Pool{DialContext: ipmitest.Network{Responses: ipmitest.Replay}.Over(new(net.Dialer).DialContext)}, s.config())
 	defer c.RecordConsole(t.Context())()
 	line, want := accept(), []string{"one", "two", "three", "four"}
 	for i, word := range want {

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/e2e/ipmisim"
-	"github.com/talos-provision/provision/e2e/ipmisim/embedded"
+	"github.com/talos-provision/provision/internal/ipmitest"
+	"github.com/talos-provision/provision/internal/ipmitest/embedded"
 	"github.com/talos-provision/provision/provisioner/internal/power"
 )
 
@@ -18,26 +18,26 @@ func TestIPMIKeepsTheContractWhicheverDatagramIsDisturbed(t *testing.T) {
 	all := maps.Clone(honesty)
 	maps.Copy(all, contract)
 	for name, check := range all {
-		run := func(fault string, network ipmisim.Network) {
+		run := func(fault string, network ipmitest.Network) {
 			t.Run(name+"/"+fault, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { embeddedIPMI(network).keeps(t, check) })
 			})
 		}
 		datagrams := 0
-		run("intact", ipmisim.Network{Requests: func(d []byte, _ [][]byte) [][]byte { datagrams++; return [][]byte{d} }})
-		run("all duplicated", ipmisim.Network{Requests: ipmisim.Duplicate, Responses: ipmisim.Duplicate})
+		run("intact", ipmitest.Network{Requests: func(d []byte, _ [][]byte) [][]byte { datagrams++; return [][]byte{d} }})
+		run("all duplicated", ipmitest.Network{Requests: ipmitest.Duplicate, Responses: ipmitest.Duplicate})
 		for n := range datagrams {
-			for kind, fault := range map[string]ipmisim.Fault{
-				"duplicated": ipmisim.Only(n, ipmisim.Duplicate), "lost": ipmisim.Only(n, ipmisim.Lose), "overtaken": ipmisim.Overtake(n),
+			for kind, fault := range map[string]ipmitest.Fault{
+				"duplicated": ipmitest.Only(n, ipmitest.Duplicate), "lost": ipmitest.Only(n, ipmitest.Lose), "overtaken": ipmitest.Overtake(n),
 			} {
-				run(fmt.Sprintf("request %d %s", n, kind), ipmisim.Network{Requests: fault})
-				run(fmt.Sprintf("response %d %s", n, kind), ipmisim.Network{Responses: fault})
+				run(fmt.Sprintf("request %d %s", n, kind), ipmitest.Network{Requests: fault})
+				run(fmt.Sprintf("response %d %s", n, kind), ipmitest.Network{Responses: fault})
 			}
 		}
 	}
 }
 
-func embeddedIPMI(network ipmisim.Network) driver {
+func embeddedIPMI(network ipmitest.Network) driver {
 	return driver{open: func(t *testing.T, m *redfishtest.NullMachine, permit func() error) power.Client {
 		b := &embedded.BMC{Config: board(t, m)}
 		b.Start(t)

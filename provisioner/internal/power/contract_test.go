@@ -12,8 +12,9 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/ipmisim"
-	"github.com/talos-provision/provision/e2e/ipmisim/embedded"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/ipmitest"
+	"github.com/talos-provision/provision/internal/ipmitest/embedded"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/power"
@@ -44,12 +45,12 @@ var drivers = map[string]driver{
 		must(t, err)
 		return c
 	}},
-	"IPMI":                           simulatedIPMI(ipmisim.Network{}),
-	"IPMI with duplicated responses": simulatedIPMI(ipmisim.Network{Responses: ipmisim.Duplicate}),
-	"IPMI with late responses":       simulatedIPMI(ipmisim.Network{Responses: ipmisim.Replay}),
+	"IPMI":                           simulatedIPMI(ipmitest.Network{}),
+	"IPMI with duplicated responses": simulatedIPMI(ipmitest.Network{Responses: ipmitest.Duplicate}),
+	"IPMI with late responses":       simulatedIPMI(ipmitest.Network{Responses: ipmitest.Replay}),
 }
 
-func simulatedIPMI(network ipmisim.Network) driver {
+func simulatedIPMI(network ipmitest.Network) driver {
 	return driver{open: func(t *testing.T, m *redfishtest.NullMachine, permit func() error) power.Client {
 		needs.Program(t, ipmisim.Name, ipmisim.Folder())
 		s, err := ipmisim.Start(t.Context(), board(t, m))
@@ -76,7 +77,7 @@ func board(t *testing.T, m *redfishtest.NullMachine) ipmisim.Config {
 	}
 }
 
-func dial(t *testing.T, through ipmisim.Dialer, address string, permit func() error) power.Client {
+func dial(t *testing.T, through ipmitest.Dialer, address string, permit func() error) power.Client {
 	t.Helper()
 	timeouts := bmc.Timeouts{Poll: 10 * time.Millisecond}
 	if address == embedded.URL { // its time is simulated

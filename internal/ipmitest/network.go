@@ -1,4 +1,5 @@
-package ipmisim
+// Package ipmitest injects faults between an IPMI client and its BMC.
+package ipmitest
 
 import (
 	"bytes"
