@@ -42,7 +42,7 @@ func parseAddress(text string) (address, error) {
 		return address{}, fmt.Errorf("the Git remote URL at %s has a query or a fragment: remove it, and use a token file", a)
 	}
 	if _, hasPassword := u.User.Password(); hasPassword || u.Scheme == schemeHTTPS && u.User != nil {
-		return address{}, fmt.Errorf("the Git remote URL at %s contains credentials: remove it, and use a token file or a key file", a)
+		return address{}, fmt.Errorf("the Git remote URL at %s contains credentials: remove them, and use a token file or a key file", a)
 	}
 	switch u.Scheme {
 	case schemeSSH:

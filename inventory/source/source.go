@@ -229,7 +229,7 @@ func (s *Source) restore(ctx context.Context) {
 	}
 	generation, err := s.judge(timed, c)
 	if err != nil {
-		s.options.Log.Warn("the last good inventory cannot be used any more", "source", s.name, "generation", c.id, "error", err)
+		s.options.Log.Warn("the last good inventory is no longer usable", "source", s.name, "generation", c.id, "error", err)
 		return
 	}
 	generation.Restored = true

@@ -25,7 +25,7 @@ func (d *Daemon) KernelLog(ctx context.Context, cluster, node string) ([]string,
 	}
 	host := cmp.Or(record.Address, n.IP)
 	if host == "" {
-		return nil, web.Unavailable(errors.New("the node's address is unknown yet"), "retry when it has booted")
+		return nil, web.Unavailable(errors.New("the node's address is not known yet"), "retry when it has booted")
 	}
 	lines, err := l.controller.KernelLog(ctx, n, host)
 	if err != nil {

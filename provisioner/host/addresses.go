@@ -18,7 +18,7 @@ func Owners(nodes []inventory.Node) map[netip.Addr]string {
 	for _, n := range nodes {
 		bmc, _, _ := strings.Cut(n.BMC.Key(), " ")
 		for _, a := range []struct{ text, owner string }{
-			{n.Gateway, "a gateway"}, {n.DNS0, "a DNS server"}, {n.DNS1, "a DNS server"}, {n.NTP, "a NTP server"},
+			{n.Gateway, "a gateway"}, {n.DNS0, "a DNS server"}, {n.DNS1, "a DNS server"}, {n.NTP, "an NTP server"},
 			{n.VIP, "the VIP of " + n.Cluster}, {bmc, "the BMC of " + n.ID()}, {n.IP, n.ID()},
 		} {
 			if ip, err := netip.ParseAddr(a.text); err == nil {

@@ -114,7 +114,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} have failed'
-      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do. The alert resolves when the nodes have been retry successfully, or have left the inventory.'
+      description: '`provision status --cluster {{ $labels.cluster }}` shows why each node failed and what to do. The alert resolves when the nodes have been retried successfully, or have left the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed
   - alert: ProvisionNodeStuck
     expr: max by (cluster, state) (provision_node_longest_in_state_seconds{state=~"PowerCycled|Booting|Maintenance|Configured|Installed"}) > 3600

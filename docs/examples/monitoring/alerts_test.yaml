@@ -299,7 +299,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '3 nodes of prod have failed'
-        description: '`provision status --cluster prod` shows why each node failed and what to do. The alert resolves when the nodes have been retry successfully, or have left the inventory.'
+        description: '`provision status --cluster prod` shows why each node failed and what to do. The alert resolves when the nodes have been retried successfully, or have left the inventory.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodesfailed'
 - name: nodes that came up
   interval: 1m
