@@ -25,10 +25,11 @@ import (
 // nodePatch returns a patch template with what differs between nodes. Kernel arguments only apply
 // to the boot from the network, so without this patch an installed node would use DHCP.
 func nodePatch(contract *config.VersionContract) []byte {
-	return fmt.Appendf(nil, `# This patch is generated from the inventory for each node. It sets the hostname, the NIC or bond,
-# VLAN, MTU, address, gateway, VIP, DNS and time servers, and the install disk.
-# The version is the one that the configs next to it were generated for. An upgrade does not change it.
-# Put your own settings into another file in configPatches.
+	// `cluster init` refuses to update a cluster with an edited copy if this text has changed, so it must not be reworded.
+	return fmt.Appendf(nil, `# This patch is made from the inventory for each node. It sets the hostname, the card or bond,
+# VLAN, MTU, address, gateway, virtual IP, DNS and time servers, and the install disk.
+# The version is the one that the configs beside it were generated for. An upgrade leaves it as it is.
+# Put your own settings into another file of configPatches.
 {{ nodePatch "v%d.%d" }}
 `, contract.Major, contract.Minor)
 }
