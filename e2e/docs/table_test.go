@@ -7,6 +7,7 @@ var rules = []rule{
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
 
 	{page: "docs/managed-from-git.md", match: re(`.*`), way: elsewhere, by: "TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit"},
+	{page: "README.md", match: re(`provision (plan|config diff)`), way: elsewhere, by: "TestTheReadmeShowsRealFilesAndOutput"},
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
 	// Replaced programs stand for those that would change the host during the installation.
@@ -111,7 +112,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision inventory list`), way: executed, says: `k8s-prod +node-04`},
 	{match: re(`provision inventory list --exclude node-9`), way: executed, status: 2, says: `no node is called node-9: did you mean node-0`},
 	{match: re(`provision inventory show --node \S+`), way: executed, says: `bmc\.address`},
-	{match: re(`provision inventory schema > nodes/inventory\.schema\.json`), way: executed, after: `grep -q talosVersion nodes/inventory.schema.json`},
+	{match: re(`provision init --schemas`), way: executed, after: `grep -q talosVersion inventory.schema.json && grep -q autoUpgrade provision.schema.json`},
 
 	// Clusters.
 	// Nodes on loopback addresses need an endpoint of their own.
@@ -119,7 +120,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 		as: `${0} --control-planes 'node-[01-03]' --endpoint https://k8s.example.com:6443 --install-disk auto`},
 	{match: re(`provision cluster init k8s-prod`), way: elsewhere, by: "TestClusterInitProposesEveryAnswer"},
 	{page: "docs/migration.md", match: re(`provision (cluster adopt|cluster health|config diff --cluster) k8s-prod.*`), way: elsewhere, by: "TestARunningClusterIsAdoptedWithItsBMCsAndNotTouched"},
-	{match: re(`provision cluster kubeconfig k8s-prod --out ~/\.kube/config --merge`), way: executed, before: `mkdir -p ~/.kube`},
+	{match: re(`provision cluster kubeconfig k8s-prod --merge`), way: executed, as: `KUBECONFIG= ${0}`, after: `grep -q k8s-prod ~/.kube/config`},
 	{match: re(`provision cluster kubeconfig k8s-prod`), way: executed},
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},
 	{match: re(`provision cluster health k8s-prod`), way: executed, says: `is healthy`},
