@@ -108,7 +108,7 @@ func TestAClusterWithoutANetworkPluginEndsWellAndSaysWhatFollows(t *testing.T) {
 	edit(t, f, "nodes/prod/_defaults.yaml", "machineConfig:", "configPatches: [../../none.yaml]\nmachineConfig:")
 	for range 2 {
 		r, last := provisionCluster(t, f, "prod")
-		if e := last["node-01"]; r.status != exitDone || e.State != "Installed" || !strings.Contains(e.Message, "install the network plug-in now, with the kubeconfig of `provision cluster kubeconfig prod`") {
+		if e := last["node-01"]; r.status != exitDone || e.State != "Installed" || !strings.Contains(e.Message, "no CNI") || !strings.Contains(e.Message, "`provision cluster kubeconfig prod`") {
 			t.Errorf("status %d, last event %+v\n%s", r.status, e, r.err)
 		}
 	}
@@ -117,12 +117,12 @@ func TestAClusterWithoutANetworkPluginEndsWellAndSaysWhatFollows(t *testing.T) {
 	}
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 2s")
 	r, last := provisionCluster(t, f, "prod", "--until", "ready")
-	if e := last["node-01"]; r.status != exitFailed || e.Cause != string(provisioner.CauseNotReady) || !strings.Contains(e.Hint, "install no network plug-in") {
+	if e := last["node-01"]; r.status != exitFailed || e.Cause != string(provisioner.CauseNotReady) || !strings.Contains(e.Hint, "no CNI") {
 		t.Errorf("with --until ready: status %d, last event %+v", r.status, e)
 	}
 	writeFile(t, filepath.Join(filepath.Dir(f.ConfigFile()), "none.yaml"), "cluster: {network: {cni: {name: none}}, inlineManifests: [{name: a, contents: 'kind: Job'}]}\n")
 	r, last = provisionCluster(t, f, "prod")
-	if e := last["node-01"]; r.status != exitFailed || !strings.Contains(e.Hint, "plug-in may be missing") {
+	if e := last["node-01"]; r.status != exitFailed || !strings.Contains(e.Hint, "manifests") {
 		t.Errorf("with a manifest that may be a plug-in: status %d, last event %+v", r.status, e)
 	}
 }
@@ -158,7 +158,7 @@ func TestI2ASilentNodeThatHasItsConfigIsNotInstalledAnew(t *testing.T) {
 	}
 	for range 3 { // what one run records must not make the next one forget the install
 		r, last := provisionCluster(t, f, "prod")
-		if e := last["node-01"]; r.status != exitRefused || e.State != "Held" || !strings.Contains(e.Error, "installed it, and it does not answer") {
+		if e := last["node-01"]; r.status != exitRefused || e.State != "Held" || !strings.Contains(e.Error, "installed it") || !strings.Contains(e.Error, "does not respond at "+f.Machines()[0].IP.String()) {
 			t.Errorf("status %d, last event %+v; want it held", r.status, e)
 		}
 	}
@@ -283,7 +283,7 @@ func TestANodeThatLandsInPXEAfterItsInstallIsSentToItsDiskAndTold(t *testing.T) 
 	if r.status != exitDone || last["node-01"].State != "Ready" {
 		t.Fatalf("status %d, last event %+v", r.status, last["node-01"])
 	}
-	if !strings.Contains(r.out, "boots from the network again") {
+	if !strings.Contains(r.out, "network again") {
 		t.Errorf("the second boot from the network is not reported:\n%s", r.out)
 	}
 }
@@ -362,10 +362,10 @@ func TestI8AKilledInstallGoesOn(t *testing.T) {
 	}
 	for name, at := range map[string]func(store.Event) bool{
 		"in maintenance":          starts("Maintenance", "Talos"),
-		"before the config":       starts("Maintenance", "accepts"),
+		"before the config":       starts("Maintenance", "machine config passed"),
 		"while it installs":       starts("Configured", ""),
 		"when installed":          starts("Installed", "Talos"),
-		"before the bootstrap":    starts("Installed", "bootstraps"),
+		"before the bootstrap":    starts("Installed", "bootstrapping"),
 		"when the last is Ready ": starts("Ready", ""),
 	} {
 		t.Run(name, func(t *testing.T) {

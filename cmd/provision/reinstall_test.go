@@ -68,7 +68,7 @@ func TestI13ControlPlanesAreReinstalledOneAtATime(t *testing.T) {
 	t.Parallel()
 	f := readyCluster(t, nil, fleet.Cluster{Name: "prod", ControlPlanes: 3})
 	for name, n := range planned(t, f, "prod", "--reinstall", "node-01,node-02", "--no-drain") {
-		if want := name != "node-03"; strings.Contains(n.Reason, "taken out of etcd first") != want {
+		if want := name != "node-03"; strings.Contains(n.Reason, "etcd first") != want {
 			t.Errorf("%s is planned %s: %s", name, n.Action, n.Reason)
 		}
 	}
@@ -82,18 +82,21 @@ func TestI13ControlPlanesAreReinstalledOneAtATime(t *testing.T) {
 	if n := bootstraps(f); n != 1 {
 		t.Errorf("etcd was bootstrapped %d times, want once, because it ran all the time", n)
 	}
-	away := "" // the control plane that is away
+	away, left := "", 0 // the control plane that is away, and how many have left etcd
 	for line := range strings.Lines(r.out) {
 		e := eventOf(t, line)
 		switch {
-		case strings.Contains(e.Message, "took it out of etcd"):
+		case strings.Contains(e.Message, "removed it from etcd"):
 			if away != "" {
 				t.Errorf("%s left etcd while %s was away", e.Node, away)
 			}
-			away = e.Node
+			away, left = e.Node, left+1
 		case e.State == "Ready" && e.Node == away:
 			away = ""
 		}
+	}
+	if left != 2 {
+		t.Errorf("%d control planes left etcd, want 2", left)
 	}
 }
 
@@ -123,7 +126,7 @@ func TestI13ControlPlanesWithoutStaticAddressesAreAskedToo(t *testing.T) {
 	for _, m := range f.Machines() {
 		edit(t, f, "nodes/prod/"+m.Name+".yaml", "ip: "+m.IP.String()+"\n", "")
 	}
-	if n := planned(t, f, "prod", "--reinstall", "node-01", "--no-drain")["node-01"]; !strings.Contains(n.Reason, "taken out of etcd first") {
+	if n := planned(t, f, "prod", "--reinstall", "node-01", "--no-drain")["node-01"]; !strings.Contains(n.Reason, "etcd first") {
 		t.Errorf("node-01 is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}
 }

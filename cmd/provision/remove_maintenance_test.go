@@ -59,7 +59,7 @@ func TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes(t *testing.T) 
 	}
 	want := [][]string{
 		{"STATE, EPHEMERAL on /dev/vda", "ETCD on /dev/vdb"},
-		{"Talos " + after + " on /dev/vda", "EFI, META, archive (a user's volume) on /dev/vda", "vault (a user's volume) on /dev/vdb"},
+		{"Talos " + after + " on /dev/vda", "EFI, META, archive (user volume) on /dev/vda", "vault (user volume) on /dev/vdb"},
 	}
 	if diff := cmp.Diff(want, [][]string{plan.Destroys, plan.Keeps}); diff != "" {
 		t.Errorf("destroyed and kept (-want +got):\n%s", diff)
@@ -144,7 +144,7 @@ func TestI16AResetRefusesWhatItCannotKeep(t *testing.T) {
 func TestI8AKilledResetGoesOnAndNeverBecomesAWipe(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
-	for _, at := range []string{"remove it from etcd", "wait until it answers in maintenance mode", "note that"} {
+	for _, at := range []string{"remove it from etcd", "wait until", "record that"} {
 		p := startCommand(t, "remove", "node-03", "--config", s.ConfigFile(), "--cluster", "prod", "--to-maintenance", "--accept-dhcp", "--yes", "-o", "json")
 		p.await(at, func(e store.Event) bool { return strings.HasPrefix(e.Message, at) })
 		_ = p.cmd.Process.Signal(syscall.SIGKILL) // it may have ended

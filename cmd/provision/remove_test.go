@@ -66,7 +66,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.remove("node-04", "--dry-run").says(t, exitDone, "cordon and drain node-04", "let Talos wipe /dev/vda")
-	s.remove("node-04").says(t, exitRefused, "give --yes")
+	s.remove("node-04").says(t, exitRefused, "pass --yes")
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots after a dry run (-want +got):\n%s", diff)
 	}
@@ -90,7 +90,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 	plan := func() result {
 		return provision(t, "plan", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-04")
 	}
-	plan().says(t, exitRefused, "it is taken out of prod")
+	plan().says(t, exitRefused, "removal from prod", "install: false")
 	edit(t, s.Fleet, "nodes/prod/node-04.yaml", "install: true", "install: false")
 	provision(t, "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-04", "--yes")
 	edit(t, s.Fleet, "nodes/prod/node-04.yaml", "install: false", "install: true")
@@ -107,7 +107,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 func TestI8AKilledRemovalGoesOn(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, POST: 300 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
-	for _, at := range []string{"draining node-03", "remove it from etcd, through node-02", "let Talos wipe /dev/vda and switch it off", "delete the Node object node-03"} {
+	for _, at := range []string{"draining node-03", "remove it from etcd, through node-02", "let Talos wipe /dev/vda", "delete the Node object node-03"} {
 		p := startCommand(t, "remove", "node-03", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
 		p.await(at, func(e store.Event) bool { return strings.HasPrefix(e.Message, at) })
 		if err := p.cmd.Process.Signal(syscall.SIGKILL); err != nil {
@@ -129,7 +129,7 @@ func TestI8AKilledRemovalGoesOn(t *testing.T) {
 func TestADeadNodeLeavesWithoutBeingAsked(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
-	s.remove("node-02", "--dead", "--yes").says(t, exitRefused, "alive", "its Talos API answers")
+	s.remove("node-02", "--dead", "--yes").says(t, exitRefused, "alive", "Talos API", s.machine("node-02").IP.String())
 	hold := func(args ...string) {
 		provision(t, append(args, "--config", s.ConfigFile(), "--cluster", "prod")...).says(t, exitDone)
 	}
@@ -146,7 +146,7 @@ func TestADeadNodeLeavesWithoutBeingAsked(t *testing.T) {
 			t.Fatal("Kubernetes still reports node-02 as Ready")
 		}
 	}
-	s.remove("node-02", "--dead", "--yes").says(t, exitDone, "switch the machine off by its BMC", "node-02 has left prod")
+	s.remove("node-02", "--dead", "--yes").says(t, exitDone, "through its BMC", "node-02 has left prod")
 	if diff := cmp.Diff([]string{"node-01", "node-03"}, s.etcdMembers()); diff != "" {
 		t.Errorf("members of etcd (-want +got):\n%s", diff)
 	}
@@ -157,7 +157,7 @@ func TestADeadNodeLeavesWithoutBeingAsked(t *testing.T) {
 	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: false")
 	provision(t, "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "--yes")
 	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: false", "install: true")
-	provision(t, "plan", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02").says(t, exitRefused, "name it with --reinstall")
+	provision(t, "plan", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02").says(t, exitRefused, "--reinstall")
 
 	// Two members are left. If one of them is dead, the quorum is lost, and etcd can do nothing any
 	// more.

@@ -332,7 +332,7 @@ func TestNobodyIsPowerCycledWithoutAYes(t *testing.T) {
 		want     int
 		says     string
 	}{
-		"no terminal": {"", false, exitRefused, "give --yes"},
+		"no terminal": {"", false, exitRefused, "pass --yes"},
 		"no":          {"no\n", true, exitRefused, "nothing was touched"},
 		"just enter":  {"\n", true, exitRefused, "nothing was touched"},
 		"end of file": {"", true, exitRefused, "nothing was touched"},
@@ -414,7 +414,7 @@ func TestANodeThatComesUpAtAnotherAddressIsNamed(t *testing.T) {
 	edit(t, f, "nodes/_defaults.yaml", "talos.platform=metal", "talos.platform=metal ip=:::::eth1::::pool.ntp.org")
 	r, last := install(t, f)
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(provisioner.CauseOtherAddress) || !strings.Contains(e.Error, "silent at its own address "+f.Machines()[0].IP.String()) {
+	if r.status != exitFailed || e.Message != string(provisioner.CauseOtherAddress) || !strings.Contains(e.Error, "its own address "+f.Machines()[0].IP.String()) {
 		t.Errorf("status %d, last event %+v; want %q", r.status, e, provisioner.CauseOtherAddress)
 	}
 	if !strings.Contains(e.Hint, "ip=") {

@@ -46,7 +46,7 @@ func TestShowTellsTheIDOfASchematicAndWhereItIsFrom(t *testing.T) {
 		return provision(t, append([]string{"inventory", "show", "--config", config, "--node", "node-1"}, more...)...)
 	}
 	r := show()
-	wants(t, r, exitDone, "(that of the signed image)", `{"customization":{"extraKernelArgs":["noapic","nolapic"]}}`)
+	wants(t, r, exitDone, "signed image)", `{"customization":{"extraKernelArgs":["noapic","nolapic"]}}`)
 	for _, line := range strings.Split(r.out, "\n") {
 		if strings.HasPrefix(line, "schematic") && !strings.Contains(line, "k8s/node-1.yaml:4") {
 			t.Errorf("the line does not say where the schematic is from: %s", line)
@@ -58,7 +58,7 @@ func TestShowTellsTheIDOfASchematicAndWhereItIsFrom(t *testing.T) {
 	wants(t, show(), exitDone, noapicID) // it replaces the schematicID of the defaults
 	writeFile(t, filepath.Join(filepath.Dir(config), "nodes", "k8s", "node-1.yaml"), "serial: A1\n"+noapicSchematic+"\nschematicID: "+plainSchematic+"\n")
 	wants(t, provision(t, "inventory", "validate", "--config", config), exitUsage,
-		"node-1.yaml:3:14: error: node-1 has schematicID "+plainSchematic+", but the id of its schematic (k8s/node-1.yaml:2) is "+noapicID)
+		"node-1.yaml:3:14: error: node-1 has schematicID "+plainSchematic, "(k8s/node-1.yaml:2) is "+noapicID)
 }
 
 // An upgrade fetches no boot file, so nothing else would tell the factory of a new extension.

@@ -41,7 +41,7 @@ func TestFilesOfSecretsThatEverybodyMayUseAreToldWithWhatMendsThem(t *testing.T)
 			t.Fatalf("mode %o: %s%+v, want two warnings of each", mode, r.err, found)
 		}
 		for i, file := range []string{token, password} {
-			says := fmt.Sprintf("every user of this host may %s this file with a secret: its mode is %04o", may, mode)
+			says := fmt.Sprintf("every user on this host can %s this secret file: its mode is %04o", may, mode)
 			if found[i].Subject != file || found[i].Result != doctor.Warn || found[i].Message != says {
 				t.Errorf("the doctor says %+v, want %q of %s", found[i], says, file)
 			}

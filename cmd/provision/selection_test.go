@@ -49,7 +49,7 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 			if strings.HasPrefix(path, "inventory ") && strings.Contains(r.err, "--"+flag+" has no effect") {
 				continue
 			}
-			if told := r.out + r.err; r.status == exitDone || !strings.Contains(told, nobody) && !strings.Contains(told, "takes no --"+flag) {
+			if told := r.out + r.err; r.status == exitDone || !strings.Contains(told, nobody) && !strings.Contains(told, "not take --"+flag) {
 				t.Errorf("%q ignores --%s %s: status %d\n%s", path, flag, nobody, r.status, told)
 			}
 		}

@@ -85,7 +85,7 @@ func TestI9TheDaemonBacksUpToS3ReportsAnOutageAndTellsNoKey(t *testing.T) {
 		}
 	}
 	status, overview := remote.ask(t, "https://"+remote.address, "/", readingToken)
-	if !strings.Contains(overview, "the scheduled etcd snapshot fails") {
+	if !strings.Contains(overview, "snapshot is failing") {
 		t.Errorf("the dashboard answers %d without the failure:\n%s", status, overview)
 	}
 	statuses := string(remote.get(t, "/etcd-backups"))

@@ -43,8 +43,8 @@ func TestWithoutADaemonItsCommandsSayWhatToDo(t *testing.T) {
 	at := func(args ...string) result { return provision(t, append(args, "--config", f.ConfigFile())...) }
 	at("events").says(t, exitDone)
 	at("events", "--follow").says(t, exitFailed, "there is no daemon and no run to follow")
-	at("stop", "--cluster", "demo").says(t, exitFailed, "no daemon answers")
-	at("status", "--server", "http://127.0.0.1:1").says(t, exitFailed, "no answer from http://127.0.0.1:1", "provision serve")
+	at("stop", "--cluster", "demo").says(t, exitFailed, "no daemon", "--server")
+	at("status", "--server", "http://127.0.0.1:1").says(t, exitFailed, "no response from http://127.0.0.1:1", "provision serve")
 	at("status", "--server", "http://192.0.2.1:9090").says(t, exitUsage, "https")
 	at("hold", "node-01", "--cluster", "demo", "--reason", "racked").says(t, exitDone, "node-01 is held")
 	at("hold").says(t, exitDone, "racked")
@@ -52,5 +52,5 @@ func TestWithoutADaemonItsCommandsSayWhatToDo(t *testing.T) {
 		t.Errorf("a held node: status %d, %v", r.status, states(last))
 	}
 	at("release", "node-01", "--cluster", "demo").says(t, exitDone, "node-01 is released")
-	at("release", "node-01", "--cluster", "demo").says(t, exitUsage, "nobody holds demo/node-01")
+	at("release", "node-01", "--cluster", "demo").says(t, exitUsage, "demo/node-01 is not on hold")
 }

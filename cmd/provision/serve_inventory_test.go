@@ -117,7 +117,7 @@ func TestATemplateThatNeverEndsIsRefusedAndARestartGoesOn(t *testing.T) {
 	put(t, f, "nodes/prod/node-02.yaml", "serial: S2\nmachineConfig: ../../configs/endless.yaml.tmpl\n")
 	refused := func() bool {
 		info := d.inventory()
-		return info.Generation == good && info.Refused != nil && strings.Contains(fmt.Sprint(info.Refused.Findings), "endless.yaml.tmpl:2: it is not filled in after 5s")
+		return info.Generation == good && info.Refused != nil && strings.Contains(fmt.Sprint(info.Refused.Findings), "endless.yaml.tmpl:2: rendering timed out after 5s")
 	}
 	d.until("the refusal", refused)
 	d.stop()

@@ -25,7 +25,7 @@ func pausedFleet(t *testing.T, step string) (f *fleet.Fleet, m *fleet.Machine, r
 // steps are moments in a run of node-01.
 var steps = map[string]func(web.Event) bool{
 	"powering off": in("node-01", "Armed", "powering off"),
-	"off":          in("node-01", "Armed", "is off"),
+	"off":          in("node-01", "Armed", "powered off"),
 	"powering on":  in("node-01", "Armed", "powering on"),
 	"booting":      in("node-01", "Booting", kernelLoaded),
 }

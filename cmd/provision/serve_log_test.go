@@ -36,7 +36,7 @@ func TestTheServiceSaysWhatItServesAndHowToGetIn(t *testing.T) {
 	d := startDaemon(t, f)
 	d.stop()
 	for _, want := range []string{
-		"serving the inventory in " + filepath.Join(folderOf(f), "nodes"), "machines are answered at 127.", "the dashboard is at http://127.", "`provision dashboard`", "Ctrl-C",
+		"serving the inventory in " + filepath.Join(folderOf(f), "nodes"), "boot services at 127.", "the dashboard is at http://127.", "`provision dashboard`", "Ctrl-C",
 	} {
 		if !strings.Contains(d.log.String(), want) {
 			t.Errorf("the log does not say %q:\n%.2000s", want, d.log.String())

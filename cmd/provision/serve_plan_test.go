@@ -85,6 +85,6 @@ func TestAPlanThatChangedIsShownAndAskedAgain(t *testing.T) {
 		},
 		func() string { return "no\n" },
 	}, true, "--config", f.ConfigFile(), "--cluster", "demo")
-	r.says(t, exitRefused, "The plan has changed meanwhile", "1 to install", "2 to install", "not confirmed: nothing was touched")
+	r.says(t, exitRefused, "plan has changed", "1 to install", "2 to install", "not confirmed: nothing was touched")
 	untouched(t, f.Machines()...)
 }

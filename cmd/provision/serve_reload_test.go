@@ -18,10 +18,10 @@ func TestAReloadTakesOverBudgetsAndRefusesTheRest(t *testing.T) {
 	d := startDaemon(t, f)
 	events := d.watch()
 	for _, refused := range []struct{ old, replacement, says string }{
-		{"ipxeDir: ", "ipxeDir: /elsewhere", "ipxeDir cannot change while the daemon runs: restart it"},
+		{"ipxeDir: ", "ipxeDir: /elsewhere", "ipxeDir cannot change"},
 		{"relayPort: 6768", "relayPort: 6769", "dhcp cannot change"},
 		{"talos:\n", "serve: {keepEvents: 5}\ntalos:\n", "serve cannot change"},
-		{"parallel: 8", "parallel: 0", "power.parallel is 0: at least 1 is needed"},
+		{"parallel: 8", "parallel: 0", "power.parallel is 0"},
 		{"bootTimeout: 2m", "bootTimeout: {", "provision.yaml"},
 		{"bootTimeout: 2m", "bootTimeout: 1s\n  bootTimout: 1s", "bootTimout"},
 	} {

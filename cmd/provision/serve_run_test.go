@@ -129,7 +129,7 @@ func TestARunOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	if status := first.end(); status != exitInterrupted {
 		t.Errorf("Ctrl-C ends the watching with status %d, want %d", status, exitInterrupted)
 	}
-	for _, text := range []string{begun.Run + " goes on", "provision events --follow --cluster demo", "provision stop --cluster demo"} {
+	for _, text := range []string{begun.Run + " continues", "provision events --follow --cluster demo", "provision stop --cluster demo"} {
 		if !strings.Contains(said.String(), text) {
 			t.Errorf("Ctrl-C says %q, want %q", said, text)
 		}
@@ -237,7 +237,7 @@ func TestHoldsAreKeptByTheDaemon(t *testing.T) {
 	}
 	untouched(t, f.Machines()[1], f.Machines()[2])
 	at("release", "node-02", "--cluster", "demo").says(t, exitDone, "node-02 is released")
-	at("release", "node-02", "--cluster", "demo").says(t, exitUsage, "nobody holds demo/node-02")
+	at("release", "node-02", "--cluster", "demo").says(t, exitUsage, "demo/node-02 is not on hold")
 	if _, last := install(t, f); last["node-02"].State != "Maintenance" || last["node-03"].State != "Held" {
 		t.Errorf("after the release: %v", states(last))
 	}

@@ -83,7 +83,7 @@ func TestAStateIsBackedUpAndRestoredWithItsLeases(t *testing.T) {
 	if status, out, errOut := stateCLI(t, dir, "backup", backup); status != exitDone || !strings.Contains(out, backup) {
 		t.Fatalf("status %d: %s%s", status, out, errOut)
 	}
-	if status, _, errOut := stateCLI(t, dir, "backup", backup); status != exitFailed || !strings.Contains(errOut, "give another FILE") {
+	if status, _, errOut := stateCLI(t, dir, "backup", backup); status != exitFailed || !strings.Contains(errOut, "another FILE") {
 		t.Errorf("over an older backup: status %d: %s", status, errOut)
 	}
 	if left, err := os.ReadDir(filepath.Dir(backup)); err != nil || len(left) != 1 {
@@ -141,7 +141,7 @@ func TestARestoreThatFailsLeavesNoLeases(t *testing.T) {
 	}
 	damage(t, backup)
 	target := t.TempDir()
-	if status, _, errOut := stateCLI(t, target, "restore", backup); status != exitFailed || !strings.Contains(errOut, "not sound") {
+	if status, _, errOut := stateCLI(t, target, "restore", backup); status != exitFailed || !strings.Contains(errOut, "backup is invalid") {
 		t.Errorf("status %d: %s", status, errOut)
 	}
 	if left, err := os.ReadDir(target); err != nil || len(left) > 0 {

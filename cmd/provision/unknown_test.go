@@ -32,7 +32,7 @@ func TestAnUnknownMachineIsShownAsAnInventoryFile(t *testing.T) {
 	installBesideAStranger(t, f)
 	r := provision(t, "status", "--unknown", "--config", f.ConfigFile())
 	for _, want := range []string{"serial: S4EMU0000002\n", "boardSerial: ZM4EMU000002\n", "uuid: 7a1e0000-0000-4000-8000-0cc47a000002\n", "mac: 0c:c4:7a:00:00:02\n", "install: false\n", "arch: amd64\n",
-		"Emulated Quad-Node Emulator", "asset rack 7", "booted by efi", "asked 1 times"} {
+		"Emulated Quad-Node Emulator", "asset rack 7", "booted by efi", " 1 time"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("output lacks %q:\n%s%s", want, r.out, r.err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // The user writes checks and hooks into provision.yaml. They apply to each node.
@@ -31,7 +32,7 @@ func TestChecksAndHooksOfTheConfigurationAreKept(t *testing.T) {
   - {name: freeze, around: upgrade, before: {program: [sh, -c, 'echo freeze >>LOG']}, after: {program: [sh, -c, 'echo thaw >>LOG']}}
 talosconfig:`, "LOG", log))
 	writeFile(t, sick, "")
-	saw := "the check disks does not pass: sh ended with status 1: a disk of prod is lost"
+	saw := "the check disks does not pass: sh exited with status 1: a disk of prod is lost"
 	s.command(append(withoutKubernetes, "--single-node", "--to", after, "--dry-run")...).says(t, exitDone, "note (check-failed): "+saw, "a run waits up to 1s for it")
 
 	r, events := s.run("--single-node")
@@ -41,7 +42,7 @@ talosconfig:`, "LOG", log))
 		message, _, _ := strings.Cut(e.Message, " (until ")
 		told += e.Node + " " + message + ": " + e.Error + "\n"
 	}
-	if want := "node-02 waits: " + saw + ": \nnode-02 the upgrade does not continue: " + saw + "\n"; told != want {
+	if want := "node-02 waiting: " + saw + ": \nnode-02 " + upgrade.ErrParked.Error() + ": " + saw + "\n"; told != want {
 		t.Errorf("events:\n%s\nwant:\n%s", told, want)
 	}
 	s.allRun(before)

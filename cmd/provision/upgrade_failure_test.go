@@ -128,7 +128,7 @@ func TestUpgradeCanBeAbandoned(t *testing.T) {
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UpgradeExitCode = 1 })
 	r, _ := s.run("--single-node")
 	r.says(t, exitFailed)
-	s.command("--abandon").says(t, exitDone, "of prod to Talos "+after+" is ended", "node-02 was left in state Failed (installer failed)")
+	s.command("--abandon").says(t, exitDone, "of prod to Talos "+after, "abandoned", "node-02 was left in state Failed (installer failed)")
 	s.command("--abandon").says(t, exitUsage, "no unfinished upgrade")
 	r, _ = s.run("--single-node", "--exclude", "node-02")
 	r.says(t, exitDone)

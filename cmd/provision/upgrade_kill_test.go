@@ -43,7 +43,7 @@ func TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice(t *testing.T) {
 		{"while it installs", of(3, "Drained", "installing"), syscall.SIGKILL, -1},
 		{"when it is written", of(4, "Upgrading", ""), syscall.SIGKILL, -1},
 		{"when its reboot is decided", of(5, "Rebooting", "rebooting"), syscall.SIGKILL, -1},
-		{"when its reboot was ordered", of(6, "Rebooting", "waits"), os.Interrupt, exitInterrupted},
+		{"when its reboot was ordered", of(6, "Rebooting", "waiting"), os.Interrupt, exitInterrupted},
 		{"when it is back", of(7, "Verifying", ""), syscall.SIGKILL, -1},
 	}
 	s := newUpgradeSite(t, fleet.Config{

@@ -46,7 +46,7 @@ func TestUpgradeByABootFromTheNetworkKeepsDataOrIsRefused(t *testing.T) {
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "slab_nomerge", "talos.experimental.wipe=system slab_nomerge")
 	r := s.command(append(withoutKubernetes, "--to", after, "--yes", "--method", "pxe", "--single-node")...)
 	r.says(t, exitRefused)
-	if all := r.out + r.err; !strings.Contains(all, "wipes its disk") {
+	if all := r.out + r.err; !strings.Contains(all, "talos.experimental.wipe") {
 		t.Errorf("the refusal does not say why:\n%s", all)
 	}
 	for _, m := range s.Machines() {

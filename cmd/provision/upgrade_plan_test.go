@@ -20,8 +20,8 @@ func TestUpgradeDryRunTouchesNothing(t *testing.T) {
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}})
 	args := slices.Concat(withoutKubernetes, []string{"--dry-run", "--to", after})
 	s.command(append(args, "-o", "markdown")...).says(t, exitDone, "### Upgrade of `prod` to Talos "+after, "**4 to upgrade**", "| 1 | node-04 | worker | upgrade | "+before+" | "+after+" |")
-	s.command(args...).says(t, exitDone, "ORDER", "node-04", "worker", "v1.13.4", after, "metal-installer/37656798…:"+after, "lifecycle", "leads etcd",
-		"prod to Talos "+after+": 4 to upgrade, 0 to resume, 0 done, 0 held, 0 left out")
+	s.command(args...).says(t, exitDone, "ORDER", "node-04", "worker", "v1.13.4", after, "metal-installer/37656798…:"+after, "lifecycle", "etcd leader",
+		"prod to Talos "+after+": 4 to upgrade, 0 to resume, 0 done, 0 held, 0 excluded")
 	r := s.command(slices.Concat(args, []string{"-o", "json"})...)
 	var plan upgrade.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
@@ -56,12 +56,12 @@ func TestUpgradeIsRefusedByItsPlan(t *testing.T) {
 	}{
 		{"single node", []string{"--to", after}, exitRefused, []string{"single-node", "--single-node"}},
 		{"downgrade", []string{"--to", "v1.12.0", "--single-node"}, exitRefused, []string{"downgrade", "--downgrade"}},
-		{"no version", []string{"--to", "latest"}, exitUsage, []string{`"latest" is no version of Talos`}},
+		{"no version", []string{"--to", "latest"}, exitUsage, []string{`"latest"`, "Talos version"}},
 		{"no such canary", []string{"--to", after, "--canary", "node-77"}, exitUsage, []string{"--canary", "node-77"}},
 		{"no such share", []string{"--to", after, "--max-unavailable", "none"}, exitUsage, []string{"--max-unavailable"}},
-		{"nothing to continue", []string{"--continue"}, exitUsage, []string{"begin one without --continue"}},
+		{"nothing to continue", []string{"--continue"}, exitUsage, []string{"without --continue"}},
 		{"nothing to abandon", []string{"--abandon"}, exitUsage, []string{"no unfinished upgrade"}},
-		{"nobody to ask", []string{"--to", "v1.13.9", "--single-node"}, exitRefused, []string{"nobody is here to ask: give --yes"}},
+		{"nobody to ask", []string{"--to", "v1.13.9", "--single-node"}, exitRefused, []string{"pass --yes"}},
 		{"no api", []string{"--to", after, "--api", "new"}, exitUsage, []string{"lifecycle or legacy"}},
 	}
 	for _, tt := range tests {

@@ -76,7 +76,7 @@ func TestAnUpgradeOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	if err := first.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if status := first.end(); status != exitInterrupted || !strings.Contains(said.String(), begun.Run+" goes on") {
+	if status := first.end(); status != exitInterrupted || !strings.Contains(said.String(), begun.Run+" continues") {
 		t.Errorf("Ctrl-C ends the watching with status %d and says %q", status, said)
 	}
 	if u, err := d.Upgrades(t.Context()); err != nil || len(u) != 1 || !u[0].Active || u[0].ID != begun.Run {

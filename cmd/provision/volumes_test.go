@@ -109,7 +109,7 @@ func TestReinstallCountsAfterAnInterruptedFirstInstallation(t *testing.T) {
 	for range 2 {
 		p := startProcessOn(t, f, "prod")
 		e := p.await("the installed worker", func(e store.Event) bool { return e.Node == "node-02" && e.State == "Installed" })
-		if strings.Count(e.Message, "the run goes on") > 1 {
+		if strings.Count(e.Message, "run resumed") > 1 {
 			t.Errorf("the message grows: %s", e.Message)
 		}
 		if err := p.cmd.Process.Signal(syscall.SIGINT); err != nil {
