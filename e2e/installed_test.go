@@ -144,7 +144,7 @@ func (s *site) bootedFromDisk(server server, log string, installer *atomic.Int64
 	if n := installer.Load(); n != 1 {
 		s.t.Errorf("the machine fetched its system %d times, want once", n)
 	}
-	if n := strings.Count(log, "a machine asked for a boot script"); n != 1 {
+	if n := strings.Count(log, " boots="); n != 1 {
 		s.t.Errorf("boot scripts were asked for %d times, want once, before the install", n)
 	}
 	if n := strings.Count(log, "/"+image.KernelName+" source="); n != 1 {

@@ -68,7 +68,7 @@ func TestLocalBootByEachMethod(t *testing.T) {
 			run.finish()
 			for _, m := range methods {
 				console := s.servers[m.method].SerialLog()
-				said := "provision: metal/" + m.method + " no run works on it"
+				said := "provision: metal/" + m.method + " no run "
 				if m.method == "http404" {
 					said = "/boot.ipxe... No" // such file or directory, or: Not found
 				}

@@ -18,7 +18,7 @@ func TestAStoppedDaemonLeavesRealTalosAloneUntilItIsResumed(t *testing.T) {
 		c := l.StartCluster(taloslab.Spec{Name: "auto", ControlPlanes: 1, Workers: 1, Containers: true})
 		adopt(l, c)
 		awaitRefusals := func(n int) {
-			enter(l, fmt.Sprintf("until test $(provision events | grep -c 'not taken to its inventory') -ge %d; do sleep 1; done", n))
+			enter(l, fmt.Sprintf("until test $(provision events | grep -c 'not be reconciled') -ge %d; do sleep 1; done", n))
 			if hasSysctl(c, c.Nodes[1]) {
 				t.Fatal("the daemon has configured a stopped cluster")
 			}

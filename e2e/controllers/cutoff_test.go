@@ -52,7 +52,7 @@ func (l *lab) goesOnWithout(cut, other *controller, resume, heal func()) {
 	}
 	effects := l.effects()
 	await(l.t, cut.name+" has ended its work", func() bool {
-		return strings.Contains(cut.log(), "the site is not led by this controller")
+		return strings.Contains(cut.log(), "controller does not lead")
 	})
 	if after := l.effects(); !slices.Equal(after, effects) {
 		l.t.Errorf("cut off, it changed machines: %q after %q", after, effects)

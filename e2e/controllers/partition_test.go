@@ -56,7 +56,7 @@ func TestAPartitionedLeaderIsReplaced(t *testing.T) {
 			resume()
 			l.state.awaitFinished(run)
 			await(t, "the first has ended its work", func() bool {
-				return lost(leader) && strings.Contains(leader.log(), "the site is not led by this controller")
+				return lost(leader) && strings.Contains(leader.log(), "controller does not lead")
 			})
 			l.heals(leader, way.heal)
 			l.well(m.powerOns())

@@ -150,7 +150,7 @@ func (c *controller) awaitStandby() {
 	c.t.Helper()
 	await(c.t, c.name+" stands by", func() bool {
 		leads, what := c.standing()
-		return !leads && strings.Contains(what, "waits to lead the site")
+		return !leads && strings.Contains(what, "standby")
 	})
 }
 

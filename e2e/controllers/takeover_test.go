@@ -44,7 +44,7 @@ func (m moment) powerOns() int {
 // moments returns the points that every test of this package uses, or all points in long tests.
 func moments() []moment {
 	some := []moment{
-		{name: "while off", at: reaches("Armed", "is off")},
+		{name: "while off", at: reaches("Armed", "powered off")},
 		{name: "after power-on", at: reaches("PowerCycled", "")},
 		{name: "when the kernel was loaded", at: reaches("Booting", "kernel and initramfs were downloaded"), stage: (*fleet.Machine).PauseKernel},
 	}

@@ -264,7 +264,7 @@ func TestTheProgramTakesTheConfigurationsThatAreHandedOut(t *testing.T) {
 	} {
 		r := try(t, t.TempDir(), program, "healthz", "--config", filepath.Join(repository(t), file), "--state", t.TempDir())
 		// If nobody answers, the status is 1. For an invalid configuration it is 2.
-		if r.err == nil || r.err.Error() != "exit status 1" || !strings.Contains(r.errOut, "no answer") {
+		if r.err == nil || r.err.Error() != "exit status 1" || !strings.Contains(r.errOut, "no response") {
 			t.Errorf("%s: %v %s", file, r.err, r.errOut)
 		}
 	}
