@@ -133,8 +133,8 @@ func TestAssetsFromTheFactoryToAnAirGappedSite(t *testing.T) {
 	offline := assetSite(t, "http://127.0.0.1:1", "")
 	wants(t, provision(t, "assets", "pull", "--config", offline, "--cluster", "k8s"), exitFailed, "FAILED", "connection refused", "check assets.factory")
 	carried := filepath.Join(filepath.Dir(online), "cache")
-	wants(t, provision(t, "assets", "import", "--config", offline, carried), exitDone, "imported: 2, already there: 0, skipped: 0, failed: 0")
-	wants(t, provision(t, "assets", "import", "--config", offline, carried), exitDone, "imported: 0, already there: 2")
+	wants(t, provision(t, "assets", "import", "--config", offline, carried), exitDone, "imported: 2, already cached: 0, skipped: 0, failed: 0")
+	wants(t, provision(t, "assets", "import", "--config", offline, carried), exitDone, "imported: 0, already cached: 2")
 	wants(t, provision(t, "assets", "pull", "--config", offline, "--cluster", "k8s"), exitDone, "cached")
 
 	wants(t, provision(t, "assets", "verify", "--config", offline), exitDone, "kernel-amd64: ok", "files: 2, damaged: 0")
@@ -199,8 +199,8 @@ func TestMistakesWithAssetsAreTold(t *testing.T) {
 		want   string
 	}{
 		"no such cluster":      {[]string{"pull", "--cluster", "k9s"}, exitUsage, "k9s"},
-		"nothing to install":   {[]string{"pull", "--cluster", "k8s", "--node", "node-3"}, exitUsage, "no node of this selection is marked install"},
-		"half an image":        {[]string{"pull", "--talos-version", "v1.9.5"}, exitUsage, "go together"},
+		"nothing to install":   {[]string{"pull", "--cluster", "k8s", "--node", "node-3"}, exitUsage, "install: true"},
+		"half an image":        {[]string{"pull", "--talos-version", "v1.9.5"}, exitUsage, "--schematic and --talos-version"},
 		"no such schematic":    {[]string{"pull", "--schematic", "./nothing.yaml", "--talos-version", "v1.9.5"}, exitUsage, "no such file"},
 		"not a schematic":      {[]string{"pull", "--schematic", "abc", "--talos-version", "v1.9.5"}, exitUsage, "64 lower-case hex"},
 		"no Talos version":     {[]string{"pull", "--schematic", plainSchematic, "--talos-version", "1.9"}, exitUsage, "form v1.14.1"},
@@ -208,14 +208,14 @@ func TestMistakesWithAssetsAreTold(t *testing.T) {
 		"nothing to import":    {[]string{"import", t.TempDir()}, exitFailed, "imported: 0"},
 		"import of what is no": {[]string{"import", config}, exitFailed, "not the name of a boot file"},
 		"import of nothing":    {[]string{"import"}, exitUsage, "requires at least 1 arg"},
-		"negative time":        {[]string{"prune", "--unused-for", "-1h"}, exitUsage, "give a time"},
+		"negative time":        {[]string{"prune", "--unused-for", "-1h"}, exitUsage, "--unused-for -1h"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			wants(t, provision(t, append(append([]string{"assets"}, tc.args...), "--config", config)...), tc.status, tc.want)
 		})
 	}
-	for text, want := range map[string]string{"assets: {quota: much}": `"much" is not a size`, "http: {maxTransfers: -1}": "http.maxTransfers is -1"} {
+	for text, want := range map[string]string{"assets: {quota: much}": `"much" is not a valid size`, "http: {maxTransfers: -1}": "http.maxTransfers is -1"} {
 		file := filepath.Join(t.TempDir(), "provision.yaml")
 		writeFile(t, file, text)
 		wants(t, provision(t, "assets", "list", "--config", file), exitUsage, want)

@@ -67,7 +67,7 @@ func TestI11APersonIsAskedAboutAHeldMachine(t *testing.T) {
 		t.Helper()
 		return provisionAt(t, strings.NewReader(answer), true, onFleet(f, "", args...)...)
 	}
-	at("no\n", "boot", "pxe").says(t, exitRefused, "This machine will be told to boot once by pxe", "HELD: "+userName()+" holds it", "memory is being replaced")
+	at("no\n", "boot", "pxe").says(t, exitRefused, "This machine", "boot once by pxe", "HELD: "+userName()+" holds it", "memory is being replaced")
 	if got := f.Machines()[1].BMC().Override().Enabled; got != "Disabled" {
 		t.Errorf("after the answer no, the boot override of node-02 is %s", got)
 	}

@@ -76,7 +76,7 @@ func TestBMCPowerIsConfirmed(t *testing.T) {
 		status   int
 		says     string
 	}{
-		{"nobody there", "", false, exitRefused, "2 machines would be POWERED ON and nobody is here to ask: give --yes"},
+		{"nobody there", "", false, exitRefused, "2 machines would be POWERED ON, but there is no terminal to confirm: pass --yes"},
 		{"no", "no\n", true, exitRefused, "not confirmed: nothing was touched"},
 		{"end of input", "", true, exitRefused, "not confirmed"},
 	} {
@@ -148,7 +148,7 @@ func TestBMCAdHocAlwaysAsks(t *testing.T) {
 	for _, args := range [][]string{
 		{"power", "on"}, {"power", "off"}, {"power", "cycle"}, {"boot", "pxe"}, {"boot", "clear"}, {"media", "insert", "http://192.0.2.1/a.iso"}, {"media", "eject"},
 	} {
-		if r := provision(t, adHoc(f, m, args...)...); r.status != exitRefused || !strings.Contains(r.err, "nobody is here to ask") {
+		if r := provision(t, adHoc(f, m, args...)...); r.status != exitRefused || !strings.Contains(r.err, "--yes") {
 			t.Errorf("%v: status %d: %s", args, r.status, r.err)
 		}
 	}
@@ -159,7 +159,7 @@ func TestBMCAdHocAlwaysAsks(t *testing.T) {
 		t.Errorf("with the same address given twice: status %d, %d logins, want 1", r.status, m.BMC().Logins())
 	}
 	r := provisionAt(t, strings.NewReader("yes\n"), true, adHoc(f, m, "boot", "pxe")...)
-	if r.status != exitDone || m.BMC().Override().Enabled != "Once" || !strings.Contains(r.err, "This machine will be told to boot once by pxe") {
+	if r.status != exitDone || m.BMC().Override().Enabled != "Once" || !strings.Contains(r.err, "will be set to boot once by pxe") {
 		t.Errorf("status %d: %s", r.status, r.err)
 	}
 	if r := provision(t, adHoc(f, m, "power", "cycle", "--yes")...); r.status != exitDone || m.BMC().PowerOns() != 1 {

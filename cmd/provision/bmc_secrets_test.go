@@ -64,11 +64,11 @@ func TestBMCTrust(t *testing.T) {
 		status int
 		says   string
 	}{
-		{nil, exitFailed, "set --ca-file to the authority"},
+		{nil, exitFailed, "set --ca-file"},
 		{[]string{"--insecure"}, exitDone, ""},
 		{[]string{"--insecure", "--legacy-tls"}, exitDone, ""},
 		{[]string{"--fingerprint", right}, exitDone, ""},
-		{[]string{"--fingerprint", wrong}, exitFailed, "correct --fingerprint"},
+		{[]string{"--fingerprint", wrong}, exitFailed, "update --fingerprint"},
 		{[]string{"--insecure", "--system", "7"}, exitFailed, "--system"},
 	} {
 		r := provision(t, slices.Concat(base, tt.flags)...)

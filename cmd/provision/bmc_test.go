@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
@@ -107,7 +108,7 @@ func TestBMCInfoOfSeveralNodesIsAnArrayAndATable(t *testing.T) {
 			t.Errorf("%s is %v", m.Name, all[i])
 		}
 	}
-	if text, _ := all[1]["error"].(string); !strings.Contains(text, "user name or password") || all[1]["vendor"] != nil {
+	if text, _ := all[1]["error"].(string); !strings.Contains(text, bmc.ErrUnauthorized.Error()) || all[1]["vendor"] != nil {
 		t.Errorf("node-02 is %v", all[1])
 	}
 	if n := f.Machines()[1].BMC().RefusedLogins(); n != 1 {
@@ -174,11 +175,11 @@ func TestBMCUsage(t *testing.T) {
 		{[]string{"bmc", "power", "on"}, "--node LIST, --cluster NAME, --selector LABELS or --address URL"},
 		{address, "--username"},
 		{append(address[:4:4], "--username", "x"), "--password-env NAME, --password-file FILE or --password-command"},
-		{append(address[:4:4], "--username", "x", "--password-env", "A", "--password-file", "B"), "in one way"},
+		{append(address[:4:4], "--username", "x", "--password-env", "A", "--password-file", "B"), "one password source"},
 		{append(address[:4:4], "--username", "x", "--password", "y"), "unknown flag: --password"},
-		{append(adHoc(f, m, "info"), "--node", "node-01"), "outside of the inventory"},
-		{append(adHoc(f, m, "info"), "--address", "https://root:calvin@192.0.2.1"), "give --username"},
-		{append(onFleet(f, "node-01", "info"), "--insecure"), "--insecure belongs to --address"},
+		{append(adHoc(f, m, "info"), "--node", "node-01"), "omit --node"},
+		{append(adHoc(f, m, "info"), "--address", "https://root:calvin@192.0.2.1"), "use --username"},
+		{append(onFleet(f, "node-01", "info"), "--insecure"), "--insecure requires --address"},
 		{onFleet(f, "node-99", "info"), "no node is called node-99"},
 		{onFleet(f, "", "info", "-o", "xml"), "table, json or yaml"},
 		{onFleet(f, "", "media", "insert"), "accepts 1 arg"},
@@ -198,7 +199,7 @@ func TestBMCUnreachableIsOneFailure(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	f.Machines()[1].BMC().Close()
 	r := provision(t, onFleet(f, "", "power", "on", "--yes")...)
-	if r.status != exitFailed || f.Machines()[0].BMC().PowerState() != "On" || !strings.Contains(r.err, "cannot be reached") {
+	if r.status != exitFailed || f.Machines()[0].BMC().PowerState() != "On" || !strings.Contains(r.err, bmc.ErrUnreachable.Error()) {
 		t.Errorf("status %d: %s", r.status, r.err)
 	}
 }

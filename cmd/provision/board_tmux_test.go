@@ -191,7 +191,7 @@ func TestTheBoardShowsARunAndAnswersKeys(t *testing.T) {
 	f := stuck(t)
 	w := openWindow(t, "screen-256color", 100, 24)
 	w.run("", "--config", f.ConfigFile(), "--cluster", "demo")
-	w.await("Go on? Type yes:") // the program asks before it opens the board
+	w.await("Type yes:") // the program asks before it opens the board
 	w.press("yes", "Enter")
 	w.await("of demo", "3 nodes:", "2 Maintenance", "> ", "node-01", "node-03", "PowerCycled", "? help")
 	w.press("/", "o", "d", "e", "-", "0", "2", "Enter")
@@ -375,7 +375,7 @@ func TestWatchShowsARunOfAnotherAndStopsNothing(t *testing.T) {
 	if got := run.end(); got != exitInterrupted {
 		t.Errorf("the run that was watched ended with status %d, want %d", got, exitInterrupted)
 	}
-	second.await("the run has ended", "status=0")
+	second.await("run has finished", "status=0")
 	second.isSane()
 }
 
@@ -390,7 +390,7 @@ func TestTheBoardOfARunInTheDaemonOnlyLooks(t *testing.T) {
 	w.press("Enter")
 	w.await("node-01 of demo", "kernel arguments", "schematic", "node-01.yaml") // from the plan and from the daemon
 	w.press("C-c")
-	w.await("status=130", "no longer watched", "provision watch --cluster demo")
+	w.await("status=130", "detached", "provision watch --cluster demo")
 	w.isSane()
 	resume()
 	w.run("clear; ", "watch", "--config", f.ConfigFile())
@@ -415,7 +415,7 @@ func TestTheBoardShowsAnUpgrade(t *testing.T) {
 	w.run("", append(args, "--to", after)...)
 	w.await("node-02", "? help", "Rebooting", "from Talos "+before+" to "+after)
 	w.press("C-c")
-	w.await("status=130", "carry the upgrade on with --continue", "1 on their way")
+	w.await("status=130", "upgrade with --continue", "1 in progress")
 	w.isSane()
 	resume()
 	w.run("clear; ", append(args, "--continue")...)

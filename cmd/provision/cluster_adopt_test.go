@@ -181,7 +181,7 @@ func TestAdoptionCompletesTheFilesOfItsMachinesAndReplacesNoValue(t *testing.T) 
 	}
 	own := "nodes/prod/" + first.Name + ".yaml"
 	s.put(own, "uuid: "+s.Machines()[1].Hardware.UUID+"\n")
-	s.writesNothing(nil, exitRefused, "another machine")
+	s.writesNothing(nil, exitRefused, "node-01.yaml", "different machine")
 	s.put(own, "talosVersion: v1.12.1\n")
 	s.writesNothing(nil, exitRefused, first.Name+".yaml:1", "talosVersion")
 
@@ -222,7 +222,7 @@ func TestAdoptedSecretsAreEncryptedWhateverKeysTheRuleOfSopsNames(t *testing.T) 
 	s := newAdoptSite(t, fleet.Config{})
 	rule := "creation_rules:\n- path_regex: ^configs/.*\\.sops\\.yaml$\n  age: " + keys.Recipient + "\n"
 	s.put(".sops.yaml", rule+"  unencrypted_regex: token\n")
-	s.writesNothing(nil, exitRefused, "readable")
+	s.writesNothing(nil, exitRefused, "unencrypted")
 
 	s.put(".sops.yaml", rule+"  encrypted_regex: ^(data|key)$\n")
 	s.adopt().says(t, 0, "secrets.sops.yaml")

@@ -93,5 +93,5 @@ func TestCompleteSaysWhatItNeedsBeforeItAsksABMC(t *testing.T) {
 	refuses("--addresses", "--complete")
 	refuses("DHCP", "--complete", "--addresses", "192.0.2.100-192.0.2.200")
 	refuses("master", "--complete", "--role", "master")
-	refuses("need --complete", "--role", "worker")
+	refuses("require --complete", "--role", "worker")
 }

@@ -171,7 +171,7 @@ func TestInitRefusesWhatWouldDoHarm(t *testing.T) {
 		"the tree itself":   {append(base, "--out", s.inventory), exitUsage, "would read the configs as nodes"},
 		"no control plane":  {[]string{"cluster", "init", "prod", "--state", t.TempDir(), "--control-planes", "cp-9"}, exitUsage, "cp-9"},
 		"no version":        {[]string{"cluster", "init", "stage", "--endpoint", "https://10.20.0.10:6443", "--secrets", s.secrets}, exitUsage, "--talos-version v1.14.1"},
-		"kubernetes":        {append(base, "--kubernetes-version", "1.30.0"), exitUsage, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
+		"kubernetes":        {append(base, "--kubernetes-version", "1.30.0"), exitUsage, "Kubernetes 1.31 to 1.36"},
 		"unknown output":    {append(base, "-o", "xml"), exitUsage, "table, json or yaml"},
 		"secrets not there": {append(base, "--secrets", "/none"), exitUsage, "no such file"},
 	} {
@@ -200,7 +200,7 @@ func TestInitLeavesAClusterThatExists(t *testing.T) {
 	}
 	writeFile(t, filepath.Join(dir, "secrets.yaml"), textOf(t, s.secrets))
 	r := s.run(t, "cluster", "init", "prod", "--endpoint", "https://10.20.0.10:6443")
-	if r.status != exitRefused || !strings.Contains(r.err, "give it with --secrets") {
+	if r.status != exitRefused || !strings.Contains(r.err, "with --secrets") {
 		t.Errorf("status %d: %s", r.status, r.err)
 	}
 	s.secrets = filepath.Join(dir, "secrets.yaml")
@@ -215,7 +215,7 @@ func TestInitTellsNodesThatDiffer(t *testing.T) {
 	s := newClusterSite(t)
 	s.put(t, "prod/worker-1.yaml", "talosVersion: v1.12.11\n")
 	r := s.run(t, "cluster", "init", "prod", "--endpoint", "https://10.20.0.10:6443")
-	if r.status != exitUsage || !strings.Contains(r.err, "prod/worker-1 has another talosVersion than prod/cp-1: give --talos-version") {
+	if r.status != exitUsage || !strings.Contains(r.err, "prod/worker-1 has a different talosVersion than prod/cp-1: specify --talos-version") {
 		t.Errorf("status %d: %s", r.status, r.err)
 	}
 }

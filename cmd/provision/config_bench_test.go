@@ -30,7 +30,7 @@ func BenchmarkConfigDiff(b *testing.B) {
 		b.Fatal(err)
 	}
 	f := generatedFleet(b, nodes)
-	for _, tt := range []struct{ name, value, says string }{{"same", "1", "%d as the inventory says"}, {"sysctl", "2", "%d to change"}} {
+	for _, tt := range []struct{ name, value, says string }{{"same", "1", "%d in sync"}, {"sysctl", "2", "%d to change"}} {
 		b.Run(tt.name, func(b *testing.B) {
 			if err := os.WriteFile(filepath.Join(folderOf(f), "p.yaml"), []byte("machine: {sysctls: {vm.a: '"+tt.value+"'}}"), 0o600); err != nil {
 				b.Fatal(err)

@@ -102,7 +102,7 @@ func TestI18AContinuedRolloutBreaksOnlyWhatWasApproved(t *testing.T) {
 	patch("approved.local")
 	resume := s.Machines()[1].PausePOST()
 	first := startCommand(t, "config", "apply", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json", "--no-drain", "--single-node", "--allow-breaking", "dns-domain")
-	first.await("the worker's reboot", func(e store.Event) bool { return e.State == "Rebooting" && strings.HasPrefix(e.Message, "waits") })
+	first.await("the worker's reboot", func(e store.Event) bool { return e.State == "Rebooting" && strings.HasPrefix(e.Message, "waiting") })
 	if err := first.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ w-3:
 w-5:
   not compared: it is silent
 
-1 as the inventory says, 3 to change, 0 of them with a reboot, 1 not compared
+1 in sync, 3 to change, 0 of them with a reboot, 1 not compared
 `
 	var plain, painted bytes.Buffer
 	printDiffs(&plain, diffs, paletteOf(&plain))
@@ -107,11 +107,11 @@ func TestI9OnlyPlainValuesAreShownAndOnlyByTheDiff(t *testing.T) {
 	}
 	write("1")
 	applied := s.apply("--single-node")
-	applied.says(t, exitDone, "2 changed", "inventory: folder ")
+	applied.says(t, exitDone, "2 changed", "inventory: directory ")
 	write("2")
 	table, data, comment := s.provision("config", "diff"), s.provision("config", "diff", "-o", "json"), s.provision("plan", "-o", "markdown")
-	table.says(t, exitFailed, "node-[01-02]:", "(effect: now) by p.yaml:1\n  - vm.a: public1\n  + vm.a: public2\n", "+ password: (hidden)", "inventory: folder ")
-	comment.says(t, exitDone, "```diff\n# node-[01-02]\n", "- vm.a: public1\n+ vm.a: public2\n", "inventory: folder ")
+	table.says(t, exitFailed, "node-[01-02]:", "(effect: now) by p.yaml:1\n  - vm.a: public1\n  + vm.a: public2\n", "+ password: (hidden)", "inventory: directory ")
+	comment.says(t, exitDone, "```diff\n# node-[01-02]\n", "- vm.a: public1\n+ vm.a: public2\n", "inventory: directory ")
 	if !json.Valid([]byte(data.out)) || !strings.Contains(data.out, `"+vm.a: public2"`) {
 		t.Errorf("the JSON is %s", data.out)
 	}
@@ -157,7 +157,7 @@ func TestBesideADaemonACommandNamesItsCommitAndWarnsOfALocalEdit(t *testing.T) {
 	startDaemon(t, s.Fleet)
 	var plan wholePlan
 	clean := s.provision("plan", "-o", "json")
-	if err := json.Unmarshal([]byte(clean.out), &plan); err != nil || plan.Inventory.Commit != commit || !plan.Inventory.Daemon || strings.Contains(clean.err, "does not use") {
+	if err := json.Unmarshal([]byte(clean.out), &plan); err != nil || plan.Inventory.Commit != commit || !plan.Inventory.Daemon || strings.Contains(clean.err, "warning:") {
 		t.Errorf("%v: %s%s", err, clean.out, clean.err)
 	}
 	put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.a: '1'}}")

@@ -65,10 +65,10 @@ func TestAnAddressThatThisHostLacksIsToldWithThoseThatItHas(t *testing.T) {
 		has           []string
 		network, want string
 	}{
-		"another address":             {[]string{"10.40.0.2/24"}, "{interface: eno1, address: 10.40.0.9}", "10.40.0.9, which is no address of this host: eno1 has 10.40.0.2;"},
+		"another address":             {[]string{"10.40.0.2/24"}, "{interface: eno1, address: 10.40.0.9}", "10.40.0.9, which is not an address of this host: eno1 has 10.40.0.2;"},
 		"no address":                  {nil, "{interface: eno1}", "eno1 has no IPv4 address: give it one, for example with `ip address add"},
 		"none, and yet one is said":   {nil, "{interface: eno1, address: 10.40.0.9}", "eno1 has no IPv4 address: give it one"},
-		"two, and none is said of it": {[]string{"10.40.0.2/24", "10.40.0.3/24"}, "{interface: eno1}", "eno1 has 2 IPv4 addresses: say which with network.address"},
+		"two, and none is said of it": {[]string{"10.40.0.2/24", "10.40.0.3/24"}, "{interface: eno1}", "eno1 has 2 IPv4 addresses: choose one with network.address"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,7 +99,7 @@ func TestAnAddressThatLeavesTheHostIsLoggedAndShownByStatus(t *testing.T) {
 		_ = cmd.Wait()
 	}()
 	t.Cleanup(func() { d.stop() })
-	const lacks = "10.40.0.9, which is no address of this host: eno1 has 10.40.0.2"
+	const lacks = "10.40.0.9, which is not an address of this host: eno1 has 10.40.0.2"
 	from := d.says(0, "this controller leads the site")
 	if r := provision(t, "status", "--config", file); r.status != exitDone || r.err != "" {
 		t.Errorf("status %d while the host has the address: %q", r.status, r.err)

@@ -47,7 +47,7 @@ func TestI20AnAdoptedClusterLosesNothingToAMissingInput(t *testing.T) {
 
 	s.put("configs/prod/worker/50-more.yaml", "machine: {sysctls: {vm.a: b}}")
 	r := s.provision("install", "--dry-run", "--cluster", "prod", "--reinstall", "node-03", "--no-drain")
-	r.says(t, exitDone, "node-03: its new machine config differs from the one that it runs: machine.sysctls.vm.a added")
+	r.says(t, exitDone, "node-03: its new machine config differs from the running one: machine.sysctls.vm.a added")
 
 	s.put("configs/prod/worker/tuning.patch", "machine: {sysctls: {vm.b: c}}")
 	refused("worker/tuning.patch")

@@ -193,7 +193,7 @@ func TestAClusterOfTalosctlIsAdoptedAndThenFollowsItsCommits(t *testing.T) {
 	o := newOperator(t)
 	o.provision("cluster", "adopt", "--talosconfig", filepath.Join(o.theirs, "talosconfig"))
 	o.provision("config", "diff", "--cluster", "prod")
-	if plan := o.provision("plan", "--cluster", "prod"); !strings.Contains(plan, "0 to install") || strings.Contains(plan, "inventory (") || len(o.sentTo("")) > 0 {
+	if plan := o.provision("plan", "--cluster", "prod"); !strings.Contains(plan, "0 to install") || strings.Contains(plan, "out of sync") || len(o.sentTo("")) > 0 {
 		t.Fatalf("%q were sent a config; the plan is\n%s", o.sentTo(""), plan)
 	}
 	edit(t, o.Fleet, "nodes/prod/_defaults.yaml", "secretsBundle:", "upgrade: {singleNode: true}\nsecretsBundle:")

@@ -47,7 +47,7 @@ func TestAChangedPatchIsSeenEverywhereAndThenApplied(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne, TalosVersion: version})
-			s.provision("config", "diff").says(t, exitDone, "2 as the inventory says")
+			s.provision("config", "diff").says(t, exitDone, "2 in sync")
 			put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.a: hunter2}, files: [{path: /var/a, op: create, content: hunter2}]}")
 			diff := provision(t, "config", "diff", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "-o", "json")
 			var got []health.ConfigDiff

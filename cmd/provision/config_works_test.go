@@ -26,7 +26,7 @@ func TestAConfigurationThatCanNeverWorkIsRefusedAtOnce(t *testing.T) {
 		"subnets that overlap":          {"  subnets:\n", "  subnets:\n  - {cidr: 127.0.0.0/8}\n", "overlap"},
 		"no folder of iPXE binaries":    {"ipxeDir: ", "ipxeDir: /srv/nothing-here", "/srv/nothing-here"},
 		"no such interface":             {"  address: " + address + "\n", "  interface: eno7\n", "eno7: this host has no such interface"},
-		"an address of nobody":          {"  address: " + address + "\n", "  interface: lo\n  address: 192.0.2.9\n", "192.0.2.9, which is no address of this host: lo has 127.0.0.1"},
+		"an address of nobody":          {"  address: " + address + "\n", "  interface: lo\n  address: 192.0.2.9\n", "192.0.2.9, which is not an address of this host: lo has 127.0.0.1"},
 		"HTTP where nobody is sent to":  {"http:\n  listen: ", "http:\n  listen: 127.0.0.1:8080 #", "nothing would listen"},
 		"TFTP where nobody is sent to":  {"tftp:\n  listen: ", "tftp:\n  listen: 127.0.0.1:69 #", "tftp.listen is"},
 		"an unknown way of delivery":    {"delivery: api", "delivery: post", "talos.delivery"},
@@ -102,14 +102,14 @@ func TestAnAddressThatMovesMayComeLater(t *testing.T) {
 		t.Fatalf("an address of loopback: %v", err)
 	}
 	c.Network.Address = netip.MustParseAddr("192.0.2.9")
-	if err := c.Works(); err == nil || !strings.Contains(err.Error(), "no address of this host") {
+	if err := c.Works(); err == nil || !strings.Contains(err.Error(), "not an address of this host") {
 		t.Errorf("with a state of its own: %v", err)
 	}
 	c.State = "etcd://127.0.0.1:2379"
 	if err := c.Works(); err != nil {
 		t.Errorf("with a shared state: %v", err)
 	}
-	if d := diagnosis(&c); d.Result != doctor.Warn || !strings.Contains(d.Message, "no address of this host") {
+	if d := diagnosis(&c); d.Result != doctor.Warn || !strings.Contains(d.Message, "not an address of this host") {
 		t.Errorf("the doctor says %+v", d)
 	}
 	c.Network.Interface = "eno7"

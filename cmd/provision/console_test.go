@@ -22,10 +22,10 @@ func TestConsoleSaysWhatOpensItAndWhatIsSwitchedOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	provision(t, "console", "node-01", "--cluster", "demo", "--config", f.ConfigFile()).says(t, exitDone,
-		"node-01: serial line, by SSH\n  ssh -p 22 provisioner@"+at.Hostname()+"\n  log in, then type: vsp\n  to leave it: Esc (\n",
-		"node-01: serial line, by IPMI (SWITCHED OFF at the BMC)\n  ipmitool -I lanplus -H "+at.Hostname()+" -p 623 -U provisioner -a sol activate\n",
-		`  to switch it on: curl --cacert `, `-d '{"IPMI":{"ProtocolEnabled":true}}' `+at.String()+"/redfish/v1/Managers/1/NetworkProtocol\n",
-		"node-01: screen, in a browser\n  "+at.String()+"/\n", "add console=ttyS0 to the kernelArgs of node-01")
+		"node-01: serial console, via SSH\n  ssh -p 22 provisioner@"+at.Hostname()+"\n  log in, then type: vsp\n  to exit: Esc (\n",
+		"node-01: serial console, via IPMI (DISABLED on the BMC)\n  ipmitool -I lanplus -H "+at.Hostname()+" -p 623 -U provisioner -a sol activate\n",
+		`  to enable it: curl --cacert `, `-d '{"IPMI":{"ProtocolEnabled":true}}' `+at.String()+"/redfish/v1/Managers/1/NetworkProtocol\n",
+		"node-01: graphical console, in a browser\n  "+at.String()+"/\n", "add console=ttyS0 to the kernelArgs of node-01")
 	noSessions(t, f)
 	untouched(t, f.Machines()...)
 }

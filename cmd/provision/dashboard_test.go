@@ -25,7 +25,7 @@ func TestTheDashboardIsOpenedByALink(t *testing.T) {
 	}
 	address := net.JoinHostPort(host, "9090")
 	edit(t, f, "provision.yaml", "talos:\n", fmt.Sprintf("admin: {listen: '%s'}\ntalos:\n", address))
-	provision(t, "dashboard", "--config", f.ConfigFile()).says(t, exitFailed, "no daemon answers", "provision serve")
+	provision(t, "dashboard", "--config", f.ConfigFile()).says(t, exitFailed, "no daemon", "provision serve")
 	startDaemon(t, f)
 
 	r := provision(t, "dashboard", "--config", f.ConfigFile())

@@ -94,7 +94,7 @@ func TestTheURLOfAConfigIsGoodForItsNodeOnce(t *testing.T) {
 	if status, err := getFrom(t, "127.0.0.1", url); status != http.StatusNotFound {
 		t.Errorf("from another address: status %d, %v; want 404", status, err)
 	}
-	run.await("the stranger's request", func(e store.Event) bool { return strings.Contains(e.Message, "127.0.0.1 asked for its machine config") })
+	run.await("the stranger's request", func(e store.Event) bool { return strings.Contains(e.Message, "127.0.0.1 requested") })
 	resume()
 	run.await("the fetch", reaches("Configured", ""))
 	if status, err := getFrom(t, m.IP.String(), url); status != http.StatusNotFound {
@@ -159,7 +159,7 @@ func TestI9NoTokenAndNoSecretIsLoggedWhenAConfigIsFetched(t *testing.T) {
 		t.Fatalf("%d boots were told a URL, want 1", len(urls))
 	}
 	secrets := append(secretsOf(t, filepath.Join(dir, "configs/prod")), urls[0][strings.LastIndex(urls[0], "/")+1:])
-	if !strings.Contains(r.err, "handed out a machine config") {
+	if !strings.Contains(r.err, "served a machine config") {
 		t.Fatal("the log has no debug messages")
 	}
 	for where, text := range textsOf(t, r, filepath.Join(dir, "state")) {
@@ -217,7 +217,7 @@ func TestNodesThatTakeNoArgumentsGetTheirConfigsByTheAPI(t *testing.T) {
 				edit(t, f, "configs/prod/node-01.yaml", "metal-installer/", "metal-installer-secureboot/")
 			}
 			r, last := provisionCluster(t, f, "prod", "--until", "configured")
-			if r.status != exitDone || last["node-01"].State != "Configured" || !strings.Contains(r.out, "took its machine config") {
+			if r.status != exitDone || last["node-01"].State != "Configured" || !strings.Contains(r.out, "accepted its machine config") {
 				t.Errorf("status %d, last event %+v\n%s", r.status, last["node-01"], r.err)
 			}
 			if urls := configURLs(f.Machines()[0]); len(urls) > 0 {

@@ -38,7 +38,7 @@ func TestTheDoctorFindsAnEmulatedFleetFit(t *testing.T) {
 	found := report(t, r)
 	for check, want := range map[string]string{
 		"inventory": "with a BMC address", "ports": "free", "ipxe": "recent", "factory": "reachable",
-		"cache": "free", "state": "free", "bmc": "can be reached", "clock": "agrees with",
+		"cache": "free", "state": "free", "bmc": "can be reached", "clock": "in sync",
 	} {
 		if len(found[check]) == 0 || found[check][0].Result != doctor.OK || !strings.Contains(found[check][0].Message, want) {
 			t.Errorf("check %s: %+v, want ok: %s", check, found[check], want)
@@ -86,7 +86,7 @@ func TestTheDoctorSaysWhatWouldStopARun(t *testing.T) {
 	// This test program holds the port, and the doctor takes it for a run of the provisioner.
 	held := false
 	for _, p := range found["ports"] {
-		held = held || strings.Contains(p.Message, "is at work")
+		held = held || strings.Contains(p.Message, fmt.Sprintf("provision, process %d", os.Getpid()))
 	}
 	if !held {
 		t.Errorf("ports: %+v", found["ports"])

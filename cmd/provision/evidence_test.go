@@ -326,7 +326,7 @@ func TestI6AnEtcdThatPullsItsImageIsNotTakenForAnEmptyOne(t *testing.T) {
 	f := newClusters(t, nil, one)
 	resume := f.Machines()[0].PauseEtcdPull()
 	p := startProcessOn(t, f, "prod")
-	p.await("the wait for evidence", func(e store.Event) bool { return strings.Contains(e.Message, "has not shown that it is empty") })
+	p.await("the wait for evidence", func(e store.Event) bool { return strings.Contains(e.Message, "not yet confirmed empty") })
 	if n := bootstraps(f); n != 0 {
 		t.Errorf("etcd was bootstrapped %d times during its pull", n)
 	}

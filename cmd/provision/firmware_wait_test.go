@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
@@ -19,7 +20,7 @@ func TestOnlyARunSwitchesAServerOffToArmIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := provision(t, adHoc(f, m, "boot", "pxe", "--yes")...)
-	if r.status != exitFailed || !strings.Contains(r.out+r.err, "must be off") || len(m.BMC().Resets()) != 0 {
+	if r.status != exitFailed || !strings.Contains(r.out+r.err, bmc.ErrMustBeOff.Error()) || len(m.BMC().Resets()) != 0 {
 		t.Errorf("bmc boot: status %d, resets %v\n%s%s", r.status, m.BMC().Resets(), r.out, r.err)
 	}
 
@@ -30,7 +31,7 @@ func TestOnlyARunSwitchesAServerOffToArmIt(t *testing.T) {
 		t.Errorf("a run: resets %v, boots %+v", m.BMC().Resets(), boots)
 	}
 	// The machine is mute, so the run ends with what it has not heard.
-	for _, want := range []string{m.Hardware.MACs[0], "no other machine was heard", "InPostDiscoveryComplete"} {
+	for _, want := range []string{m.Hardware.MACs[0], "no other machine", "InPostDiscoveryComplete"} {
 		if e := last["node-01"]; !strings.Contains(e.Error, want) {
 			t.Errorf("%q is missing in %+v", want, e)
 		}

@@ -52,7 +52,7 @@ func TestHealthzFailsWhereNobodyAnswers(t *testing.T) {
 		says   string
 	}{
 		"no daemon":        {[]string{"--state", t.TempDir()}, exitFailed, "start `provision serve`"},
-		"no daemon there":  {[]string{"--server", "http://127.0.0.1:1"}, exitFailed, "no answer from"},
+		"no daemon there":  {[]string{"--server", "http://127.0.0.1:1"}, exitFailed, "no response"},
 		"another output":   {[]string{"-o", "xml"}, exitUsage, "table, json or yaml"},
 		"a file not there": {[]string{"--config", "/does-not-exist"}, exitUsage, "read the configuration"},
 	} {

@@ -130,7 +130,7 @@ func TestDiscoverReportsConflictsAndWritesTheRest(t *testing.T) {
 	}})
 	forget(t, f, nil)
 	r := discover(t, f, "--write")
-	if r.status != exitRefused || strings.Count(r.out, "\nconflict: ") != 2 || !strings.Contains(r.out, "board serial ZM4EMU000001 is that of") || !strings.Contains(r.out, "written to") {
+	if r.status != exitRefused || strings.Count(r.out, "\nconflict: ") != 2 || !strings.Contains(r.out, "board serial ZM4EMU000001 is shared") || !strings.Contains(r.out, "written to") {
 		t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 	if text, err := os.ReadFile(filepath.Join(filepath.Dir(f.ConfigFile()), "nodes/demo/node-01.yaml")); err != nil || !strings.Contains(string(text), "ZM4EMU000003") {

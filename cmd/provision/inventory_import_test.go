@@ -46,7 +46,7 @@ func TestATableBecomesAnInventory(t *testing.T) {
 		t.Error("the password is shown")
 	}
 	got := textOf(t, filepath.Join(nodes, "k8s-prod/node-02.yaml"))
-	want := "# From racks.csv, line 3\nip: 10.20.0.12\nserial: \"0042\"\ninstall: false # true has the next run of the cluster install it\nlabels:\n  rack: r7\nbmc:\n  address: 10.99.0.12\n"
+	want := "# From racks.csv, line 3\nip: 10.20.0.12\nserial: \"0042\"\ninstall: false # set to true to install it in the cluster's next run\nlabels:\n  rack: r7\nbmc:\n  address: 10.99.0.12\n"
 	if got != want {
 		t.Errorf("the file is\n%s\nwant\n%s", got, want)
 	}
@@ -98,7 +98,7 @@ mac: 0c:c4:7a:00:00:01
 netmask: "24"
 macs:
 - 0c:c4:7a:00:00:02
-install: false # true has the next run of the cluster install it
+install: false # set to true to install it in the cluster's next run
 labels:
   role: controlplane
   room: "Hall 2"

@@ -45,7 +45,7 @@ func TestI16AnEmptyOrContradictedLimitIsAnError(t *testing.T) {
 		"upgrade|--canary|":            "empty",
 		"release|":                     "empty",
 		"hold||--reason|x":             "empty",
-		"inventory|discover|--bmc|127.0.0.1:1|--bmc|127.0.0.1:2": "give it once",
+		"inventory|discover|--bmc|127.0.0.1:1|--bmc|127.0.0.1:2": "only once",
 		"--yes|--cluster|other":                                  `"other"`,
 		"--yes|--until|maintenance|--until|ready":                `"maintenance"`,
 	} {
@@ -80,5 +80,5 @@ func TestI16AFailedRunProposesItselfWithItsLimits(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	writeFile(t, filepath.Join(folderOf(f), "bmc-password"), "wrong")
 	limits := "--cluster demo --node node-02 --until maintenance --config " + f.ConfigFile()
-	provision(t, strings.Fields("install --yes "+limits)...).says(t, exitFailed, "try again: provision install "+limits+"\n")
+	provision(t, strings.Fields("install --yes "+limits)...).says(t, exitFailed, "retry: provision install "+limits+"\n")
 }

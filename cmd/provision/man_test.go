@@ -105,9 +105,9 @@ func TestManRendersThePages(t *testing.T) {
 	for page, want := range map[string][]string{
 		"provision":                    {"EXIT STATUS", "130", "interrupted (run the same command again to continue)", "PROVISION_CONFIG: the configuration file, as --config", "/var/lib/provision/", "provision-plan(1)"},
 		"provision-install":            {"provision install --cluster k8s-prod --node 'node-[01-03]' --until maintenance --yes"},
-		"provision-inventory-validate": {"provision-inventory-validate - Check every file", "warnings with --strict", "sarif", "provision inventory validate --strict -o github"},
+		"provision-inventory-validate": {"provision-inventory-validate - Validate", "warnings with --strict", "sarif", "provision inventory validate --strict -o github"},
 		"provision-inventory-schema":   {"# yaml-language-server: $schema=PATH-OR-URL-OF-THE-SCHEMA"},
-		"provision-bmc-power-off":      {"INHERITED", "--graceful=0s give the operating system", "--password-command"},
+		"provision-bmc-power-off":      {"INHERITED", "--graceful=0s how long", "--password-command"},
 		"provision-cluster-init":       {"/dev/disk/by-id/..."},
 		"provision-completion-bash":    {"source <(provision completion bash)"},
 	} {

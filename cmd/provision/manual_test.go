@@ -47,9 +47,9 @@ func TestANodeWithOnlyASerialGetsItsScriptWhenAPersonSwitchesItOn(t *testing.T) 
 	put(t, f, "nodes/demo/node-01.yaml", fmt.Sprintf("serial: %s\nip: %s\ninstall: true\n", m.Hardware.Serial, m.IP))
 
 	config := []string{"--config", f.ConfigFile(), "--cluster", "demo"}
-	provision(t, append(config, "plan")...).says(t, exitDone, "no bmc.address", "A PERSON MUST SWITCH THEM ON")
+	provision(t, append(config, "plan")...).says(t, exitDone, "no bmc.address", "MANUALLY")
 	provision(t, append(config, "plan", "-o", "json")...).says(t, exitDone, `"manual": true`)
-	provision(t, config...).says(t, exitRefused, "give --yes")
+	provision(t, config...).says(t, exitRefused, "--yes")
 	provision(t, append(config, "bmc", "power", "on", "--node", m.Name, "--yes")...).says(t, exitFailed, "no BMC")
 
 	runWithPerson(t, f, "--cluster", "demo")

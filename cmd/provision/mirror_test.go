@@ -45,7 +45,7 @@ func TestI16AMirroredSystemDiskIsInstalledAndReinstalledWithItsDisksNamed(t *tes
 	s.provision("--yes").says(t, exitRefused, "ceph-data", "talosctl wipe disk sdc")
 
 	put(t, s.Fleet, "configs/prod/"+recipe.Path, recipe.Text)
-	named := []string{"all of /dev/sda, as a part of the mirror (disk serial LEFT)", "all of /dev/sdb, as a part of the mirror (disk serial RIGHT)"}
+	named := []string{"all of /dev/sda, as part of the mirror (disk serial LEFT)", "all of /dev/sdb, as part of the mirror (disk serial RIGHT)"}
 	s.provision("--yes").says(t, exitDone, append(named, "Ready")...)
 	old := partitions(m)
 	s.provision("remove", "node-01", "--dry-run").says(t, exitRefused, named...)

@@ -69,11 +69,11 @@ func TestI21ChangedManifestsAreAppliedOrStayPending(t *testing.T) {
 
 	// The plan cannot name what this change makes obsolete (I16).
 	put(t, s.Fleet, "p.yaml", inlineValues("second", "cni"))
-	apply("--manifests", "prune").says(t, exitDone, "any more: ConfigMap old", "--manifests prune` does so")
+	apply("--manifests", "prune").says(t, exitDone, "manifests: ConfigMap old", "--manifests prune` does so")
 	s.wantValue("cni", "second")
 	s.wantValue("old", "first")
 	apply().says(t, exitDone, "0 to change")
-	apply("--manifests", "apply").says(t, exitDone, "ConfigMap old stays")
+	apply("--manifests", "apply").says(t, exitDone, "ConfigMap old is kept")
 	apply("--manifests", "prune").says(t, exitDone, "ConfigMap old will be deleted")
 	s.wantValue("old", "")
 
@@ -99,7 +99,7 @@ func TestI21AKeyOfTheInstallerIsPendingUntilAnUpgrade(t *testing.T) {
 	for _, r := range []result{
 		s.provision("config", "diff"), s.provision("plan"), s.provision("plan", "-o", "markdown"), provision(t, "cluster", "health", "prod", "--config", s.ConfigFile()),
 	} {
-		r.says(t, exitDone, kernelArgs+" needs the next upgrade")
+		r.says(t, exitDone, kernelArgs+" needs the next Talos upgrade")
 	}
 	if r := s.command(upgrade...); r.status != exitDone || strings.Contains(r.out, "install-unapplied") {
 		t.Fatalf("status %d: %s%s", r.status, r.out, r.err)

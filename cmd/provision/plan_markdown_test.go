@@ -29,12 +29,12 @@ func TestAPlanInMarkdownHasCountsThenATableThenWhatToDo(t *testing.T) {
 		{Node: "node-03", Action: provisioner.ActionSkip, Reason: "install: false"},
 		{Node: "node-04", Action: provisioner.ActionDone, Reason: "is up"},
 	}})
-	want := "### Plan of `k8s-prod`\n\n**1 held for safety**, **1 to install**, 1 done, 1 skipped\n\nRun run-1 was not finished; it goes on.\n\n" +
+	want := "### Plan of `k8s-prod`\n\n**1 held for safety**, **1 to install**, 1 done, 1 skipped\n\nRun run-1 is unfinished and will be resumed.\n\n" +
 		"| node | action | until | power | identified by | Talos | why |\n| --- | --- | --- | --- | --- | --- | --- |\n" +
 		"| node-02 | hold | - | - | - | - | IdentityConflict |\n" +
 		"| node-01 | install, WIPED | ready | Off | serial | v1.13.9 | identified by serial |\n" +
 		"| node-04 | done | - | - | - | - | is up |\n" +
-		"\n**What stands in the way, and what to do**\n\n- **node-02**: two nodes \\| one serial\n  → correct one\n"
+		"\n**Problems and how to fix them**\n\n- **node-02**: two nodes \\| one serial\n  → correct one\n"
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
@@ -82,7 +82,7 @@ func TestAPlanInMarkdownFitsIntoAComment(t *testing.T) {
 	if len(got) > 65_536 || !utf8.ValidString(got) {
 		t.Errorf("the comment has %d bytes, or is not UTF-8", len(got))
 	}
-	for _, want := range []string{"**1 that cannot be done**, **5000 to install**", "| node-bad | fail |", "**node-bad**: no BMC\n  → give it one", "more: `provision plan` shows them all"} {
+	for _, want := range []string{"**1 blocked**, **5000 to install**", "| node-bad | fail |", "**node-bad**: no BMC\n  → give it one", "more: `provision plan` shows them all"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the comment lacks %q: %s", want, got[:600])
 		}

@@ -28,8 +28,8 @@ func TestThePlanSaysWhereTalosWillHaveItsAddress(t *testing.T) {
 		node("n-7", "ip=10.0.0.7::10.0.0.9:255.255.255.0:n-7:eth7::::", provisioner.ActionSkip),
 	}})
 	want := `
-n-[1-2]: Talos has its address on ens1.1234, and its time from 10.20.0.1
-n-3: Talos has its address on the port that boots, and its time from 10.20.0.1
+n-[1-2]: Talos configures its address on ens1.1234, and syncs time from 10.20.0.1
+n-3: Talos configures its address on the boot NIC, and syncs time from 10.20.0.1
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("the output (-want +got):\n%s", diff)

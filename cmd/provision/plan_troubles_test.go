@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
@@ -55,10 +56,10 @@ func TestAPlanIsMadeWithoutTheBMCThatSaysNothing(t *testing.T) {
 			if took := time.Since(began); took > 30*time.Second {
 				t.Errorf("it took %s", took)
 			}
-			if r.status != exitFailed || !strings.Contains(r.out, "11 to install") || !strings.Contains(r.out, "1 that cannot be done") {
+			if r.status != exitFailed || !strings.Contains(r.out, "11 to install") || !strings.Contains(r.out, "1 blocked") {
 				t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 			}
-			if !strings.Contains(r.out, "\nnode-07: ") || !strings.Contains(r.out, "accepts connections but does not answer") {
+			if !strings.Contains(r.out, "\nnode-07: ") || !strings.Contains(r.out, "accepts connections") {
 				t.Errorf("the silent BMC is not named:\n%s", r.out)
 			}
 			if !strings.Contains(r.err, "\n11/12 nodes, waiting for the BMCs of node-07\n") {
@@ -87,7 +88,7 @@ func TestAPasswordThatIsNotSetIsToldOnce(t *testing.T) {
 				t.Errorf("%v does not say %q:\n%s", args, want, told)
 			}
 		}
-		if strings.Contains(told, "refused") || strings.Contains(told, "attempt") {
+		if strings.Contains(told, "refused") || strings.Contains(told, bmc.ErrUnauthorized.Error()) || strings.Contains(told, "attempt") || strings.Contains(told, "lockout") {
 			t.Errorf("%v blames a BMC:\n%s", args, told)
 		}
 	}

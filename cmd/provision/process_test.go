@@ -131,7 +131,7 @@ func TestI8AKilledRunGoesOnWithoutAnotherPowerCycle(t *testing.T) {
 	for name, at := range map[string]func(store.Event) bool{
 		"while armed":         reaches("Armed", ""),
 		"while powering off":  reaches("Armed", "powering off"),
-		"while off":           reaches("Armed", "is off"),
+		"while off":           reaches("Armed", "powered off"),
 		"while powering on":   reaches("Armed", "powering on"),
 		"after power cycling": reaches("PowerCycled", ""),
 		"while booting":       reaches("Booting", kernelLoaded),
@@ -211,7 +211,7 @@ func TestI8ARunOfACommandIsStoppedFromAnotherTerminal(t *testing.T) {
 	run := startProcess(t, f)
 	first := run.await("the power cycle", reaches("PowerCycled", ""))
 
-	on("--cluster", "demo", "--yes").says(t, exitRefused, "a command works on demo")
+	on("--cluster", "demo", "--yes").says(t, exitRefused, "working on demo")
 	on("hold", "node-02", "--cluster", "demo", "--reason", "its fan is loud").says(t, exitDone, "node-02 is held")
 	on("status", "--cluster", "demo").says(t, exitDone, "its fan is loud")
 	on("stop", "--cluster", "demo").says(t, exitDone, "")

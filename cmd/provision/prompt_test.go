@@ -34,8 +34,8 @@ func TestAPersonSeesWhichMachinesAreKnownByTheirBMCAddressAlone(t *testing.T) {
 	m := f.Machines()[0]
 	r := provisionAt(t, strings.NewReader("no\n"), true, "--config", f.ConfigFile(), "--cluster", "demo", "--no-tui")
 	r.says(t, exitRefused, "These 3 machines will be POWER CYCLED",
-		"This machine is switched on, and only the address of its BMC says that it is this node. See that it is yours:\n"+
-			"  node-01: BMC "+m.BMC().URL()+", Supermicro Quad-Node Emulator, serial "+m.Hardware.Serial+"\nGo on? Type yes: ")
+		"This machine is powered on", "it is yours:\n"+
+			"  node-01: BMC "+m.BMC().URL()+", Supermicro Quad-Node Emulator, serial "+m.Hardware.Serial+"\nContinue? Type yes: ")
 	if strings.Count(r.err, "Type yes") != 1 {
 		t.Errorf("the program asks more than once:\n%s", r.err)
 	}
@@ -55,7 +55,7 @@ func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testi
 	off := doubtful
 	off.Node, off.Power = "node-02", "Off"
 	got := markdownOf(t, provisioner.Plan{Cluster: "x", Nodes: []provisioner.PlanNode{doubtful, off}})
-	want := "\n**This machine is switched on, and only the address of its BMC says that it is this node. See that it is yours** (`provision bmc info` shows what they are)\n\n- **node-01**\n"
+	want := "\n**" + checkThatTheyAreYours(1) + "** (`provision bmc info` shows what they are)\n\n- **node-01**\n"
 	if !strings.HasSuffix(got, want) || strings.Contains(got, "canary") {
 		t.Errorf("got:\n%s\nwant at its end:\n%s", got, want)
 	}
