@@ -66,7 +66,7 @@ func TestI13NodesLeaveTheirClusterByOneCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.remove("node-04", "--dry-run").says(t, exitDone, "cordon and drain node-04", "let Talos wipe /dev/vda")
-	s.remove("node-04").says(t, exitRefused, "pass --yes")
+	s.remove("node-04").says(t, exitRefused, "no terminal", "--yes")
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots after a dry run (-want +got):\n%s", diff)
 	}

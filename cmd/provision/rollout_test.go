@@ -118,7 +118,7 @@ func TestI17ARevertEndsAnUpgradeByCommitAndAPersonTakesTheNodesBack(t *testing.T
 	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9"}, s.running()); diff != "" || len(s.cordoned()) > 0 {
 		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
 	}
-	s.provision("status").says(t, exitDone, "warning: the upgrade of prod waits", "node-02", "--downgrade")
+	s.provision("status").says(t, exitDone, "warning: the rollout of prod", "node-02", "--downgrade")
 	s.command("--downgrade", "--yes").says(t, exitDone)
 	s.allRun(before)
 	d.until("the warning to end", func() bool { return d.upgrade().Waits == "" })

@@ -31,7 +31,7 @@ func oneWrongPassword(t *testing.T) *fleet.Fleet {
 
 // volatile matches what differs from one run to the next: the fleet's network and folder, times and
 // ids.
-var volatile = regexp.MustCompile(`127\.\d+\.|\d\d:\d\d:\d\d|\d{8}T\d{6}Z-[0-9a-f]+|It took [^.]+|--config \S+`)
+var volatile = regexp.MustCompile(`127\.\d+\.|\d\d:\d\d:\d\d|\d{8}T\d{6}Z-[0-9a-f]+|It took [^.]+|--config \S+|/\S+/bmc-password`)
 
 // milestones returns what a run reported about each node, without what depends on timing.
 func milestones(t *testing.T, out string) map[string][]string {

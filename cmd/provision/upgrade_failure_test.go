@@ -82,7 +82,7 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 		t.Errorf("boots (-want +got):\n%s", diff)
 	}
 	// Nothing was begun, so nothing is unfinished.
-	s.command("--abandon").says(t, exitUsage, "no unfinished upgrade")
+	s.command("--abandon").says(t, exitUsage, "no unfinished rollout")
 	startDaemon(t, s.Fleet)
 	r, _ = s.run("--single-node")
 	r.says(t, exitRefused, "an installer image cannot be pulled", "node-02")
@@ -129,7 +129,7 @@ func TestUpgradeCanBeAbandoned(t *testing.T) {
 	r, _ := s.run("--single-node")
 	r.says(t, exitFailed)
 	s.command("--abandon").says(t, exitDone, "of prod to Talos "+after, "abandoned", "node-02 was left in state Failed (installer failed)")
-	s.command("--abandon").says(t, exitUsage, "no unfinished upgrade")
+	s.command("--abandon").says(t, exitUsage, "no unfinished rollout")
 	r, _ = s.run("--single-node", "--exclude", "node-02")
 	r.says(t, exitDone)
 	if diff := cmp.Diff(map[string]string{"node-01": after, "node-02": before}, s.running()); diff != "" {

@@ -60,8 +60,8 @@ func TestUpgradeIsRefusedByItsPlan(t *testing.T) {
 		{"no such canary", []string{"--to", after, "--canary", "node-77"}, exitUsage, []string{"--canary", "node-77"}},
 		{"no such share", []string{"--to", after, "--max-unavailable", "none"}, exitUsage, []string{"--max-unavailable"}},
 		{"nothing to continue", []string{"--continue"}, exitUsage, []string{"without --continue"}},
-		{"nothing to abandon", []string{"--abandon"}, exitUsage, []string{"no unfinished upgrade"}},
-		{"nobody to ask", []string{"--to", "v1.13.9", "--single-node"}, exitRefused, []string{"pass --yes"}},
+		{"nothing to abandon", []string{"--abandon"}, exitUsage, []string{"no unfinished rollout"}},
+		{"nobody to ask", []string{"--to", "v1.13.9", "--single-node"}, exitRefused, []string{"no terminal", "--yes"}},
 		{"no api", []string{"--to", after, "--api", "new"}, exitUsage, []string{"lifecycle or legacy"}},
 	}
 	for _, tt := range tests {
