@@ -60,7 +60,7 @@ func checkTalosVersion(v string) *problem {
 		return wrong(RuleVersion, "use a value like v1.14.1", "%q is not a Talos version", v)
 	}
 	if _, supported := talosMinorOf(v); !supported {
-		return wrong(RuleUnsupported, "use a version from "+supportedRange(), "%q is not supported", v)
+		return wrong(RuleUnsupported, "for a newer Talos, update provision: this version supports "+supportedRange(), "%q is not supported", v)
 	}
 	return nil
 }
