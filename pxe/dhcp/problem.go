@@ -14,12 +14,12 @@ const (
 	PoolExhausted      ProblemKind = "pool exhausted"           // every address of the range is leased, perhaps to machines that are not yours. Widen `range` or shorten `lease`
 	ReservationBlocked ProblemKind = "reservation blocked"      // another host uses a reserved address. Find it by its MAC in the switch, and give it another address
 	AddressInUse       ProblemKind = "address in use"           // a machine declined its address, because another host uses it. That host must leave the range
-	RivalServer        ProblemKind = "rival DHCP server"        // another server answers, or a machine took its offer. Stop that server, or choose another `dhcp.mode`
-	BootLoop           ProblemKind = "boot loop"                // a machine loads iPXE again and again without asking for a script. Either HTTP is blocked (TCP port 8080), or a foreign iPXE cannot follow the script
+	RivalServer        ProblemKind = "rival DHCP server"        // another server responds, or a machine accepted its offer. Stop that server, or choose another `dhcp.mode`
+	BootLoop           ProblemKind = "boot loop"                // a machine loads iPXE repeatedly without requesting a script. Either HTTP is blocked (TCP port 8080), or a foreign iPXE cannot follow the script
 	UnknownSubnet      ProblemKind = "unknown subnet"           // a relay forwards from a network that is not in `dhcp.subnets`. Add the network, or remove this host from the relay
-	UnsupportedArch    ProblemKind = "unsupported architecture" // firmware that cannot run Talos has asked, such as 32-bit or RISC-V. Check whether the machine is set to 32-bit UEFI by mistake
-	LeaseFileFailed    ProblemKind = "lease file failed"        // leases cannot be written, so none is confirmed. Check the space and the rights of the state's folder
-	ServerAddressGone  ProblemKind = "server address gone"      // machines are told an address that this host does not have. Give it back to the interface, or correct `network.address`. With several controllers, another host has the virtual IP
+	UnsupportedArch    ProblemKind = "unsupported architecture" // firmware that cannot run Talos sent a request, such as 32-bit or RISC-V. Check whether the machine is set to 32-bit UEFI by mistake
+	LeaseFileFailed    ProblemKind = "lease file failed"        // leases cannot be written, so none is confirmed. Check the free space and permissions of the state directory
+	ServerAddressGone  ProblemKind = "server address gone"      // DHCP advertises an address that this host does not have. Assign it to the interface, or fix `network.address`. With several controllers, another host has the VIP
 )
 
 // Problem is something that a person should look at.

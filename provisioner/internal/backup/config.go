@@ -15,7 +15,7 @@ type Config struct {
 	Interval time.Duration `yaml:"interval"`
 	// Keep is how many snapshots of each cluster are kept.
 	Keep int `yaml:"keep"`
-	// Folder is where snapshots are stored. Without it and `backup.s3`, it is `backups` in the state folder.
+	// Folder is where snapshots are stored. Without it and `backup.s3`, it is `backups` in the state directory.
 	Folder string `yaml:"folder"`
 	S3     S3     `yaml:"s3"`
 }

@@ -23,7 +23,7 @@ type S3 struct {
 	Endpoint string `yaml:"endpoint"`
 	// Bucket is an existing bucket.
 	Bucket string `yaml:"bucket"`
-	// Prefix is the path in the bucket below which each cluster has its folder.
+	// Prefix is the path in the bucket below which each cluster has its directory.
 	Prefix string `yaml:"prefix"`
 	// Region is the bucket's region. Without it and `AWS_REGION`, the server is asked.
 	Region string `yaml:"region"`

@@ -25,25 +25,24 @@ type Config struct {
 	DrainTimeout time.Duration `yaml:"drainTimeout"`
 	// InstallTimeout is how long an installer may run.
 	InstallTimeout time.Duration `yaml:"installTimeout"`
-	// RebootTimeout is how long a node may take from the order to reboot to its new boot. The firmware of servers is
-	// slow.
+	// RebootTimeout is how long a node may take to reboot, including POST.
 	RebootTimeout time.Duration `yaml:"rebootTimeout"`
-	// VerifyTimeout is how long a node may take from its new boot until it is as it should be.
+	// VerifyTimeout is how long a node may take to become healthy after its change.
 	VerifyTimeout time.Duration `yaml:"verifyTimeout"`
-	// TryTimeout is how long a node tries a machine config before it undoes it.
+	// TryTimeout is the try mode timeout, after which a node rolls back its machine config.
 	TryTimeout time.Duration `yaml:"tryTimeout"`
-	// CallTimeout is how long one answer of a node or of Kubernetes may take.
+	// CallTimeout is the timeout for one Talos or Kubernetes API call.
 	CallTimeout time.Duration `yaml:"callTimeout"`
-	// Poll is the time between two looks at a node.
+	// Poll is the interval at which a node is polled.
 	Poll time.Duration `yaml:"poll"`
-	// Grace is how long to wait for a reboot that an interrupted run may have ordered, before it is ordered again.
+	// Grace is how long to wait for a reboot that an interrupted run may have requested, before retrying it.
 	Grace time.Duration `yaml:"grace"`
-	// LeaseDuration is how long the Lease in the cluster keeps other controllers off after its holder died or was cut
-	// off.
+	// LeaseDuration is how long the Lease in the cluster blocks other controllers after its holder has died or been
+	// partitioned.
 	LeaseDuration time.Duration `yaml:"leaseDuration"`
 	// LeaseRenew is how often the Lease is renewed.
 	LeaseRenew time.Duration `yaml:"leaseRenew"`
-	// Snapshots is the folder that gets an unencrypted etcd snapshot before the first control plane changes, unless
+	// Snapshots is the directory that receives an unencrypted etcd snapshot before the first control plane changes, unless
 	// `backup` is configured.
 	Snapshots string `yaml:"snapshots"`
 	// KeepSnapshots is how many snapshots of each cluster are kept there.
