@@ -103,7 +103,7 @@ func TestThePrivilegeLevelReachesTheBMC(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	provision(t, append(discover, "--ipmi-privilege", "operator", "--write")...).says(t, exitDone)
+	provision(t, slices.Concat(discover, []string{"--ipmi-privilege", "operator", "--write"})...).says(t, exitDone)
 	provision(t, console...).says(t, exitDone, "-L OPERATOR") // the new file overrides the defaults
 }
 

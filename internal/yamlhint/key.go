@@ -66,7 +66,7 @@ func misplaced(section, key string, paths []string) (best []string, typos int) {
 		_, name := split(path)
 		switch d := min(Distance(key, fold(name)), Distance(key, fold(strings.TrimPrefix(path, section+".")))); {
 		case d < typos:
-			best, typos = []string{path}, d
+			best, typos = append(best[:0], path), d
 		case d == typos:
 			best = append(best, path)
 		}

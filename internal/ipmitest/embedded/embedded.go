@@ -109,7 +109,7 @@ func (b *BMC) intercept(next handlers.Handler) handlers.Handler {
 			rest := bytes.NewBuffer(b.FRU())
 			rest.Next(int(data[1]) | int(data[2])<<8)
 			piece := rest.Next(int(data[3]))
-			response = append([]byte{byte(len(piece))}, piece...)
+			response = append([]byte{byte(len(piece) & 0xff)}, piece...)
 		case types.CommandActivatePayload: // the console stays empty
 		default:
 			return next.Handle(ctx, c, data)

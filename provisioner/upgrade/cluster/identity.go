@@ -109,9 +109,9 @@ func (u *Upgrade) confirmMachine(n inventory.Node, facts identity.Facts) error {
 	case verdict.Outcome == identity.Conflict:
 		return fmt.Errorf("the machine at %s cannot be distinguished from others: %s", n.IP, verdict.Reason)
 	case facts.NodeID != "":
-		return fmt.Errorf("Talos at %s has the node ID %s, which belongs to no node in the inventory", n.IP, facts.NodeID)
+		return fmt.Errorf("the Talos at %s has the node ID %s, which belongs to no node in the inventory", n.IP, facts.NodeID)
 	case facts.Empty():
-		return fmt.Errorf("Talos at %s reports no serial, UUID, MAC or node ID, so it is unknown whether it is %s", n.IP, n.ID())
+		return fmt.Errorf("the Talos at %s reports no serial, UUID, MAC or node ID, so it is unknown whether it is %s", n.IP, n.ID())
 	}
 	return fmt.Errorf("the machine at %s has serial %q, UUID %q and MACs %v, which belong to no node in the inventory", n.IP, facts.Serial, facts.UUID, facts.MACs)
 }
