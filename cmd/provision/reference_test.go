@@ -77,16 +77,16 @@ func referencePages(root *cobra.Command) map[string]string {
 	pages["index.md"] = index.String() + strings.ReplaceAll(`
 ## Choosing nodes
 
-A cluster or a list of nodes is the argument of a command, or the value of a flag: ´provision plan k8s-prod´ is
-´provision plan --cluster k8s-prod´. A node may be written ´CLUSTER/NODE´. A command that works on one cluster takes
-that of the named nodes, or else the only one of the inventory.
+Pass a cluster or a node list as an argument or a flag: ´provision plan k8s-prod´ equals
+´provision plan --cluster k8s-prod´. A node may be written ´CLUSTER/NODE´. The cluster defaults to that of the named
+nodes, or to the inventory's only cluster.
 `+flagBlock(flagsBelow(root, selectionHeading))+`
-A command refuses those of these flags that would have no effect. The commands that look at the files of the inventory
-say so, and go on. These rules keep a variable that a script has not set from selecting more machines:
+A flag that would have no effect is an error, or a warning in commands that only read inventory files.
+These rules prevent an unset shell variable from selecting more machines:
 
 - An empty flag or argument is an error.
 - With ´--yes´, a cluster or a node must be named. The commands of ´provision bmc´ that change a machine always need a name.
-- A command that changes machines and asks nobody refuses an argument if the flags beside it would select more
+- A command that changes machines without confirmation refuses an argument if the other flags would select more
   machines without it. Write ´--cluster k8s-prod --node node-01 --yes´, or ´k8s-prod/node-01 --yes´.
 
 ´provision --cluster NAME´ does the same as ´provision install --cluster NAME´, and takes the same flags.
@@ -98,7 +98,7 @@ same content. A command that reports events prints one line of JSON, or one docu
 `, "´", "`") + flagBlock(flagsBelow(root, globalHeading)) + `
 ## Environment
 
-Flags win over the environment, which wins over [provision.yaml](../../configuration.md).
+Flags override the environment, which overrides [provision.yaml](../../configuration.md).
 ` + environment + "\n## Files\n" + files
 	return pages
 }

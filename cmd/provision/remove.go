@@ -194,7 +194,7 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 		fate = " and POWERED OFF"
 	}
 	if !s.terminal {
-		return &statusError{exitRefused, plan.Node + " would be removed from " + plan.Cluster + strings.ToLower(fate) + ", but there is no terminal to confirm on: use --yes"}
+		return &statusError{exitRefused, plan.Node + " would be removed from " + plan.Cluster + strings.ToLower(fate) + ", but there is no terminal to confirm: pass --yes"}
 	}
 	say(s.errOut, "\n%s will be REMOVED from %s%s.\nContinue? Type yes: ", plan.Node, plan.Cluster, fate)
 	return s.askYes(ctx)

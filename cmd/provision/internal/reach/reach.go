@@ -39,7 +39,7 @@ type kind struct {
 var (
 	program  = kind{name: "the program", example: "PROGRAM ARGUMENTS"}
 	variable = kind{name: "the host's variable", example: "NAME"}
-	file     = kind{name: "the host's file", example: "/PATH/OF/FILE/OR/FOLDER", path: true, harmlessInside: true}
+	file     = kind{name: "the host's file", example: "/PATH/TO/FILE/OR/DIRECTORY", path: true, harmlessInside: true}
 	// A file of sops says itself which server has its key, and this host's keys open the files of others too.
 	key = kind{name: "the host's keys for", example: `"*"`}
 	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
