@@ -142,6 +142,9 @@ var troubles = []trouble{
 // changes are the calls that change a node.
 var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send"}
 
+// startsTurn reports whether a record is the first of a task. Its state does not tell, because a retry is Gated too.
+func startsTurn(r upgrade.Record) bool { return strings.HasPrefix(r.Message, "starting: ") }
+
 // I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
 func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
 	t.Parallel()
@@ -182,6 +185,9 @@ func try(t *testing.T, k kind, tr trouble, step int) (reached bool) {
 		return true
 	})
 	err := r.roll(k)
+	if !reached && k.removes == "" && r.turn == 0 {
+		t.Fatal("startsTurn has recognised no record of a whole rollout")
+	}
 	where := fmt.Sprintf("after %s %s %s %q", at.Node, at.Component, at.State, at.Step)
 	for _, c := range r.late {
 		if !c.sameTask || !tr.allows(at, c.call) {
@@ -209,7 +215,7 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 		}
 	}
 	r.onRecord = func(record upgrade.Record) {
-		if r.current = record; strings.HasPrefix(record.Message, "its turn") {
+		if r.current = record; startsTurn(record) {
 			r.turn++
 		}
 		// These steps are stored between the last look of a guard and the call, which no guard can close.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -182,7 +181,7 @@ func (h *history) noteTurn(r upgrade.Record) {
 		h.will.mayBeSuspended = true
 	}
 	switch t := h.will.turns[r.Node]; {
-	case strings.HasPrefix(r.Message, "its turn"):
+	case startsTurn(r):
 		h.will.turns[r.Node] = turn{began: time.Now()}
 	case t.committed.IsZero() && (r.Step == "installing" || r.State == upgrade.Upgrading):
 		t.committed = time.Now()
