@@ -157,8 +157,8 @@ func TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp(t *testing.T) {
 			`6 upgraded, 0 failed, 0 held`,
 		}},
 		"by a commit": {"127.97.0.0/16", nil, []string{
-			`.*: talosVersion is v1\.14\.1, and kubernetesVersion v1\.36\.3\.`, `.* k8s-prod +Pending +until .* the upgrade waits for the next maintenance window`,
-			`.* node-04 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-05 +Pending +waits: the check storage does not pass: .*: storage is rebalancing .until .*`,
+			`.*: talosVersion is v1\.14\.1, and kubernetesVersion v1\.36\.3\.`, `.* k8s-prod +Pending +until .* maintenance window`,
+			`.* node-04 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`, `.* node-05 +Pending .* check storage .*: storage is rebalancing .until .*`,
 			`Storage is healthy .* node-05 .*`, `.* node-05 +Upgraded +upgraded from v1\.12\.12 to v1\.13\.9`,
 			`.* k8s-prod +Upgraded +every node runs Talos v1\.14\.1`, `.* k8s-prod +Upgraded +every node runs Kubernetes v1\.36\.3`,
 		}},

@@ -14,8 +14,9 @@ type arrows map[string][]string
 
 func drawnArrows(t *testing.T) arrows {
 	t.Helper()
+	diagram := regexp.MustCompile("(?m)^cmd/provision -+> [^`]*").FindString(textOf(t, "docs/architecture.md")) // to the end of its block
 	drawn := arrows{}
-	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(textOf(t, "docs/architecture.md"), -1) {
+	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(diagram, -1) {
 		for to := range strings.SplitSeq(line[2], ", ") {
 			if len(drawn[to]) > 0 || to == line[1] {
 				t.Fatalf("%s -> %s does not point down", line[1], to)

@@ -162,13 +162,21 @@ func completed(text, key, rest string) string {
 	return text + rest
 }
 
+// gatewayFor returns a gateway that a node's snippet can inherit: one in the subnet of its address.
+func gatewayFor(node string) string {
+	if ip := regexp.MustCompile(`(?m)^ip: (\d+\.\d+\.\d+\.)`).FindStringSubmatch(node); ip != nil {
+		return ip[1] + "1"
+	}
+	return "10.20.0.1"
+}
+
 // validate loads a configuration or an inventory file with the program.
 func validate(t *testing.T, configuration, node string) error {
 	t.Helper()
 	program, dir := program(t, "provision"), t.TempDir()
 	files := map[string]string{
 		"provision.yaml":            configuration,
-		"nodes/_defaults.yaml":      "talosVersion: v1.13.9\nkernelArgs: talos.platform=metal slab_nomerge pti=on\nnetmask: 255.255.255.0\ngateway: 10.20.0.1\n",
+		"nodes/_defaults.yaml":      "talosVersion: v1.13.9\nkernelArgs: talos.platform=metal slab_nomerge pti=on\nnetmask: 255.255.255.0\ngateway: " + gatewayFor(node) + "\n",
 		"nodes/k8s-prod/node1.yaml": node,
 	}
 	if !strings.Contains(node, "schematic:") {

@@ -84,7 +84,7 @@ var rules = []rule{
 	{match: re(`provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{page: "docs/howto/take-a-node-out.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{match: re(`provision release node-0\d --cluster k8s-prod`), way: executed},
-	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `serial line, by SSH`},
+	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `ssh -p 22 provisioner@`},
 	{match: re(`provision bmc (info|power status|boot clear|power off) .*`), way: executed},
 
 	// These programs of others act on real clusters.

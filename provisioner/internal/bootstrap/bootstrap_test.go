@@ -62,10 +62,10 @@ func TestI12AMistakeInAStepIsFoundAtItsLineWithoutACluster(t *testing.T) {
 	for name, tt := range map[string]struct{ step, text, want string }{
 		"no name":           {"{program: [sh]}", "", "no name"},
 		"a comma in a name": {"{name: 'a,b', program: [sh]}", "", "invalid name"},
-		"nothing":           {"", "", "no step"},
+		"nothing":           {"", "", "valid step"},
 		"both":              {"{name: a, program: [sh], manifests: a}", "", "either"},
 		"a bad namespace":   {"{name: a, manifests: a, namespace: A}", "", "invalid namespace"},
-		"a bad timeout":     {"{name: a, program: [sh], timeout: 5}", "", "no time"},
+		"a bad timeout":     {"{name: a, program: [sh], timeout: 5}", "", "duration"},
 		"no file":           {"{name: a, manifests: b.yaml}", "", "b.yaml"},
 		"no folder":         {"{name: a, manifests: b/}", "", "prod/b"},
 		"no program":        {"{name: a, program: [./missing]}", "", "./missing"},

@@ -130,7 +130,7 @@ func TestObjectsOfKubernetesAreLookedAt(t *testing.T) {
 		"misspelt":    "there is no CephCluster won",
 		"unknown":     "look up the kind CephCastle of ceph.rook.io/v1: " + kubernetes.ErrNoKind.Error(),
 		"versionless": "look up the kind CephCluster of ceph.rook.io/v7: " + kubernetes.ErrNoKind.Error(),
-		"homeless":    "look up the kind Node of v1: its objects are in no namespace: leave the namespace out",
+		"homeless":    "look up the kind Node of v1: the kind is cluster-scoped: omit the namespace",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
