@@ -146,7 +146,7 @@ func TestAnInstallThatCannotBeCarriedOutBootsTheDiskAndSaysWhy(t *testing.T) {
 		{"comment", installed("a=1 #b"), amd64, "comment"},
 		{"expansion", installed("a=${serial}"), amd64, "would replace ${"},
 		{"expansion in the path of talos.config", installed("talos.config=http://c/${serial}.yaml?a=${uuid}"), amd64, "would replace ${"},
-		{"too long", installed(strings.Repeat("a ", 2100)), amd64, "the kernel reads"},
+		{"too long", installed(strings.Repeat("a ", 2100)), amd64, "2047"},
 		{"waited too long", Answer{Kind: Wait}, Request{Waits: maxWaits}, "waited 120 times"},
 		{"unknown kind", Answer{Kind: 99}, amd64, "unknown response kind 99"},
 	} {
