@@ -8,7 +8,6 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -146,10 +145,7 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v ver
 // withdrawn says why the newest inventory no longer asks for the node's installation, or returns "". Work that has
 // begun goes on, because the machine would stay off, or empty.
 func (n *node) withdrawn() string {
-	wanted := func(now inventory.Node) bool {
-		return now.Install && (now.Name == n.Name || now.BMC.Key() != "" && now.BMC.Key() == n.BMC.Key())
-	}
-	if n.begun || slices.ContainsFunc(n.c.current().of(n.Cluster), wanted) {
+	if n.begun || n.c.current().installs(n.Node) {
 		return ""
 	}
 	return "it no longer has install: true in the inventory"

@@ -62,6 +62,22 @@ func (i Inventory) of(cluster string) []inventory.Node {
 	return nodes
 }
 
+// installs reports whether a node's cluster has it with install: true, under its name or at its BMC. It runs before each
+// step of each node, so it copies no node, and parses BMC addresses only if the name is gone.
+func (i Inventory) installs(n inventory.Node) bool {
+	has := func(same func(*inventory.Node) bool) bool {
+		for at := range i.Nodes {
+			if now := &i.Nodes[at]; now.Install && now.Cluster == n.Cluster && same(now) {
+				return true
+			}
+		}
+		return false
+	}
+	key := n.BMC.Key()
+	return has(func(now *inventory.Node) bool { return now.Name == n.Name }) ||
+		key != "" && has(func(now *inventory.Node) bool { return now.BMC.Key() == key })
+}
+
 // forgetConfigs makes the machine configs of some nodes again when they are needed. Nodes of a run
 // keep theirs.
 func (c *Controller) forgetConfigs(nodes []inventory.Node) {
