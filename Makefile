@@ -140,7 +140,7 @@ bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root;
 	go run ./e2e/bench $(BENCHFLAGS)
 
 bench-cluster: deps ## Upgrade Kubernetes on real Talos with talosctl and with provision, in turn (root)
-	$(STATIC) E2E=required go test -vet=off -timeout 120m -run '^$$' -bench BenchmarkKubernetesUpgrade -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required go test -vet=off -timeout 120m -v -run '^$$' -bench BenchmarkKubernetesUpgrade -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
 
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
 	cd provisioner && go test -run TestPrintTimeToReady -bench-fleet
