@@ -34,8 +34,13 @@ func (s *machineService) Reset(ctx context.Context, req *machine.ResetRequest) (
 		if req.GetGraceful() && sys.cluster != nil {
 			sys.leaveCluster()
 		}
-		if sys.cluster != nil { // a reset tells the discovery service, unlike a power cut
-			sys.cluster.change(func() { sys.self.undiscovered = true })
+		if sys.cluster != nil {
+			// A reset tells the discovery service, unlike a power cut, and stops etcd before it wipes anything
+			// (Sequencer.Reset in internal/app/machined/pkg/runtime/v1alpha1/v1alpha1_sequencer.go).
+			sys.cluster.change(func() {
+				sys.self.undiscovered = true
+				sys.self.serve(false)
+			})
 		}
 		switch {
 		case req.GetMode() == machine.ResetRequest_USER_DISKS:

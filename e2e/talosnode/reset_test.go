@@ -83,6 +83,27 @@ func TestEtcdsDataGoesWithTheVolumeThatHoldsIt(t *testing.T) {
 	}
 }
 
+func TestAResetStopsEtcdBeforeItWipesTheData(t *testing.T) {
+	t.Parallel()
+	clusters := new(talosnode.Clusters)
+	m := clusterOf(t, newPKI(t), clusters, "30.41", controlPlane)[0]
+	if err := bootstrap(t.Context(), m.admin); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "ready", runs(m.admin, true))
+	// An open stream delays the end of the boot, which would stop etcd too.
+	if _, err := m.admin.MachineClient.Events(t.Context(), &machine.EventsRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := resetVolumes(t.Context(), m, "EPHEMERAL"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the wipe", func(context.Context) bool { return m.disk.State().EtcdMember == 0 })
+	if got := clusters.Outages("k8s-prod"); got != 1 {
+		t.Errorf("etcd has lost its quorum %d times after its only member was wiped, want 1", got)
+	}
+}
+
 func TestAResetOfAVolumeWithoutAPartitionIsRefused(t *testing.T) {
 	t.Parallel()
 	for version, requests := range map[string][][]string{
