@@ -1,16 +1,20 @@
 package main
 
 import (
+	"bytes"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // kubernetes returns the running versions of the parts of Kubernetes, by node.
@@ -118,4 +122,70 @@ func TestKubernetesIsUpgradedAfterTheRemediesForGatesManifestsAndDigests(t *test
 		t.Errorf("it runs %s", got)
 	}
 	s.provision("config", "diff").says(t, exitDone)
+}
+
+// denyDaemonSets returns when an admission policy rejects each DaemonSet whose image has this tag.
+func (s upgradeSite) denyDaemonSets(tag string) {
+	s.t.Helper()
+	const group = "admissionregistration.k8s.io/v1"
+	ctx, client := s.t.Context(), s.Kubernetes("prod").Client
+	for resource, object := range map[string]string{
+		"validatingadmissionpolicies": `kind: ValidatingAdmissionPolicy
+spec:
+  matchConstraints: {resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: ["*"], resources: [daemonsets]}]}
+  validations: [{expression: "!object.spec.template.spec.containers[0].image.endsWith(':` + tag + `')"}]`,
+		"validatingadmissionpolicybindings": "kind: ValidatingAdmissionPolicyBinding\nspec: {policyName: images, validationActions: [Deny]}",
+	} {
+		request := client.CoreV1().RESTClient().Post().AbsPath("apis", group, resource).SetHeader("Content-Type", "application/yaml")
+		if err := request.Body([]byte("apiVersion: " + group + "\nmetadata: {name: images}\n" + object)).Do(ctx).Error(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	sets := client.AppsV1().DaemonSets("kube-system")
+	s.eventually("the admission policy", func() bool {
+		proxy, err := sets.Get(ctx, "kube-proxy", metav1.GetOptions{})
+		if err == nil {
+			proxy.Spec.Template.Spec.Containers[0].Image = "kube-proxy:" + tag
+			_, err = sets.Update(ctx, proxy, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
+		}
+		return apierrors.IsInvalid(err)
+	})
+}
+
+// The plan's dry run has the old manifests, so it cannot see that only the new ones are rejected.
+func TestAnUpgradeWithARejectedManifestEndsWithManifestsSkip(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, TalosVersion: "v1.13.9", Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	s.denyDaemonSets("v1.36.3")
+	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitFailed, "kube-proxy", "--manifests skip")
+
+	s.command("--continue", "--yes", "--manifests", "skip").says(t, exitDone)
+	if got := s.kubernetes()["node-01"]; got != "v1.36.3 v1.36.3 v1.36.3 v1.36.3" {
+		t.Errorf("it runs %s", got)
+	}
+}
+
+func TestAPreReleaseImageIsUpgradedOnceItIsTaggedAsARelease(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, TalosVersion: "v1.13.9", Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	access, err := talos.LoadAccess(filepath.Join(folderOf(s.Fleet), "configs", "prod", "talosconfig"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := s.machine("node-01")
+	original := m.StoredConfig()
+	editImage := func(image string) { // as `talosctl edit machineconfig` does
+		config := bytes.Replace(original, []byte("kube-scheduler:v1.35.0"), []byte(image), 1)
+		if err := (talos.Admin{Access: access}).Reconfigure(t.Context(), m.IP.String(), config, talos.ApplyNow, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	editImage("kube-scheduler:v1.35.0-rc.1")
+	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitRefused, "refused (component-image)", "talosctl edit machineconfig --nodes "+m.IP.String())
+
+	editImage("kube-scheduler:v1.35.0@sha256:" + strings.Repeat("a", 64))
+	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone)
+	if got := s.kubernetes()["node-01"]; got != "v1.36.3 v1.36.3 v1.36.3 v1.36.3" {
+		t.Errorf("it runs %s", got)
+	}
 }
