@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -41,7 +43,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	case c.terminal:
 		o.Confirm = func(ctx context.Context, asked []*outofband.Machine) error { return c.confirm(ctx, r, asked) }
 	case asked > 0:
-		return &statusError{exitRefused, fmt.Sprintf("%s would be %s, but there is no terminal to confirm: pass --yes", countMachines(asked), job.WillBe)}
+		return &statusError{exitRefused, fmt.Sprintf("%s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(asked, "machine", ""), job.WillBe)}
 	}
 	closeTrace, err := c.openTrace(&o)
 	if err != nil {
@@ -96,7 +98,7 @@ func (c *bmcCommands) confirm(ctx context.Context, r *bmcRun, asked []*outofband
 	}
 	these := "This machine"
 	if len(asked) > 1 {
-		these = "These " + countMachines(len(asked))
+		these = "These " + english.Plural(len(asked), "machine", "")
 	}
 	say(c.errOut, "\n%s will be %s:\n", these, r.Job.WillBe)
 	for _, m := range asked {
@@ -133,13 +135,6 @@ func describe(m *outofband.Machine) []string {
 		return append(lines, "  HELD: "+m.HeldText())
 	}
 	return lines
-}
-
-func countMachines(n int) string {
-	if n == 1 {
-		return "1 machine"
-	}
-	return fmt.Sprintf("%d machines", n)
 }
 
 // status returns the error with the exit status of the command.

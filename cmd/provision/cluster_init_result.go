@@ -5,6 +5,8 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -42,7 +44,7 @@ func (r initResult) printFiles(w io.Writer) {
 		say(w, "wrote %s\n", filepath.Join(r.Dir, name))
 	}
 	if len(r.InventoryFiles) > 0 {
-		say(w, "wrote %d inventory files\n", len(r.InventoryFiles))
+		say(w, "wrote %s\n", english.Plural(len(r.InventoryFiles), "inventory file", ""))
 	} else if len(r.Files) == 0 {
 		say(w, "All files are up to date.\n")
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
@@ -64,7 +65,7 @@ func (a *app) configDiff(ctx context.Context) error {
 	a.recallMachines(ctx, r)
 	var done atomic.Int64
 	var diffs []health.ConfigDiff
-	a.meanwhile(func() string { return fmt.Sprintf("%d nodes compared", done.Load()) }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })
+	a.meanwhile(func() string { return english.Plural(int(done.Load()), "node", "") + " compared" }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })
 	if err == nil {
 		err = s.refuseInvalid(diffs)
 	}

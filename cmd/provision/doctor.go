@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -144,11 +145,11 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: host.BMC(n.BMC)})
 		}
 	}
-	finding.Message = fmt.Sprintf("%d nodes, %d with a BMC address", len(nodes), len(o.BMCs))
+	finding.Message = fmt.Sprintf("%s, %d with a BMC address", english.Plural(len(nodes), "node", ""), len(o.BMCs))
 	var configs []doctor.Finding
 	if findings.HasErrors() {
 		finding.Result = doctor.Fail
-		finding.Message += fmt.Sprintf("; %d errors", findings.Count(inventory.Error))
+		finding.Message += "; " + english.Plural(findings.Count(inventory.Error), "error", "")
 		finding.Hint = "`provision inventory validate` lists them"
 	} else {
 		o.Images = host.Images(toInstall(nodes))

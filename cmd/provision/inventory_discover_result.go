@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -50,9 +52,9 @@ func (d *discoveryResult) status(answered int) error {
 	case answered == 0:
 		return &statusError{exitFailed, "no BMC responded: check --bmc and the connectivity to the BMCs"}
 	case conflicts > 0:
-		return &statusError{exitRefused, fmt.Sprintf("%d machines are in conflict, see above: nothing is written for them until you resolve the conflicts", conflicts)}
+		return &statusError{exitRefused, english.Plural(conflicts, "machine is", "machines are") + " in conflict, see above: nothing is written for a machine until you resolve its conflict"}
 	case refused > 0:
-		return &statusError{exitFailed, fmt.Sprintf("%d BMCs rejected the credentials, see above", refused)}
+		return &statusError{exitFailed, english.Plural(refused, "BMC", "BMCs") + " rejected the credentials, see above"}
 	}
 	return nil
 }
@@ -86,7 +88,7 @@ func (d *discoveryResult) write() error {
 func writeNodeFiles(dir string, changes []discovery.Change) ([]string, error) {
 	written, err := discovery.Write(dir, changes)
 	if err != nil {
-		return written, &statusError{exitFailed, fmt.Sprintf("%v (%d files were already written)", err, len(written))}
+		return written, &statusError{exitFailed, fmt.Sprintf("%v (%s already written)", err, english.Plural(len(written), "file was", "files were"))}
 	}
 	return written, nil
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
@@ -242,12 +243,12 @@ func (a *app) printImport(r importResult, changes []discovery.Change, secret []s
 		say(a.out, "Skipped columns %s: the inventory must not contain passwords. Reference a variable or a file in _defaults.yaml: bmc.passwordEnv or bmc.passwordFile\n", lines(strings.Join(secret, ", ")))
 	}
 	if len(r.Present) > 0 {
-		say(a.out, "%d files already exist and were not changed: %s\n", len(r.Present), strings.Join(r.Present, ", "))
+		say(a.out, "%s not changed: %s\n", english.Plural(len(r.Present), "file already exists and was", "files already exist and were"), strings.Join(r.Present, ", "))
 	}
 	switch {
 	case r.Written:
-		say(a.out, "%d node files were written to %s\n", len(r.Files), folder)
+		say(a.out, "%s written to %s\n", english.Plural(len(r.Files), "node file was", "node files were"), folder)
 	case len(r.Files) > 0:
-		say(a.out, "%d node files would be written to %s: pass --write to write them\n", len(r.Files), folder)
+		say(a.out, "%s would be written to %s: pass --write\n", english.Plural(len(r.Files), "node file", ""), folder)
 	}
 }

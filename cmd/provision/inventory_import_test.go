@@ -36,12 +36,12 @@ func TestATableBecomesAnInventory(t *testing.T) {
 	config, file, nodes := importing(t, "Server;IP;iDRAC;Service Tag;Rack;Owner;BMC Password\nnode-01;10.20.0.99;10.99.0.99;X;r1;;\nNODE-02;10.20.0.12;10.99.0.12;0042;r7;me;hunter2\n")
 	args := []string{"inventory", "import", file, "--config", config, "--cluster", "k8s-prod"}
 	dry := provision(t, args...)
-	dry.says(t, exitDone, "+serial: \"0042\"", "1 node files would be written", "Owner", "BMC Password", "k8s-prod/node-01.yaml")
+	dry.says(t, exitDone, "+serial: \"0042\"", "1 node file would be written", "Owner", "BMC Password", "k8s-prod/node-01.yaml")
 	if _, err := os.Stat(filepath.Join(nodes, "k8s-prod/node-02.yaml")); err == nil {
 		t.Error("something was written without --write")
 	}
 	written := provision(t, append(args, "--write")...)
-	written.says(t, exitDone, "1 node files were written")
+	written.says(t, exitDone, "1 node file was written")
 	if strings.Contains(dry.out+written.out, "hunter2") {
 		t.Error("the password is shown")
 	}
@@ -91,7 +91,7 @@ tor-1,Active,North 1,Hall 2,Leaf,10.20.0.2/24,10.99.0.2/24,,
 	args := []string{"inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "--write"}
 	provision(t, append(args, "--where", "Role!=Leaf")...).says(t, exitUsage, "HEADING=VALUE")
 	provision(t, append(args, "--where", "Status=active", "--where", "Role=Control Plane", "--where", "role=Worker", "--column", "Location=labels.room")...).
-		says(t, exitDone, "1 node files were written", "OOB IP as bmc.address")
+		says(t, exitDone, "1 node file was written", "OOB IP as bmc.address")
 	want := `# From racks.csv, line 2
 ip: 10.20.0.21
 mac: 0c:c4:7a:00:00:01

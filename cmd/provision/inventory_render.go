@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -124,7 +125,7 @@ func (a *app) renderIPXE(f renderFlags) error {
 		say(a.errOut, "%s\n", p)
 	}
 	if len(problems) > 0 {
-		return &statusError{exitFailed, fmt.Sprintf("%d nodes marked install: true cannot be booted by this script, see above", len(problems))}
+		return &statusError{exitFailed, english.Plural(len(problems), "node", "") + " marked install: true cannot be booted by this script, see above"}
 	}
 	return nil
 }

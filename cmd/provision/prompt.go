@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/provisioner"
 )
 
@@ -25,7 +27,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and there is no terminal to confirm: pass --yes"}
 	}
 	if !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("%d machines would be power cycled and %d would have Talos installed on disk, and there is no terminal to confirm: pass --yes", len(cycled), len(installed))}
+		return &statusError{exitRefused, fmt.Sprintf("%s would be power cycled and %d would have Talos installed on disk, and there is no terminal to confirm: pass --yes", english.Plural(len(cycled), "machine", ""), len(installed))}
 	}
 	printRisks(s.errOut, plan)
 	say(s.errOut, "\n")

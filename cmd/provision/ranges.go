@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
@@ -129,7 +131,7 @@ func (s *session) examineRanges(all, chosen []inventory.Node) []doctor.Finding {
 		}
 		if left < needed[i] || left == 0 && r.First.IsValid() {
 			finding.Result = doctor.Warn
-			finding.Message += fmt.Sprintf(", and %d nodes that will be installed may need one", needed[i])
+			finding.Message += fmt.Sprintf(", and %s that will be installed may need one", english.Plural(needed[i], "node", ""))
 			finding.Hint = "widen the range, or shorten dhcp.subnets[].lease; a node with mac and ip in the inventory boots at its own address"
 		}
 		found = append(found, finding)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner/web"
@@ -57,7 +58,7 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 	if s.asJSON {
 		return a.printJSON(info)
 	}
-	say(a.out, "%s: %d nodes in %d clusters, %d marked install: true, from %s\n", info.Generation, info.Nodes, info.Clusters, info.Install, info.Source)
+	say(a.out, "%s: %s in %s, %d marked install: true, from %s\n", info.Generation, english.Plural(info.Nodes, "node", ""), english.Plural(info.Clusters, "cluster", ""), info.Install, info.Source)
 	return nil
 }
 

@@ -13,7 +13,7 @@ func TestReloadSaysWhichInventoryIsUsed(t *testing.T) {
 	provision(t, "reload", "--config", f.ConfigFile()).says(t, exitFailed, "--server")
 	d := startDaemon(t, f)
 	r := provision(t, "reload", "--config", f.ConfigFile())
-	r.says(t, exitDone, d.inventory().Generation, "2 nodes in 1 clusters, 2 marked install: true")
+	r.says(t, exitDone, d.inventory().Generation, "2 nodes in 1 cluster, 2 marked install: true")
 	provision(t, "reload", "--config", f.ConfigFile(), "--commit", "0123").says(t, exitUsage, "--commit")
 	provision(t, "reload", "--config", f.ConfigFile(), "-o", "json").says(t, exitDone, `"nodes": 2`)
 }
@@ -35,5 +35,5 @@ func TestReloadFailsWhereTheNewestInventoryIsRefused(t *testing.T) {
 		reload().says(t, exitDone, before)
 	}
 	put(t, f, "nodes/demo/node-03.yaml", "serial: S3\n")
-	reload().says(t, exitDone, "3 nodes in 1 clusters")
+	reload().says(t, exitDone, "3 nodes in 1 cluster")
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/owner"
@@ -277,7 +278,7 @@ func (a *app) check(ctx context.Context) error {
 		err = a.printStateReport(report)
 	}
 	if err == nil && len(report.Problems) > 0 {
-		err = &statusError{exitFailed, fmt.Sprintf("the state %s is damaged: %d problems; move it aside and restore a backup", report.Location, len(report.Problems))}
+		err = &statusError{exitFailed, fmt.Sprintf("the state %s is damaged: %s; move it aside and restore a backup", report.Location, english.Plural(len(report.Problems), "problem", ""))}
 	}
 	return err
 }

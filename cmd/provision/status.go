@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
@@ -70,7 +71,7 @@ func (a *app) statusUnknown(ctx context.Context) error {
 		say(a.out, "no unknown machine has requested a boot script\n")
 	}
 	for _, m := range machines {
-		say(a.out, "# requested %d times, last at %s; %s\n%s\n", m.Times, m.Seen.Local().Format(time.DateTime), m.Reason, lines(bootRequest(m).InventoryYAML()))
+		say(a.out, "# requested %s, last at %s; %s\n%s\n", english.Plural(m.Times, "time", ""), m.Seen.Local().Format(time.DateTime), m.Reason, lines(bootRequest(m).InventoryYAML()))
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -209,7 +211,7 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	kind := rollout.Of(plan.Software)
 	does, how := cmp.Or(kind.Effect, kind.Done), rollout.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
 	if !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("%d nodes of %s would be %s, but there is no terminal to confirm: pass --yes", len(nodes), plan.Cluster, does)}
+		return &statusError{exitRefused, fmt.Sprintf("%s of %s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(len(nodes), "node", ""), plan.Cluster, does)}
 	}
 	say(s.errOut, "\nThese nodes of %s (%d) will be %s:\n", plan.Cluster, len(nodes), how)
 	for i := 0; i < len(nodes); {

@@ -138,7 +138,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision assets import carry/?`), way: executed, says: `skipped: 0, failed: 0`},
 
 	// Writing the inventory.
-	{match: re(`provision inventory import racks.csv --cluster k8s-prod( --write)?`), way: executed, says: `1 node files `,
+	{match: re(`provision inventory import racks.csv --cluster k8s-prod( --write)?`), way: executed, says: `1 node file `,
 		before: `printf 'Hostname,Service Tag\nsilo-77,S77\n' >racks.csv`, after: `find . -name silo-77.yaml -delete`},
 	{match: re(`provision inventory discover --bmc 10\.99\.0\.\S+ (.*)`), way: executed, as: `provision inventory discover --bmc {{bmcs}} --port 8443 ${1}`, says: `node-01`},
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -51,8 +53,8 @@ func (s *Source) load(files opened) (Generation, error) {
 		findings = findings.Strict()
 	}
 	if findings.HasErrors() {
-		return Generation{}, &Refusal{Reason: Invalid, Findings: findings, Err: fmt.Errorf("the inventory of %s has %d errors: %s%s",
-			s.name, findings.Count(inventory.Error), firstError(findings), more(findings.Count(inventory.Error)))}
+		return Generation{}, &Refusal{Reason: Invalid, Findings: findings, Err: fmt.Errorf("the inventory of %s has %s: %s%s",
+			s.name, english.Plural(findings.Count(inventory.Error), "error", ""), firstError(findings), more(findings.Count(inventory.Error)))}
 	}
 	if last := s.Status().Good.Tree; len(tree.Nodes) == 0 && last != nil && len(last.Nodes) > 0 && !s.options.AllowEmpty {
 		return Generation{}, &Refusal{Reason: Emptied, Findings: findings, Err: fmt.Errorf(

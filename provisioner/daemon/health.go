@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -49,7 +51,7 @@ func (d *Daemon) Standing() string {
 	if d.leading == nil {
 		return d.standby
 	}
-	return fmt.Sprintf("leads site %q with %d nodes, and has %d active runs", d.opts.Site, len(d.generation.Tree.Nodes), len(d.activeJobs(installs)))
+	return fmt.Sprintf("leads site %q with %s, and has %s", d.opts.Site, english.Plural(len(d.generation.Tree.Nodes), "node", ""), english.Plural(len(d.activeJobs(installs)), "active run", ""))
 }
 
 // Health says what works and what does not.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // clockSample is how far another clock is ahead of this host's.
@@ -64,7 +66,7 @@ func checkClock(h *host) []Finding {
 		found = append(found, warn("", fmt.Sprintf("%d of %d BMCs have the wrong time; %s", len(off), bmcs, off[0].text()), "configure NTP on the BMCs: their certificates and event logs carry that time"))
 	}
 	if len(found) == 0 {
-		found = append(found, ok("", fmt.Sprintf("in sync with %d other clocks", len(h.dates))))
+		found = append(found, ok("", "in sync with "+english.Plural(len(h.dates), "other clock", "")))
 	}
 	return found
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -154,7 +156,7 @@ func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, max
 	if len(usual) == 0 || down || voters == 1 || others > voters/2 {
 		return nil
 	}
-	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %d other members are known to be healthy", others)}
+	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %s known to be healthy", english.Plural(others, "other member is", "other members are"))}
 }
 
 // asRepair completes the first record of a turn. A repair takes over the cordon of the turn that has failed.

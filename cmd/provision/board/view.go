@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // The widths of the columns after the name, without the spaces between them.
@@ -86,7 +88,7 @@ func (m *model) titleLine(now time.Time) string {
 
 // countLine returns how many nodes are in each state.
 func (m *model) countLine() string {
-	text := fmt.Sprintf("%d nodes: ", m.fleet.Len())
+	text := english.Plural(m.fleet.Len(), "node", "") + ": "
 	if m.fleet.Len() == 1 {
 		text = "1 node: "
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -66,7 +68,7 @@ func (s *Step) String() string {
 	case 1:
 		return "applies 1 object from " + source
 	}
-	return fmt.Sprintf("applies %d objects from %s", len(s.manifests), source)
+	return fmt.Sprintf("applies %s from %s", english.Plural(len(s.manifests), "object", ""), source)
 }
 
 // dir is the folder of the file that names the step.
