@@ -1,12 +1,14 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // With --method pxe, each node boots the new version once from the network, over its installation.
@@ -38,6 +40,28 @@ func TestUpgradeByABootFromTheNetwork(t *testing.T) {
 		}
 	}
 	noSessions(t, s.Fleet)
+}
+
+// The first process has downloaded no boot file, because it upgraded by the disk.
+func TestAnInterruptedUpgradeContinuesByABootFromTheNetwork(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, TimeScale: 0.01})
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "install: false", "install: true")
+	resume := s.machine("node-02").PausePOST() // workers go first
+	first := s.start(slices.Concat(withoutKubernetes, []string{"--to", after, "--single-node"})...)
+	first.await("the first reboot", func(e store.Event) bool { return e.Node == "node-02" && e.State == "Rebooting" })
+	if err := first.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	first.end()
+	resume()
+
+	r, _ := s.run("--continue", "--method", "pxe", "--single-node")
+	r.says(t, exitDone)
+	s.allRun(after)
+	if boots := s.machine("node-01").Boots(); len(boots) != 3 || boots[1].Source != "network" {
+		t.Errorf("node-01 has the boots %+v, want disk, network, disk", boots)
+	}
 }
 
 func TestUpgradeByABootFromTheNetworkKeepsDataOrIsRefused(t *testing.T) {
