@@ -26,6 +26,8 @@ type factory struct {
 	server *http.Server
 	url    string
 	size   int
+	// bootFile is nil if the files are stand-ins.
+	bootFile func(version, name string) ([]byte, error)
 
 	mu       sync.Mutex
 	requests int
@@ -45,6 +47,9 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 		return nil, fmt.Errorf("start the local image factory: %w", err)
 	}
 	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, versions: map[string]image{}, texts: map[string]string{}}
+	if config.Rack != nil {
+		f.bootFile = config.Rack.BootFile
+	}
 	if config.RegisterSchematics {
 		f.schematics = map[string]bool{VanillaSchematic: true}
 	}
@@ -97,11 +102,11 @@ func (f *factory) text(schematic string) string {
 }
 
 func (f *factory) serve(w http.ResponseWriter, r *http.Request) {
-	if !f.has(r.PathValue("schematic")) {
+	content, err := f.content(r.PathValue("schematic"), r.PathValue("version"), r.PathValue("name"))
+	if err != nil || !f.has(r.PathValue("schematic")) {
 		http.NotFound(w, r)
 		return
 	}
-	content := f.content(r.PathValue("schematic"), r.PathValue("version"), r.PathValue("name"))
 	digest := sha256.Sum256(content)
 	f.mu.Lock()
 	f.requests++
@@ -112,14 +117,17 @@ func (f *factory) serve(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(content)
 }
 
-// content returns the content of a file. It differs between files and is the same for every
+// content returns the content of a file. A stand-in differs between files and is the same for every
 // request.
-func (f *factory) content(schematic, version, name string) []byte {
+func (f *factory) content(schematic, version, name string) ([]byte, error) {
+	if f.bootFile != nil {
+		return f.bootFile(version, name)
+	}
 	line := fmt.Sprintf("stand-in for %s of Talos %s, schematic %s\n", name, version, schematic)
 	if strings.HasSuffix(name, "-secureboot-uki.efi") {
 		line = firmware.SignedUKI + ", " + line
 	}
-	return bytes.Repeat([]byte(line), f.size/len(line)+1)
+	return bytes.Repeat([]byte(line), f.size/len(line)+1), nil
 }
 
 // origin returns the Talos version and schematic of the kernel with this SHA-256. Both are "" if

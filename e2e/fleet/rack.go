@@ -23,6 +23,8 @@ type Rack struct {
 	BMCs netip.Prefix
 	// Endpoint is the address of the API with Config.Kubernetes. The machine configs must name it.
 	Endpoint netip.Addr
+	// BootFile, if set, returns the files of the Image Factory in place of stand-ins.
+	BootFile func(version, name string) ([]byte, error)
 }
 
 // The ports of a Rack.

@@ -1,6 +1,7 @@
 package qemu
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -20,8 +21,8 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 		"-name", escape(c.Name),
 		"-machine", board,
 		"-accel", c.Accelerator,
-		"-cpu", processor,
-		"-m", strconv.Itoa(c.Memory), "-smp", "1",
+		"-cpu", cmp.Or(c.CPU, processor),
+		"-m", strconv.Itoa(c.Memory), "-smp", strconv.Itoa(max(c.CPUs, 1)),
 		"-nodefaults", "-nographic", "-no-user-config",
 		// A machine that stops must wait until follow has asked for the reason.
 		"-action", "reboot=shutdown,shutdown=pause",
@@ -39,6 +40,16 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 		// OVMF of 2024 and later has no network without a source of randomness.
 		"-device", "virtio-rng-pci",
 	)
+	if c.SecondMAC != "" {
+		args = append(args,
+			"-netdev", "tap,id=net1,script=no,downscript=no,ifname="+m.secondTap,
+			"-device", "virtio-net-pci,netdev=net1,romfile=,mac="+escape(c.SecondMAC))
+	}
+	for i, d := range c.DataDisks {
+		args = append(args,
+			"-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)),
+			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d", i))
+	}
 	args = append(args, m.smbios()...)
 	if c.Kernel != "" {
 		args = append(args, "-kernel", c.Kernel, "-initrd", c.Initramfs, "-append", c.Cmdline)
@@ -96,8 +107,8 @@ func (m *Machine) smbios() []string {
 	return args
 }
 
-// firmwareArgs gives a UEFI machine new variables at each power-on. Otherwise an interrupted boot
-// could influence the next one.
+// firmwareArgs gives a UEFI machine new variables at each power-on, so that an interrupted boot
+// cannot influence the next one, unless it has KeepVariables.
 func (m *Machine) firmwareArgs() ([]string, error) {
 	if m.config.Firmware == BIOS {
 		return nil, nil
@@ -107,8 +118,10 @@ func (m *Machine) firmwareArgs() ([]string, error) {
 		return nil, err
 	}
 	vars := m.path("vars.fd")
-	if err := copyFile(template, vars); err != nil {
-		return nil, err
+	if !m.config.KeepVariables || !exists(vars) {
+		if err := copyFile(template, vars); err != nil {
+			return nil, err
+		}
 	}
 	pxe := "y"
 	if m.config.HTTPBoot {

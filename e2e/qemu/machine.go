@@ -7,13 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
@@ -35,9 +32,15 @@ type Config struct {
 	MAC string
 	// UnpluggedMAC, if set, is the address of a card without a cable that comes before it.
 	UnpluggedMAC string
+	// SecondMAC, if set, is the address of a second NIC on the same bridge. The firmware does not boot from it.
+	SecondMAC string
 	// Disk is a raw disk image. If it is empty, the machine gets a disk that prints disk.Marker
 	// when it boots.
 	Disk string
+	// DataDisks follow Disk, in this order. The firmware does not boot from them.
+	DataDisks []DataDisk
+	// KeepVariables keeps the EFI variables in Dir across power cycles, as an installed boot loader needs.
+	KeepVariables bool
 	// DefaultNetworkFirst makes the machine try the network before the disk. The default is the
 	// disk first.
 	DefaultNetworkFirst bool
@@ -47,6 +50,9 @@ type Config struct {
 	Kernel, Initramfs, Cmdline string
 	// Memory is in MiB, by default 512. The real Talos needs 2048.
 	Memory int
+	// CPUs is the number of vCPUs, by default 1. CPU, if set, replaces the board's model for QEMU's -cpu.
+	CPUs int
+	CPU  string
 	// Accelerator is the value for QEMU's -accel. The default is "tcg", because a KVM device can
 	// exist and not work.
 	Accelerator string
@@ -57,11 +63,18 @@ type Config struct {
 	Log *slog.Logger
 }
 
+// DataDisk is a raw disk image.
+type DataDisk struct {
+	Path     string
+	ReadOnly bool
+}
+
 // Machine is one computer. It implements redfishtest.Machine.
 type Machine struct {
 	config  Config
 	network *Network
-	tap     string
+	// secondTap is empty without a second NIC.
+	tap, secondTap string
 
 	mu     sync.Mutex
 	run    *run // nil when off
@@ -94,6 +107,11 @@ func NewMachine(ctx context.Context, network *Network, config Config) (*Machine,
 		return nil, fmt.Errorf("machine %s: %w", config.Name, err)
 	}
 	m.tap = tap
+	if config.SecondMAC != "" {
+		if m.secondTap, err = network.addTap(ctx); err != nil {
+			return nil, fmt.Errorf("machine %s: %w", config.Name, err)
+		}
+	}
 	return m, nil
 }
 
@@ -225,6 +243,9 @@ func (m *Machine) Close() error {
 	err := m.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
+	if m.secondTap != "" {
+		err = errors.Join(err, m.network.removeTap(ctx, m.secondTap))
+	}
 	return errors.Join(err, m.network.removeTap(ctx, m.tap))
 }
 
@@ -236,73 +257,3 @@ func (m *Machine) serialPath(powerOn int) string {
 }
 
 func (m *Machine) path(name string) string { return filepath.Join(m.config.Dir, name) }
-
-// startTimeout is how long QEMU may take to answer on its control channel.
-const startTimeout = 20 * time.Second
-
-// run is one power-on: a QEMU process and its control channel.
-type run struct {
-	process *Process
-	control *os.File
-	monitor *monitor
-}
-
-// startRun starts QEMU in the namespace and waits for its greeting, which proves that it accepted
-// its arguments.
-func startRun(ctx context.Context, network *Network, program, errPath string, args []string) (*run, error) {
-	ours, theirs, err := socketPair()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = theirs.Close() }()
-	stderr, err := os.Create(errPath)
-	if err != nil {
-		_ = ours.Close()
-		return nil, fmt.Errorf("making the error log of QEMU: %w", err)
-	}
-	defer func() { _ = stderr.Close() }()
-
-	// The process outlives this call. It ends with the machine or with this program.
-	cmd := network.Command(context.WithoutCancel(ctx), program, args...)
-	cmd.Stdout, cmd.Stderr = stderr, stderr
-	cmd.ExtraFiles = []*os.File{theirs} // becomes file descriptor 3
-	process, err := startProcess(cmd)
-	if err != nil {
-		_ = ours.Close()
-		return nil, err
-	}
-	r := &run{process: process, control: ours, monitor: newMonitor(ours)}
-	_ = theirs.Close() // otherwise the channel would stay open after the end of QEMU
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	if err := r.monitor.greet(ctx, ours); err != nil {
-		_ = r.stop()
-		text, _ := os.ReadFile(errPath)
-		return nil, fmt.Errorf("QEMU did not start: %w: %s", err, tail(string(text), 5))
-	}
-	return r, nil
-}
-
-// awaitShutdown returns when the machine has stopped. reset means that it wants to restart.
-func (r *run) awaitShutdown() (reset bool) {
-	reset, err := r.monitor.shutdown()
-	if err != nil && !errors.Is(err, io.EOF) {
-		<-r.process.Done()
-	}
-	return reset
-}
-
-func (r *run) stop() error {
-	err := r.process.Kill()
-	_ = r.control.Close()
-	return err
-}
-
-// socketPair makes the two ends of the control channel.
-func socketPair() (ours, theirs *os.File, err error) {
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
-	if err != nil {
-		return nil, nil, fmt.Errorf("making a control channel for QEMU: %w", err)
-	}
-	return os.NewFile(uintptr(fds[0]), "qmp"), os.NewFile(uintptr(fds[1]), "qmp-peer"), nil
-}
