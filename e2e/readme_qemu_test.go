@@ -86,13 +86,8 @@ func guestFiles(t *testing.T, dir string) http.Handler {
 // plugIntoLab creates a machine that is off, with two cards, an empty disk and a BMC.
 func plugIntoLab(t *testing.T, l *lab.Lab) server {
 	t.Helper()
-	network, err := qemu.NewNetwork(t.Context(), qemu.NetworkConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = network.Close() })
-	l.Shell("ip link add qemu up master " + lab.Bridge + " type veth peer name uplink netns " + network.Name() +
-		"; ip -n " + network.Name() + " link set uplink up master " + qemu.Bridge + "; ip address add 10.99.0.2/32 dev lo")
+	network := l.ConnectQEMU()
+	l.Shell("ip address add 10.99.0.2/32 dev lo")
 	config := board("node-01", 1, qemu.UEFI)
 	config.Dir, config.UnpluggedMAC, config.MAC = t.TempDir(), "52:54:00:00:00:01", "52:54:00:00:00:02"
 	config.Disk = filepath.Join(config.Dir, "empty.img")

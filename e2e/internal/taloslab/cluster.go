@@ -156,7 +156,7 @@ func (c *Cluster) generate() {
 		endpoints = append(endpoints, n.Address.String())
 	}
 	c.Type(fmt.Sprintf("talosctl gen config %s https://%s:6443 --talos-version %s --kubernetes-version %s --install-disk %s --install-image %s %s && talosctl config endpoint %s",
-		c.Name, c.Endpoint, TalosVersion, OldKubernetes, Disk, "factory.talos.dev/metal-installer/"+fleet.VanillaSchematic+":"+TalosVersion, flags, strings.Join(endpoints, " ")), StartTimeout)
+		c.Name, c.Endpoint, TalosVersion, OldKubernetes, Disk, InstallerImage(TalosVersion), flags, strings.Join(endpoints, " ")), StartTimeout)
 }
 
 // Type enters a line in the cluster's folder, with its talosconfig, and returns what the terminal showed.

@@ -4,6 +4,8 @@
 // Each boot of a node has its own user, PID, mount, network, IPC, UTS and cgroup namespaces. Its root
 // is an unprivileged user of the host, so it cannot set the clock, open a disk or write a sysctl of
 // the host. All files are on a tmpfs that ends with the lab. deps.sh provides the programs.
+//
+// RunVM adds a machine in QEMU, for what a container lacks: the installer, disks, a boot loader and bonds.
 package taloslab
 
 import (
@@ -61,25 +63,31 @@ type Lab struct {
 // Run runs test in a new lab, and removes all that the lab has made, also if the test is killed.
 func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	lab.RunFor(t, limit, func(files string) { prepare(t, files) }, func(inner *lab.Lab) {
+	run(t, limit, "etcd", "make deps", test)
+}
+
+// run needs the folders of deps.sh up to the last one, which the command provides.
+func run(t testing.TB, limit time.Duration, last, command string, test func(*Lab)) {
+	t.Helper()
+	lab.RunFor(t, limit, func(files string) { prepare(t, files, last, command) }, func(inner *lab.Lab) {
 		l := &Lab{Lab: inner, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
 		l.Shell("install " + l.Files + "/talosctl " + lab.Bin)
 		debug.SetGCPercent(20) // the heap is mostly the registry's layers
 		l.makeRoot()
-		l.serveRegistry()
+		l.serveRegistry(registryAddress, l.writeProgram)
 		t.Cleanup(l.showConsoles)
 		test(l)
 	})
 }
 
 // prepare links what the lab needs of the real host into files.
-func prepare(t testing.TB, files string) {
+func prepare(t testing.TB, files, last, command string) {
 	t.Helper()
 	needs.Program(t, "nft")
 	cache, _ := os.UserCacheDir() // without one, the programs are missing
 	programs := filepath.Join(cache, "talos-provision", "taloslab")
-	if _, err := os.Stat(programs + "/etcd.stamp"); err != nil {
-		needs.Lacking(t, "the programs of the Talos lab are missing: run `make deps`")
+	if _, err := os.Stat(filepath.Join(programs, last+".stamp")); err != nil {
+		needs.Lacking(t, "the programs of the Talos lab are missing: run `%s`", command)
 	}
 	for name, target := range map[string]string{"programs": programs, "talosctl": needs.Cached(t, "talosctl"), "cgroup": makeCgroup(t, files)} {
 		if err := os.Symlink(target, filepath.Join(files, name)); err != nil {

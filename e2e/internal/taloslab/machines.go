@@ -38,11 +38,16 @@ type Rack struct {
 // has the same MACs and VIP, so the earlier one must be closed.
 func (l *Lab) StartRack(machines int) *Rack {
 	l.t.Helper()
+	return l.startRack(machines, []string{TalosVersion}, nil)
+}
+
+func (l *Lab) startRack(machines int, releases []string, bootFile func(version, name string) ([]byte, error)) *Rack {
+	l.t.Helper()
 	var r Rack
 	var err error
 	r.Fleet, err = fleet.Start(l.t.Context(), fleet.Config{
-		Dir: scratch + "/fleet", Nodes: machines, Network: netip.MustParsePrefix(router + "/24").Masked(), Releases: []string{TalosVersion},
-		Rack: &fleet.Rack{Bridge: lab.Bridge, BMCs: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 99, byte(len(l.nodes))}), 28)},
+		Dir: scratch + "/fleet", Nodes: machines, Network: netip.MustParsePrefix(router + "/24").Masked(), Releases: releases,
+		Rack: &fleet.Rack{Bridge: lab.Bridge, BMCs: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 99, byte(len(l.nodes))}), 28), BootFile: bootFile},
 		Log:  slog.New(slog.NewTextHandler(l.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Adjust: func(m *fleet.Machine) {
 			mac, err := net.ParseMAC(m.Hardware.MACs[0])

@@ -28,21 +28,24 @@ const WorkloadImage = "registry.k8s.io/pause:3.10.1"
 
 const idle = "trap exit TERM; sleep 2147483647 & wait"
 
-// programOf returns the program of an image, which is /usr/local/bin/NAME there.
-func (r *registry) programOf(name, tag string) ([]byte, error) {
-	switch _, err := os.Stat(filepath.Join(r.programs, "kubernetes", tag)); {
+// imageSource writes an image's own layer, which lies on the base layer. It has /usr/local/bin/NAME.
+type imageSource func(layer *layerWriter, name, tag string) error
+
+// writeProgram is the source of images that consist of one program of deps.sh.
+func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
+	file := "usr/local/bin/" + name
+	switch _, err := os.Stat(filepath.Join(l.programs, "kubernetes", tag)); {
 	case name == "etcd":
-		return os.ReadFile(r.programs + "/etcd/server")
+		return layer.copyFile(file, l.programs+"/etcd/server")
 	case name == "pause", name == "kube-proxy" && err == nil: // the lab has no Services
-		return []byte("#!/bin/sh\n" + idle + "\n"), nil
+		return layer.addFile(file, []byte("#!/bin/sh\n"+idle+"\n"))
 	}
-	return os.ReadFile(filepath.Join(r.programs, "kubernetes", tag, name))
+	return layer.copyFile(file, filepath.Join(l.programs, "kubernetes", tag, name))
 }
 
-// registry mirrors every registry. It makes an image from the programs of deps.sh at its first pull,
-// and goes by the last part of its name.
+// registry mirrors every registry. It makes an image at its first pull, and goes by the last part of its name.
 type registry struct {
-	programs string
+	source imageSource
 
 	mu sync.Mutex
 	// blobs has manifests, configs and layers by their digest, and tags the manifests by NAME:TAG.
@@ -51,18 +54,17 @@ type registry struct {
 	base  v1.Descriptor
 }
 
-func (l *Lab) serveRegistry() {
+func (l *Lab) serveRegistry(address string, source imageSource) {
 	l.t.Helper()
-	r := &registry{programs: l.programs, blobs: map[string][]byte{}, tags: map[string]string{}}
+	r := &registry{source: source, blobs: map[string][]byte{}, tags: map[string]string{}}
 	var err error
-	r.base, err = r.addLayer(0, func(w *tar.Writer) error {
+	r.base, err = r.addLayer(func(w *layerWriter) error {
 		// Talos mounts the node's /run on the kubelet's /var/run.
-		return errors.Join(w.AddFS(os.DirFS(r.programs+"/base")),
-			w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "var/run/", Mode: 0o755}),
-			w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "run", Linkname: "var/run"}))
+		return errors.Join(w.AddFS(os.DirFS(l.programs+"/base")),
+			w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "var/run/", Mode: 0o755}), w.addLink("run", "var/run"))
 	})
 	l.check(err)
-	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", registryAddress)
+	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", address)
 	l.check(err)
 	mux := http.NewServeMux()
 	mux.Handle("GET /v2/", r)
@@ -106,24 +108,13 @@ func (r *registry) find(name, reference string) (digest string, blob []byte, err
 }
 
 func (r *registry) addImage(name, tag string) (digest string, err error) {
-	program, err := r.programOf(name, tag)
-	if err != nil {
-		return "", err
-	}
-	file := "usr/local/bin/" + name
-	layer, err := r.addLayer(len(program)+4096, func(w *tar.Writer) error {
-		err := w.WriteHeader(&tar.Header{Name: file, Mode: 0o755, Size: int64(len(program))})
-		if err == nil {
-			_, err = w.Write(program)
-		}
-		return err
-	})
+	layer, err := r.addLayer(func(w *layerWriter) error { return r.source(w, name, tag) })
 	if err != nil {
 		return "", err
 	}
 	config, err := json.Marshal(v1.ConfigFile{
 		OS: "linux", Architecture: "amd64",
-		Config: v1.Config{Entrypoint: []string{"/" + file}, Env: []string{"PATH=/usr/local/bin:/usr/bin"}},
+		Config: v1.Config{Entrypoint: []string{"/usr/local/bin/" + name}, Env: []string{"PATH=/usr/local/bin:/usr/bin"}},
 		RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{r.base.Digest, layer.Digest}},
 	})
 	if err != nil {
@@ -136,15 +127,13 @@ func (r *registry) addImage(name, tag string) (digest string, err error) {
 	return r.add(types.OCIManifestSchema1, manifest).Digest.String(), err
 }
 
-// addLayer reserves size bytes, because a buffer that grows would take twice the memory.
-func (r *registry) addLayer(size int, fill func(*tar.Writer) error) (v1.Descriptor, error) {
-	var layer bytes.Buffer
-	layer.Grow(size)
-	w := tar.NewWriter(&layer)
-	if err := errors.Join(fill(w), w.Close()); err != nil {
+func (r *registry) addLayer(fill func(*layerWriter) error) (v1.Descriptor, error) {
+	var w layerWriter
+	w.Writer = tar.NewWriter(&w.layer)
+	if err := errors.Join(fill(&w), w.Close()); err != nil {
 		return v1.Descriptor{}, err
 	}
-	return r.add(types.OCIUncompressedLayer, layer.Bytes()), nil
+	return r.add(types.OCIUncompressedLayer, w.layer.Bytes()), nil
 }
 
 func (r *registry) add(kind types.MediaType, blob []byte) v1.Descriptor {
@@ -152,4 +141,30 @@ func (r *registry) add(kind types.MediaType, blob []byte) v1.Descriptor {
 	digest := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}
 	r.blobs[digest.String()] = blob
 	return v1.Descriptor{MediaType: kind, Size: int64(len(blob)), Digest: digest}
+}
+
+type layerWriter struct {
+	*tar.Writer
+	layer bytes.Buffer
+}
+
+func (w *layerWriter) addFile(name string, content []byte) error {
+	w.layer.Grow(len(content) + 4096) // a buffer that grows by itself would take twice the memory
+	err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o755, Size: int64(len(content))})
+	if err == nil {
+		_, err = w.Write(content)
+	}
+	return err
+}
+
+func (w *layerWriter) copyFile(name, source string) error {
+	content, err := os.ReadFile(source)
+	if err != nil {
+		return err
+	}
+	return w.addFile(name, content)
+}
+
+func (w *layerWriter) addLink(name, target string) error {
+	return w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target})
 }

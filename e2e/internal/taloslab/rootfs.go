@@ -29,14 +29,25 @@ func (n *Node) bootFiles(b boot) map[string]string {
 		"upper/etc/extensions.yaml": "",
 		"upper/etc/cni/net.d/":      "",
 	}
-	if !n.lab.NoCNI { // this stands in for a CNI: pods get addresses, and reach only their own node
-		files["upper/etc/cni/net.d/10-lab.conflist"] = fmt.Sprintf(
-			`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, n.number)
+	if !n.lab.NoCNI {
+		files["upper/"+cniFile] = cniConfig(n.number)
 	}
-	if b.schematic != "" { // the Image Factory adds this entry to its images
-		files["upper/etc/extensions.yaml"] = fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q}}]\n", b.schematic)
+	if b.schematic != "" {
+		files["upper/etc/extensions.yaml"] = extensionsConfig(b.schematic)
 	}
 	return files
+}
+
+const cniFile = "etc/cni/net.d/10-lab.conflist"
+
+// cniConfig stands in for a CNI: pods get addresses, and reach only their own node.
+func cniConfig(node int) string {
+	return fmt.Sprintf(`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, node)
+}
+
+// extensionsConfig has the entry that the Image Factory adds to its images.
+func extensionsConfig(schematic string) string {
+	return fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q}}]\n", schematic)
 }
 
 // writeTree makes a folder that belongs to a node's root. Names that end in / are folders.

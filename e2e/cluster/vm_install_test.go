@@ -1,0 +1,126 @@
+package cluster_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+const userVolume = `apiVersion: v1alpha1
+kind: UserVolumeConfig
+name: data
+provisioning:
+  diskSelector:
+    match: disk.dev_path == "/dev/vdb"
+  minSize: 1GiB
+  maxSize: 1GiB
+`
+
+// writer leaves a file in the user volume and one on EPHEMERAL. Only kube-system may mount a host path.
+const writer = `
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  nodeName: ` + vmName + `
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  volumes: [{name: data, hostPath: {path: /var/mnt/data}}, {name: log, hostPath: {path: /var/log}}]
+  containers:
+  - name: writer
+    image: "` + taloslab.WorkloadImage + `"
+    command: [sh, -c, 'echo kept >/data/marker; echo kept >/log/marker; busybox sync; echo >/log/written']
+    volumeMounts: [{name: data, mountPath: /data}, {name: log, mountPath: /log}]
+`
+
+func (s *vmSite) install() {
+	for _, command := range s.readme {
+		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
+		s.enter(command)
+		s.fitInventory(command)
+	}
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.expectBoots(0, "Pxe", "Pxe")
+
+	create(s.T, s.kubernetes(), "/apis/apps/v1/namespaces/default/deployments", onlyPod)
+	create(s.T, s.kubernetes(), "/api/v1/namespaces/kube-system/pods", writer)
+	s.enter("until " + s.talosctlLine("read /var/log/written") + " 2>/dev/null; do sleep 3; done")
+	if err := s.kubernetes().Delete().Namespace("kube-system").Resource("pods").Name("writer").Param("gracePeriodSeconds", "0").Do(s.Context()).Error(); err != nil {
+		s.Fatal(err)
+	}
+	s.enter("provision config diff --cluster k8s-prod")
+}
+
+// fitInventory makes the edits after a command that real servers do not need.
+func (s *vmSite) fitInventory(command string) {
+	switch l := s.lab; {
+	case strings.HasPrefix(command, "provision init"):
+		l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\nkernelArgs: "+taloslab.KernelArgs+"\n")
+		l.SetKeys("provision.yaml", "budgets: {minRebootInterval: 1s}\n")
+	case strings.HasPrefix(command, "provision cluster init"):
+		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
+		l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")
+		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", taloslab.Patch)
+		l.WriteFile("configs/k8s-prod/worker/lab.yaml", taloslab.VMPatch)
+		l.WriteFile("configs/k8s-prod/worker/volume.yaml", userVolume)
+		// Then one run goes the whole way, from powered off to Ready.
+		if err := s.vm.PowerOff(s.Context()); err != nil {
+			s.Fatal(err)
+		}
+	}
+}
+
+// expectData checks that the user volume has its file, and whether EPHEMERAL has.
+func (s *vmSite) expectData(onEphemeral bool) {
+	s.Helper()
+	if got := s.talosctl("read /var/mnt/data/marker"); got != "kept" {
+		s.Errorf("the file in the user volume has %q", got)
+	}
+	if got := strings.Contains(s.talosctl("list /var/log"), "marker"); got != onEphemeral {
+		s.Errorf("EPHEMERAL has its file: %t, want %t", got, onEphemeral)
+	}
+}
+
+// resetToMaintenance follows docs/howto/take-a-node-out.md.
+func (s *vmSite) resetToMaintenance() {
+	powerOns := s.vm.BMC.PowerOns()
+	s.enter("provision remove " + vmName + " --cluster k8s-prod --to-maintenance --accept-dhcp")
+	s.enter("provision release " + vmName + " --cluster k8s-prod")
+	s.enter("sudo provision install " + vmName + " --cluster k8s-prod")
+	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))
+	s.expectData(false)
+	if s.vm.BMC.PowerOns() != powerOns {
+		s.Error("the VM was power cycled")
+	}
+}
+
+// reinstallOnBond follows docs/howto/reinstall-a-node.md, after an edit of the node's network and version.
+func (s *vmSite) reinstallOnBond() {
+	pod, boots := awaitServing(s.lab, s.kubernetes(), 1), len(s.vm.Boots())
+	s.address = "10.40.41.12"
+	s.lab.SetKeys(vmFile, fmt.Sprintf("talosVersion: %s\nip: %s/24\ngateway: %s\nvlan: %d\nbond: {mode: active-backup, members: [%q, %q]}\n",
+		taloslab.TalosVersion, s.address, taloslab.VLANGateway, taloslab.VLAN, taloslab.FirstMAC, taloslab.SecondMAC))
+	s.enter("provision plan --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
+	s.enter("sudo provision install --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.expectBoots(boots, "Pxe", "Pxe")
+	s.expectData(false)
+	s.expectEvicted(pod)
+
+	if got := strings.Count(s.talosctl("read /proc/net/bonding/bond0"), "Slave Interface:"); got != 2 {
+		s.Errorf("the bond has %d members, want 2", got)
+	}
+	if want := fmt.Sprintf("bond0.%d/%s/24", taloslab.VLAN, s.address); !strings.Contains(s.talosctl("get addresses"), want) {
+		s.Errorf("the VM lacks the address %s", want)
+	}
+}
+
+// expectEvicted waits for a pod with another name. A kubelet starts a pod that was not evicted again, under its old one.
+func (s *vmSite) expectEvicted(before []string) {
+	s.Helper()
+	if after := awaitServing(s.lab, s.kubernetes(), 1); after[0] == before[0] {
+		s.Errorf("the pod %s was not evicted", before[0])
+	}
+}

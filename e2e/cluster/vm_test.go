@@ -1,0 +1,145 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+// A boot under TCG takes minutes, so one machine goes through all steps, each from where the last has left it.
+func TestAVirtualMachineIsInstalledUpgradedAndWiped(t *testing.T) {
+	if os.Getenv("CLUSTER") != "vm" {
+		t.Skip("left to `make e2e-vm`: the test runs real Talos in QEMU for most of an hour")
+	}
+	readme := lab.ReadmeCommands(t, "../../README.md", false)
+	taloslab.RunVM(t, 110*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
+		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, address: "10.40.0.12"}
+		for _, step := range vmSteps() {
+			start := time.Now()
+			step.run(s)
+			if t.Failed() {
+				t.Fatalf("failed: %s", step.name)
+			}
+			t.Logf("passed in %s: %s", time.Since(start).Round(time.Second), step.name)
+		}
+	})
+}
+
+type vmStep struct {
+	name string
+	run  func(*vmSite)
+}
+
+func vmSteps() []vmStep {
+	return []vmStep{
+		{"the README takes it from powered off to Ready", (*vmSite).install},
+		{"a broken version is rolled back, although the upgrade was killed during the installation", (*vmSite).killBrokenUpgrade},
+		{"an upgrade drains it and keeps the previous version", (*vmSite).upgrade},
+		{"a reset to maintenance mode keeps the user volume", (*vmSite).resetToMaintenance},
+		{"a reinstallation keeps the user volume, and moves it to a bond with a VLAN", (*vmSite).reinstallOnBond},
+		{"an upgrade by PXE keeps its data", (*vmSite).upgradeByPXE},
+		{"it keeps the contract of the emulator", (*vmSite).runContract},
+	}
+}
+
+// The cluster is node-01, a control plane in container mode, and the VM as its only worker.
+const (
+	vmName      = "node-02"
+	vmFile      = "nodes/k8s-prod/" + vmName + ".yaml"
+	talosconfig = "configs/k8s-prod/talosconfig"
+)
+
+// vmSite is the user's folder with that cluster.
+type vmSite struct {
+	*testing.T
+	lab    *taloslab.Lab
+	vm     *taloslab.VM
+	readme []string
+	// address is where the VM answers now.
+	address string
+}
+
+func (s *vmSite) enter(line string) { enter(s.lab, line) }
+
+func (s *vmSite) talosctlLine(args string) string {
+	return fmt.Sprintf("talosctl --talosconfig %s -e %s -n %[2]s %s", talosconfig, s.address, args)
+}
+
+// talosctl returns what a command for the VM prints, without the warning about its older version.
+func (s *vmSite) talosctl(args string) string {
+	s.Helper()
+	return strings.TrimSpace(s.lab.Type(s.talosctlLine(args)+" 2>/dev/null", time.Minute, lab.NewUser("")))
+}
+
+func (s *vmSite) kubernetes() *rest.RESTClient {
+	return s.lab.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig")
+}
+
+// vmState is what Kubernetes and the ESP say about the VM.
+type vmState struct {
+	OS, Address     string
+	Ready, Cordoned bool
+	BootEntries     []string
+}
+
+func (s *vmSite) observe(ctx context.Context) (state vmState, err error) {
+	var node corev1.Node
+	if err := s.kubernetes().Get().Resource("nodes").Name(vmName).Do(ctx).Into(&node); err != nil {
+		return state, err
+	}
+	state = vmState{OS: node.Status.NodeInfo.OSImage, Ready: taloslab.NodeReady(node), Cordoned: node.Spec.Unschedulable}
+	if len(node.Status.Addresses) > 0 {
+		state.Address = node.Status.Addresses[0].Address
+	}
+	state.BootEntries, err = s.vm.BootEntries()
+	return state, err
+}
+
+// ready is the state of a schedulable node that runs a version, and has these on its ESP.
+func (s *vmSite) ready(version string, installed ...string) vmState {
+	state := vmState{OS: "Talos (" + version + ")", Address: s.address, Ready: true}
+	for _, v := range installed {
+		state.BootEntries = append(state.BootEntries, "Talos-"+v+".efi")
+	}
+	slices.Sort(state.BootEntries)
+	return state
+}
+
+func (s *vmSite) compare(ctx context.Context, want vmState) error {
+	got, err := s.observe(ctx)
+	if diff := cmp.Diff(want, got); err == nil && diff != "" {
+		return fmt.Errorf("the VM (-want +got):\n%s", diff)
+	}
+	return err
+}
+
+// expect does not wait: when a command has reported success, its effect must be there (I21).
+func (s *vmSite) expect(want vmState) {
+	s.Helper()
+	if err := s.compare(s.Context(), want); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// expectBoots compares the boot targets of the firmware since it had booted so often. A kexec is none.
+func (s *vmSite) expectBoots(since int, want ...string) {
+	s.Helper()
+	var got []string
+	for _, boot := range s.vm.Boots()[since:] {
+		got = append(got, boot.Target)
+	}
+	if !slices.Equal(got, want) {
+		s.Errorf("the firmware has booted with the targets %q, want %q", got, want)
+	}
+}

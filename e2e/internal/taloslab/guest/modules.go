@@ -1,0 +1,32 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// loadModules loads what Talos' kernel has built in and Debian's has not, and then runs Talos' init.
+// The files are numbered in the order of their dependencies.
+func loadModules([]string) error {
+	if os.Getpid() != 1 {
+		return errors.New("only the kernel of a virtual machine can start this program as init")
+	}
+	modules, err := filepath.Glob("/modules/*.ko")
+	if err != nil {
+		return err
+	}
+	for _, file := range modules {
+		module, err := os.ReadFile(file)
+		if err == nil {
+			err = unix.InitModule(module, "")
+		}
+		if err != nil {
+			return fmt.Errorf("loading %s: %w", file, err)
+		}
+	}
+	return unix.Exec("/talos-init", os.Args, os.Environ())
+}

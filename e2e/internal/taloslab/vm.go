@@ -1,0 +1,152 @@
+package taloslab
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/qemu"
+	"github.com/talos-provision/provision/e2e/qemu/disk"
+)
+
+// VMPatch is the config patch that a VM needs.
+//
+//go:embed vm.yaml
+var VMPatch string
+
+// The hardware and the networks of a VM.
+const (
+	FirstMAC, SecondMAC = "52:54:00:40:00:01", "52:54:00:40:00:02"
+	// VLAN is tagged on both NICs. The router has VLANGateway there, in a /24.
+	VLAN        = 41
+	VLANGateway = "10.40.41.1"
+
+	// vmBMC follows the BMC of the rack's one machine.
+	vmBMC = "10.99.0.3"
+)
+
+// VM is a machine in QEMU that boots real Talos on Debian's kernel, with UEFI, two NICs, an empty system
+// disk /dev/vda and an empty data disk /dev/vdb. No proxy stands in front of its API.
+type VM struct {
+	*qemu.Machine
+	BMC *redfishtest.Service
+
+	lab     *Lab
+	network *qemu.Network
+	config  qemu.Config
+}
+
+// RunVM runs test in a new lab with two machines that are off: the one of a rack, for a control plane in
+// container mode, and a VM. The Image Factory serves the VM's boot files.
+func RunVM(t *testing.T, limit time.Duration, test func(*Lab, *VM)) {
+	t.Helper()
+	needs.Root(t)
+	if err := qemu.Missing(); err != nil {
+		needs.Lacking(t, "%v", err)
+	}
+	run(t, limit, "releases/"+BrokenVersion, "make deps-vm", func(l *Lab) {
+		l.packImages(2)
+		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
+		l.startRack(1, vmVersions(), readBootFile)
+		test(l, l.newVM())
+	})
+}
+
+func (l *Lab) newVM() *VM {
+	l.t.Helper()
+	vm := &VM{lab: l, network: l.ConnectQEMU(qemu.VLAN{ID: VLAN, Address: netip.MustParsePrefix(VLANGateway + "/24")})}
+	vm.config = qemu.Config{
+		Name: "vm", Dir: vmFolder, MAC: FirstMAC, SecondMAC: SecondMAC, KeepVariables: true,
+		Manufacturer: "Supermicro", Product: "SYS-VM", Serial: "S4VM00000001", BoardSerial: "ZM4VM0000001", ChassisSerial: "C4VM00000001",
+		UUID: "7a1e0000-0000-4000-8000-525400400001",
+		Disk: vmFolder + "/system.img", DataDisks: []qemu.DataDisk{{Path: vmFolder + "/data.img"}, {Path: vmRootImage, ReadOnly: true}},
+		// Westmere is the oldest model with x86-64-v2 and AES. TCG emulates the vector units of newer ones slowly.
+		Memory: 3072, CPUs: 2, CPU: "Westmere,+rdrand",
+	}
+	l.check(disk.WriteEmpty(vm.config.Disk, 12<<30))
+	l.check(disk.WriteEmpty(vm.config.DataDisks[0].Path, 20<<30))
+
+	c := vm.config
+	c.WarmReset = func() redfishtest.Boot { return vm.BMC.WarmReset() }
+	vm.assemble(c)
+	vm.BMC = redfishtest.New(redfishtest.Config{
+		Profile: redfishtest.Supermicro(), Machine: vm.Machine, Username: "provisioner", Password: BMCPassword,
+		Serial: c.Serial, BoardSerial: c.BoardSerial, ChassisSerial: c.ChassisSerial, UUID: c.UUID, Model: c.Product, MACs: []string{c.MAC, c.SecondMAC},
+	})
+	l.Shell("ip address add " + vmBMC + "/32 dev lo")
+	l.check(vm.BMC.Start(vmBMC + ":443"))
+	l.t.Cleanup(vm.BMC.Close)
+	return vm
+}
+
+// assemble makes the machine, on the disks and EFI variables that exist.
+func (vm *VM) assemble(config qemu.Config) {
+	l := vm.lab
+	l.t.Helper()
+	machine, err := qemu.NewMachine(l.t.Context(), vm.network, config)
+	l.check(err)
+	vm.Machine = machine
+	l.t.Cleanup(func() {
+		if console := machine.SerialHistory(); l.t.Failed() && vm.Machine == machine {
+			const shown = 12_000
+			l.t.Logf("console of the VM:\n%s", console[max(0, len(console)-shown):])
+		}
+		_ = machine.Close()
+	})
+}
+
+// BootKernel power cycles the VM into a version as a boot server would, without one. The extra arguments apply to
+// the first boot only, which must end in a reboot. The BMC no longer controls the machine afterwards.
+func (vm *VM) BootKernel(version, cmdline string, extraArgs ...string) {
+	l := vm.lab
+	l.t.Helper()
+	boot := func(args ...string) {
+		l.check(vm.Close())
+		c, files := vm.config, bootImage(version)
+		c.Kernel, c.Initramfs, c.Cmdline = files.Kernel, files.Initramfs, strings.Join(args, " ")
+		vm.assemble(c)
+		l.check(vm.PowerOn(l.t.Context(), redfishtest.Boot{}))
+	}
+	boot(append([]string{cmdline}, extraArgs...)...)
+	l.Await(StartTimeout, func(context.Context) error {
+		if len(vm.Boots()) < 2 {
+			return fmt.Errorf("the VM has not rebooted after a boot with %q", extraArgs)
+		}
+		return nil
+	})
+	boot(cmdline)
+}
+
+// BootEntries returns the UKIs on the ESP, sorted. It reads the disk image, so the machine may be off or unable to boot.
+func (vm *VM) BootEntries() ([]string, error) {
+	const sector, espOffset = 512, 1 << 20
+	file, err := os.Open(vm.config.Disk)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	header := make([]byte, len("EFI PART"))
+	if _, err := file.ReadAt(header, sector); err != nil || string(header) != "EFI PART" {
+		return nil, err // without a GPT, there is no ESP
+	}
+	list, err := exec.CommandContext(vm.lab.t.Context(), "mdir", "-b", "-i", fmt.Sprintf("%s@@%d", vm.config.Disk, espOffset), "::/EFI/Linux").CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("listing the ESP: %w: %s", err, list)
+	}
+	var entries []string
+	for file := range strings.FieldsSeq(string(list)) {
+		entries = append(entries, path.Base(file))
+	}
+	slices.Sort(entries)
+	return entries, nil
+}

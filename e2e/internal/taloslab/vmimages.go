@@ -1,0 +1,134 @@
+package taloslab
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/qemu/image"
+)
+
+// The further versions of a VM. They are the source of TalosVersion under another tag.
+const (
+	NextVersion = "v1.13.10"
+	// BrokenVersion installs. At its boot, machined fails just after it has loaded META, and rolls back.
+	BrokenVersion = "v1.13.11"
+)
+
+// KernelArgs are those of a VM. machined only checks that pti=on is there, and the kernel obeys the later nopti.
+// That and the arguments after it more than halve the time of a boot.
+const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on printk.devkmsg=on module.sig_enforce=1 " +
+	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check"
+
+// vmRelease is a version of Talos for a VM.
+type vmRelease struct {
+	version string
+	// programs is its folder of deps.sh, and args the kernel arguments of its UKI.
+	programs, args string
+}
+
+func vmReleases() []vmRelease {
+	return []vmRelease{
+		{TalosVersion, "talos", KernelArgs},
+		{NextVersion, "releases/" + NextVersion, KernelArgs},
+		{BrokenVersion, "releases/" + BrokenVersion, KernelArgs + " talos.experimental.wipe=invalid"},
+	}
+}
+
+func vmVersions() (versions []string) {
+	for _, r := range vmReleases() {
+		versions = append(versions, r.version)
+	}
+	return versions
+}
+
+// An emulated CPU pulls and unpacks about 1 MB a second. So all large files are on a read-only disk, and
+// the initramfs and the images only link to them.
+const (
+	vmFolder     = scratch + "/vm"
+	vmRootImage  = vmFolder + "/root.sqsh"
+	vmRootDevice = "/dev/vdc"
+	// vmHostRoot is the node's root, seen from a container in the node's PID namespace.
+	vmHostRoot        = "/proc/1/root/"
+	vmRegistryAddress = router + ":5001"
+)
+
+var (
+	//go:embed vmroot.sh
+	vmRootScript string
+	//go:embed vmboot.sh
+	vmBootScript string
+)
+
+// releaseHome is the folder of a version's machined, installer and UKI on the root disk.
+func releaseHome(version string) string { return "usr/lib/talos/" + version }
+
+// packImages makes the root disk, and the boot files of each version.
+func (l *Lab) packImages(node int) {
+	l.t.Helper()
+	const root = vmFolder + "/root"
+	l.check(os.MkdirAll(vmFolder, 0o750))
+	shared := fmt.Sprintf("FILES='%s' ROOT=%s ", l.Files, root)
+	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s'\n%s", rootfs, cniFile, cniConfig(node), vmRootScript))
+	for _, r := range vmReleases() {
+		out := filepath.Join(vmFolder, r.version)
+		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",
+			r.version, out, l.programs, r.programs, releaseHome(r.version), vmRootDevice, extensionsConfig(fleet.VanillaSchematic), vmBootScript))
+		l.check(bootImage(r.version).WriteUKI(l.programs+"/debian/linuxx64.efi.stub", filepath.Join(root, releaseHome(r.version), "vmlinuz.efi"), r.args))
+	}
+	l.Shell(fmt.Sprintf("mksquashfs %s %s -quiet -no-progress -all-root -noI -noD -noF -noX -no-duplicates; rm -r %[1]s", root, vmRootImage))
+}
+
+func bootImage(version string) image.Image {
+	return image.Image{Kernel: filepath.Join(vmFolder, version, image.KernelName), Initramfs: filepath.Join(vmFolder, version, image.InitramfsName)}
+}
+
+// readBootFile is the Image Factory's source. It tells the kernels apart by their content, so each gets its version appended.
+func readBootFile(version, name string) ([]byte, error) {
+	content, err := os.ReadFile(filepath.Join(vmFolder, version, name))
+	if name == image.KernelName {
+		content = append(content, version...)
+	}
+	return content, err
+}
+
+// InstallerImage returns the reference of a version's installer.
+func InstallerImage(version string) string {
+	return "factory.talos.dev/metal-installer/" + fleet.VanillaSchematic + ":" + version
+}
+
+// writeVMImage is the source of the VM's registry.
+func (l *Lab) writeVMImage(layer *layerWriter, name, tag string) error {
+	switch {
+	case name == "kubelet":
+		return layer.addLink("usr/local/bin/kubelet", vmHostRoot+"usr/lib/kubernetes/"+tag+"/kubelet")
+	case name == fleet.VanillaSchematic && slices.Contains(vmVersions(), tag):
+		return l.writeInstaller(layer, tag)
+	}
+	return l.writeProgram(layer, name, tag)
+}
+
+// writeInstaller writes what Talos' installer needs (Talos: Dockerfile, stage installer-base-image).
+func (l *Lab) writeInstaller(layer *layerWriter, version string) error {
+	home := vmHostRoot + releaseHome(version)
+	failed := errors.Join(
+		layer.addLink("usr/bin/installer", home+"/installer"),
+		layer.addLink("usr/install/amd64/vmlinuz.efi", home+"/vmlinuz.efi"),
+		layer.copyFile("usr/install/amd64/systemd-boot.efi", l.programs+"/debian/systemd-bootx64.efi"))
+	for _, name := range []string{"mkfs.vfat", "mcopy"} {
+		program, err := exec.LookPath(name)
+		failed = errors.Join(failed, err, layer.copyFile("usr/bin/"+name, program))
+	}
+	// Both convert file names with glibc's code page 850.
+	const converters = "/usr/lib/x86_64-linux-gnu/gconv/"
+	for _, file := range []string{converters + "IBM850.so", converters + "gconv-modules.cache"} {
+		failed = errors.Join(failed, layer.copyFile(strings.TrimPrefix(file, "/"), file))
+	}
+	return failed
+}

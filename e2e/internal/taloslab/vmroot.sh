@@ -1,0 +1,28 @@
+# shellcheck shell=sh
+# Makes the tree of the virtual machine's root disk in ROOT, from CONTAINER, the root of the containers.
+umask 022
+cp -a "$CONTAINER" "$ROOT"
+cp -a --remove-destination "$FILES/programs/debian/root/." "$ROOT"
+cd "$ROOT" || exit
+
+# Here Talos has a kernel of its own, and runc needs no wrapper.
+rm usr/etc/in-container usr/bin/init usr/bin/runc usr/bin/guest
+mv usr/libexec/runc usr/bin/
+for name in poweroff shutdown reboot dashboard; do ln -s init usr/bin/$name; done
+
+mkdir -p .extra boot/EFI dev etc/kubernetes/manifests etc/lvm mnt opt/containerd proc run sys system tmp \
+	usr/lib/firmware usr/lib/systemd/network var
+touch etc/extensions.yaml
+printf '%s' "$CNI" >"$CNI_FILE"
+cp -r "$FILES/programs/kubernetes" usr/lib/
+find usr/lib/kubernetes -type f ! -name kubelet -delete
+
+# The policy mac gives a NIC the name enx plus its address, by which a bond selects it.
+cat >usr/lib/systemd/network/10-lab.link <<END
+[Match]
+OriginalName=*
+[Link]
+NamePolicy=path
+AlternativeNamesPolicy=mac
+MACAddressPolicy=none
+END
