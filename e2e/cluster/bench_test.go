@@ -1,8 +1,14 @@
 package cluster_test
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
@@ -13,6 +19,7 @@ func BenchmarkKubernetesUpgrade(b *testing.B) {
 		measure := func(name string, command func(*taloslab.Cluster) string) (took, outage time.Duration) {
 			c := l.StartCluster(taloslab.Spec{Name: name, ControlPlanes: 3, Workers: 1})
 			defer c.Stop()
+			awaitRoles(l, c)
 			line := command(c)
 			start, stop := time.Now(), probeAPI(b, l, c)
 			enter(l, line)
@@ -31,5 +38,33 @@ func BenchmarkKubernetesUpgrade(b *testing.B) {
 		b.Logf("provision upgrade --kubernetes: %s, API outage %s", ours, ourOutage)
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(ours.Seconds()/theirs.Seconds(), "x-talosctl")
+	})
+}
+
+// awaitRoles waits until `talosctl upgrade-k8s` would find every node in its role. It lists the Nodes once, tells
+// control planes by their label, and takes the InternalIP of each (NodeIPs in Talos' pkg/kubernetes/kubernetes.go).
+// Talos sets that label after the kubelet has registered, so a Ready control plane may still look like a worker.
+func awaitRoles(l *taloslab.Lab, c *taloslab.Cluster) {
+	client := l.Kubernetes(c.Kubeconfig)
+	l.Await(taloslab.StartTimeout, func(ctx context.Context) error {
+		var nodes corev1.NodeList
+		if err := client.Get().Resource("nodes").Do(ctx).Into(&nodes); err != nil {
+			return err
+		}
+		var controlPlanes, workers int
+		for _, n := range nodes.Items {
+			if !slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }) {
+				return fmt.Errorf("%s has no InternalIP", n.Name)
+			}
+			if _, labelled := n.Labels[constants.LabelNodeRoleControlPlane]; labelled {
+				controlPlanes++
+			} else {
+				workers++
+			}
+		}
+		if controlPlanes != c.ControlPlanes || workers != c.Workers {
+			return fmt.Errorf("the labels show %d control planes and %d workers, want %d and %d", controlPlanes, workers, c.ControlPlanes, c.Workers)
+		}
+		return nil
 	})
 }
