@@ -138,8 +138,6 @@ func run(args []string, a *app) int {
 	a.out, a.errOut = shown.NewWriter(a.out), shown.NewWriter(a.errOut)
 	root := rootCommand(a)
 	root.SetArgs(args)
-	root.SetOut(a.out)
-	root.SetErr(a.errOut)
 	defer a.restoreOwners()
 	return a.exitStatus(root.ExecuteContext(ctx))
 }
@@ -210,6 +208,8 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, even on a terminal")
 	a.runFlags(root)
 	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), suspendCommand(a), resumeCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
+	root.SetOut(a.out) // the completion command keeps the writer that it finds
+	root.SetErr(a.errOut)
 	root.InitDefaultCompletionCmd()
 	root.SetUsageFunc(printUsage)
 	guardLimits(root)
