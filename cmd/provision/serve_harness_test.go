@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -125,23 +126,32 @@ func (d *daemonProcess) until(what string, holds func() bool) {
 	}
 }
 
-// stays checks that something holds for longer than the daemon takes to look for work.
+// stays checks that something holds until the daemon has looked for work twice. What the first look
+// starts in the background has until the end of the second to show.
 func (d *daemonProcess) stays(what string, holds func() bool) {
 	d.t.Helper()
-	enough := time.After(2500 * time.Millisecond)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	since := time.Now()
+	d.until("the daemon to look for work", func() bool {
+		looks := d.looksSince(since)
 		if !holds() {
 			d.t.Errorf("this did not stay true: %s", what)
-			return
+			return true
 		}
-		select {
-		case <-tick.C:
-		case <-enough:
-			return
+		return looks >= 2
+	})
+}
+
+var lookedForWork = regexp.MustCompile(`msg="looked for work" began=(\S+)`)
+
+// looksSince counts the daemon's looks for work that began after a time and have ended. The position
+// in the log would not tell that, because a line may arrive late.
+func (d *daemonProcess) looksSince(since time.Time) (looks int) {
+	for _, found := range lookedForWork.FindAllStringSubmatch(d.log.String(), -1) {
+		if began, err := time.Parse(time.RFC3339, found[1]); err == nil && began.After(since) {
+			looks++
 		}
 	}
+	return looks
 }
 
 // says waits for a text in the daemon's log after a position. It returns the position behind the

@@ -220,10 +220,12 @@ func (d *Daemon) work(l *leading) error {
 	close(l.resumed)
 	for {
 		if err := d.opts.Store.Alive(); err == nil {
+			began := time.Now()
 			d.watchSuspensions(l)
 			d.resumeRuns(l)
 			d.autoInstall(l)
 			d.reconcile(l)
+			d.opts.Log.Debug("looked for work", "began", began)
 		}
 		select {
 		case <-l.ctx.Done():
