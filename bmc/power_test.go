@@ -270,13 +270,37 @@ func TestResetWithoutAnAnswerIsReadBack(t *testing.T) {
 	}
 }
 
+// expiring is a context whose deadline passes when the test cancels it.
+type expiring struct{ context.Context }
+
+func (e expiring) Err() error {
+	if e.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// Value hides the inner context, from which derived ones would otherwise take their error.
+func (expiring) Value(any) any { return nil }
+
 func TestCancelledPowerOnSaysWhatIsShown(t *testing.T) {
 	t.Parallel()
-	s := start(t, redfishtest.Config{Profile: redfishtest.Generic(), PowerLag: time.Minute})
-	c := dial(t, configFor(t, s))
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	err := c.PowerOn(ctx)
+	s := start(t, redfishtest.Config{Profile: redfishtest.Generic(), PowerLag: time.Hour})
+	cfg := configFor(t, s)
+	cfg.Timeouts.Power = time.Hour
+	c := dial(t, cfg)
+	ctx, expire := context.WithCancel(t.Context())
+	defer expire()
+	ended := make(chan error, 1)
+	go func() { ended <- c.PowerOn(expiring{ctx}) }()
+	// The second reading shows that the client has the answer to the first.
+	eventually(t, "two readings after the reset", func() bool {
+		requests := s.Requests()
+		reset := slices.IndexFunc(requests, func(r redfishtest.Request) bool { return strings.HasSuffix(r.Path, ".Reset") })
+		return reset >= 0 && len(requests) > reset+2
+	})
+	expire()
+	err := <-ended
 	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrPowerTimeout) || !strings.Contains(err.Error(), "On, got PoweringOn") {
 		t.Errorf("error is %v", err)
 	}

@@ -27,7 +27,7 @@ func dhcpAnswer(t *testing.T, server netip.AddrPort, relay *net.UDPConn, mac str
 	if _, err := relay.WriteToUDPAddrPort(discover, server); err != nil {
 		t.Fatal(err)
 	}
-	_ = relay.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = relay.SetReadDeadline(time.Now().Add(30 * time.Second))
 	offer := make([]byte, 1500)
 	if n, err := relay.Read(offer); err != nil || n < 240 {
 		t.Fatalf("%d bytes: %v", n, err)

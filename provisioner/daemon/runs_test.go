@@ -17,6 +17,7 @@ func TestRunsThatComeToNothingAreTriedLessAndLess(t *testing.T) {
 	t.Parallel()
 	r := backoffs{}
 	var lengths [7]time.Duration
+	before := time.Now()
 	for i := range lengths {
 		r.note("demo", true)
 		lengths[i] = r["demo"].pause
@@ -28,8 +29,8 @@ func TestRunsThatComeToNothingAreTriedLessAndLess(t *testing.T) {
 	if diff := cmp.Diff(want, lengths); diff != "" {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
-	if left := time.Until(r["demo"].until); left < 50*time.Second || left > maxRunPause {
-		t.Errorf("rests for %s more", left)
+	if until := r["demo"].until; until.Sub(before) < maxRunPause || time.Until(until) > maxRunPause {
+		t.Errorf("rests for %s more", time.Until(until))
 	}
 	r.note("demo", false)
 	if len(r) != 0 {

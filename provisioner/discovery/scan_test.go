@@ -255,12 +255,18 @@ func TestTheScanIsParallelAndBounded(t *testing.T) {
 	const count = 150
 	var mu sync.Mutex
 	inFlight, most := 0, 0
+	// No BMC answers before eight are asked, however slowly the host starts the requests.
+	few, enough := context.WithTimeout(t.Context(), time.Minute)
+	defer enough()
 	s := Scanner{Dial: func(context.Context, inventory.Node) (BMC, error) {
 		return slowBMC{enter: func() {
 			mu.Lock()
-			defer mu.Unlock()
 			inFlight++
-			most = max(most, inFlight)
+			if most = max(most, inFlight); most >= 8 {
+				enough()
+			}
+			mu.Unlock()
+			<-few.Done()
 		}, leave: func() {
 			mu.Lock()
 			defer mu.Unlock()

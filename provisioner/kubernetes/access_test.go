@@ -91,7 +91,11 @@ func TestSaysWhatKeepsTheAPIAway(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			cluster, err := kubernetes.Connect(kubeconfigOf(t, c.server, nil), 2*time.Second)
+			timeout := patience
+			if c.server == silent.URL { // only this timeout is to expire
+				timeout = 2 * time.Second
+			}
+			cluster, err := kubernetes.Connect(kubeconfigOf(t, c.server, nil), timeout)
 			must(t, err)
 			_, err = cluster.ServerVersion(t.Context())
 			if err == nil || c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) || strings.Contains(err.Error(), secret) {

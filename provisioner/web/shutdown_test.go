@@ -78,8 +78,8 @@ func TestAPlanMayTakeLongerThanItsBody(t *testing.T) {
 	t.Parallel()
 	daemon := newFake()
 	daemon.block = make(chan struct{})
-	r := serve(t, daemon, web.Options{Socket: socket(t), RequestTimeout: 50 * time.Millisecond})
-	time.AfterFunc(200*time.Millisecond, func() { close(daemon.block) }) // the deadline for the body has passed by then
+	r := serve(t, daemon, web.Options{Socket: socket(t), RequestTimeout: 3 * time.Second})
+	time.AfterFunc(4*time.Second, func() { close(daemon.block) }) // the deadline for the body has passed by then
 	if _, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), web.RunRequest{Cluster: "prod"}); err != nil {
 		t.Errorf("a plan that takes its time ends with %v", err)
 	}

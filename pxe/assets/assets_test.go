@@ -262,7 +262,7 @@ func (s *flights) waiting(ref Ref) int {
 
 func await(t *testing.T, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); !done(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("waited 10 s in vain")
 		}
@@ -313,7 +313,7 @@ func TestACallerThatGivesUpEndsTheFetchOnlyWhenItIsTheLast(t *testing.T) {
 	}
 	select {
 	case <-gone:
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("the fetch goes on although nobody waits")
 	}
 

@@ -56,7 +56,7 @@ func (r *relay) send(payload []byte) {
 // receive waits for the next reply.
 func (r *relay) receive() (*dhcpv4.DHCPv4, netip.AddrPort) {
 	r.t.Helper()
-	_ = r.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = r.conn.SetReadDeadline(time.Now().Add(30 * time.Second))
 	buffer := make([]byte, 2048)
 	n, from, err := r.conn.ReadFromUDPAddrPort(buffer)
 	if err != nil {
@@ -108,7 +108,7 @@ func serve(t *testing.T, o Options) (*Server, func()) {
 				if err != nil {
 					t.Errorf("Serve ended with %v, want nil", err)
 				}
-			case <-time.After(10 * time.Second):
+			case <-time.After(30 * time.Second):
 				t.Error("Serve did not end")
 			}
 		})

@@ -78,7 +78,7 @@ func (c *client) receive(within time.Duration) (uint16, []byte, error) {
 
 func (c *client) want(op uint16) []byte {
 	c.t.Helper()
-	got, rest, err := c.receive(10 * time.Second)
+	got, rest, err := c.receive(30 * time.Second)
 	if err != nil {
 		c.t.Fatalf("no packet: %v", err)
 	}

@@ -157,7 +157,7 @@ func TestServeEndsWithTransfersRunning(t *testing.T) {
 	second.options.Listen = b.Addr().String()
 	// If a parallel test starts a program, that program shares the socket for a moment.
 	err = second.Listen()
-	for deadline := time.Now().Add(5 * time.Second); err != nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(30 * time.Second); err != nil && time.Now().Before(deadline); {
 		err = second.Listen()
 	}
 	if err != nil {
@@ -178,9 +178,9 @@ func TestPacketsOfStrangersAreIgnored(t *testing.T) {
 	stranger.tid = c.tid
 	stranger.ack(0)
 	stranger.reply(opError, 8, "end\x00")
-	stranger.wantSilence(20 * time.Millisecond)
 	c.ack(0)
-	c.want(opData)
+	c.want(opData) // the server reads its port in order, so it has handled the stranger's packets
+	stranger.wantSilence(20 * time.Millisecond)
 }
 
 // FuzzPackets sends any data to the well-known port. The next machine must still be served.
