@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/image"
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 // wire is a boot network in which the boot services run as a process. The tests use independent
@@ -223,11 +224,11 @@ func TestTFTPHPA(t *testing.T) {
 			t.Error("the file arrived changed")
 		}
 	}
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	if out, _ := in(t, host, program, "-4", "-m", "binary", "10.90.0.1", "-c", "get", "pxelinux.cfg/default"); !strings.Contains(out, "Error code 1") {
 		t.Errorf("a missing file: %s", out)
 	}
-	if took := time.Since(began); took > 3*time.Second {
+	if took := elapsed(); took > 3*time.Second {
 		t.Errorf("a missing file took %s to be refused", took)
 	}
 	if out, _ := in(t, host, program, "-4", "-m", "binary", "10.90.0.1", "-c", "put", "/etc/hostname", "snponly.efi"); !strings.Contains(out, "Error code") {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/pin/tftp/v3"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/httpboot"
 	ours "github.com/talos-provision/provision/pxe/tftp"
@@ -123,7 +124,7 @@ func TestRunServesEverythingUntilTheContextEnds(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-stopwatch.After(t, 10*time.Second):
 		t.Fatal("Run does not end")
 	}
 	if (s.Addresses() != Addresses{}) {
@@ -165,7 +166,7 @@ func TestAHangingClientDoesNotDelayTheEnd(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(2*shutdownGrace + 5*time.Second):
+	case <-stopwatch.After(t, 2*shutdownGrace+5*time.Second):
 		t.Fatal("Run does not end")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 // mute starts a server that accepts connections and never answers. It returns the address, and a
@@ -52,7 +53,7 @@ func endsAtOnce(t *testing.T, signal syscall.Signal, busy func(pid int), args ..
 		t.Fatal(err)
 	}
 	busy(cmd.Process.Pid)
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	if err := cmd.Process.Signal(signal); err != nil {
 		t.Errorf("the command had already ended: %v", err)
 	}
@@ -61,7 +62,7 @@ func endsAtOnce(t *testing.T, signal syscall.Signal, busy func(pid int), args ..
 		t.Errorf("%v ends with %v, want status %d:\n%s", signal, err, exitInterrupted, out.String())
 	}
 	// On an idle host this takes up to a second.
-	if took := time.Since(began); took > 8*time.Second {
+	if took := elapsed(); took > 8*time.Second {
 		t.Errorf("%v: the command ended only after %s", signal, took)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 // silentBMC starts a server that accepts connections and says nothing on them. It returns the
@@ -50,10 +51,10 @@ func TestAPlanIsMadeWithoutTheBMCThatSaysNothing(t *testing.T) {
 			if test.daemon {
 				startDaemon(t, f)
 			}
-			began := time.Now()
+			elapsed := stopwatch.Start(t)
 			r := provision(t, "plan", "--config", f.ConfigFile(), "--cluster", "demo")
 			// A BMC has ten seconds to answer. The rest is for a host that runs many tests at once.
-			if took := time.Since(began); took > 30*time.Second {
+			if took := elapsed(); took > 30*time.Second {
 				t.Errorf("it took %s", took)
 			}
 			if r.status != exitFailed || !strings.Contains(r.out, "11 to install") || !strings.Contains(r.out, "1 blocked") {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 // notifySocket receives what the daemon tells systemd.
@@ -116,9 +117,9 @@ func TestSystemdIsToldHowTheDaemonIs(t *testing.T) {
 	if health, err := d.Ready(t.Context()); err != nil || !health.OK {
 		t.Errorf("the daemon says that it is ready, but /readyz says %+v, %v", health, err)
 	}
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	notify.await("WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1")
-	if took := time.Since(began); took > 3*watchdog {
+	if took := elapsed(); took > 3*watchdog {
 		t.Errorf("the watchdog was told three times within %s, want each time within %s", took, watchdog)
 	}
 	edit(t, f, "provision.yaml", "parallel: 8", "parallel: 2")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,9 +44,9 @@ func TestI6ALeaderThatIsCutOffFromTheStateGivesUp(t *testing.T) {
 // from the first.
 func (l *lab) goesOnWithout(cut, other *controller, resume, heal func()) {
 	l.t.Helper()
-	began := time.Now()
+	elapsed := stopwatch.Start(l.t)
 	await(l.t, cut.name+" gives its site up", func() bool { return lost(cut) })
-	took := time.Since(began)
+	took := elapsed()
 	l.t.Logf("%s gave up after %v", cut.name, took.Round(10*time.Millisecond))
 	if took > giveUpLimit {
 		l.t.Errorf("%s gave up after %v, want at most %v", cut.name, took, giveUpLimit)

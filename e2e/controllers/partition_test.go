@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
@@ -52,7 +51,7 @@ func TestAPartitionedLeaderIsReplaced(t *testing.T) {
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			way.cut()
-			l.awaitTakeover(standby, time.Now())
+			l.awaitTakeover(standby)
 			resume()
 			l.state.awaitFinished(run)
 			await(t, "the first has ended its work", func() bool {

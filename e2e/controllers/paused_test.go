@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,7 +26,7 @@ func TestALeaderThatWakesUpLateDoesNothingMore(t *testing.T) {
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.signal(syscall.SIGSTOP)
-			l.awaitTakeover(standby, time.Now())
+			l.awaitTakeover(standby)
 			resume()
 			l.state.awaitFinished(run)
 			l.wakes(leader)
@@ -49,7 +48,7 @@ func TestALeaderThatWakesUpBesideAnotherLeavesItAlone(t *testing.T) {
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.signal(syscall.SIGSTOP)
-			l.awaitTakeover(standby, time.Now())
+			l.awaitTakeover(standby)
 			leader.signal(syscall.SIGCONT)
 			resume()
 			l.state.awaitFinished(run)
@@ -84,7 +83,7 @@ func TestALeaderThatWakesUpWithinAnOrderToABMCDoesNotGiveIt(t *testing.T) {
 	})
 	run := leader.run(web.RunRequest{Cluster: "demo"})
 	<-stopped
-	l.awaitTakeover(standby, time.Now())
+	l.awaitTakeover(standby)
 	l.state.awaitFinished(run)
 	l.wakes(leader)
 	l.well(1)

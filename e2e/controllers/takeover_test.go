@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -95,7 +96,7 @@ func TestI8AnotherControllerGoesOnAfterTheLeaderIsKilled(t *testing.T) {
 			run := leader.run(web.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.kill()
-			l.awaitTakeover(standby, time.Now())
+			l.awaitTakeover(standby)
 			resume()
 			l.state.awaitFinished(run)
 			l.well(m.powerOns())
@@ -105,10 +106,11 @@ func TestI8AnotherControllerGoesOnAfterTheLeaderIsKilled(t *testing.T) {
 }
 
 // awaitTakeover returns when a controller serves the site. It must do so in time.
-func (l *lab) awaitTakeover(next *controller, since time.Time) {
+func (l *lab) awaitTakeover(next *controller) {
 	l.t.Helper()
+	elapsed := stopwatch.Start(l.t)
 	next.awaitLead()
-	took := time.Since(since)
+	took := elapsed()
 	l.t.Logf("%s leads after %v", next.name, took.Round(10*time.Millisecond))
 	if took > takeoverLimit {
 		l.t.Errorf("%s leads after %v, want at most %v", next.name, took, takeoverLimit)

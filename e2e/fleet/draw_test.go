@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 func TestDelaysAreReadAndWritten(t *testing.T) {
@@ -167,10 +168,9 @@ func TestOneSeedIsOneFleet(t *testing.T) {
 func TestTenThousandMachinesHaveTheFaultsOfTheirRates(t *testing.T) {
 	t.Parallel()
 	const nodes = 10000
-	start := time.Now()
-	o := describe(t, everything(1, nodes))
-	if took := time.Since(start); took > 20*time.Second {
-		t.Errorf("describing them took %s", took)
+	var o Oracle
+	if took := stopwatch.CPU(t, func() { o = describe(t, everything(1, nodes)) }); took > 20*time.Second {
+		t.Errorf("describing them took %s of a processor", took)
 	}
 	faults, vendors := map[Fault]int{}, map[string]int{}
 	serials := map[int]map[string]bool{}

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory/source"
 )
 
@@ -370,9 +371,9 @@ func TestASilentServerIsGivenUp(t *testing.T) {
 		func(o *source.GitOptions) { reach(o); o.URL = "ssh://git@" + listener.Addr().String() + "/x" },
 	} {
 		s, _ := following(t, u, func(o *source.GitOptions) { change(o); o.Timeout = 200 * time.Millisecond })
-		begin := time.Now()
-		if _, err := s.Load(t.Context()); err == nil || !strings.Contains(err.Error(), "timed out") || time.Since(begin) > 10*time.Second {
-			t.Errorf("after %v: %v", time.Since(begin), err)
+		elapsed := stopwatch.Start(t)
+		if _, err := s.Load(t.Context()); err == nil || !strings.Contains(err.Error(), "timed out") || elapsed() > 10*time.Second {
+			t.Errorf("after %v: %v", elapsed(), err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
@@ -119,9 +120,9 @@ func TestAScrapeDoesNotWaitForAStateThatIsOutOfReach(t *testing.T) {
 	}
 	etcd.Kill()
 	until(t, "the state to be out of reach", func() bool { return state.Alive() != nil })
-	begun := time.Now()
+	elapsed := stopwatch.Start(t)
 	got := scrape(t, registry)
-	if took := time.Since(begun); took > 3*time.Second { // each request to etcd would take six seconds
+	if took := elapsed(); took > 3*time.Second { // each request to etcd would take six seconds
 		t.Errorf("the scrape took %s", took)
 	}
 	if reachable, told := got["provision_state_reachable{}"]; !told || reachable != 0 {

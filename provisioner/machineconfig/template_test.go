@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -91,13 +92,14 @@ func FuzzTemplate(f *testing.F) {
 	f.Add("{{ slice .name 1 }}{{ index .macs 0 }}{{ len .name }}{{ block \"x\" . }}{{ .id }}{{ end }}")
 	n := inventory.Node{Name: "n1", Cluster: "k8s", MACs: []string{"52:54:00:00:00:01"}, Labels: map[string]string{"role": "x"}}
 	f.Fuzz(func(t *testing.T, text string) {
-		begun := time.Now()
-		out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n, nil, Config{})
-		if len(out) > maxConfig || err != nil && strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%d bytes, %v", len(out), err)
-		}
-		if took := time.Since(begun); took > 10*time.Second {
-			t.Errorf("it took %s", took)
+		took := stopwatch.CPU(t, func() {
+			out, err := fillWithin(newBudget(20*time.Millisecond), "x", []byte(text+"\n{{/* hunter2 */}}"), n, nil, Config{})
+			if len(out) > maxConfig || err != nil && strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("%d bytes, %v", len(out), err)
+			}
+		})
+		if took > 10*time.Second {
+			t.Errorf("it took %s of a processor", took)
 		}
 	})
 }

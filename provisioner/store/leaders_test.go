@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -59,7 +60,7 @@ func TestASiteHasOneLeaderAtATime(t *testing.T) {
 			}
 			select {
 			case leads = <-next:
-			case <-time.After(10 * time.Second):
+			case <-stopwatch.After(t, 10*time.Second):
 				t.Fatal("nobody follows a leader that resigned")
 			}
 		}
@@ -93,7 +94,7 @@ func TestADeadLeaderIsReplaced(t *testing.T) {
 				if name, _, errLeader := first.Leader(""); err != nil || errLeader != nil || name != "two" {
 					t.Errorf("%q leads, errors %v, %v", name, err, errLeader)
 				}
-			case <-time.After(10 * time.Second):
+			case <-stopwatch.After(t, 10*time.Second):
 				t.Fatal("nobody leads")
 			}
 			closedWithin(t, 10*time.Second, "the old leader knows", old.Lost())
@@ -127,11 +128,11 @@ func TestAKilledControllersRightsAreFree(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = child.Wait()
-	killed := time.Now()
+	elapsed := stopwatch.Start(t)
 	if _, err := other.Lead(t.Context(), "east"); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(killed); took > 10*time.Second {
+	if took := elapsed(); took > 10*time.Second {
 		t.Errorf("it took %v to replace the leader, want less than 10s", took)
 	}
 	if _, err := other.Claim(t.Context(), []string{"a/n1"}, "run r2"); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -40,12 +41,12 @@ func TestLocationsOfEtcdAreTakenOrRefusedWithAWayOut(t *testing.T) {
 
 func TestAnEtcdThatDoesNotAnswerIsToldInTime(t *testing.T) {
 	t.Parallel()
-	begun := time.Now()
+	elapsed := stopwatch.Start(t)
 	_, err := store.Connect(t.Context(), "etcd://127.0.0.1:1", store.Options{Timeout: 500 * time.Millisecond, Username: "root", Password: "canary"})
 	if !errors.Is(err, store.ErrOutOfReach) || strings.Contains(err.Error(), "canary") {
 		t.Errorf("error %v, want ErrOutOfReach without the password (I9)", err)
 	}
-	if took := time.Since(begun); took > 5*time.Second {
+	if took := elapsed(); took > 5*time.Second {
 		t.Errorf("it took %v", took)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

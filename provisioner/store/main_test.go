@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 )
@@ -107,7 +108,7 @@ func overBoth(t *testing.T, test func(t *testing.T, location string)) {
 // eventually polls until a condition is met, and fails the test if that takes too long.
 func eventually(t testing.TB, within time.Duration, what string, holds func() bool) {
 	t.Helper()
-	deadline := time.After(within)
+	deadline := stopwatch.After(t, within)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !holds() {
@@ -124,7 +125,7 @@ func closedWithin(t testing.TB, within time.Duration, what string, c <-chan stru
 	t.Helper()
 	select {
 	case <-c:
-	case <-time.After(within):
+	case <-stopwatch.After(t, within):
 		t.Fatalf("not within %v: %s", within, what)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 )
@@ -196,16 +197,16 @@ func TestAPausedEtcdMakesTheStateOutOfReachAndItsWritersWaitNotForever(t *testin
 		t.Fatal(err)
 	}
 	etcd.Pause()
-	paused := time.Now()
-	eventually(t, 5*time.Second, "the state is out of reach", func() bool { return errors.Is(s.Alive(), store.ErrOutOfReach) })
-	if after := time.Since(paused); after >= 2*time.Second {
-		t.Errorf("out of reach %v after the pause, when others may have taken over already", after)
+	elapsed := stopwatch.Start(t)
+	time.Sleep(1900 * time.Millisecond) // Alive reads the clock, so a longer sleep cannot fail the test
+	if err := s.Alive(); !errors.Is(err, store.ErrOutOfReach) {
+		t.Errorf("error %v just before the TTL ends and others may take over, want ErrOutOfReach", err)
 	}
 	err = s.Record(store.Node{Cluster: "a", Name: "n1"}, store.Event{})
 	if !errors.Is(err, store.ErrOutOfReach) || !strings.Contains(err.Error(), "etcdctl endpoint status") {
 		t.Errorf("error %v, want ErrOutOfReach and what to look at", err)
 	}
-	if took := time.Since(paused); took > 10*time.Second {
+	if took := elapsed(); took > 10*time.Second {
 		t.Errorf("the write took until %v after the pause", took)
 	}
 	closedWithin(t, 5*time.Second, "the claim is lost", claim.Lost())

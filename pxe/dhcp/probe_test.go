@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/talos-provision/provision/internal/stopwatch"
 )
 
 // consecutive returns n addresses from the first one on.
@@ -50,13 +52,13 @@ func TestAnAddressThatAMachineHasIsNotOffered(t *testing.T) {
 				l.setAddress(ip + "/24")
 			}
 			l.serve(wireOptions{})
-			asked := time.Now()
+			elapsed := stopwatch.Start(t)
 			offer, _ := rom.exchange(packet{flags: 0x8000, giaddr: tc.relay, options: with(discover, uefi())})
 			wantType(t, offer, dhcpv4.MessageTypeOffer)
 			if got := offer.YourIPAddr.String(); got != tc.wanted {
 				t.Errorf("offered %s, want %s", got, tc.wanted)
 			}
-			if took := time.Since(asked); took > 4*time.Second { // PXE 2.1
+			if took := elapsed(); took > 4*time.Second { // PXE 2.1
 				t.Errorf("the offer came after %s, when PXE firmware has given up on it", took)
 			}
 			for _, ip := range tc.uses[:min(len(tc.uses), mostOfOne)] {
