@@ -33,7 +33,7 @@ const noConfig = "/nonexistent/provision.yaml"
 // right number of arguments.
 func TestEveryCommandOfTheDocumentationParses(t *testing.T) {
 	t.Parallel()
-	needs.E2E(t, "builds the programs")
+	needs.NoRace(t)
 	parsed := map[string]bool{}
 	for _, page := range pages(t) {
 		for _, s := range snippets(t, page) {
@@ -122,23 +122,13 @@ func (c *tally) add(name string) {
 	c.count[name]++
 }
 
-// Every command of a block is executed in the environment of its page, in the page's order, or
-// proven as its rule says. A command without a rule fails the test.
-func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
+// Every command of a block has a rule. If the rule names another test or an excuse, that must exist.
+func TestEveryCommandOfTheDocumentationHasAProof(t *testing.T) {
 	t.Parallel()
-	needs.E2E(t, "provisions a fleet for each page")
-	for _, program := range []string{"bash", "dnsmasq", "wget"} {
-		needs.Program(t, program)
-	}
-	proven := &tally{count: map[string]int{}}
+	needs.NoRace(t)
 	unproven := strings.Join(strings.Fields(textOf(t, "docs/unproven.md")), " ")
 	tests := testNames(t)
-	t.Cleanup(func() {
-		t.Logf("executed: %d (of them by stand-ins: %d), by other tests: %d, excused: %d",
-			proven.count[string(executed)], proven.count["stood in"], proven.count[string(elsewhere)], proven.count[string(excused)])
-	})
 	for _, page := range pages(t) {
-		var todo []command
 		for _, s := range snippets(t, page) {
 			for _, c := range commands(s) {
 				r, ok := ruleFor(c)
@@ -149,15 +139,38 @@ func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 				switch {
 				case !ok:
 					t.Errorf("%s:%d: no rule says how this is proven: %s", c.page, c.line, c.text)
-				case r.way == executed:
-					todo = append(todo, c)
-					continue
 				case r.way == elsewhere && !hasPrefix(tests, by):
 					t.Errorf("%s:%d: %s, which is to prove it, is not there", c.page, c.line, by)
 				case r.way == excused && !strings.Contains(unproven, by):
 					t.Errorf("%s:%d: docs/unproven.md does not say %q", c.page, c.line, by)
 				}
-				proven.add(string(r.way))
+			}
+		}
+	}
+}
+
+// Every command of a block is executed in the environment of its page, in the page's order, unless
+// its rule proves it in another way.
+func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "provisions a fleet for each page")
+	for _, program := range []string{"bash", "dnsmasq", "wget"} {
+		needs.Program(t, program)
+	}
+	proven := &tally{count: map[string]int{}}
+	t.Cleanup(func() {
+		t.Logf("executed: %d (of them by stand-ins: %d), by other tests: %d, excused: %d",
+			proven.count[string(executed)], proven.count["stood in"], proven.count[string(elsewhere)], proven.count[string(excused)])
+	})
+	for _, page := range pages(t) {
+		var todo []command
+		for _, s := range snippets(t, page) {
+			for _, c := range commands(s) {
+				if r, _ := ruleFor(c); r.way == executed {
+					todo = append(todo, c)
+				} else {
+					proven.add(string(r.way))
+				}
 			}
 		}
 		if len(todo) > 0 {

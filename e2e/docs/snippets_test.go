@@ -34,7 +34,7 @@ var missing = regexp.MustCompile(`no such file or directory`)
 // files must at least be valid.
 func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 	t.Parallel()
-	needs.E2E(t, "builds the programs")
+	needs.NoRace(t)
 	count := map[string]int{}
 	keys := topKeys(t)
 	for _, page := range pages(t) {
@@ -69,7 +69,7 @@ func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 // nothing.
 func TestASnippetWithAnUnknownKeyDoesNotLoad(t *testing.T) {
 	t.Parallel()
-	needs.E2E(t, "builds the programs")
+	needs.NoRace(t)
 	for _, text := range []string{"dhcp: {mode: server, modus: x}\n", "serial: S1\nbmc: {host: 10.0.0.1}\n"} {
 		kind, err := loadYAML(t, snippet{text: text, lang: "yaml"}, topKeys(t))
 		if err == nil || !strings.Contains(err.Error(), "modus") && !strings.Contains(err.Error(), "host") {
