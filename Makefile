@@ -15,8 +15,11 @@ RELEASE   := CGO_ENABLED=0 GOFLAGS=-trimpath
 FUZZTIME  ?= 30s
 CACHE     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/talos-provision
 LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragments --no-progress
-# Tests build the program themselves, which the test cache does not see: -count=1. `make lint` runs vet.
-GOTEST    := -count=1 -vet=off -timeout 60m
+# `make lint` runs vet.
+CACHED    := -vet=off -timeout 60m
+GOTEST    := -count=1 $(CACHED)
+# With the test cache. TEST_RUN turns it off where a test builds a program or starts a fleet: see needs.NoCache.
+SHORTTEST  = $(STATIC) TEST_RUN=$$$$-$$(date +%s) go test -short $(CACHED) $(SHARED) $(TESTFLAGS) ./...
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
@@ -38,7 +41,7 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross test unit e2e e2e-qemu e2e-lab e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
+.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -49,25 +52,39 @@ build: ## Build bin/provision and bin/fleetsim, static
 cross: ## Build bin/darwin-arm64/provision for macOS, which has every command but those that boot machines
 	$(RELEASE) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
 
+check: ## Run the tests that need only Go and start no fleet, those of the manual among them
+	FLEETS=skip $(SHORTTEST)
+	@echo 'Passed. Left to `make test`: the tests that start an emulated fleet.'
+
 test: ## Run the tests that need only Go, whole installations of emulated fleets among them
-	$(STATIC) go test -short $(GOTEST) $(SHARED) $(TESTFLAGS) ./...
+	$(SHORTTEST)
 	@echo 'Passed. Left to `make e2e`: the race detector, the slow tests, and those that need root or'
 	@echo 'other programs (QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
-unit: ## The same with the race detector, which needs a C compiler
+unit: ## Run the tests of `make test` with the race detector, which needs a C compiler
 	$(RACE) go test -short $(RACETEST) $(RACESHARED) $(TESTFLAGS) ./...
+
+stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUNT (20) times, under CPU load
+	@$(STATIC) bash e2e/stress.sh '$(or $(BASE),main)' '$(or $(COUNT),20)' $(SHARED) $(TESTFLAGS)
 
 e2e: deps ## Run the tests that `make test` skips, and what can race with the race detector (root); FULL=1 gives it all tests, and adds rare boots
 	@mkdir -p bin/tests
+	status=0; \
+	  $(MAKE) --no-print-directory -j 1 -k e2e-race e2e-plain || status=1; \
+	  $(MAKE) --no-print-directory -j 2 -k e2e-qemu e2e-lab || status=1; \
+	  exit $$status
+
+# These are the steps of e2e. Each runs even if another has failed.
+e2e-race:
 	packages=$$(bash e2e/packages.sh race $(APART)); \
 	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$packages
+
+e2e-plain:
 ifneq ($(FULL),1)
 	packages=$$(bash e2e/packages.sh plain $(APART)); \
 	  $(STATIC) E2E=required UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(GOTEST) $(SHARED) $(TESTFLAGS) $$packages
 endif
-	$(MAKE) --no-print-directory -j 2 e2e-qemu e2e-lab
 
-# These are the last steps of e2e.
 e2e-qemu:
 	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
 

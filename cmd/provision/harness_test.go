@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -32,6 +33,13 @@ func TestMain(m *testing.M) {
 
 // startFleet starts an emulated fleet and stops it when the test ends.
 func startFleet(t *testing.T, config fleet.Config) *fleet.Fleet {
+	t.Helper()
+	needs.Fleet(t)
+	return startFleetAlways(t, config)
+}
+
+// startFleetAlways starts a fleet even in `make check`. It is for the test that generates a page from one.
+func startFleetAlways(t *testing.T, config fleet.Config) *fleet.Fleet {
 	t.Helper()
 	if config.Kubernetes {
 		kubeapi.Need(t)

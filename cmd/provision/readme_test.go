@@ -40,7 +40,7 @@ install: true
 // readmeExamples installs an emulated cluster, and returns the README's code blocks by their markers.
 func readmeExamples(t *testing.T) map[string]string {
 	t.Helper()
-	f := startFleet(t, fleet.Config{
+	f := startFleetAlways(t, fleet.Config{
 		Cluster: "k8s-prod", Nodes: 3, PerChassis: 1, TalosVersion: "v1.14.1",
 		TimeScale: 0.01, InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond,
 	})

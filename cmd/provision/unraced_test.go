@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // unraced lists the fleet tests that reach no go statement or lock beyond those that the others reach.
@@ -23,6 +25,7 @@ func unracedPattern() string {
 // splitTests lets the Makefile run the listed tests alone (UNRACED=only), and all others (UNRACED=skip).
 // One pattern decides both, so every test is in one of the two runs, and a new one has the race detector.
 // Flags would not do: they count for all packages of a run. -run and -skip have priority.
+// A run without fleet tests has nothing to divide.
 func splitTests() error {
 	flag.Parse()
 	part := os.Getenv("UNRACED")
@@ -30,7 +33,7 @@ func splitTests() error {
 	switch {
 	case !known && part != "":
 		return fmt.Errorf("UNRACED is %q: it can be only or skip", part)
-	case !known || flag.Lookup(name).Value.String() != "":
+	case !known || needs.NoFleets() || flag.Lookup(name).Value.String() != "":
 		return nil
 	}
 	return flag.Set(name, unracedPattern())

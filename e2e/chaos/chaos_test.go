@@ -142,6 +142,7 @@ func (s storm) fleet(t *testing.T, seed uint64) *fleet.Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
+	needs.Fleet(t)
 	f, err := fleet.Start(t.Context(), fleet.Config{
 		Dir: t.TempDir(), Network: loopback.Reserve(t, 100, 249), Nodes: s.nodes, Seed: seed, Vendors: vendors, Faults: faults,
 		Attempts: s.attempts, BootTimeout: s.bootTimeout, SessionTimeout: 20 * time.Second,

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
@@ -34,6 +35,7 @@ type site struct {
 
 func newSite(t *testing.T, p program, s story) *site {
 	t.Helper()
+	needs.Fleet(t)
 	if s.needsKubernetes() {
 		kubeapi.Need(t)
 	}

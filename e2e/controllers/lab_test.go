@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -75,6 +76,7 @@ func (l *lab) location() string { return "etcd://" + l.at + "/fleet" }
 func (l *lab) startFleet(config fleet.Config) {
 	t := l.t
 	t.Helper()
+	needs.Fleet(t)
 	if _, err := programs.Race("provision"); err != nil { // building takes time, and no machine should wait for it
 		t.Fatal(err)
 	}

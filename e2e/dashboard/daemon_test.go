@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -39,6 +40,7 @@ type daemon struct {
 // startDaemon starts a fleet and its daemon, and waits until the daemon leads.
 func startDaemon(t *testing.T, config fleet.Config) *daemon {
 	t.Helper()
+	needs.Fleet(t)
 	config.Dir, config.Network = t.TempDir(), loopback.Reserve(t, 100, 249)
 	f, err := fleet.Start(t.Context(), config)
 	if err != nil {

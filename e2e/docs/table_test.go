@@ -37,7 +37,7 @@ var rules = []rule{
 	{match: re(`go install \./cmd/\.\.\.`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
 	{match: re(`provision dashboard( --read-only)?`), way: elsewhere, by: "TestTheDashboardIsOpenedByALink"},
 	{match: re(`(?:E2E=required )?go test (?:-count=1 -v )?-run (Test\w+)(?:\[A-Z\])? .*`), way: elsewhere, by: "$1"},
-	{match: re(`make test`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
+	{match: re(`make (check|test)`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
 	{match: re(`(sudo )?make bench-(boot|fleet|cluster)`), way: excused, by: "`make bench-boot`, `make bench-fleet` and `make bench-cluster`"},
 
 	// The host.

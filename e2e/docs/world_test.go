@@ -40,6 +40,7 @@ type world struct {
 // newWorld starts the fleet of a page. Everything ends with the test.
 func newWorld(t *testing.T, page string) *world {
 	t.Helper()
+	needs.Fleet(t)
 	w := &world{t: t, dir: t.TempDir(), network: loopback.Reserve(t, 100, 249)}
 	set := settingOf(page)
 	config := set.fleet

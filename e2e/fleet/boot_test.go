@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -164,6 +165,7 @@ func TestFirmwareIsToldOfItsFaults(t *testing.T) {
 
 // Some machines are on, boot by themselves or replace others. They must end with their fleet.
 func TestAFleetLeavesNoGoroutine(t *testing.T) {
+	needs.Fleet(t)
 	before := runtime.NumGoroutine() // not parallel, because no other test may run
 	f, err := Start(t.Context(), Config{Nodes: 200, Dir: t.TempDir(), Network: prefix("127.69.0.0/16"), Seed: 3, Faults: Rates{
 		Stranger: {Share: 0.1}, WrongMachine: {Share: 0.1}, Configured: {Share: 0.1}, BMCBusy: {Share: 0.2},

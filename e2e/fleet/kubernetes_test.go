@@ -13,11 +13,13 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/slimclient"
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // kubernetesFleet starts a fleet whose clusters have a Kubernetes API.
 func kubernetesFleet(t *testing.T, config Config) *Fleet {
 	t.Helper()
+	needs.Fleet(t)
 	kubeapi.Need(t)
 	config.Dir, config.MachineConfigs, config.Kubernetes, config.Installed = t.TempDir(), true, true, true
 	f, err := Start(t.Context(), config)

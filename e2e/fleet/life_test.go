@@ -17,11 +17,13 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 func startFleet(t *testing.T, config Config) *Fleet {
 	t.Helper()
+	needs.Fleet(t)
 	config.Dir = t.TempDir()
 	f, err := Start(t.Context(), config)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package needs marks the tests that need more than Go, an ordinary user and a few seconds.
-// `make test` sets -short, which skips them on every host, and `make e2e` runs them.
+// `make check` and `make test` set -short, which skips them on every host, and `make e2e` runs them.
 package needs
 
 import (

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"os/exec"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // One different version is enough to compile every package above that module twice, which takes minutes.
@@ -28,6 +30,7 @@ func TestTalosctlHasTheVersionsOfTheProduct(t *testing.T) {
 // versions returns the version of each module that a go.mod requires, followed by its replacement.
 func versions(t *testing.T, file string) map[string]string {
 	t.Helper()
+	needs.NoCache()
 	type module struct{ Path, Version string }
 	var parsed struct {
 		Require []module

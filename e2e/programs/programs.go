@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // Plain returns the path of provision or fleetsim, built as users have them.
@@ -40,6 +42,7 @@ var (
 // build makes bin/tests/KIND. Each test package runs in its own process, so one of them builds
 // while the others wait and then find the programs up to date.
 func build(kind, environment string, args ...string) (folder string, err error) {
+	needs.NoCache()
 	root, err := repository()
 	if err != nil {
 		return "", err

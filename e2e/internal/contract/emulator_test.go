@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/contract"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
@@ -26,6 +27,7 @@ func TestTheEmulatorKeepsTheContractWithARealKubernetesAPI(t *testing.T) {
 
 func emulate(t *testing.T, kubernetes bool) contract.Cluster {
 	t.Helper()
+	needs.Fleet(t)
 	const lag = 300 * time.Millisecond
 	dir := t.TempDir()
 	f, err := fleet.Start(t.Context(), fleet.Config{
