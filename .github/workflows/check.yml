@@ -36,4 +36,6 @@ jobs:
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
           go-version-file: go.mod
+      - run: make check
       - run: make test
+        if: ${{ !cancelled() }}
