@@ -18,7 +18,7 @@ changed=$(git diff --name-only --diff-filter=d "$fork" -- '*_test.go' && git ls-
 any() { echo "^($(sort -u | paste -sd '|'))\$"; }
 
 # A test may reach its fleet through many helpers, so it is asked: a fleet test skips with FLEETS=skip.
-declare -A patterns
+declare -A patterns=()
 for folder in $(xargs -r dirname <<<"$changed" | sort -u); do
 	grep -qF 'needs.Fleet(' "$folder"/*_test.go || continue
 	names=$(grep -x "$folder/[^/]*" <<<"$changed" | xargs sed -nE 's/^func (Test\w+)\(\w+ \*testing\.T\).*/\1/p')
