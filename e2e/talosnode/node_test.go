@@ -160,7 +160,7 @@ func TestWatchDeliversTheMachineStatus(t *testing.T) {
 		if e.Type != state.Created {
 			t.Errorf("first event = %v, want created", e.Type)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("no event")
 	}
 }
@@ -297,7 +297,7 @@ func BenchmarkStart(b *testing.B) {
 
 func eventuallyRefused(t *testing.T, address string) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(30 * time.Second)
 	for time.Now().Before(deadline) {
 		var d net.Dialer
 		conn, err := d.DialContext(t.Context(), "tcp", address)

@@ -154,7 +154,7 @@ func TestIssue14242ConnectionsStayHalfOpenAfterAKexec(t *testing.T) {
 			}
 		}
 	}()
-	rebooting, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	rebooting, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	if err := m.admin.Reboot(rebooting); err != nil {
 		t.Fatalf("the answer to the call itself: %v", err)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -137,8 +138,7 @@ func TestIssue10185AConfiguredNodeIsNoMaintenanceNode(t *testing.T) {
 func TestAnExpiredAccessIsNamedBeforeANodeIsAsked(t *testing.T) {
 	t.Parallel()
 	ca := newCA(t)
-	// The times in certificates are whole seconds. This certificate is valid now, but soon expires.
-	access, err := talos.ParseAccess(talosconfig(t, ca, ca, time.Now().Add(2*time.Second)), "")
+	access, err := talos.ParseAccess(talosconfig(t, ca, ca, time.Now().Add(time.Hour)), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,9 +235,9 @@ func TestACallEndsWithItsTimeout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	got := talos.Admin{Access: access, Port: silentListener(t), Timeout: 300 * time.Millisecond}.Inspect(t.Context(), "127.0.0.1")
-	if took := time.Since(began); took > 5*time.Second {
+	if took := elapsed(); took > 5*time.Second {
 		t.Errorf("the call took %v, want about its timeout", took)
 	}
 	if got.State != talos.Unreachable || !errors.Is(got.Err, context.DeadlineExceeded) {

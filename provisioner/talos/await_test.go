@@ -10,6 +10,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -42,10 +43,10 @@ func TestAwaitSeesANodeThatComesUp(t *testing.T) {
 	}()
 	<-looked
 	<-looked // the first attempt was refused
-	came := time.Now()
+	elapsed := stopwatch.Start(t)
 	maintenanceAt("127.77.2.1:50000", "S-1").start(t)
 	o := <-result
-	if took := time.Since(came); took > 5*time.Second {
+	if took := elapsed(); took > 5*time.Second {
 		t.Errorf("the node was seen after %v, want about a second", took)
 	}
 	if o.Host != "127.77.2.1" || o.Facts.Serial != "S-1" {

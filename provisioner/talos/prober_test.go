@@ -17,6 +17,7 @@ import (
 	"github.com/siderolabs/crypto/x509"
 
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -137,9 +138,9 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			const timeout = 3 * time.Second
-			began := time.Now()
+			elapsed := stopwatch.Start(t)
 			got := talos.Prober{Port: tt.start(t), Timeout: timeout}.Probe(t.Context(), "127.0.0.1")
-			if took := time.Since(began); took > timeout+10*time.Second {
+			if took := elapsed(); took > timeout+10*time.Second {
 				t.Errorf("the probe took %v, want at most its timeout", took)
 			}
 			if got.State != talos.Unreachable || got.Err == nil {
@@ -208,9 +209,9 @@ func TestProbeOfAMaintenanceServiceThatHangs(t *testing.T) {
 			go func() { _, _ = io.Copy(io.Discard, conn) }()
 		}
 	}()
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	got := talos.Prober{Port: portOf(l.Addr()), Timeout: 3 * time.Second}.Probe(t.Context(), "127.0.0.1")
-	if took := time.Since(began); took > 30*time.Second {
+	if took := elapsed(); took > 30*time.Second {
 		t.Errorf("the probe took %v, want about its timeout of 3 s", took)
 	}
 	if got.State != talos.Maintenance || got.Up() || got.Err == nil || !strings.Contains(got.Err.Error(), "does not report its status") {

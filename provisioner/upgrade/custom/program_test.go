@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/stopwatch"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
@@ -60,11 +61,11 @@ func TestAProgramThatHangsIsEndedWithAllThatItStarted(t *testing.T) {
 	t.Parallel()
 	s := set(t, `checks: [{name: hangs, program: [sh, -c, 'echo asking; sleep 1000 & wait']}]`)
 	s.LookTimeout = 3 * time.Second
-	began := time.Now()
+	elapsed := stopwatch.Start(t)
 	if got := seen(t, s, "node-1")["hangs"]; got != "sh timed out: asking" {
 		t.Error(got)
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took := elapsed(); took > 30*time.Second {
 		t.Error("it took", took)
 	}
 }
