@@ -81,7 +81,7 @@ var rules = []rule{
 	{match: re(`provision hold`), way: executed, says: `node-03`},
 	{match: re(`provision remove node-03 --cluster k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI13NodesLeaveTheirClusterByOneCommand"},
 	{match: re(`provision remove node-03 --cluster k8s-prod --dead`), way: elsewhere, by: "TestADeadNodeLeavesWithoutBeingAsked"},
-	{match: re(`provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
+	{match: re(`sudo provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{page: "docs/howto/take-a-node-out.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{match: re(`provision release node-0\d --cluster k8s-prod`), way: executed},
 	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `ssh -p 22 provisioner@`},
