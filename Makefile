@@ -41,7 +41,7 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps clean
+.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -93,6 +93,9 @@ e2e-lab:
 
 e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -v $(TESTFLAGS) ./e2e/cluster
+
+e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
+	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 120m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
 unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision that `make e2e` runs without the race detector
 	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
@@ -192,6 +195,9 @@ release-test:
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Talos); quick when it is all here
 	bash e2e/deps.sh
 	bash e2e/internal/taloslab/deps.sh
+
+deps-vm: deps ## Add what e2e-vm needs: Debian's kernel and boot loader, and further versions of Talos
+	bash e2e/internal/taloslab/deps.sh vm
 
 clean: ## Remove what was built
 	rm -rf bin dist

@@ -86,7 +86,7 @@ func (s *vmSite) expectData(onEphemeral bool) {
 // resetToMaintenance follows docs/howto/take-a-node-out.md.
 func (s *vmSite) resetToMaintenance() {
 	powerOns := s.vm.BMC.PowerOns()
-	s.enter("provision remove " + vmName + " --cluster k8s-prod --to-maintenance --accept-dhcp")
+	s.enter("sudo provision remove " + vmName + " --cluster k8s-prod --to-maintenance --accept-dhcp")
 	s.enter("provision release " + vmName + " --cluster k8s-prod")
 	s.enter("sudo provision install " + vmName + " --cluster k8s-prod")
 	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))

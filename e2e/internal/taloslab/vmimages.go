@@ -22,9 +22,9 @@ const (
 )
 
 // KernelArgs are those of a VM. machined only checks that pti=on is there, and the kernel obeys the later nopti.
-// That and the arguments after it more than halve the time of a boot.
+// That and the arguments after it speed up a boot. With norandmaps, QEMU need not translate a program again at each start.
 const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on printk.devkmsg=on module.sig_enforce=1 " +
-	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check"
+	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check norandmaps"
 
 // vmRelease is a version of Talos for a VM.
 type vmRelease struct {
