@@ -92,9 +92,10 @@ type Machine struct {
 	firewall  talosnode.Firewall
 	unplugged atomic.Bool // from the boot services
 	runsOther atomic.Bool // its last boot started another system
-	// post, kernel and etcdPull are where a test can pause a boot.
-	post, kernel, etcdPull gate
-	progress               atomic.Int32 // a redfishtest.Progress
+	// post, kernel and etcdPull are where a test can pause a boot, and installer an upgrade.
+	post, kernel, etcdPull, installer gate
+	progress                          atomic.Int32 // a redfishtest.Progress
+	installers                        atomic.Int32
 
 	mu      sync.Mutex
 	off     context.CancelFunc // set while the power is on

@@ -19,6 +19,17 @@ func (m *Machine) PauseKernel() (resume func()) { return m.kernel.pause() }
 // it has data, was told to bootstrap, or neither.
 func (m *Machine) PauseEtcdPull() (resume func()) { return m.etcdPull.pause() }
 
+// PauseInstaller keeps the installer of an upgrade running, before it has written anything.
+func (m *Machine) PauseInstaller() (resume func()) { return m.installer.pause() }
+
+// Installers returns how many installers have begun an upgrade of the machine.
+func (m *Machine) Installers() int { return int(m.installers.Load()) }
+
+func (m *Machine) runInstaller(ctx context.Context) error {
+	m.installers.Add(1)
+	return m.installer.pass(ctx, 0)
+}
+
 // PausePOST keeps all machines in their self-tests until resume is called.
 func (f *Fleet) PausePOST() (resume func()) {
 	machines := f.Machines()

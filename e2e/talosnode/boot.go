@@ -19,6 +19,7 @@ func (n *Node) boot() (*system, error) {
 		return nil, fmt.Errorf("booting an emulated Talos node: %w", err)
 	}
 	disk := n.cfg.Disk.State()
+	s.entry, s.unproven = disk.defaultEntry(n.cfg.GRUB), disk.Unproven
 	if !n.cfg.FromDisk && disk.Installed() && s.args.halts() {
 		n.log.Info("emulated Talos node halts: Talos is already installed to disk but booted from another media and talos.halt_if_installed kernel parameter is set",
 			"address", n.cfg.Address)

@@ -60,6 +60,9 @@ type Config struct {
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
 	// boot.
 	PullEtcd func(context.Context) error
+	// RunInstaller, if set, is called by the installer of each upgrade, which writes when it has
+	// returned.
+	RunInstaller func(context.Context) error
 	// Manifests are the external manifests that the node can download, by URL.
 	Manifests map[string]string
 	// Firewall, if set, can cut the node off from its clients.
@@ -158,6 +161,9 @@ type Faults struct {
 	// UpgradeRollsBack means that the upgraded system fails to boot and the node returns with the
 	// old one.
 	UpgradeRollsBack bool
+	// BrokenVersion is a version that installs, and fails on every boot from the disk after it has
+	// loaded META. Talos rolls back once. If the other slot fails too, the port stays closed.
+	BrokenVersion string
 	// UpgradeHangs means that the reset into the upgraded system hangs. The port stays closed until
 	// the machine's power is cycled. With UpgradeNeverReturns, a power cycle does not help either.
 	UpgradeHangs, UpgradeNeverReturns bool

@@ -21,6 +21,9 @@ type DiskState struct {
 	// PreviousVersion and PreviousSchematic belong to the other boot slot after an upgrade.
 	// Otherwise they are empty.
 	PreviousVersion, PreviousSchematic string
+	// Entry and PreviousEntry name the two slots: a UKI for systemd-boot, or a label for GRUB. An
+	// empty name is the one that a first installation has.
+	Entry, PreviousEntry string
 	// Unproven means that an upgrade wrote the installed system and that it has not run yet.
 	Unproven bool
 	// Cmdline is the kernel command line of the installed system.

@@ -1,7 +1,6 @@
 package talosnode
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -45,37 +44,39 @@ func preflight(installer, host string) error {
 }
 
 // runInstaller does what the installer image does during an upgrade: it writes the other boot slot,
-// with extra on GRUB's command line. If it fails, the reason is the last line of its output.
-func (s *system) runInstaller(ctx context.Context, image string, extra []string, say func(string) error) (code int32, err error) {
+// with extra on GRUB's command line. If it fails, the reason is the last line of its output. Only
+// the end of the boot stops it.
+func (s *system) runInstaller(image string, extra []string, say func(string)) (code int32, err error) {
+	cfg := &s.node.cfg
 	version, schematic := installerImage(image, s.version, s.schematic)
-	for _, line := range []string{"running pre-flight checks", "host Talos version: " + s.version} {
-		if err := say(line + "\n"); err != nil {
+	say("running pre-flight checks\n")
+	say("host Talos version: " + s.version + "\n")
+	if refused := preflight(version, s.version); refused != nil {
+		say(refused.Error() + "\n")
+		return 1, nil //nolint:nilerr // the exit code reports it
+	}
+	say("all pre-flight checks successful\n")
+	if cfg.RunInstaller != nil {
+		if err := cfg.RunInstaller(s.life); err != nil {
 			return 0, err
 		}
 	}
-	if refused := preflight(version, s.version); refused != nil {
-		return 1, say(refused.Error() + "\n")
-	}
-	if err := say("all pre-flight checks successful\n"); err != nil {
+	if err := clock.Sleep(s.life, cfg.InstallTime); err != nil {
 		return 0, err
 	}
-	if err := clock.Sleep(ctx, s.node.cfg.InstallTime); err != nil {
-		return 0, err
+	if code := cfg.Faults.UpgradeExitCode; code != 0 {
+		say("Error: failed to install: no space left on device\n")
+		return code, nil
 	}
-	if code := s.node.cfg.Faults.UpgradeExitCode; code != 0 {
-		return code, say("Error: failed to install: no space left on device\n")
-	}
-	err = s.node.cfg.Disk.Update(func(d *DiskState) {
-		d.PreviousVersion, d.PreviousSchematic = s.version, s.schematic
-		d.Version, d.Schematic, d.Unproven = version, schematic, true
+	err = cfg.Disk.Update(func(d *DiskState) {
+		d.writeSlot(version, schematic, cfg.GRUB)
 		d.Cmdline = installedCmdline(version, extra)
-		setMeta(d, upgradeFallback, s.slot())
 	})
 	if err != nil {
 		return 0, status.Errorf(codes.Internal, "upgrade failed: %v", err)
 	}
-	s.refreshMeta()
-	return 0, say(fmt.Sprintf("installation of %s complete\n", version))
+	say(fmt.Sprintf("installation of %s complete\n", version))
+	return 0, nil
 }
 
 // extraArgs returns the kernel arguments of machine.install. Only GRUB uses them: an image for

@@ -67,8 +67,8 @@ func (s *machineService) ServiceList(context.Context, *emptypb.Empty) (*machine.
 // bootIDFile changes with every boot.
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
-// Read streams a file. There are two: the boot ID, which changes with every boot, and the kernel
-// command line.
+// Read streams one of the few emulated files (Talos: Read in
+// internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go).
 func (s *machineService) Read(req *machine.ReadRequest, stream grpc.ServerStreamingServer[common.Data]) error {
 	files := map[string]string{
 		bootIDFile:      s.system.bootID + "\n",
@@ -82,17 +82,24 @@ func (s *machineService) Read(req *machine.ReadRequest, stream grpc.ServerStream
 		}
 		files[etcdDatabase] = string(pages)
 	}
+	if cfg := &s.system.node.cfg; req.GetPath() == defaultEntryFile && !cfg.GRUB && cfg.Container == nil && s.system.disk().Installed() {
+		files[defaultEntryFile] = efiVariable(s.system.disk().defaultEntry(false))
+	}
 	content, found := files[req.GetPath()]
 	if !found {
-		return status.Errorf(codes.Unknown, "stat %s: no such file or directory", req.GetPath())
+		return status.Errorf(codes.NotFound, "stat %s: no such file or directory", req.GetPath())
 	}
 	return stream.Send(&common.Data{Bytes: []byte(content)})
 }
 
-// Rollback makes the other boot slot the next one to boot, and resets the machine.
+// Rollback makes the slot that is not the default the next one to boot, and resets the machine. After
+// an installation, that is the one that runs (Talos: revert in sdboot/sdboot.go and grub/revert.go).
 func (s *machineService) Rollback(context.Context, *machine.RollbackRequest) (*machine.RollbackResponse, error) {
-	if s.system.disk().PreviousVersion == "" {
+	switch alone := s.system.disk().PreviousVersion == ""; {
+	case alone && s.system.node.cfg.GRUB:
 		return nil, status.Error(codes.Unknown, "cannot rollback to \"\", label does not exist")
+	case alone:
+		return nil, status.Error(codes.Unknown, "previous UKI not found")
 	}
 	if err := s.system.node.cfg.Disk.Update(revert); err != nil {
 		return nil, err

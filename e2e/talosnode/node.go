@@ -134,6 +134,13 @@ func (n *Node) live(up chan<- error) {
 			}
 			continue
 		}
+		if disk := n.cfg.Disk.State(); n.cfg.FromDisk && disk.Installed() && disk.Version == n.cfg.Faults.BrokenVersion {
+			tell(nil)
+			if !n.revertFailedBoot() || !n.leave(ending{kind: endsInReset}) {
+				return
+			}
+			continue
+		}
 		sys, err := n.boot()
 		if err != nil || sys == nil {
 			if err != nil && up == nil {

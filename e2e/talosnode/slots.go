@@ -6,28 +6,23 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
-// slot returns the name of the running boot slot: a file for systemd-boot, or a label for GRUB.
-func (s *system) slot() string {
-	if s.node.cfg.GRUB {
-		return "A"
-	}
-	return "Talos-" + s.version + ".efi"
-}
-
 // bootResources returns the resources that describe how the system was booted.
 func (s *system) bootResources() []resource.Resource {
 	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
 	security.TypedSpec().SecureBoot = s.node.cfg.SecureBoot
-	security.TypedSpec().BootedWithUKI = s.node.cfg.FromDisk && !s.node.cfg.GRUB || s.node.cfg.SecureBoot
+	// Talos goes by LoaderEntryDefault, so a boot from the network reports the entry of the disk
+	// (security_state.go and booted_entry.go in internal/app/machined/pkg/controllers/runtime).
+	sdboot := s.entry != "" && !s.node.cfg.GRUB
+	security.TypedSpec().BootedWithUKI = sdboot || s.node.cfg.SecureBoot
 	all := []resource.Resource{security}
 	if s.act.cmdlineResource && len(s.args) > 0 {
 		cmdline := runtime.NewKernelCmdline()
 		cmdline.TypedSpec().Cmdline = s.args.String()
 		all = append(all, cmdline)
 	}
-	if s.act.cmdlineResource && s.node.cfg.FromDisk && !s.node.cfg.GRUB {
+	if s.act.cmdlineResource && sdboot {
 		entry := runtime.NewBootedEntrySpec()
-		entry.TypedSpec().BootedEntry = s.slot()
+		entry.TypedSpec().BootedEntry = s.entry
 		all = append(all, entry)
 	}
 	return all
@@ -40,7 +35,8 @@ func setMeta(d *DiskState, tag uint8, value string) {
 	d.Meta[tag] = value
 }
 
-// refreshMeta updates the resources of the partition META after each change.
+// refreshMeta loads the partition META into the resources. Talos does not notice what an installer
+// writes there (Upgrade in internal/app/lifecycle/lifecycle.go has no ReloadMeta).
 func (s *system) refreshMeta() {
 	values := s.disk().Meta
 	for tag, value := range values {
@@ -65,7 +61,7 @@ func (s *system) refreshMeta() {
 // prove marks an upgraded system as working after it has booted. The next boots use it too, and the
 // node does not return to the old system by itself.
 func (s *system) prove() {
-	if !s.disk().Unproven {
+	if !s.unproven {
 		return
 	}
 	s.note(s.node.cfg.Disk.Update(func(d *DiskState) {
@@ -79,9 +75,17 @@ func (s *system) prove() {
 func revert(d *DiskState) {
 	d.Version, d.PreviousVersion = d.PreviousVersion, d.Version
 	d.Schematic, d.PreviousSchematic = d.PreviousSchematic, d.Schematic
+	d.Entry, d.PreviousEntry = d.PreviousEntry, d.Entry
 	d.Cmdline = installedCmdline(d.Version, nil)
 	d.Unproven = false
 	delete(d.Meta, upgradeFallback)
+}
+
+// revertFailedBoot is what machined does after a fatal error. It reports whether the next boot is
+// that of the other slot, which needs the upgrade tag (internal/app/machined/revert.go).
+func (n *Node) revertFailedBoot() bool {
+	n.log.Info("emulated Talos node fails to boot", "address", n.cfg.Address)
+	return n.cfg.Disk.State().Meta[upgradeFallback] != "" && n.cfg.Disk.Update(revert) == nil
 }
 
 // meetsUpgradeFault applies the configured faults to a reset into an upgraded system, and reports

@@ -23,6 +23,8 @@ type system struct {
 	installs  bool // the system runs from memory and installs itself
 	version   string
 	schematic string
+	entry     string // the default boot entry when this boot began
+	unproven  bool   // META had the upgrade tag when this boot began
 	args      args
 	devices   []Device
 	bootID    string

@@ -53,37 +53,65 @@ func (s *lifecycleService) Install(*machine.LifecycleServiceInstallRequest, grpc
 }
 
 // Upgrade writes the other boot slot and streams the installer's output, with the exit code at the
-// end. It neither resets the machine nor checks etcd.
+// end. It neither resets the machine nor checks etcd. The installer outlives its client, and keeps
+// the lock until it ends (Talos: lifecycle.go and container.go in internal/app/lifecycle).
 func (s *lifecycleService) Upgrade(req *machine.LifecycleServiceUpgradeRequest, stream grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
 	sys, image := s.system, req.GetSource().GetImageName()
 	if !sys.beginWriting() {
 		return status.Error(codes.FailedPrecondition, "another installation/upgrade is already in progress")
 	}
-	defer sys.endWriting()
+	if err := sys.refuseInstaller(image); err != nil {
+		sys.endWriting()
+		return err
+	}
+	var (
+		code   int32
+		failed error
+	)
+	lines := make(chan string)
+	sys.work.Go(func() {
+		defer close(lines)
+		defer sys.endWriting()
+		code, failed = sys.runInstaller(image, nil, func(line string) { // siderolabs/talos#13967: the extra arguments are missing
+			select {
+			case lines <- line:
+			case <-stream.Context().Done():
+			}
+		})
+	})
+	for {
+		select {
+		case <-stream.Context().Done():
+			return stream.Context().Err()
+		case line, open := <-lines:
+			progress := &machine.LifecycleServiceInstallProgress{Response: &machine.LifecycleServiceInstallProgress_Message{Message: line}}
+			if !open {
+				if failed != nil {
+					return failed
+				}
+				progress.Response = &machine.LifecycleServiceInstallProgress_ExitCode{ExitCode: code}
+			}
+			if err := stream.Send(&machine.LifecycleServiceUpgradeResponse{Progress: progress}); err != nil || !open {
+				return err
+			}
+		}
+	}
+}
+
+// refuseInstaller returns the reason why no installer starts for a caller that has the lock.
+func (s *system) refuseInstaller(image string) error {
+	s.mu.Lock()
+	pulled := s.images[image]
+	s.mu.Unlock()
 	switch {
-	case !sys.disk().Installed():
+	case !s.disk().Installed():
 		return status.Error(codes.FailedPrecondition, "machine is not installed")
 	case image == "":
 		return status.Error(codes.InvalidArgument, "installer image name is required")
-	}
-	sys.mu.Lock()
-	pulled := sys.images[image]
-	sys.mu.Unlock()
-	if !pulled {
+	case !pulled:
 		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store: image %q: not found", image, image)
 	}
-	say := func(line string) error {
-		return stream.Send(&machine.LifecycleServiceUpgradeResponse{Progress: &machine.LifecycleServiceInstallProgress{
-			Response: &machine.LifecycleServiceInstallProgress_Message{Message: line},
-		}})
-	}
-	code, err := sys.runInstaller(stream.Context(), image, nil, say) // siderolabs/talos#13967: the extra arguments are missing
-	if err != nil {
-		return err
-	}
-	return stream.Send(&machine.LifecycleServiceUpgradeResponse{Progress: &machine.LifecycleServiceInstallProgress{
-		Response: &machine.LifecycleServiceInstallProgress_ExitCode{ExitCode: code},
-	}})
+	return nil
 }
 
 func (s *system) beginWriting() bool {
@@ -103,7 +131,8 @@ func (s *system) endWriting() {
 }
 
 // Upgrade is the older upgrade, which every version has. The node does everything by itself after
-// it has answered, including the reset.
+// it has answered, including the reset. It runs the same installer, but not under the lock of the
+// newer call (Talos: Upgrade in internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go).
 func (s *machineService) Upgrade(_ context.Context, req *machine.UpgradeRequest) (*machine.UpgradeResponse, error) {
 	sys, image := s.system, req.GetImage()
 	if !sys.disk().Installed() {
@@ -122,13 +151,14 @@ func (s *machineService) Upgrade(_ context.Context, req *machine.UpgradeRequest)
 		name = "stageUpgrade"
 	}
 	sys.sequenceAfter(name, actor, ending{kind: endsInReset}, func() error {
-		code, err := sys.runInstaller(sys.life, image, sys.extraArgs(), func(string) error { return nil })
+		code, err := sys.runInstaller(image, sys.extraArgs(), func(string) {})
 		if err == nil && code != 0 {
 			err = fmt.Errorf("task exited with code %d", code)
 		}
 		if err != nil {
 			return err
 		}
+		sys.refreshMeta() // ReloadMeta in Sequencer.Upgrade of v1alpha1_sequencer.go
 		return sys.chooseSlot()
 	})
 	return &machine.UpgradeResponse{Messages: []*machine.Upgrade{{Ack: "Upgrade request received", ActorId: actor}}}, nil

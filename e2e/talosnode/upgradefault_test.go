@@ -117,8 +117,8 @@ func TestANodeTellsHowItWasBootedAndWhereItGoesBackTo(t *testing.T) {
 	if code, said := lifecycle(t, m.admin, imageOf("v1.14.1")); code != 0 {
 		t.Fatal(code, said)
 	}
-	if _, _, _, fallback := howBooted(t, m.admin); fallback != "Talos-v1.13.9.efi" {
-		t.Errorf("written, and the fallback is %q", fallback)
+	if _, _, _, fallback := howBooted(t, m.admin); fallback != "" || m.disk.State().Meta[6] != "Talos-v1.13.9.efi" {
+		t.Errorf("written: the node reports the fallback %q, and META has %q", fallback, m.disk.State().Meta)
 	}
 	before := mustBootID(t, m)
 	if err := m.admin.Reboot(t.Context()); err != nil {
@@ -127,6 +127,20 @@ func TestANodeTellsHowItWasBootedAndWhereItGoesBackTo(t *testing.T) {
 	tagAfterReset(t, m, before)
 	if _, _, entry, fallback := howBooted(t, m.admin); entry != "Talos-v1.14.1.efi" || fallback != "" {
 		t.Errorf("after: entry %q, fallback %q", entry, fallback)
+	}
+}
+
+func TestASecondInstallerReplacesTheGRUBSlotThatRuns(t *testing.T) {
+	t.Parallel()
+	m := ready(t, talosnode.Config{GRUB: true})
+	for _, want := range [][3]string{{"B", "A", "v1.13.9"}, {"A", "B", "v1.14.1"}} {
+		if code, said := lifecycle(t, m.admin, imageOf("v1.14.1")); code != 0 {
+			t.Fatal(code, said)
+		}
+		disk := m.disk.State()
+		if got := [3]string{disk.Entry, disk.Meta[6], disk.PreviousVersion}; got != want {
+			t.Errorf("the default slot, the fallback and its version are %q, want %q", got, want)
+		}
 	}
 }
 
