@@ -1,5 +1,6 @@
 // Package contract says what a running Talos cluster does, as tests that know only the Talos API and the
 // Kubernetes API. They run against real Talos 1.13 in e2e/cluster, and against the emulator in this package.
+// RunMachine does the same for one machine with a disk, which real Talos has only in QEMU.
 // If the two differ, the emulator is wrong.
 package contract
 

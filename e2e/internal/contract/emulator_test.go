@@ -3,6 +3,8 @@ package contract_test
 import (
 	"context"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,16 +27,58 @@ func TestTheEmulatorKeepsTheContractWithARealKubernetesAPI(t *testing.T) {
 	contract.Run(t, emulate(t, true))
 }
 
-func emulate(t *testing.T, kubernetes bool) contract.Cluster {
+func TestTheEmulatorKeepsTheContractOfAMachine(t *testing.T) {
+	t.Parallel()
+	const broken = "v1.13.11"
+	dir := t.TempDir()
+	f := startReady(t, fleet.Config{
+		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}},
+		InstallTime: 200 * time.Millisecond, Adjust: func(m *fleet.Machine) { m.Faults.BrokenVersion = broken },
+	})
+	m := f.Machines()[1]
+	contract.RunMachine(t, contract.Machine{
+		Talosconfig: filepath.Join(dir, "configs", "prod", "talosconfig"), Address: m.IP,
+		Version: version, OtherVersion: "v1.13.10", BrokenVersion: broken, Poll: 20 * time.Millisecond,
+		Installer:   func(version string) string { return "registry.example/installer:" + version },
+		BootEntries: func() ([]string, error) { return m.Disk.State().UKIs(), nil },
+		BootFromNetwork: func(args ...string) {
+			if err := m.PowerOff(t.Context()); err != nil {
+				t.Error(err)
+			}
+			bootFromNetwork(t, m, args)
+		},
+	})
+}
+
+// bootFromNetwork stands in for the firmware and the boot services, until the test ends.
+func bootFromNetwork(t *testing.T, m *fleet.Machine, args []string) {
+	var power sync.WaitGroup
+	t.Cleanup(power.Wait)
+	power.Go(func() {
+		for ; t.Context().Err() == nil; args = nil {
+			ctx, reset := context.WithCancel(t.Context())
+			node, err := talosnode.Start(t.Context(), talosnode.Config{
+				Address: m.IP.String(), Version: version, Disk: m.Disk, Cmdline: "talos.platform=metal " + strings.Join(args, " "), Reboot: reset,
+			})
+			if err != nil {
+				reset()
+				t.Error(err)
+				return
+			}
+			<-ctx.Done()
+			node.Stop()
+		}
+	})
+}
+
+const version = "v1.13.9"
+
+// startReady returns a fleet whose clusters are installed and ready.
+func startReady(t *testing.T, config fleet.Config) *fleet.Fleet {
 	t.Helper()
 	needs.Fleet(t)
-	const lag = 300 * time.Millisecond
-	dir := t.TempDir()
-	f, err := fleet.Start(t.Context(), fleet.Config{
-		Dir: dir, Network: loopback.Reserve(t, 100, 249), Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}},
-		TalosVersion: "v1.13.9", MachineConfigs: true, Installed: true, Kubernetes: kubernetes, VIP: true,
-		Lags: talosnode.Lags{StaticPod: lag, MirrorPod: lag, VIPLease: lag},
-	})
+	config.Network, config.TalosVersion, config.MachineConfigs, config.Installed = loopback.Reserve(t, 100, 249), version, true, true
+	f, err := fleet.Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,6 +92,17 @@ func emulate(t *testing.T, kubernetes bool) contract.Cluster {
 	if err := f.AwaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
+	return f
+}
+
+func emulate(t *testing.T, kubernetes bool) contract.Cluster {
+	t.Helper()
+	const lag = 300 * time.Millisecond
+	dir := t.TempDir()
+	f := startReady(t, fleet.Config{
+		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}, Kubernetes: kubernetes, VIP: true,
+		Lags: talosnode.Lags{StaticPod: lag, MirrorPod: lag, VIPLease: lag},
+	})
 	c := contract.Cluster{
 		Talosconfig: filepath.Join(dir, "configs", "prod", "talosconfig"), VIP: f.Endpoint("prod").Addr(),
 		NoKubernetes: !kubernetes, Poll: 20 * time.Millisecond,
