@@ -169,6 +169,9 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 			b.flips = func(b *box) { b.uuid = "uuid-of-another" }
 		default: // the others are not of its next boot
 		}
+		if b.staged != "" { // Upgrade in Talos' bootloader/sdboot/sdboot.go and bootloader/grub/upgrade.go
+			w.blame("a second installer deletes the version that %s runs", b.Name)
+		}
 		b.staged, b.stagedS = parsed.Tag, parsed.Schematic
 		if api == upgrade.Legacy {
 			w.takenDown(b)
@@ -177,7 +180,10 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 				w.goDown(b, 4*time.Minute)
 			}
 		}
-		lost := b.fault == losesAnswers
+		lost := b.fault == losesAnswers || b.fault == losesInstaller
+		if b.fault == losesInstaller && api == upgrade.Lifecycle { // Talos' internal/app/lifecycle/container.go
+			b.busyUntil = time.Now().Add(2 * time.Minute)
+		}
 		if b.fault != diesForGood && (api == upgrade.Legacy || b.fault != neverReboots && b.fault != refusesReboot) {
 			b.fault = noFault
 		}
@@ -192,6 +198,9 @@ func (w *world) Reboot(ctx context.Context, host string, _ talos.RebootMode) err
 	return w.node(ctx, "Reboot", host, func(b *box) error {
 		if b.fault == refusesReboot {
 			return errors.New("locked")
+		}
+		if time.Now().Before(b.busyUntil) {
+			w.blame("%s is rebooted while its installer runs", b.Name)
 		}
 		w.takenDown(b)
 		b.orders++

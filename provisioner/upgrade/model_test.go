@@ -40,6 +40,7 @@ const (
 	diesForGood      fault = "does not come back at all"
 	losesConfig      fault = "comes back in maintenance"
 	losesAnswers     fault = "does what it is told, and the answer is lost"
+	losesInstaller   fault = "installs for a while after the connection has broken"
 	bootsOther       fault = "boots a third version"
 	otherSchematic   fault = "boots another schematic"
 	staysUnready     fault = "boots and never gets ready"
@@ -67,6 +68,7 @@ type box struct {
 	unready               bool
 	leftEtcd              bool
 	secureBoot            bool
+	grub                  bool // it shows no boot entries
 	args                  []string
 	fault                 fault
 	uuid, ownUUID         string
