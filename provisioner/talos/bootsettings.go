@@ -2,7 +2,6 @@ package talos
 
 import (
 	"context"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -28,12 +27,7 @@ type BootSettings struct {
 func (a Admin) BootSettings(ctx context.Context, host string) (settings BootSettings, err error) {
 	const longestCmdline = 64 << 10
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
-		file, err := c.Read(ctx, "/proc/cmdline") // the resource KernelCmdline needs Talos 1.11
-		if err != nil {
-			return callError(ctx, "reading the kernel command line", host, err)
-		}
-		defer func() { _ = file.Close() }()
-		cmdline, err := io.ReadAll(io.LimitReader(file, longestCmdline))
+		cmdline, err := readFile(ctx, c, "/proc/cmdline", longestCmdline) // the resource KernelCmdline needs Talos 1.11
 		if err != nil {
 			return callError(ctx, "reading the kernel command line", host, err)
 		}

@@ -22,8 +22,13 @@ type Details struct {
 	// BootedWithUKI means that the node has booted a unified kernel image with its own command line.
 	BootedWithUKI bool
 	// BootedEntry is the entry that systemd-boot has booted, such as "Talos-v1.14.1.efi". It is
-	// empty if GRUB or the network booted the node, and before Talos 1.11.
+	// empty with GRUB, and before Talos 1.11. After a boot from the network, it is the entry that
+	// was the default then.
 	BootedEntry string
+	// DefaultEntry is the entry that systemd-boot boots next. It is empty if no installer has set
+	// one, or with DefaultEntryUnreadable, which means that the node fails to read the EFI variable.
+	DefaultEntry           string
+	DefaultEntryUnreadable bool
 	// UpgradeFallback is the previous boot entry, which the last upgrade has stored in META. The node
 	// removes it when it is running and ready.
 	UpgradeFallback string
@@ -66,7 +71,7 @@ func (a Admin) Details(ctx context.Context, host string) (Details, error) {
 
 func readDetails(ctx context.Context, c *session, host string) (Details, error) {
 	var d Details
-	for _, part := range []func(context.Context, *session) error{d.readSecurity, d.readBootedEntry, d.readFallback, d.readExtensions} {
+	for _, part := range []func(context.Context, *session) error{d.readSecurity, d.readBootedEntry, d.readDefaultEntry, d.readFallback, d.readExtensions} {
 		if err := part(ctx, c); err != nil {
 			return Details{}, callError(ctx, "reading the installation details", host, err)
 		}

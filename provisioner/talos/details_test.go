@@ -7,6 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -105,4 +107,30 @@ func TestDetailsThatAreNotToldAreAnError(t *testing.T) {
 			t.Errorf("details = %+v, %v", got, err)
 		}
 	})
+}
+
+func TestDetailsTellTheDefaultBootEntryOrThatItIsUnknown(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		variable   []byte
+		err        error
+		entry      string
+		unreadable bool
+	}{
+		"set":                                   {variable: []byte("\x07\x00\x00\x00a\x00.\x00e\x00f\x00i\x00\x00\x00"), entry: "a.efi"},
+		"not set":                               {},
+		"not set before Talos gave that a code": {err: status.Error(codes.Unknown, "stat: no such file or directory")},
+		"refused":                               {err: status.Error(codes.Unknown, "input/output error"), unreadable: true},
+		"cut off":                               {variable: []byte{}, unreadable: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newNode(t, "v1.13.9", noArgs)
+			n.machine.efiVariable, n.machine.efiErr = tt.variable, tt.err
+			got, err := n.admin(t).Details(t.Context(), "127.0.0.1")
+			if err != nil || got.DefaultEntry != tt.entry || got.DefaultEntryUnreadable != tt.unreadable {
+				t.Errorf("details = %+v, %v", got, err)
+			}
+		})
+	}
 }

@@ -151,17 +151,22 @@ func (r *Running) readRole(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readBootID(ctx context.Context, c *session) error {
-	file, err := c.Read(ctx, bootIDPath)
-	if err != nil {
-		return unlessAbsent("the boot ID", err)
-	}
-	defer func() { _ = file.Close() }()
-	data, err := io.ReadAll(io.LimitReader(file, longestBootID))
+	data, err := readFile(ctx, c, bootIDPath, longestBootID)
 	if err != nil {
 		return unlessAbsent("the boot ID", err)
 	}
 	r.BootID = strings.TrimSpace(string(data))
 	return nil
+}
+
+// readFile returns the first bytes of a file on the node.
+func readFile(ctx context.Context, c *session, path string, limit int64) ([]byte, error) {
+	file, err := c.Read(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return io.ReadAll(io.LimitReader(file, limit))
 }
 
 func (r *Running) readKubernetes(ctx context.Context, c *session) error {

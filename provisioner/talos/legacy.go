@@ -19,6 +19,9 @@ var upgradeModes = map[RebootMode]machine.UpgradeRequest_RebootMode{
 // upgradeLegacy sends the order. The node pulls the image and checks etcd before it answers, and
 // installs afterwards.
 func upgradeLegacy(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
+	if err := request.check(ctx, c, host); err != nil {
+		return err
+	}
 	answer, err := c.UpgradeWithOptions(ctx, //nolint:staticcheck // older versions have no other call
 		client.WithUpgradeImage(request.Image),
 		client.WithUpgradeRebootMode(upgradeModes[request.Mode]),

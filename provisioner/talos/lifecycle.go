@@ -21,6 +21,9 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 	if err != nil {
 		return err
 	}
+	if err := request.check(ctx, c, host); err != nil {
+		return err
+	}
 	stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
 		Containerd: systemImages(), Source: &machine.InstallArtifactsSource{ImageName: name},
 	})
@@ -43,6 +46,27 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 	}
 	lines.flush()
 	return lines.explain(lifecycleError(ctx, host, lines.redact, err))
+}
+
+// requireNoInstaller returns an ErrUpgradeInProgress while an installer of the lifecycle API runs, which
+// outlives its client. It sends a request without an image. That installs nothing, and Talos tries its
+// lock before it rejects it (Upgrade in internal/app/lifecycle/lifecycle.go).
+func requireNoInstaller(ctx context.Context, c *session, host string) error {
+	stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	switch s := status.Convert(err); {
+	case isLocked(s):
+		return fmt.Errorf("upgrading %s: %w; wait for it to finish", host, ErrUpgradeInProgress)
+	case lost[s.Code()]:
+		return callError(ctx, "looking for a running installer", host, err)
+	}
+	return nil // the order itself reports every other refusal
+}
+
+func isLocked(s *status.Status) bool {
+	return s.Code() == codes.FailedPrecondition && strings.Contains(s.Message(), "already in progress")
 }
 
 // redactorFor hides the secrets of the node's machine config. If the config cannot be read, it
@@ -72,7 +96,7 @@ func lifecycleError(ctx context.Context, host string, redact *redactor, err erro
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("upgrading %s: %w: it reported no exit code", host, ErrInstallerFailed)
 	case ctx.Err() != nil:
-	case s.Code() == codes.FailedPrecondition && strings.Contains(raw, "already in progress"):
+	case isLocked(s):
 		return fmt.Errorf("upgrading %s: the node returned: %s: %w; wait for it to finish, or reboot to abort it", host, text, ErrUpgradeInProgress)
 	case s.Code() == codes.FailedPrecondition && strings.Contains(raw, "not installed"):
 		return fmt.Errorf("upgrading %s: the node returned: %s: %w; install it first", host, text, ErrNotInstalled)

@@ -3,8 +3,10 @@ package talos_test
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
+	"strings"
 	"sync"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -17,6 +19,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -26,6 +30,9 @@ type member struct {
 	version string
 	// etcd is the state of the etcd service. If it is empty, there is none.
 	etcd string
+	// efiVariable is the content of every EFI variable. Without one, the answer is efiErr, or that there is none.
+	efiVariable []byte
+	efiErr      error
 	// err, if set, is the answer to every call that changes the node.
 	err error
 
@@ -64,7 +71,13 @@ func (m *member) ServiceList(context.Context, *emptypb.Empty) (*machine.ServiceL
 	return &machine.ServiceListResponse{Messages: []*machine.ServiceList{{Services: list}}}, nil
 }
 
-func (m *member) Read(_ *machine.ReadRequest, stream machine.MachineService_ReadServer) error {
+func (m *member) Read(r *machine.ReadRequest, stream machine.MachineService_ReadServer) error {
+	if strings.HasPrefix(r.GetPath(), "/sys/firmware/efi/") {
+		if m.efiVariable == nil {
+			return cmp.Or(m.efiErr, status.Error(codes.NotFound, "no such file or directory"))
+		}
+		return stream.Send(&common.Data{Bytes: m.efiVariable})
+	}
 	return stream.Send(&common.Data{Bytes: []byte("0b1c-boot\n")})
 }
 

@@ -38,6 +38,9 @@ type UpgradeRequest struct {
 	Mode RebootMode
 	// Line is called with each line of the installer (Lifecycle only). It may be nil.
 	Line func(string)
+	// Check is called right before the order, over the same connection, with what the node reports
+	// after its last installer has ended. Its error is returned, and no order is given. It may be nil.
+	Check func(Running, Details) error
 	// Timeout limits the whole call, with the pull and the installer. It also ends the wait on a
 	// connection that a reboot has left half open (siderolabs/talos#14242).
 	Timeout time.Duration
@@ -51,7 +54,8 @@ type UpgradeRequest struct {
 // In addition to those of Admin, the errors are ErrImageNotFound, ErrUpgradeInProgress,
 // ErrNotInstalled, ErrEtcdRefuses, and ErrNotSupported if the node does not have the requested
 // call. After these errors, the node runs the same version as before. After an ErrOutcomeUnknown,
-// the upgrade may have started, so check the node before you try again.
+// the upgrade may have started, so check the node before you try again: a second installer deletes
+// the version that runs. See UpgradeRequest.Check.
 func (a Admin) Upgrade(ctx context.Context, host string, request UpgradeRequest) error {
 	return a.changeWithin(ctx, request.Timeout, host, func(ctx context.Context, c *session) error {
 		return request.send(ctx, c, host, new(UpgradeResult))
@@ -60,6 +64,26 @@ func (a Admin) Upgrade(ctx context.Context, host string, request UpgradeRequest)
 
 // legacyOptions reports whether the request has options that Lifecycle cannot honour.
 func (r UpgradeRequest) legacyOptions() bool { return r.Stage || r.Force || r.Preserve }
+
+// check calls Check. It looks at the lock first, because an installer that ends later changes what is
+// read afterwards.
+func (r UpgradeRequest) check(ctx context.Context, c *session, host string) error {
+	if r.Check == nil {
+		return nil
+	}
+	if err := requireNoInstaller(ctx, c, host); err != nil {
+		return err
+	}
+	seen := Running{Host: host, State: Configured}
+	if seen.Err = seen.read(ctx, c); !seen.Reached {
+		return seen.Err
+	}
+	details, err := readDetails(ctx, c, host)
+	if err != nil {
+		return err
+	}
+	return r.Check(seen, details)
+}
 
 // send makes the call, and notes the node's answer in result.
 func (r UpgradeRequest) send(ctx context.Context, c *session, host string, result *UpgradeResult) error {

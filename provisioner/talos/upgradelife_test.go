@@ -2,6 +2,7 @@ package talos_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -120,5 +121,27 @@ func TestFaultsOfANodeThatIsUpgraded(t *testing.T) {
 				t.Errorf("it runs %s of boot %s, want nothing changed", r.Version, r.BootID)
 			}
 		})
+	}
+}
+
+func TestTheCheckOfAnUpgradeSeesTheLastInstallationAndPreventsTheOrder(t *testing.T) {
+	t.Parallel()
+	const host = "127.77.3.26"
+	admin, before := installed(t, host, "v1.13.9", talosnode.Faults{})
+	if err := admin.Upgrade(t.Context(), host, upgradeTo("v1.14.1", talos.Lifecycle)); err != nil {
+		t.Fatal(err)
+	}
+	refusal := errors.New("not twice")
+	for _, api := range []talos.UpgradeAPI{talos.Lifecycle, talos.Legacy, talos.Lifecycle} {
+		request := upgradeTo("v1.14.1", api)
+		request.Check = func(r talos.Running, d talos.Details) error {
+			if r.BootID != before.BootID || !r.Ready || d.BootedEntry != "Talos-v1.13.9.efi" || d.DefaultEntry != "Talos-v1.14.1.efi" {
+				t.Errorf("%s: the check sees the boot %s in stage %s, and %+v", api, r.BootID, r.Stage, d)
+			}
+			return refusal
+		}
+		if err := admin.Upgrade(t.Context(), host, request); !errors.Is(err, refusal) {
+			t.Errorf("%s: %v", api, err)
+		}
 	}
 }
