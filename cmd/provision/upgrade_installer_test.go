@@ -1,7 +1,12 @@
 package main
 
 import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -9,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -72,5 +78,41 @@ func TestI8AnUpgradeKilledDuringTheInstallationKeepsTheRunningVersion(t *testing
 			}
 			s.allRun(tt.runs)
 		})
+	}
+}
+
+// I24: the command that the hold names is run as it stands.
+func TestI24TheRemedyForAnUnbootedInstallationFreesTheNode(t *testing.T) {
+	t.Parallel()
+	const other = "v1.13.9"
+	talosctl := needs.Cached(t, "talosctl")
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	m, args := s.Machines()[0], slices.Concat(withoutKubernetes, []string{"--single-node"})
+	s.killDuringInstaller(m, args)()
+	s.awaitMachine("the installer writes", func() bool { return m.Disk.State().Version == after })
+	s.command("--abandon").says(t, exitDone)
+
+	args = append(args, "--to", other, "--yes")
+	held := s.command(args...)
+	held.says(t, exitRefused, "unbooted-installation")
+	remedy := regexp.MustCompile("`talosctl (rollback[^`]*)`").FindStringSubmatch(held.out + held.err)
+	if remedy == nil || m.Installers() != 1 {
+		t.Fatalf("%d installers have run, and the output is:\n%s%s", m.Installers(), held.out, held.err)
+	}
+	run := exec.CommandContext(t.Context(), talosctl, strings.Fields(remedy[1])...)
+	run.Env = append(os.Environ(), "TALOSCONFIG="+filepath.Join(folderOf(s.Fleet), "configs", "prod", "talosconfig"))
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", remedy[0], err, out)
+	}
+	s.awaitMachine("it reboots", func() bool { return len(m.Boots()) == 2 })
+	if err := s.AwaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.allRun(before)
+
+	s.command(args...).says(t, exitDone)
+	s.allRun(other)
+	if diff := cmp.Diff([]string{"Talos-" + before + ".efi", "Talos-" + other + ".efi"}, m.Disk.State().UKIs()); diff != "" {
+		t.Errorf("UKIs (-want +got):\n%s", diff)
 	}
 }

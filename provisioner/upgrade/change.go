@@ -17,7 +17,8 @@ type Change interface {
 	// Plan compares a survey with what should be. It returns the plan for people, and the tasks that are left, in their
 	// order. It changes nothing, and may be called by several goroutines.
 	Plan(ctx context.Context, s Survey) (Plan, []Task, error)
-	// Apply changes a node. It must do no harm to repeat it.
+	// Apply changes a node. It is called again after an interruption, so it observes the node before an order that
+	// must not be repeated.
 	Apply(ctx context.Context, w *Work) error
 	// Verify waits until the node reports the change.
 	Verify(ctx context.Context, w *Work) error

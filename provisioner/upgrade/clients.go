@@ -23,7 +23,7 @@ type Talos interface {
 
 	// Pull may return ErrNotSupported. That is no failure, because the node then pulls the image when it upgrades.
 	Pull(ctx context.Context, host, image string, progress func(string)) error
-	// Upgrade passes on the lines in the goroutine of the caller.
+	// Upgrade passes on the lines, and calls the check of the request, in the goroutine of the caller.
 	Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error
 	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
 }

@@ -62,6 +62,7 @@ type Machine struct {
 	ServesAPI bool
 
 	leftOut, holdsVIP, repair bool
+	orderNote                 string // its note in the orderLog
 }
 
 // version returns the version that runs, or false if the node does not report one.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -20,13 +21,17 @@ const (
 	attempts = 3
 )
 
-// install lets the node write its new boot assets. With the legacy API, the node then reboots by itself.
+// install lets the node write its new boot assets, unless it has done so. With the legacy API, the node then reboots by itself.
 func install(ctx context.Context, n *node) (transition, error) {
-	if n.r.o.NetBoot != nil && !n.record.NetBooted {
-		return netBoot(ctx, n)
+	if n.needsNetBoot() {
+		if free, err := n.isFreeToNetBoot(ctx); err != nil {
+			return transition{}, err
+		} else if free {
+			return netBoot(ctx, n)
+		}
 	}
 	deadline := time.Now().Add(n.r.o.Timeouts.Install)
-	for attempt := 1; ; attempt++ {
+	for failed, waiting := 0, false; ; {
 		before, err := n.awaitBootID(ctx)
 		switch {
 		case err != nil:
@@ -42,21 +47,56 @@ func install(ctx context.Context, n *node) (transition, error) {
 		if objection := n.objection(ctx); objection != nil {
 			return n.stopFor(ctx, objection)
 		}
-		err = n.enterStep(ctx, stepInstalling, "installing "+n.record.Image, func(r *Record) { r.BootID = before.BootID })
-		if err != nil {
-			return transition{}, err
+		if !waiting || booted(n.record, before) {
+			if err := n.enterInstalling(ctx, before.BootID); err != nil {
+				return transition{}, err
+			}
 		}
 		next, err := n.installOnce(ctx)
-		if err == nil || errors.As(err, new(*failure)) || ctx.Err() != nil {
-			return next, err
+		busy := errors.Is(err, talos.ErrUpgradeInProgress)
+		if !busy {
+			failed++
 		}
-		if attempt >= attempts && !errors.Is(err, talos.ErrUpgradeInProgress) || time.Now().After(deadline) {
+		switch {
+		case err == nil, errors.As(err, new(*failure)), lifecycle.IsStoreError(err), ctx.Err() != nil:
+			return next, err
+		case errors.Is(err, errNetBootFirst):
+			return netBoot(ctx, n)
+		case failed >= attempts || time.Now().After(deadline):
 			return transition{}, n.failureWithLines(VerdictUnanswered, err)
 		}
-		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
+		if err := n.pauseInstall(ctx, busy && !waiting, deadline); err != nil {
 			return transition{}, err
 		}
+		waiting = busy
 	}
+}
+
+// enterInstalling stores the step, and finds out what the node was ordered to install in this boot.
+func (n *node) enterInstalling(ctx context.Context, bootID string) error {
+	notes, err := n.r.installOrders(ctx)
+	if err != nil {
+		return err
+	}
+	ordered, message := orderedIn(bootID, notes[n.record.Host], n.record), "installing "+n.record.Image
+	if ordered != "" {
+		message = "checking whether it has installed " + ordered
+	}
+	// The note comes first, or the step alone would pass for an order.
+	if err := n.noteOrder(ctx, bootID, ordered); err != nil {
+		return err
+	}
+	return n.enterStep(ctx, stepInstalling, message, func(r *Record) { r.BootID = bootID })
+}
+
+// pauseInstall waits before the next attempt. If the node has just turned out to be busy, an event says so.
+func (n *node) pauseInstall(ctx context.Context, busy bool, deadline time.Time) error {
+	if busy {
+		if err := n.enterStep(ctx, stepInstalling, "waiting for the installer that runs on it"+until(deadline), nil); err != nil {
+			return err
+		}
+	}
+	return clock.Sleep(ctx, n.r.o.Timeouts.Poll)
 }
 
 // installing says whether the order to install was given, or may have been given.
@@ -91,33 +131,49 @@ var refusals = []struct {
 	{talos.ErrEtcdRefuses, VerdictUnfit},
 }
 
-// installOnce gives the order once. After an error that is not a Failure, the node may or may not have accepted
+// installOnce gives the order at most once. After an error that is not a Failure, the node may or may not have accepted
 // the order.
 func (n *node) installOnce(ctx context.Context) (transition, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Install)
 	defer cancel()
 	n.record.Lines = nil
+	order := installOrder{n: n}
 	legacy := n.record.API == Legacy
-	request := talos.UpgradeRequest{Image: n.record.Image, API: n.record.API, Line: n.keepLine, Timeout: n.r.o.Timeouts.Install}
+	request := talos.UpgradeRequest{
+		Image: n.record.Image, API: n.record.API, Line: n.keepLine, Timeout: n.r.o.Timeouts.Install,
+		Check: func(seen talos.Running, d talos.Details) error { return order.check(ctx, seen, d) },
+	}
 	if legacy && n.r.o.PowerCycle {
 		request.Mode = talos.RebootPowercycle
 	}
 	err := n.r.o.Talos.Upgrade(ctx, n.record.Host, request)
+	if errors.Is(err, errNoOrderNeeded) {
+		return order.instead, nil
+	}
+	if err := order.settle(ctx, err); err != nil {
+		return transition{}, err
+	}
 	for _, r := range refusals {
 		if errors.Is(err, r.err) {
 			return transition{}, n.failureWithLines(r.verdict, err)
 		}
 	}
 	switch {
+	case errors.As(err, new(*failure)):
+		return transition{}, err
 	case errors.Is(err, talos.ErrNotSupported) && !legacy:
 		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = Legacy }}, nil
-	case legacy && (err == nil || errors.Is(err, talos.ErrOutcomeUnknown) || errors.Is(err, talos.ErrUpgradeInProgress)):
-		// Only its reboot shows whether it accepted the order.
-		return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically"}, nil
+	case legacy && (err == nil || errors.Is(err, talos.ErrOutcomeUnknown)):
+		return legacyOrdered(), nil
 	case err != nil:
 		return transition{}, fmt.Errorf("install %s on %s: %w", n.record.Image, n.record.Host, err)
 	}
 	return transition{State: Upgrading, Message: "the new boot assets are written"}, nil
+}
+
+// legacyOrdered follows an order of the legacy API. Only its reboot shows whether the node has accepted it.
+func legacyOrdered() transition {
+	return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically"}
 }
 
 // keepLine stores the last lines of the installer. Often only they say what is wrong (home-operations/tuppr#460).

@@ -1,11 +1,14 @@
 package upgrade_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -73,5 +76,203 @@ func TestAnInstallationWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// unbootedFinding returns what a plan says about an installation of a node that has not booted.
+func (w *world) unbootedFinding(o upgrade.Options, node string) upgrade.Finding {
+	w.t.Helper()
+	runner, err := upgrade.New(o)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	plan, err := runner.Plan(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, f := range plan.All() {
+		if f.Code == upgrade.CodeUnbooted && f.Node == node {
+			return f
+		}
+	}
+	return upgrade.Finding{}
+}
+
+// follow does what the talosctl command in a hint does.
+func (w *world) follow(hint string, b *box) {
+	w.t.Helper()
+	switch at := " --endpoints " + b.Host + " --nodes " + b.Host + "`"; {
+	case strings.Contains(hint, "`talosctl rollback"+at):
+		b.staged = ""
+	case !strings.Contains(hint, "`talosctl reboot"+at):
+		w.t.Fatalf("no command for %s in %q", b.Name, hint)
+	}
+	w.goDown(b, 0)
+}
+
+func TestAnInstallerThatNeverBeganIsOrderedAgain(t *testing.T) {
+	t.Parallel()
+	for grub, reboots := range map[bool]int{false: 1, true: 2} { // only a reboot shows what GRUB has
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			b, o := w.boxes["w-1"], w.options("v1.13.9")
+			b.grub = grub
+			w.killAtOrder(o, true)
+			o.Continue = true
+			if _, err := w.upgrade(o); err != nil || b.installs != 1 || b.orders != reboots {
+				t.Errorf("GRUB %t: %d installations and %d reboots: %v", grub, b.installs, b.orders, err)
+			}
+			w.upgradedTo("v1.13.9")
+			w.sound()
+		})
+	}
+}
+
+func TestANodeThatLosesEveryOrderIsNotRebootedForEver(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 1, "v1.13.4")
+		b := w.boxes["w-1"]
+		b.grub, w.broken["Upgrade"] = true, talos.ErrOutcomeUnknown
+		if _, err := w.upgrade(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrFailed) || b.orders != 2 {
+			t.Errorf("%d reboots: %v", b.orders, err)
+		}
+	})
+}
+
+func TestANodeWithAnotherUnbootedInstallationIsHeldUntilItsRemedy(t *testing.T) {
+	t.Parallel()
+	for name, leave := range map[string]func(*world, *box){
+		"somebody has installed another version": func(_ *world, b *box) { b.staged, b.stagedS = "v1.13.6", schematicA },
+		"somebody has installed the target":      func(_ *world, b *box) { b.staged, b.stagedS = "v1.13.9", schematicB },
+		"somebody has installed the same one":    func(_ *world, b *box) { b.staged, b.stagedS = "v1.13.4", schematicB },
+		"an abandoned upgrade":                   func(w *world, _ *box) { w.killAtOrder(w.options("v1.13.6"), false) },
+		"an abandoned upgrade with another schematic": func(w *world, b *box) {
+			b.Schematic = schematicB
+			w.killAtOrder(w.options("v1.13.9"), false)
+			b.Schematic = ""
+		},
+		"an abandoned upgrade with GRUB": func(w *world, b *box) {
+			b.grub = true
+			w.killAtOrder(w.options("v1.13.6"), false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 3, 1, "v1.13.4")
+				b, o := w.boxes["w-1"], w.options("v1.13.9")
+				if leave(w, b); w.unfinished() {
+					o = w.abandonRun("v1.13.9")
+					b.uncordon()
+				}
+				f := w.unbootedFinding(o, "w-1")
+				if _, err := w.upgrade(o); !errors.Is(err, upgrade.ErrHeld) || f.Blocks != upgrade.ScopeNode || b.installs+b.orders > 0 {
+					t.Fatalf("%d installations and %d reboots after %+v: %v", b.installs, b.orders, f, err)
+				}
+				w.follow(w.records["w-1"].Hint, b)
+				o.RunID = "run-3"
+				if _, err := w.upgrade(o); err != nil {
+					t.Fatal(err)
+				}
+				w.upgradedTo("v1.13.9")
+				w.sound()
+			})
+		})
+	}
+}
+
+func TestAnInstallationDuringTheDrainStopsTheNodeUntilItsRemedy(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*world, *box, *upgrade.Options){
+		"it has ended":                   func(*world, *box, *upgrade.Options) {},
+		"it runs, with GRUB":             func(_ *world, b *box, _ *upgrade.Options) { b.grub, b.fault = true, busy },
+		"before a boot from the network": func(w *world, _ *box, o *upgrade.Options) { o.NetBoot = netBoots{w} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 3, 1, "v1.13.4")
+				b, o := w.boxes["w-1"], w.options("v1.13.9")
+				prepare(w, b, &o)
+				w.atFirstDrain(func() { b.staged, b.stagedS = "v1.13.6", schematicA })
+				if _, err := w.upgrade(o); w.records["w-1"].Verdict != upgrade.VerdictUnbooted || b.installs+b.orders+b.netBoots > 0 {
+					t.Fatalf("%d installations and %d reboots: %v", b.installs, b.orders+b.netBoots, err)
+				}
+				o.Continue = true
+				if f := w.unbootedFinding(o, "w-1"); f.Blocks != upgrade.ScopeRun {
+					t.Errorf("the plan for --continue has %+v", f)
+				}
+				w.follow(w.records["w-1"].Hint, b)
+				if _, err := w.upgrade(o); err != nil {
+					t.Fatal(err)
+				}
+				w.upgradedTo("v1.13.9")
+				w.sound()
+			})
+		})
+	}
+}
+
+func TestEveryPlanNamesAnInstallationThatWaitsForItsReboot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 1, "v1.13.4")
+		w.killAtOrder(w.options("v1.13.9"), false)
+		notes := func(what string, o upgrade.Options) {
+			if f := w.unbootedFinding(o, "w-1"); f.Blocks != upgrade.ScopeNote || !strings.Contains(f.Text, "Talos-v1.13.9.efi") {
+				t.Errorf("%s: %+v", what, f)
+			}
+		}
+		notes("continued", w.options("v1.13.9"))
+		notes("begun again", w.abandonRun("v1.13.9"))
+		notes("reverted", w.options("v1.13.4"))
+		reboot := w.options("v1.13.4")
+		reboot.Software, reboot.Target = upgrade.SoftwareReboot, upgrade.Version{}
+		notes("a reboot", reboot)
+	})
+}
+
+// showsEntries replaces the boot entries that the nodes of a world report.
+type showsEntries struct {
+	*world
+	details talos.Details
+}
+
+func (s showsEntries) Details(context.Context, string) (talos.Details, error) {
+	s.details.SecureBootKnown = true
+	return s.details, nil
+}
+
+func TestAPlanComparesTheBootedEntryWithTheDefault(t *testing.T) {
+	t.Parallel()
+	const old, runs, further, next = "Talos-v1.13.1.efi", "Talos-v1.13.4.efi", "Talos-v1.13.4~1.efi", "Talos-v1.13.6.efi"
+	for name, tt := range map[string]struct {
+		version string
+		details talos.Details
+		want    upgrade.Scope
+	}{
+		"the same in another case":   {"v1.13.4", talos.Details{BootedEntry: strings.ToLower(further), DefaultEntry: further}, ""},
+		"another version":            {"v1.13.4", talos.Details{BootedEntry: strings.ToLower(runs), DefaultEntry: next}, upgrade.ScopeNode},
+		"a further UKI":              {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: further}, upgrade.ScopeNode},
+		"a tag that is no version":   {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: "Talos-latest.efi"}, upgrade.ScopeNode},
+		"booted from the network":    {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: old}, ""},
+		"booted from a disk image":   {"v1.13.4", talos.Details{BootedEntry: runs}, ""},
+		"stale after a kexec":        {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: runs}, ""},
+		"stale, and another version": {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: next}, upgrade.ScopeNode},
+		"no booted entry":            {"v1.13.4", talos.Details{DefaultEntry: runs}, ""},
+		"none, and another version":  {"v1.13.4", talos.Details{DefaultEntry: next}, upgrade.ScopeNode},
+		"left from another system":   {"v1.12.9", talos.Details{DefaultEntry: next}, ""},
+		"GRUB":                       {"v1.13.4", talos.Details{}, ""},
+		"unreadable":                 {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntryUnreadable: true}, upgrade.ScopeNote},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, tt.version)
+			o := w.options("v1.13.9")
+			o.Talos = showsEntries{w, tt.details}
+			if got := w.unbootedFinding(o, "w-1"); got.Blocks != tt.want {
+				t.Errorf("%s: %+v, want the scope %q", name, got, tt.want)
+			}
+		})
 	}
 }

@@ -18,7 +18,7 @@ func TestAPlanTouchesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
 		w.onCall = func(name, _ string) {
-			readers := []string{"Run", "Records", "Members", "Inspect", "Details", "EtcdStatus", "EtcdMembers", "EtcdAlarms", "Version", "Nodes", "Budgets"}
+			readers := []string{"Run", "Records", "InstallOrders", "Members", "Inspect", "Details", "EtcdStatus", "EtcdMembers", "EtcdAlarms", "Version", "Nodes", "Budgets"}
 			if !slices.Contains(readers, name) {
 				t.Error("a plan calls", name)
 			}

@@ -60,7 +60,7 @@ type configChange struct {
 	proven *sync.Map
 }
 
-var configChecks = []nodeCheck{checkPresence, checkDrift, checkKubernetesNode, checkEndpoint, checkRepair}
+var configChecks = []nodeCheck{checkPresence, checkDrift, noteUnbooted, checkKubernetesNode, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
 func checkDrift(p planner, m Machine, n *PlanNode) []Finding {

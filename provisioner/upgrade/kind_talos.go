@@ -10,7 +10,14 @@ type talosUpgrade struct{ r *Runner }
 
 // Plan returns a task for each node on the way to the first stop. The nodes pull the installers of all stops in advance.
 // If a tag or a schematic does not exist, the run then ends before a node is touched.
-func (k talosUpgrade) Plan(_ context.Context, s Survey) (Plan, []Task, error) {
+func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) {
+	notes, err := k.r.installOrders(ctx)
+	if err != nil {
+		return Plan{}, nil, err
+	}
+	for i, m := range s.Machines {
+		s.Machines[i].orderNote = notes[m.Host]
+	}
 	plan := MakePlan(k.r.o, s)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()

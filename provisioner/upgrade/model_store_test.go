@@ -99,6 +99,21 @@ func (w *world) Tell(ctx context.Context, e store.Event) error {
 	})
 }
 
+func (w *world) InstallOrders(ctx context.Context) (notes map[string]string, err error) {
+	err = w.do(ctx, "InstallOrders", "", func() error {
+		notes = maps.Clone(w.notes)
+		return nil
+	})
+	return notes, err
+}
+
+func (w *world) NoteInstallOrder(ctx context.Context, host, note string) error {
+	return w.do(ctx, "NoteInstallOrder", host, func() error {
+		w.notes[host] = note
+		return nil
+	})
+}
+
 // options are those of a run over the world.
 func (w *world) options(target string) upgrade.Options {
 	version, err := upgrade.ParseVersion(target)

@@ -40,9 +40,44 @@ func (w *world) Inspect(ctx context.Context, host string) talos.Running {
 func (w *world) Details(ctx context.Context, host string) (d talos.Details, err error) {
 	err = w.node(ctx, "Details", host, func(b *box) error {
 		d = talos.Details{SecureBoot: b.secureBoot, SecureBootKnown: true, ExtraKernelArgs: b.args}
+		if !b.grub && b.args == nil { // only GRUB uses the arguments
+			d.BootedEntry, d.DefaultEntry = b.bootEntries()
+		}
 		return nil
 	})
 	return d, err
+}
+
+// bootEntries returns the UKI that has booted, and the default one. A boot from the network reports the entry of the disk
+// (Talos: controllers/runtime/booted_entry.go), and an installer changes the default when it ends (sdboot/sdboot.go).
+func (b *box) bootEntries() (booted, next string) {
+	installed := cmp.Or(b.disk, b.version)
+	booted = "Talos-" + installed + ".efi"
+	switch {
+	case b.staged == "" || time.Now().Before(b.busyUntil):
+		return booted, booted
+	case b.staged == installed:
+		return booted, "Talos-" + b.staged + "~1.efi"
+	}
+	return booted, "Talos-" + b.staged + ".efi"
+}
+
+// checkOrder calls the check of a request as talos.Admin does. A node that is busy refuses the order before that.
+func (w *world) checkOrder(ctx context.Context, host string, request talos.UpgradeRequest) error {
+	var locked bool
+	w.with(func() {
+		b := w.at(host)
+		locked = b != nil && (b.fault == busy || time.Now().Before(b.busyUntil))
+	})
+	if locked {
+		return nil
+	}
+	seen := w.Inspect(ctx, host)
+	details, err := w.Details(ctx, host)
+	if err = cmp.Or(seen.Err, err); err != nil {
+		return err
+	}
+	return request.Check(seen, details)
 }
 
 func (w *world) EtcdMembers(ctx context.Context, host string) (members []talos.Member, err error) {
@@ -124,7 +159,12 @@ func (w *world) Pull(ctx context.Context, host, image string, _ func(string)) er
 
 func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
 	image, api, line := request.Image, request.API, request.Line
+	if err := w.checkOrder(ctx, host, request); err != nil {
+		return err
+	}
+	w.with(func() { w.at(host).unanswered = true })
 	return w.node(ctx, "Upgrade", host, func(b *box) error {
+		b.unanswered = false
 		lifecycle := b.fault != refusesLifecycle
 		if v, parseErr := upgrade.ParseVersion(b.version); parseErr != nil || v.Compare(upgrade.Version{Major: 1, Minor: 13}) < 0 {
 			lifecycle = false
@@ -208,7 +248,9 @@ func (w *world) Reboot(ctx context.Context, host string, _ talos.RebootMode) err
 			b.fault = noFault
 			return nil
 		}
-		if b.staged == "" && b.stored == b.config && w.run.Software != upgrade.SoftwareReboot {
+		// GRUB does not show whether an order that got no answer has installed anything.
+		unproven := b.grub && b.unanswered
+		if b.unanswered = false; b.staged == "" && b.stored == b.config && w.run.Software != upgrade.SoftwareReboot && !unproven {
 			w.blame("%s is rebooted with nothing installed", b.Name)
 		}
 		w.goDown(b, cmp.Or(b.takes, 3*time.Minute))

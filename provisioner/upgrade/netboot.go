@@ -35,6 +35,25 @@ func checkNetBoot(p planner, m Machine, n *PlanNode) []Finding {
 	return found
 }
 
+// needsNetBoot reports whether the node must still boot the target from the network before it installs.
+func (n *node) needsNetBoot() bool { return n.r.o.NetBoot != nil && !n.record.NetBooted }
+
+// isFreeToNetBoot reports whether the node is not known to have an installation in progress or waiting for its boot. After a
+// boot from the network, it would no longer show one. A node that does not answer has only this way back.
+func (n *node) isFreeToNetBoot(ctx context.Context) (bool, error) {
+	if n.record.Step == string(stepNetBooting) {
+		return true, nil
+	}
+	m := n.r.surveyNode(ctx, Member{Host: n.record.Host})
+	if !m.Running.Reached || m.Running.BootID == "" {
+		return true, nil
+	}
+	notes, err := n.r.installOrders(ctx)
+	m.Last, m.orderNote = n.record, notes[m.Host]
+	b := m.nextBoot()
+	return m.DetailsErr == nil && b.ordered == "" && b.unbooted == "", err
+}
+
 // netBoot boots the target from the network. The node then continues like any other: the new version writes its
 // boot assets, and the node reboots from its disk.
 func netBoot(ctx context.Context, n *node) (transition, error) {

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -24,6 +25,10 @@ type node struct {
 	// began is when this process gave the node its turn. ungated is true if an earlier one did, until the guards were asked.
 	began   time.Time
 	ungated bool
+	// ordered is the image that the node may have installed in this boot. blindReboots counts its reboots without proof
+	// of that.
+	ordered      string
+	blindReboots int
 	// trial is nil until this process begins one.
 	trial *trial
 }
@@ -69,7 +74,7 @@ func (n *node) Fail(ctx context.Context, err error) error {
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
-		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), remedies[f.verdict].hint
+		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), cmp.Or(f.hint, remedies[f.verdict].hint)
 		r.Hint += r.repairHint()
 	})
 	if failed != nil || !n.record.Cordoned || n.r.o.Kubernetes == nil {
@@ -92,9 +97,8 @@ func (n *node) retry(ctx context.Context) error {
 	switch {
 	case r.Disruption == DisruptionNone, r.Disruption == DisruptionTrial:
 		state, at = Gated, step(r.Component)
-	case r.Verdict == VerdictNeverRebooted && r.API == Legacy:
-		// With the legacy API, only a new order to install leads to a reboot. The first one may have written the disk, so a
-		// revert must not give the node back.
+	case r.Verdict == VerdictNeverRebooted && r.API == Legacy, r.Verdict == VerdictUnanswered && r.FailedStep == string(stepInstalling):
+		// Only the node shows whether the order has written the disk. It may have, so a revert must not give the node back.
 		state, at = Drained, stepInstalling
 	case (r.Verdict == VerdictWrongVersion || r.Verdict == VerdictWrongSchematic) && n.r.o.Software.kind().Version != kinds.TalosVersion:
 		state, at = Verifying, stepNone

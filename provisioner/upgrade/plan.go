@@ -202,7 +202,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.Action = ActionExclude
 		return n
 	case m.InFlight:
-		n.Action = ActionResume
+		n.Action, n.Findings = ActionResume, append(n.Findings, p.resumeFindings(m)...)
 		if m.Held != "" {
 			f := Find(CodeHeld, m.Name, "%s", m.Held)
 			f.Blocks = ScopeRun // it would come first, but must not be touched

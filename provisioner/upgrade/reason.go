@@ -99,6 +99,7 @@ const (
 	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that cannot be evicted
 	CodeNetBoot          Code = "network-boot"               // `--method pxe` cannot boot the node from the network, or the node would lose its data
+	CodeUnbooted         Code = "unbooted-installation"      // the node has installed a version without booting it, so an installer would delete the version that it runs. This is only a note if provision has installed the target there, or if nothing is to be installed. If an unfinished rollout has started on the node, it blocks the run
 	CodeInstallUnapplied Code = "install-unapplied"          // the inventory changes a key of the machine config that only the installer reads, and the node does not have it yet
 	CodeAccessExpires    Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the message has the command that generates a new one
 	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig is missing the key usage that the target or an intermediate version (1.12.4 or newer) requires; the message has the command that generates a new one
@@ -214,6 +215,7 @@ var reasons = map[Code]reason{
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that are part of the rollout"},
 	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
 	CodeNetBoot:          {ScopeNode, "upgrade it without --method pxe, or fix the reported problem in the inventory"},
+	CodeUnbooted:         {ScopeNode, "drain it, and discard that installation with `talosctl rollback --endpoints HOST --nodes HOST`, which reboots it; then repeat the command"},
 	CodeInstallUnapplied: {ScopeNote, "first run `provision config apply --cluster NAME`; otherwise the key only takes effect in the following upgrade"},
 	CodeAccessExpires:    {ScopeNote, "set the new talosconfig in the inventory"},
 	CodeNoClientAuth:     {ScopeRun, "set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable"},

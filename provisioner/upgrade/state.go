@@ -32,8 +32,8 @@ const (
 //
 //	cordoning, draining, uncordoning   repeat the call, because a second one does no harm
 //	net-booting                        wait; if the node does not run the target in time, boot it from the network again
-//	installing                         install again, unless the node runs the target, or has rebooted after a legacy
-//	                                   order; a node that is still installing refuses a second order
+//	installing                         wait for an installer that runs; then install only if the node has installed
+//	                                   nothing in this boot, because a second installer deletes the running version
 //	Upgrading (the state)              order the reboot, and install nothing
 //	ordering                           wait for the reboot; if it does not come, order it again
 //	ordered                            wait

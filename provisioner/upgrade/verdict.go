@@ -16,9 +16,10 @@ type Verdict string
 const (
 	VerdictUpgraded       Verdict = "upgraded"              // it has rebooted, runs the target with its schematic, and was running and ready three times in a row
 	VerdictRolledBack     Verdict = "rolled back"           // it rebooted, but still runs the previous version
-	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the reboot request, but did not reboot. With the legacy API, `--continue` also installs again
+	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the reboot request, but did not reboot. With the legacy API, `--continue` also installs if the node has not done so
 	VerdictInstaller      Verdict = "installer failed"      // the installer exited with an error; the message has its last lines
 	VerdictUnanswered     Verdict = "installer unanswered"  // the install call was interrupted several times
+	VerdictUnbooted       Verdict = "unbooted installation" // it has installed another image without booting it, so an installer would delete the version that it runs
 	VerdictMaintenance    Verdict = "maintenance again"     // it booted into maintenance mode, without its config
 	VerdictGone           Verdict = "gone"                  // it did not come back; the message has the power state from its BMC
 	VerdictNotReady       Verdict = "not ready"             // it rebooted, but it or one of its static pods does not become ready
@@ -51,7 +52,8 @@ var remedies = map[Verdict]remedy{
 	VerdictRolledBack:     {"the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; --continue installs it again", Drained},
 	VerdictNeverRebooted:  {"something prevents the shutdown: check the machine's console; --continue only reboots, and does not install again", Upgrading},
 	VerdictInstaller:      {"the last lines of the installer say why; --continue installs again", Drained},
-	VerdictUnanswered:     {"check `talosctl logs machined` of the node; --continue installs again", Drained},
+	VerdictUnanswered:     {"check `talosctl logs machined` of the node; --continue only installs again if the node has not installed the target", Drained},
+	VerdictUnbooted:       {"run the `talosctl` command that the failure names; --continue then installs the target", Drained},
 	VerdictMaintenance:    {"its config or its disk is lost: check the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
 	VerdictGone:           {"check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
 	VerdictNotReady:       {"check `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
@@ -76,6 +78,7 @@ var remedies = map[Verdict]remedy{
 type failure struct {
 	verdict Verdict
 	err     error
+	hint    string // replaces that of the verdict
 }
 
 func (f *failure) Error() string { return fmt.Sprintf("%s: %v", f.verdict, f.err) }

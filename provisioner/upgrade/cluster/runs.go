@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
@@ -78,6 +79,26 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 		}
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
+}
+
+// installMark begins the name of the mark with the last order to install at an address. The address outlasts a rename.
+const installMark = "installer at "
+
+// InstallOrders returns what NoteInstallOrder has stored, by host.
+func (s runStore) InstallOrders(context.Context) (map[string]string, error) {
+	marks, err := s.u.State.Marks()
+	notes := map[string]string{}
+	for name, note := range marks {
+		if host, is := strings.CutPrefix(name, installMark); is {
+			notes[host] = note
+		}
+	}
+	return notes, err
+}
+
+// NoteInstallOrder replaces the note of a host.
+func (s runStore) NoteInstallOrder(_ context.Context, host, note string) error {
+	return s.u.State.SetMarks(map[string]string{installMark + host: note})
 }
 
 // announce stores an event, and then publishes it.

@@ -1,0 +1,204 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Talos' installer keeps the boot entry that is the default, and deletes the other one. After one installation, the other
+// one is the version that runs, and the only one that a failed boot can roll back to. So a node gets at most one
+// installation between two boots.
+
+// orderLog is a Store that remembers the last order to install for each host. Unlike a Record, a note outlasts its run.
+type orderLog interface {
+	// InstallOrders returns the notes by host.
+	InstallOrders(ctx context.Context) (map[string]string, error)
+	NoteInstallOrder(ctx context.Context, host, note string) error
+}
+
+// foreignImage stands for the image of an installer that somebody else has started.
+const foreignImage = "an unknown image"
+
+// installOrders returns no notes if the store keeps none.
+func (r *Runner) installOrders(ctx context.Context) (map[string]string, error) {
+	log, keeps := r.o.Store.(orderLog)
+	if !keeps {
+		return nil, nil
+	}
+	notes, err := log.InstallOrders(ctx)
+	if err != nil {
+		return nil, &lifecycle.StoreError{Err: err}
+	}
+	return notes, nil
+}
+
+// noteOrder stores the image that the node may have installed in a boot, or "" for none.
+func (n *node) noteOrder(ctx context.Context, bootID, image string) error {
+	if log, keeps := n.r.o.Store.(orderLog); keeps {
+		if err := log.NoteInstallOrder(context.WithoutCancel(ctx), n.record.Host, bootID+" "+image); err != nil {
+			return &lifecycle.StoreError{Err: err}
+		}
+	}
+	n.ordered = image
+	return nil
+}
+
+// orderedIn returns the image that a node may have installed in a boot, or "". Released versions wrote no note, so then
+// the record says it.
+func orderedIn(bootID, note string, r Record) string {
+	switch noted, image, _ := strings.Cut(note, " "); {
+	case bootID == "":
+	case noted == bootID:
+		return image
+	case r.BootID == bootID && cmp.Or(r.FailedStep, r.Step) == string(stepInstalling) && r.Verdict != VerdictInstaller:
+		return r.Image
+	}
+	return ""
+}
+
+// nextBoot is what is known about the system that a node boots next.
+type nextBoot struct {
+	// unbooted is the default boot entry, if that is not the one that runs. unknown is true if the node does not show
+	// whether it has one, as with GRUB.
+	unbooted string
+	unknown  bool
+	// ordered is the image that the node may have installed in this boot.
+	ordered string
+}
+
+// nextBootOf compares the entry that a node has booted with the one that it boots next.
+func nextBootOf(seen talos.Running, d talos.Details, ordered string) nextBoot {
+	b := nextBoot{ordered: ordered}
+	runs, _ := ParseVersion(seen.Version) // a plan holds a node without one
+	next, isTalos := entryVersion(d.DefaultEntry)
+	last, _ := entryVersion(d.BootedEntry)
+	api, _ := ChooseAPI(runs, false)
+	switch {
+	case !isTalos: // the first installer after a boot from a disk image sets the variable
+		b.unknown = d.DefaultEntryUnreadable || d.BootedEntry == ""
+	case strings.EqualFold(d.DefaultEntry, d.BootedEntry):
+		// Also after a boot from the network, which reports the entry that was the default then.
+	case last == runs:
+		b.unbooted = d.DefaultEntry
+	case next == runs, d.BootedEntry == "" && api == Legacy:
+		// The booted entry is missing, or stale after a kexec, so the default may be the one that runs. An old Talos does
+		// not wait between installing and rebooting, and its variable may be left from an earlier system.
+		b.unknown = true
+	default:
+		b.unbooted = d.DefaultEntry
+	}
+	return b
+}
+
+// entryVersion reads the name of a UKI, such as Talos-v1.13.9.efi, or Talos-v1.13.9~1.efi for a further one of that
+// version. systemd-boot reports names in lower case.
+func entryVersion(entry string) (Version, bool) {
+	name, isTalos := strings.CutPrefix(strings.ToLower(entry), "talos-")
+	name, _, _ = strings.Cut(strings.TrimSuffix(name, ".efi"), "~")
+	v, _ := ParseVersion(name) // another tag is no version that a node runs, or that is a target
+	return v, isTalos
+}
+
+// needsOnlyReboot reports whether an image is installed, or may be. The name of an entry has no schematic, so only our own
+// order proves that it is this image.
+func (b nextBoot) needsOnlyReboot(image string, target Version) bool {
+	v, _ := entryVersion(b.unbooted)
+	return b.ordered == image && (b.unknown || b.unbooted != "" && v == target)
+}
+
+// refusal returns the reason why a node can neither install an image nor just reboot into it.
+func (b nextBoot) refusal(node, host, image string, target Version) (f Finding, refused bool) {
+	const harm = "another installation would delete the version that it runs"
+	switch {
+	case b.needsOnlyReboot(image, target):
+		return f, false
+	case b.unbooted != "":
+		f = Find(CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
+	case b.unknown && b.ordered != "":
+		f = Find(CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
+		// If nothing was installed, a rollback would boot an older version.
+		f.Hint = "drain it, and boot what is on its disk with `talosctl reboot --endpoints HOST --nodes HOST`; then repeat the command"
+	default:
+		return f, false
+	}
+	return f.at(host), true
+}
+
+// at puts the address of a node into the commands of a hint.
+func (f Finding) at(host string) Finding {
+	f.Hint = strings.ReplaceAll(f.Hint, " HOST", " "+host)
+	return f
+}
+
+func (m Machine) nextBoot() nextBoot {
+	return nextBootOf(m.Running, m.Details, orderedIn(m.Running.BootID, m.orderNote, m.Last))
+}
+
+// checkUnbooted holds a node whose running version an installer would delete.
+func checkUnbooted(p planner, m Machine, n *PlanNode) []Finding {
+	if len(n.Stops) == 0 {
+		return noteUnbooted(p, m, n)
+	}
+	return m.installFindings(n.Image, n.next())
+}
+
+// noteUnbooted says that a node on which nothing is installed will still boot another system.
+func noteUnbooted(_ planner, m Machine, _ *PlanNode) []Finding {
+	b := m.nextBoot()
+	if b.unbooted == "" {
+		return nil
+	}
+	f := Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted).at(m.Host)
+	f.Blocks, f.Hint = ScopeNote, strings.TrimSuffix(f.Hint, "; then repeat the command")
+	return []Finding{f}
+}
+
+// resumeFindings are those of a task that resumes before or in its installation. It comes first, so a refusal blocks the run.
+func (p planner) resumeFindings(m Machine) []Finding {
+	early := slices.Contains([]State{Gated, Cordoned, Drained}, cmp.Or(m.Last.FailedIn, m.Last.State))
+	if !early || m.Last.NetBooted || p.Software.kind().Version != kinds.TalosVersion {
+		return nil
+	}
+	found := m.installFindings(m.Last.Image, m.Last.Target)
+	if len(blocking(found, ScopeNode)) > 0 {
+		found[0].Blocks = ScopeRun
+	}
+	return found
+}
+
+// installFindings returns at most one finding.
+func (m Machine) installFindings(image string, target Version) []Finding {
+	if !m.Running.Reached || m.DetailsErr != nil {
+		return nil
+	}
+	b := m.nextBoot()
+	f, refused := b.refusal(m.Name, m.Host, image, target)
+	switch {
+	case refused:
+	case b.needsOnlyReboot(image, target):
+		f = Finding{Code: CodeUnbooted, Blocks: ScopeNote, Node: m.Name, Text: b.describeReboot(target)}
+	case m.Details.DefaultEntryUnreadable:
+		f = Finding{
+			Code: CodeUnbooted, Blocks: ScopeNote, Node: m.Name, Hint: "if somebody has upgraded it without a reboot, reboot it first",
+			Text: "it does not report its default boot entry, so only the installations of provision are known",
+		}
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
+
+// describeReboot says why a node gets no installer.
+func (b nextBoot) describeReboot(target Version) string {
+	if b.unknown {
+		return fmt.Sprintf("it may have installed %s already, so it is rebooted first, and only installs if it does not run that then", target)
+	}
+	return fmt.Sprintf("it has installed %s already, so it is only rebooted", b.unbooted)
+}
