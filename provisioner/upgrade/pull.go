@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -31,6 +35,9 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	)
 	group.SetLimit(r.o.Parallel)
 	left := slices.DeleteFunc(slices.Clone(pulls), func(p Pull) bool { return r.pulled[p.Host+" "+p.Image] })
+	if err := r.announcePulls(ctx, left); err != nil {
+		return err
+	}
 	for _, p := range left {
 		group.Go(func() error {
 			err := r.pull(ctx, p)
@@ -49,6 +56,23 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	}
 	if len(errs) > 0 {
 		return fmt.Errorf("cluster %s: %w: %w: %w; check the version, the schematic and the registry", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...))
+	}
+	return nil
+}
+
+// announcePulls publishes one event for each image, because a pull may take minutes in which no node changes its state.
+func (r *Runner) announcePulls(ctx context.Context, pulls []Pull) error {
+	nodes := map[string][]string{}
+	for _, p := range pulls {
+		nodes[p.Image] = append(nodes[p.Image], p.Node)
+	}
+	rounds := (len(pulls) + r.o.Parallel - 1) / r.o.Parallel // each pull has its own timeout
+	deadline := time.Now().Add(time.Duration(rounds) * r.o.Timeouts.Pull)
+	for _, image := range slices.Sorted(maps.Keys(nodes)) {
+		message := "pulling " + image + " on " + wording.FoldNames(nodes[image]) + until(deadline)
+		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: message}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
