@@ -58,6 +58,9 @@ func TestVerdicts(t *testing.T) {
 				if record.Verdict != c.verdict || !strings.Contains(record.Error, c.says) || record.Hint == "" || record.State != upgrade.Failed {
 					t.Errorf("%+v", record)
 				}
+				if quoted := strings.Contains(record.Error, "installing factory."); quoted != (c.verdict == upgrade.VerdictInstaller) {
+					t.Errorf("the installer is quoted: %t, in %q", quoted, record.Error)
+				}
 				if !b.k.Ours || !strings.Contains(b.why, string(c.verdict)) || !slices.Equal(result.Cordoned(), []string{"w-1"}) {
 					t.Errorf("the failed node stays cordoned with the reason: %+v %q %v", b.k, b.why, result.Cordoned())
 				}

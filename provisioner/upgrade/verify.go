@@ -3,7 +3,6 @@ package upgrade
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -53,7 +52,7 @@ func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Run
 	if verdict == VerdictGone {
 		return n.rescue(ctx, seen)
 	}
-	return transition{}, n.failureWithLines(verdict, errors.New(describe(n.record, verdict, seen)))
+	return transition{}, Failure(verdict, "%s", describe(n.record, verdict, seen))
 }
 
 // describe explains a verdict to people.
