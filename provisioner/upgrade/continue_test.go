@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -117,5 +118,33 @@ func TestARolloutStopsAtADeadNodeThatIsReleasedMeanwhile(t *testing.T) {
 		if err := w.confirmed(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrParked) || len(w.installed()) > 0 {
 			t.Errorf("it installed %v: %v", w.installed(), err)
 		}
+	})
+}
+
+func TestARebootThatComesLateIsNotOrderedAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 0, "v1.13.9")
+		b, o := w.boxes["cp-2"], w.options("v1.13.9")
+		b.version, b.fault = "v1.13.4", neverReboots
+		w.onCall = func(name, _ string) {
+			if name == "Reboot" {
+				w.killAt = w.calls + 1
+			}
+		}
+		if _, err := w.upgrade(o); !errors.Is(err, errKilled) {
+			t.Fatal(err)
+		}
+		killed := time.Now()
+		w.onCall = func(name, _ string) { // the first look at etcd after the grace period
+			if name == "EtcdMembers" && time.Now().After(killed) && b.boot == 0 {
+				w.goDown(b, time.Minute)
+			}
+		}
+		o.Continue = true
+		if _, err := w.upgrade(o); err != nil || b.orders != 1 || b.boot != 1 {
+			t.Errorf("%d orders and %d reboots: %v", b.orders, b.boot, err)
+		}
+		w.sound()
 	})
 }

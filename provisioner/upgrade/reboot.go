@@ -121,6 +121,10 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 		if objection := n.objection(ctx); objection != nil {
 			return n.stopFor(ctx, objection)
 		}
+		// An earlier order may have had its effect during the wait for etcd.
+		if (n.resumed || attempt > 1) && booted(n.record, n.r.inspect(ctx, n.record.Host)) {
+			return ordered, nil
+		}
 		err := n.rebootOnce(ctx, mode)
 		if err == nil || errors.Is(err, talos.ErrOutcomeUnknown) {
 			return ordered, nil
