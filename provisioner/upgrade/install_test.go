@@ -51,6 +51,13 @@ func TestAnInstallationWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 		},
 		"an abandoned rollout": func(w *world, o upgrade.Options) upgrade.Options {
 			w.killAtOrder(o, false)
+			b := w.boxes["w-1"]
+			b.uncordon()
+			w.onCall = func(name, _ string) {
+				if name == "Reboot" {
+					b.installs++ // the uncordon has cleared the count, because the new rollout must drain the node
+				}
+			}
 			return w.abandonRun(o.Target.String())
 		},
 	}

@@ -108,6 +108,7 @@ var refusals = []struct {
 	{upgrade.CodeSchematicChanges, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Schematic = schematicB }},
 	{upgrade.CodeSecureBootSwitch, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].SecureBoot = true }}, // siderolabs/talos#9245
 	{upgrade.CodeSecureBootSwitch, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Details.SecureBoot = true }},
+	{upgrade.CodeUnbooted, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Details.DefaultEntry = "Talos-v1.13.6.efi" }},
 	{upgrade.CodeSecureBootUnsure, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Details.SecureBootKnown = false }},
 	{upgrade.CodeKernelArgs, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // siderolabs/talos#13967
 		s.Machines[3].Details.ExtraKernelArgs = []string{"net.ifnames=0"}
