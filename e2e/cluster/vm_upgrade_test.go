@@ -3,10 +3,17 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"net/netip"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/talos-provision/provision/e2e/internal/contract"
+	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
@@ -62,4 +69,16 @@ func (s *vmSite) upgradeByPXE() {
 	s.expectData(false)
 }
 
-func (s *vmSite) runContract() {}
+// runContract runs the tests that the emulator passes in e2e/internal/contract.
+func (s *vmSite) runContract() {
+	shown := s.lab.Type("provision inventory show --node "+vmName, time.Minute, lab.NewUser(""))
+	network := regexp.MustCompile(`\b(ip|bond|vlan)=\S+`).FindAllString(shown, -1)
+	contract.RunMachine(s.T, contract.Machine{
+		Talosconfig: filepath.Join(lab.Folder, talosconfig), Address: netip.MustParseAddr(s.address),
+		Version: taloslab.NextVersion, OtherVersion: taloslab.TalosVersion, BrokenVersion: taloslab.BrokenVersion,
+		Installer: taloslab.InstallerImage, BootEntries: s.vm.BootEntries, Poll: time.Second,
+		BootFromNetwork: func(args ...string) {
+			s.vm.BootKernel(taloslab.NextVersion, strings.Join(append(network, taloslab.KernelArgs), " "), args...)
+		},
+	})
+}
