@@ -45,12 +45,16 @@ func (s *vmSite) install() {
 	s.expectBoots(0, "Pxe", "Pxe")
 
 	create(s.T, s.kubernetes(), "/apis/apps/v1/namespaces/default/deployments", onlyPod)
+	s.writeMarkers()
+	s.enter("provision config diff --cluster k8s-prod")
+}
+
+func (s *vmSite) writeMarkers() {
 	create(s.T, s.kubernetes(), "/api/v1/namespaces/kube-system/pods", writer)
 	s.enter("until " + s.talosctlLine("read /var/log/written") + " 2>/dev/null; do sleep 3; done")
 	if err := s.kubernetes().Delete().Namespace("kube-system").Resource("pods").Name("writer").Param("gracePeriodSeconds", "0").Do(s.Context()).Error(); err != nil {
 		s.Fatal(err)
 	}
-	s.enter("provision config diff --cluster k8s-prod")
 }
 
 // fitInventory makes the edits after a command that real servers do not need.

@@ -61,12 +61,13 @@ func (s *vmSite) upgrade() {
 }
 
 func (s *vmSite) upgradeByPXE() {
+	s.writeMarkers()
 	boots := len(s.vm.Boots())
 	s.lab.SetKeys(vmFile, "talosVersion: "+taloslab.NextVersion+"\n")
 	s.enter("sudo " + upgradeVM + " --method pxe")
 	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))
 	s.expectBoots(boots, "Pxe")
-	s.expectData(false)
+	s.expectData(true)
 }
 
 // runContract runs the tests that the emulator passes in e2e/internal/contract.
