@@ -82,7 +82,7 @@ func TestI8AnUpgradeKilledDuringTheInstallationKeepsTheRunningVersion(t *testing
 }
 
 // I24: the command that the hold names is run as it stands.
-func TestI24TheRemedyForAnUnbootedInstallationFreesTheNode(t *testing.T) {
+func TestTheRemedyForAnUnbootedInstallationFreesTheNode(t *testing.T) {
 	t.Parallel()
 	const other = "v1.13.9"
 	talosctl := needs.Cached(t, "talosctl")

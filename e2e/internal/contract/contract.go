@@ -28,8 +28,8 @@ type Cluster struct {
 	Poll time.Duration
 }
 
-// limit ends every wait. Real Talos on a busy host needs more than two minutes to replace an API server that crashes.
-const limit = 6 * time.Minute
+// limit ends every wait. In QEMU on a busy host, real Talos needs more than five minutes to reboot.
+const limit = 15 * time.Minute
 
 // Run runs the tests one after the other. Each restores the configs that it has changed.
 func Run(t *testing.T, c Cluster) {

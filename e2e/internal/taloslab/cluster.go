@@ -26,7 +26,7 @@ var BarePatch string
 var Patch = strings.Replace(BarePatch, "\ncluster:\n", "\ncluster:\n  network: {cni: {name: custom, urls: ['http://"+registryAddress+"/cni.yaml']}}\n", 1)
 
 // StartTimeout limits each step of starting a cluster, on a busy host.
-const StartTimeout = 8 * time.Minute
+const StartTimeout = 15 * time.Minute
 
 // Spec describes a cluster that talosctl configures.
 type Spec struct {
