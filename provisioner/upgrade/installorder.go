@@ -53,7 +53,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	case n.needsNetBoot():
 		return errNetBootFirst
 	}
-	if r.Message != "installing "+r.Image { // the last event was about an earlier installer
+	if n.ordered != "" { // the last event was about an earlier installer
 		if err := n.enterStep(ctx, stepInstalling, "installing "+r.Image, nil); err != nil {
 			return err
 		}
