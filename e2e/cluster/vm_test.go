@@ -135,8 +135,9 @@ func (s *vmSite) expect(want vmState) {
 // expectBoots compares the boot targets of the firmware since it had booted so often. A kexec is none.
 func (s *vmSite) expectBoots(since int, want ...string) {
 	s.Helper()
-	var got []string
-	for _, boot := range s.vm.Boots()[since:] {
+	boots := s.vm.Boots()[since:]
+	got := make([]string, 0, len(boots))
+	for _, boot := range boots {
 		got = append(got, boot.Target)
 	}
 	if !slices.Equal(got, want) {

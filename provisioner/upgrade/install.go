@@ -30,6 +30,11 @@ func install(ctx context.Context, n *node) (transition, error) {
 			return netBoot(ctx, n)
 		}
 	}
+	return n.runInstaller(ctx)
+}
+
+// runInstaller repeats the order while its outcome is unknown or another installer runs. Each order checks the node first.
+func (n *node) runInstaller(ctx context.Context) (transition, error) {
 	deadline := time.Now().Add(n.r.o.Timeouts.Install)
 	for failed, waiting := 0, false; ; {
 		before, err := n.awaitBootID(ctx)

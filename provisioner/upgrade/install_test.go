@@ -86,8 +86,8 @@ func TestAnInstallationWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 	}
 }
 
-// unbootedFinding returns what a plan says about an installation of a node that has not booted.
-func (w *world) unbootedFinding(o upgrade.Options, node string) upgrade.Finding {
+// unbootedFinding returns what a plan says about an installation on w-1 that has not booted.
+func (w *world) unbootedFinding(o upgrade.Options) upgrade.Finding {
 	w.t.Helper()
 	runner, err := upgrade.New(o)
 	if err != nil {
@@ -98,7 +98,7 @@ func (w *world) unbootedFinding(o upgrade.Options, node string) upgrade.Finding 
 		w.t.Fatal(err)
 	}
 	for _, f := range plan.All() {
-		if f.Code == upgrade.CodeUnbooted && f.Node == node {
+		if f.Code == upgrade.CodeUnbooted && f.Node == "w-1" {
 			return f
 		}
 	}
@@ -173,7 +173,7 @@ func TestANodeWithAnotherUnbootedInstallationIsHeldUntilItsRemedy(t *testing.T) 
 					o = w.abandonRun("v1.13.9")
 					b.uncordon()
 				}
-				f := w.unbootedFinding(o, "w-1")
+				f := w.unbootedFinding(o)
 				if _, err := w.upgrade(o); !errors.Is(err, upgrade.ErrHeld) || f.Blocks != upgrade.ScopeNode || b.installs+b.orders > 0 {
 					t.Fatalf("%d installations and %d reboots after %+v: %v", b.installs, b.orders, f, err)
 				}
@@ -207,7 +207,7 @@ func TestAnInstallationDuringTheDrainStopsTheNodeUntilItsRemedy(t *testing.T) {
 					t.Fatalf("%d installations and %d reboots: %v", b.installs, b.orders+b.netBoots, err)
 				}
 				o.Continue = true
-				if f := w.unbootedFinding(o, "w-1"); f.Blocks != upgrade.ScopeRun {
+				if f := w.unbootedFinding(o); f.Blocks != upgrade.ScopeRun {
 					t.Errorf("the plan for --continue has %+v", f)
 				}
 				w.follow(w.records["w-1"].Hint, b)
@@ -227,7 +227,7 @@ func TestEveryPlanNamesAnInstallationThatWaitsForItsReboot(t *testing.T) {
 		w := newWorld(t, 3, 1, "v1.13.4")
 		w.killAtOrder(w.options("v1.13.9"), false)
 		notes := func(what string, o upgrade.Options) {
-			if f := w.unbootedFinding(o, "w-1"); f.Blocks != upgrade.ScopeNote || !strings.Contains(f.Text, "Talos-v1.13.9.efi") {
+			if f := w.unbootedFinding(o); f.Blocks != upgrade.ScopeNote || !strings.Contains(f.Text, "Talos-v1.13.9.efi") {
 				t.Errorf("%s: %+v", what, f)
 			}
 		}
@@ -277,7 +277,7 @@ func TestAPlanComparesTheBootedEntryWithTheDefault(t *testing.T) {
 			w := newWorld(t, 3, 1, tt.version)
 			o := w.options("v1.13.9")
 			o.Talos = showsEntries{w, tt.details}
-			if got := w.unbootedFinding(o, "w-1"); got.Blocks != tt.want {
+			if got := w.unbootedFinding(o); got.Blocks != tt.want {
 				t.Errorf("%s: %+v, want the scope %q", name, got, tt.want)
 			}
 		})

@@ -26,7 +26,8 @@ var VMPatch string
 
 // The hardware and the networks of a VM.
 const (
-	FirstMAC, SecondMAC = "52:54:00:40:00:01", "52:54:00:40:00:02"
+	FirstMAC  = "52:54:00:40:00:01"
+	SecondMAC = "52:54:00:40:00:02"
 	// VLAN is tagged on both NICs. The router has VLANGateway there, in a /24.
 	VLAN        = 41
 	VLANGateway = "10.40.41.1"
