@@ -42,7 +42,8 @@ talosconfig:`, "LOG", log))
 		message, _, _ := strings.Cut(e.Message, " (until ")
 		told += e.Node + " " + message + ": " + e.Error + "\n"
 	}
-	if want := "node-02 waiting: " + saw + ": \nnode-02 " + upgrade.ErrParked.Error() + ": " + saw + "\n"; told != want {
+	pull := " pulling factory.talos.dev/metal-installer/" + fleet.VanillaSchematic + ":" + after + " on node-[01-02]: \n"
+	if want := pull + "node-02 waiting: " + saw + ": \nnode-02 " + upgrade.ErrParked.Error() + ": " + saw + "\n"; told != want {
 		t.Errorf("events:\n%s\nwant:\n%s", told, want)
 	}
 	s.allRun(before)
