@@ -36,8 +36,14 @@ spec:
 `
 
 func (s *vmSite) install() {
+	configured := false
 	for _, command := range s.readme {
 		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
+		if configured {
+			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
+			command = strings.Replace(command, "provision install ", "provision ", 1)
+		}
+		configured = configured || strings.HasPrefix(command, "provision cluster init")
 		s.enter(command)
 		s.fitInventory(command)
 	}
