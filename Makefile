@@ -19,7 +19,8 @@ LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragme
 CACHED    := -vet=off -timeout 60m
 GOTEST    := -count=1 $(CACHED)
 # With the test cache. TEST_RUN turns it off where a test builds a program or starts a fleet: see needs.NoCache.
-SHORTTEST  = $(STATIC) TEST_RUN=$$$$-$$(date +%s) go test -short $(CACHED) $(SHARED) $(TESTFLAGS) ./...
+# The compiler needs a fifth less time with this GOGC.
+SHORTTEST  = $(STATIC) GOGC=400 TEST_RUN=$$$$-$$(date +%s) go test -short $(CACHED) $(SHARED) $(TESTFLAGS) ./...
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // referenceDir has a page for each topic of the help. To write the pages, run:
@@ -169,62 +171,24 @@ func TestTheExamplesOfTheHelpAreCommandLines(t *testing.T) {
 	t.Parallel()
 	for _, c := range documented(testRoot()) {
 		for line := range strings.Lines(c.Example) {
-			words := shellWords(t, strings.TrimSpace(line))
-			if words[0] != "provision" {
+			calls := userdocs.Invocations(line, "provision")
+			if len(calls) != 1 || strings.Fields(line)[0] != "provision" {
 				t.Errorf("%s: %q is no command line of this program", c.CommandPath(), line)
 				continue
 			}
-			root := testRoot()
-			found, rest, err := root.Find(words[1:])
+			found, err := parseCommandLine(calls[0])
 			if err != nil {
 				t.Errorf("%q: %v", line, err)
 				continue
 			}
-			if err := found.ParseFlags(rest); err != nil {
-				t.Errorf("%q: %v", line, err)
-			}
-			if err := found.ValidateArgs(found.Flags().Args()); err != nil {
-				t.Errorf("%q: %v", line, err)
+			if strings.Count(line, "'")%2 != 0 || strings.Count(line, `"`)%2 != 0 {
+				t.Errorf("%q has an open quote", line)
 			}
 			if found.CommandPath() != c.CommandPath() && len(c.Commands()) == 0 {
 				t.Errorf("the example %q is one of %q, want %q", line, found.CommandPath(), c.CommandPath())
 			}
 		}
 	}
-}
-
-// shellWords splits a line as a shell does, up to a redirection.
-func shellWords(t *testing.T, line string) []string {
-	t.Helper()
-	var words []string
-	var word strings.Builder
-	quote, inWord := rune(0), false
-	for _, r := range line + " " {
-		switch {
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote != 0:
-			word.WriteRune(r)
-		case r == '\'' || r == '"':
-			quote, inWord = r, true
-		case r == ' ':
-			if inWord {
-				words = append(words, word.String())
-			}
-			word.Reset()
-			inWord = false
-		default:
-			inWord = true
-			word.WriteRune(r)
-		}
-	}
-	if quote != 0 {
-		t.Errorf("%q has an open quote", line)
-	}
-	if at := slices.Index(words, ">"); at >= 0 {
-		words = words[:at]
-	}
-	return words
 }
 
 // The manual names every variable that the program reads.

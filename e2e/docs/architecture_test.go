@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"github.com/talos-provision/provision/internal/userdocs"
 	"go/build"
 	"path/filepath"
 	"regexp"
@@ -14,7 +15,7 @@ type arrows map[string][]string
 
 func drawnArrows(t *testing.T) arrows {
 	t.Helper()
-	diagram := regexp.MustCompile("(?m)^cmd/provision -+> [^`]*").FindString(textOf(t, "docs/architecture.md")) // to the end of its block
+	diagram := regexp.MustCompile("(?m)^cmd/provision -+> [^`]*").FindString(userdocs.Text(t, root, "docs/architecture.md")) // to the end of its block
 	drawn := arrows{}
 	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(diagram, -1) {
 		for to := range strings.SplitSeq(line[2], ", ") {

@@ -1,114 +1,24 @@
-// Package docs proves that the commands in the documentation work. The program must understand
-// every command line. Every command of a block is executed in an environment for its page, or
-// proven in another way that a table of rules names. The program also loads the snippets of
-// configuration and inventory.
+// Package docs proves that the commands in the documentation work. Every command of a block is
+// executed in an environment for its page, or proven in another way that a table of rules names.
+// The tests of cmd/provision parse every command line, and load the snippets.
 package docs
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
-// refusals match the errors for a command line that the program does not understand.
-var refusals = regexp.MustCompile(`unknown (command|flag|shorthand flag)|invalid argument|flag needs an argument|(accepts|requires) .*arg\(s\)|required flag`)
-
-// arguments match the errors that a name in a sentence, such as `provision hold`, may cause.
-var arguments = regexp.MustCompile(`(accepts|requires) .*arg\(s\)|required flag|flag needs an argument`)
-
-// noConfig prevents a command from doing anything if the program understands it.
-const noConfig = "/nonexistent/provision.yaml"
-
-// Every command line in a block or a sentence must have existing subcommands and flags and the
-// right number of arguments.
-func TestEveryCommandOfTheDocumentationParses(t *testing.T) {
-	t.Parallel()
-	needs.NoRace(t)
-	parsed := map[string]bool{}
-	for _, page := range pages(t) {
-		for _, s := range snippets(t, page) {
-			lines := commands(s)
-			if s.inline || s.lang == "ini" {
-				lines = []command{{snippet: s, text: strings.ReplaceAll(s.text, "ExecStart=", "\n")}}
-			}
-			for _, c := range lines {
-				if s.inline && !strings.HasPrefix(c.text, "provision ") && !strings.HasPrefix(c.text, "bin/provision ") {
-					continue
-				}
-				for _, args := range invocations(c.text, "provision") {
-					if parsed[strings.Join(args, " ")] {
-						continue
-					}
-					parsed[strings.Join(args, " ")] = true
-					if said := refused(t, filled(args)); said != "" && (!s.inline || !arguments.MatchString(said)) {
-						t.Errorf("%s:%d: provision %s: %s", c.page, c.line, strings.Join(args, " "), said)
-					}
-				}
-			}
-		}
-	}
-	t.Logf("parsed: %d command lines, each once", len(parsed))
-	if len(parsed) < 80 {
-		t.Errorf("only %d command lines are shown", len(parsed))
-	}
-}
-
-// These complete a line of usage: optional removes the marks of optional parts, and named has a
-// value for each name.
-var (
-	optional = strings.NewReplacer("[--", "--", "…", "")
-	named    = map[string]string{"NAME": "k8s-prod", "NODE": "node-01", "TEXT": "text", "CIDR|LIST|FILE": "127.0.0.0/30"}
-)
-
-// filled replaces placeholders by values.
-func filled(args []string) []string {
-	full := make([]string, 0, len(args))
-	for _, arg := range args {
-		if arg = optional.Replace(arg); !strings.HasPrefix(arg, "{") && strings.HasPrefix(arg, "--") {
-			arg = strings.TrimSuffix(arg, "]")
-		}
-		if value, ok := named[arg]; ok {
-			arg = value
-		}
-		if arg != "" {
-			full = append(full, arg)
-		}
-	}
-	return full
-}
-
-// refused returns the program's error for a command line that it does not understand, or "".
-func refused(t *testing.T, args []string) string {
-	t.Helper()
-	program := program(t, "provision")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for i, arg := range args {
-		if arg == "--config" && i+1 < len(args) {
-			args = slices.Delete(slices.Clone(args), i, i+2)
-			break
-		}
-	}
-	run := exec.CommandContext(ctx, program, append([]string{"--config", noConfig}, args...)...)
-	run.Dir = t.TempDir()
-	out, _ := run.CombinedOutput()
-	for line := range strings.Lines(string(out)) {
-		if refusals.MatchString(line) && strings.HasPrefix(line, "provision: ") {
-			return strings.TrimSpace(line)
-		}
-	}
-	return ""
-}
+// root is the path from this package to the repository.
+const root = "../.."
 
 // tally counts how commands were proven.
 type tally struct {
@@ -126,23 +36,23 @@ func (c *tally) add(name string) {
 func TestEveryCommandOfTheDocumentationHasAProof(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
-	unproven := strings.Join(strings.Fields(textOf(t, "docs/unproven.md")), " ")
+	unproven := strings.Join(strings.Fields(userdocs.Text(t, root, "docs/unproven.md")), " ")
 	tests := testNames(t)
-	for _, page := range pages(t) {
-		for _, s := range snippets(t, page) {
-			for _, c := range commands(s) {
+	for _, page := range userdocs.Pages(t, root) {
+		for _, s := range userdocs.Snippets(t, root, page) {
+			for _, c := range userdocs.Commands(s) {
 				r, ok := ruleFor(c)
 				by := r.by
 				if strings.HasPrefix(by, "$") {
-					by = r.match.ReplaceAllString(c.text, by)
+					by = r.match.ReplaceAllString(c.Text, by)
 				}
 				switch {
 				case !ok:
-					t.Errorf("%s:%d: no rule says how this is proven: %s", c.page, c.line, c.text)
+					t.Errorf("%s:%d: no rule says how this is proven: %s", c.Page, c.Line, c.Text)
 				case r.way == elsewhere && !hasPrefix(tests, by):
-					t.Errorf("%s:%d: %s, which is to prove it, is not there", c.page, c.line, by)
+					t.Errorf("%s:%d: %s, which is to prove it, is not there", c.Page, c.Line, by)
 				case r.way == excused && !strings.Contains(unproven, by):
-					t.Errorf("%s:%d: docs/unproven.md does not say %q", c.page, c.line, by)
+					t.Errorf("%s:%d: docs/unproven.md does not say %q", c.Page, c.Line, by)
 				}
 			}
 		}
@@ -162,10 +72,10 @@ func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 		t.Logf("executed: %d (of them by stand-ins: %d), by other tests: %d, excused: %d",
 			proven.count[string(executed)], proven.count["stood in"], proven.count[string(elsewhere)], proven.count[string(excused)])
 	})
-	for _, page := range pages(t) {
-		var todo []command
-		for _, s := range snippets(t, page) {
-			for _, c := range commands(s) {
+	for _, page := range userdocs.Pages(t, root) {
+		var todo []userdocs.Command
+		for _, s := range userdocs.Snippets(t, root, page) {
+			for _, c := range userdocs.Commands(s) {
 				if r, _ := ruleFor(c); r.way == executed {
 					todo = append(todo, c)
 				} else {
@@ -183,7 +93,7 @@ func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 }
 
 // executeAll executes the commands of a page in their own environment.
-func executeAll(t *testing.T, page string, todo []command, proven *tally) {
+func executeAll(t *testing.T, page string, todo []userdocs.Command, proven *tally) {
 	t.Helper()
 	w := newWorld(t, page)
 	for _, c := range todo {
@@ -191,21 +101,21 @@ func executeAll(t *testing.T, page string, todo []command, proven *tally) {
 		began := time.Now()
 		w.execute(c, r, proven)
 		if took := time.Since(began); took > time.Second {
-			t.Logf("%s:%d took %s", c.page, c.line, took.Round(100*time.Millisecond))
+			t.Logf("%s:%d took %s", c.Page, c.Line, took.Round(100*time.Millisecond))
 		}
 	}
 	w.shell("[ ! -e fleetsim.pid ] || kill $(cat fleetsim.pid)")
 }
 
 // execute runs one command as its rule says, and checks the result.
-func (w *world) execute(c command, r rule, proven *tally) {
+func (w *world) execute(c userdocs.Command, r rule, proven *tally) {
 	w.t.Helper()
 	proven.add(string(executed))
-	line := c.text
+	line := c.Text
 	if r.as != "" {
-		line = r.match.ReplaceAllString(c.text, r.as)
+		line = r.match.ReplaceAllString(c.Text, r.as)
 	}
-	shown := "DOC_OUTPUT=" + c.shown
+	shown := "DOC_OUTPUT=" + c.Shown
 	for _, step := range []struct {
 		line   string
 		status int
@@ -217,7 +127,7 @@ func (w *world) execute(c command, r rule, proven *tally) {
 		}
 		got := w.shell(w.at(step.line), shown)
 		if got.status != step.status || !regexp.MustCompile(step.says).MatchString(got.out) {
-			w.t.Errorf("%s:%d: %s\nended with status %d, want %d and output like %q:\n%s", c.page, c.line, w.at(step.line), got.status, step.status, step.says, got.out)
+			w.t.Errorf("%s:%d: %s\nended with status %d, want %d and output like %q:\n%s", c.Page, c.Line, w.at(step.line), got.status, step.status, step.says, got.out)
 		}
 		if step.itself {
 			w.checkStandIns(c, got.stood, proven)
@@ -226,7 +136,7 @@ func (w *world) execute(c command, r rule, proven *tally) {
 }
 
 // checkStandIns checks the arguments of the programs that were replaced.
-func (w *world) checkStandIns(c command, stood []string, proven *tally) {
+func (w *world) checkStandIns(c userdocs.Command, stood []string, proven *tally) {
 	w.t.Helper()
 	for _, line := range stood {
 		name, args, _ := strings.Cut(line, " ")
@@ -236,7 +146,7 @@ func (w *world) checkStandIns(c command, stood []string, proven *tally) {
 		}
 		proven.add("stood in")
 		if !regexp.MustCompile("^(" + pattern + ")$").MatchString(args) {
-			w.t.Errorf("%s:%d: %s is given %q, want what is like %s", c.page, c.line, name, args, pattern)
+			w.t.Errorf("%s:%d: %s is given %q, want what is like %s", c.Page, c.Line, name, args, pattern)
 		}
 	}
 }

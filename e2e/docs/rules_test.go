@@ -4,6 +4,8 @@ import (
 	"path"
 	"regexp"
 	"testing"
+
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // way is how a command is proven.
@@ -32,17 +34,17 @@ type rule struct {
 }
 
 // covers reports whether the rule is for a command.
-func (r rule) covers(c command) bool {
+func (r rule) covers(c userdocs.Command) bool {
 	if r.page != "" {
-		if ok, err := path.Match(r.page, c.page); !ok || err != nil {
+		if ok, err := path.Match(r.page, c.Page); !ok || err != nil {
 			return false
 		}
 	}
-	return r.match.FindString(c.text) == c.text
+	return r.match.FindString(c.Text) == c.Text
 }
 
 // ruleFor returns the rule for a command.
-func ruleFor(c command) (rule, bool) {
+func ruleFor(c userdocs.Command) (rule, bool) {
 	for _, r := range rules {
 		if r.covers(c) {
 			return r, true
@@ -86,9 +88,9 @@ func re(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?s)^(?:` + 
 func TestEveryRuleIsUsed(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{}
-	for _, page := range pages(t) {
-		for _, s := range snippets(t, page) {
-			for _, c := range commands(s) {
+	for _, page := range userdocs.Pages(t, root) {
+		for _, s := range userdocs.Snippets(t, root, page) {
+			for _, c := range userdocs.Commands(s) {
 				if r, ok := ruleFor(c); ok {
 					used[r.page+r.match.String()] = true
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // proofs has the tests behind each claim of docs/security.md, by the bold words that begin the claim.
@@ -105,7 +106,7 @@ var proofs = map[string][]string{
 func TestEveryClaimAboutSecurityHasATestThatIsThere(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
-	_, section, _ := strings.Cut(textOf(t, "docs/security.md"), "## Threat model")
+	_, section, _ := strings.Cut(userdocs.Text(t, root, "docs/security.md"), "## Threat model")
 	section, _, _ = strings.Cut(section, "\n## ")
 	claimed := map[string]bool{}
 	for _, claim := range regexp.MustCompile(`(?m)^- (?:\*\*)?([^*\n]+)`).FindAllStringSubmatch(section, -1) {
@@ -137,7 +138,7 @@ func TestEveryInvariantHasATestWithItsCode(t *testing.T) {
 			tested[found[1]] = true
 		}
 	}
-	rows := regexp.MustCompile(`(?m)^\| (I\d+) \|`).FindAllStringSubmatch(textOf(t, "docs/architecture.md"), -1)
+	rows := regexp.MustCompile(`(?m)^\| (I\d+) \|`).FindAllStringSubmatch(userdocs.Text(t, root, "docs/architecture.md"), -1)
 	if len(rows) == 0 || len(rows) != len(tested) {
 		t.Errorf("docs/architecture.md has %d invariants, and tests name %d", len(rows), len(tested))
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // The most words that a person is asked to read, counted as by `wc -w`.
@@ -18,12 +20,12 @@ const generated = "docs/reference/"
 
 func TestTheManualIsShort(t *testing.T) {
 	t.Parallel()
-	words := func(page string) int { return len(strings.Fields(textOf(t, page))) }
+	words := func(page string) int { return len(strings.Fields(userdocs.Text(t, root, page))) }
 	if n := words("README.md"); n > mostWordsOfReadme {
 		t.Errorf("README.md has %d words, want at most %d: move the details to a page of docs", n, mostWordsOfReadme)
 	}
 	sum := words("CONTRIBUTING.md")
-	for _, page := range pages(t) {
+	for _, page := range userdocs.Pages(t, root) {
 		if !strings.HasPrefix(page, generated) {
 			sum += words(page)
 		}
@@ -38,8 +40,8 @@ func TestPagesForUsersNameNoTests(t *testing.T) {
 	t.Parallel()
 	hidden := regexp.MustCompile(`(?s)<!--.*?-->`)
 	named := regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w+|\bI\d\d?\b`)
-	for _, page := range slices.DeleteFunc(pages(t), func(page string) bool { return page == "docs/architecture.md" }) {
-		if found := named.FindAllString(hidden.ReplaceAllString(textOf(t, page), ""), -1); found != nil {
+	for _, page := range slices.DeleteFunc(userdocs.Pages(t, root), func(page string) bool { return page == "docs/architecture.md" }) {
+		if found := named.FindAllString(hidden.ReplaceAllString(userdocs.Text(t, root, page), ""), -1); found != nil {
 			t.Errorf("%s names %s", page, strings.Join(found, ", "))
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/programs"
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // patience is how long a command may take.
@@ -99,9 +100,9 @@ func newWorld(t *testing.T, page string) *world {
 // edit appends each YAML block of a page to the file that the comment in its first line names.
 func (w *world) edit(page string) {
 	w.t.Helper()
-	for _, s := range snippets(w.t, page) {
-		if s.lang == "yaml" {
-			first, text, _ := strings.Cut(s.text, "\n")
+	for _, s := range userdocs.Snippets(w.t, root, page) {
+		if s.Lang == "yaml" {
+			first, text, _ := strings.Cut(s.Text, "\n")
 			w.add(strings.TrimPrefix(first, "# "), text)
 		}
 	}

@@ -1,4 +1,4 @@
-package docs
+package userdocs
 
 import (
 	"regexp"
@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// command is a line that a page tells people to type.
-type command struct {
-	snippet
-	text  string // the line for the shell, with continued lines joined
-	shown string // the output that a console block shows below it
-	first bool   // of its block
+// Command is a line that a page tells people to type.
+type Command struct {
+	Snippet
+	Text  string // the line for the shell, with continued lines joined
+	Shown string // the output that a console block shows below it
+	First bool   // of its block
 }
 
 // firstWords are the words that begin an unlabelled block of commands.
@@ -27,13 +27,13 @@ var (
 	comment = regexp.MustCompile(`(^|\s+)#\s.*$`)
 )
 
-// commands returns the commands of a block, or none if it contains something else.
-func commands(s snippet) []command {
-	if s.inline {
+// Commands returns the commands of a block, or none if it contains something else.
+func Commands(s Snippet) []Command {
+	if s.Inline {
 		return nil
 	}
-	lines := strings.Split(strings.TrimRight(s.text, "\n"), "\n")
-	lang := s.lang
+	lines := strings.Split(strings.TrimRight(s.Text, "\n"), "\n")
+	lang := s.Lang
 	if lang == "" {
 		word, _, _ := strings.Cut(lines[0], " ")
 		switch {
@@ -46,13 +46,13 @@ func commands(s snippet) []command {
 	if lang != "console" && !slices.Contains(shells, lang) {
 		return nil
 	}
-	var all []command
+	var all []Command
 	for i := 0; i < len(lines); i++ {
 		at, text := i, lines[i]
 		if lang == "console" {
 			if !prompt.MatchString(text) {
 				if len(all) > 0 {
-					all[len(all)-1].shown += text + "\n"
+					all[len(all)-1].Shown += text + "\n"
 				}
 				continue
 			}
@@ -73,8 +73,8 @@ func commands(s snippet) []command {
 		} else {
 			text = strings.TrimSpace(comment.ReplaceAllString(text, ""))
 		}
-		c := command{snippet: s, text: text, first: len(all) == 0}
-		c.line += at
+		c := Command{Snippet: s, Text: text, First: len(all) == 0}
+		c.Line += at
 		all = append(all, c)
 	}
 	return all
@@ -87,9 +87,9 @@ var (
 	assigned    = regexp.MustCompile(`^[A-Z_]+=`)
 )
 
-// invocations returns the command lines of one program in a line of shell, without the program's
+// Invocations returns the command lines of one program in a line of shell, without the program's
 // name.
-func invocations(line, program string) [][]string {
+func Invocations(line, program string) [][]string {
 	line = redirected.ReplaceAllString(substituted.ReplaceAllString(line, "x"), "")
 	var all [][]string
 	for _, part := range separators.Split(line, -1) {

@@ -1,15 +1,13 @@
-package docs
+package main
 
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,16 +17,17 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
-// foreign are top-level keys of YAML for other programs. Such a snippet must only be valid YAML.
-var foreign = []string{
+// foreignKeys are top-level keys of YAML for other programs. Such a snippet must only be valid YAML.
+var foreignKeys = []string{
 	"apiVersion", "cluster", "customization", "global", "groups", "jobs", "machine", "modules", "receivers", "repository", "route", "scrape_configs", "services", "steps",
 }
 
-// missing matches an error that inventory snippets may cause, because the files that they name do
+// missingFile matches an error that inventory snippets may cause, because the files that they name do
 // not exist here.
-var missing = regexp.MustCompile(`no such file or directory`)
+var missingFile = regexp.MustCompile(`no such file or directory`)
 
 // The program loads snippets of provision.yaml and of the inventory. Other YAML, JSON and unit
 // files must at least be valid.
@@ -37,25 +36,25 @@ func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 	needs.NoRace(t)
 	count := map[string]int{}
 	keys := topKeys(t)
-	for _, page := range pages(t) {
-		for _, s := range snippets(t, page) {
+	for _, page := range userdocs.Pages(t, repositoryRoot) {
+		for _, s := range userdocs.Snippets(t, repositoryRoot, page) {
 			var kind string
 			var err error
 			switch {
-			case s.inline:
+			case s.Inline:
 				continue
-			case s.lang == "yaml" || s.lang == "yml":
+			case s.Lang == "yaml" || s.Lang == "yml":
 				kind, err = loadYAML(t, s, keys)
-			case s.lang == "json" || s.lang == "" && strings.HasPrefix(s.text, "{\""):
-				kind, err = "JSON", loadJSON(s.text)
-			case s.lang == "ini":
-				kind, err = "unit file", loadINI(s.text)
+			case s.Lang == "json" || s.Lang == "" && strings.HasPrefix(s.Text, "{\""):
+				kind, err = "JSON", loadJSON(s.Text)
+			case s.Lang == "ini":
+				kind, err = "unit file", loadINI(s.Text)
 			default:
 				continue
 			}
 			count[kind]++
 			if err != nil {
-				t.Errorf("%s:%d: this %s does not load: %v", s.page, s.line, kind, err)
+				t.Errorf("%s:%d: this %s does not load: %v", s.Page, s.Line, kind, err)
 			}
 		}
 	}
@@ -71,7 +70,7 @@ func TestASnippetWithAnUnknownKeyDoesNotLoad(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
 	for _, text := range []string{"dhcp: {mode: server, modus: x}\n", "serial: S1\nbmc: {host: 10.0.0.1}\n"} {
-		kind, err := loadYAML(t, snippet{text: text, lang: "yaml"}, topKeys(t))
+		kind, err := loadYAML(t, userdocs.Snippet{Text: text, Lang: "yaml"}, topKeys(t))
 		if err == nil || !strings.Contains(err.Error(), "modus") && !strings.Contains(err.Error(), "host") {
 			t.Errorf("this %s loads, or fails for another reason (%v): %s", kind, err, text)
 		}
@@ -82,21 +81,14 @@ func TestASnippetWithAnUnknownKeyDoesNotLoad(t *testing.T) {
 // ("inventory").
 func topKeys(t *testing.T) map[string]map[string]bool {
 	t.Helper()
-	read := func(name string) []byte {
-		text, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return text
-	}
 	keys := map[string]map[string]bool{"configuration": {}, "inventory": {}}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-zA-Z]+)[^`]*` \\|").FindAllStringSubmatch(string(read("docs/reference/configuration.md")), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-zA-Z]+)[^`]*` \\|").FindAllStringSubmatch(userdocs.Text(t, repositoryRoot, "docs/reference/configuration.md"), -1) {
 		keys["configuration"][row[1]] = true
 	}
 	var schema struct {
 		Properties map[string]any `json:"properties"`
 	}
-	if err := json.Unmarshal(read("docs/inventory.schema.json"), &schema); err != nil {
+	if err := json.Unmarshal([]byte(userdocs.Text(t, repositoryRoot, "docs/inventory.schema.json")), &schema); err != nil {
 		t.Fatal(err)
 	}
 	for key := range schema.Properties {
@@ -107,14 +99,14 @@ func topKeys(t *testing.T) map[string]map[string]bool {
 
 // loadYAML loads a snippet with the program if it is for the program. Several documents with one
 // line each are alternatives.
-func loadYAML(t *testing.T, s snippet, keys map[string]map[string]bool) (kind string, err error) {
+func loadYAML(t *testing.T, s userdocs.Snippet, keys map[string]map[string]bool) (kind string, err error) {
 	t.Helper()
 	var top map[string]any
-	err = yaml.Unmarshal([]byte(s.text), &top)
+	err = yaml.Unmarshal([]byte(s.Text), &top)
 	if err != nil && strings.Contains(err.Error(), "already defined") {
-		for line := range strings.Lines(s.text) {
+		for line := range strings.Lines(s.Text) {
 			one := s
-			one.text = line
+			one.Text = line
 			var alone error
 			kind, alone = loadYAML(t, one, keys)
 			err = nil
@@ -125,19 +117,19 @@ func loadYAML(t *testing.T, s snippet, keys map[string]map[string]bool) (kind st
 		return kind, err
 	}
 	if err != nil {
-		return "YAML", loadDocuments(s.text)
+		return "YAML", loadDocuments(s.Text)
 	}
 	names := slices.Sorted(maps.Keys(top))
 	all := func(kind string) bool {
 		return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !keys[kind][name] })
 	}
 	switch {
-	case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(foreign, name) }), len(names) == 0:
+	case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(foreignKeys, name) }), len(names) == 0:
 		return "YAML", nil
 	case all("configuration"):
-		return "configuration", validate(t, completed(s.text, "network:", "network: {interface: eth1}\n"), "")
+		return "configuration", validateSnippet(t, withDefault(s.Text, "network:", "network: {interface: eth1}\n"), "")
 	case all("inventory"):
-		return "inventory", validate(t, "", s.text)
+		return "inventory", validateSnippet(t, "", s.Text)
 	}
 	return "YAML", errors.New("its keys are neither those of provision.yaml nor those of the inventory, nor of another known program: " + strings.Join(names, ", "))
 }
@@ -154,8 +146,8 @@ func loadDocuments(text string) error {
 	}
 }
 
-// completed adds the values that a snippet leaves out and the program needs.
-func completed(text, key, rest string) string {
+// withDefault adds the values that a snippet leaves out and the program needs.
+func withDefault(text, key, rest string) string {
 	if strings.Contains(text, key) {
 		return text
 	}
@@ -170,10 +162,10 @@ func gatewayFor(node string) string {
 	return "10.20.0.1"
 }
 
-// validate loads a configuration or an inventory file with the program.
-func validate(t *testing.T, configuration, node string) error {
+// validateSnippet loads a configuration or an inventory file with the program.
+func validateSnippet(t *testing.T, configuration, node string) error {
 	t.Helper()
-	program, dir := program(t, "provision"), t.TempDir()
+	dir := t.TempDir()
 	files := map[string]string{
 		"provision.yaml":            configuration,
 		"nodes/_defaults.yaml":      "talosVersion: v1.13.9\nkernelArgs: talos.platform=metal slab_nomerge pti=on\nnetmask: 255.255.255.0\ngateway: " + gatewayFor(node) + "\n",
@@ -190,20 +182,18 @@ func validate(t *testing.T, configuration, node string) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	run := exec.CommandContext(ctx, program, "inventory", "validate", "--inventory", "nodes")
-	if run.Dir = dir; strings.Contains(node, "bootstrap:") { // neither the programs of its steps nor their charts are here
-		run.Args = append(run.Args, "--no-exec")
+	args := []string{"inventory", "validate", "--config", filepath.Join(dir, "provision.yaml"), "--inventory", filepath.Join(dir, "nodes")}
+	if strings.Contains(node, "bootstrap:") { // neither the programs of its steps nor their charts are here
+		args = append(args, "--no-exec")
 	}
-	out, err := run.CombinedOutput()
-	var exit *exec.ExitError
-	if err == nil || !errors.As(err, &exit) {
-		return err
+	r := provision(t, args...)
+	if r.status == exitDone {
+		return nil
 	}
-	for line := range strings.Lines(string(out)) {
-		if (strings.Contains(line, " error: ") || strings.HasPrefix(line, "provision: ")) && !missing.MatchString(line) {
-			return errors.New(string(out))
+	out := r.out + r.err
+	for line := range strings.Lines(out) {
+		if (strings.Contains(line, " error: ") || strings.HasPrefix(line, "provision: ")) && !missingFile.MatchString(line) {
+			return errors.New(out)
 		}
 	}
 	return nil

@@ -1,4 +1,5 @@
-package docs
+// Package userdocs finds the snippets and command lines in the pages for users, so that tests can check them.
+package userdocs
 
 import (
 	"bytes"
@@ -13,20 +14,17 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-// root is the path from this package to the repository.
-const root = "../.."
-
-// snippet is a piece of code in a page.
-type snippet struct {
-	page   string // from the repository's root
-	line   int    // of its first line of code, from 1
-	lang   string // of a fenced block, "" when it has no label
-	text   string
-	inline bool // `code` within a sentence
+// Snippet is a piece of code in a page.
+type Snippet struct {
+	Page   string // from the repository's root
+	Line   int    // of its first line of code, from 1
+	Lang   string // of a fenced block, "" when it has no label
+	Text   string
+	Inline bool // `code` within a sentence
 }
 
-// pages returns the pages for users: README.md and everything in docs/.
-func pages(t *testing.T) []string {
+// Pages returns the pages for users in the repository at root: README.md and everything in docs/.
+func Pages(t testing.TB, root string) []string {
 	t.Helper()
 	found := []string{"README.md"}
 	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, entry fs.DirEntry, err error) error {
@@ -42,14 +40,14 @@ func pages(t *testing.T) []string {
 	return found
 }
 
-// snippets returns the snippets of a page in their order.
-func snippets(t *testing.T, page string) []snippet {
+// Snippets returns the snippets of a page in their order.
+func Snippets(t testing.TB, root, page string) []Snippet {
 	t.Helper()
-	return parse(page, []byte(textOf(t, page)), 0)
+	return parse(page, []byte(Text(t, root, page)), 0)
 }
 
-// textOf returns the text of a page.
-func textOf(t *testing.T, page string) string {
+// Text returns the text of a page.
+func Text(t testing.TB, root, page string) string {
 	t.Helper()
 	source, err := os.ReadFile(filepath.Join(root, page))
 	if err != nil {
@@ -59,8 +57,8 @@ func textOf(t *testing.T, page string) string {
 }
 
 // parse finds the snippets of a Markdown text. before is the number of lines before the text.
-func parse(page string, source []byte, before int) []snippet {
-	var all []snippet
+func parse(page string, source []byte, before int) []Snippet {
+	var all []Snippet
 	line := func(offset int) int { return before + bytes.Count(source[:offset], []byte("\n")) + 1 }
 	document := goldmark.DefaultParser().Parse(text.NewReader(source))
 	_ = ast.Walk(document, func(node ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -71,7 +69,7 @@ func parse(page string, source []byte, before int) []snippet {
 		case *ast.FencedCodeBlock:
 			if n.Lines().Len() > 0 {
 				lang, _, _ := strings.Cut(string(n.Language(source)), " ")
-				all = append(all, snippet{page: page, line: line(n.Lines().At(0).Start), lang: lang, text: string(n.Lines().Value(source))})
+				all = append(all, Snippet{Page: page, Line: line(n.Lines().At(0).Start), Lang: lang, Text: string(n.Lines().Value(source))})
 			}
 		case *ast.CodeBlock:
 			// The indented content of a tab or an admonition is separate Markdown.
@@ -80,7 +78,7 @@ func parse(page string, source []byte, before int) []snippet {
 			}
 		case *ast.CodeSpan:
 			if code, offset := span(n, source); code != "" {
-				all = append(all, snippet{page: page, line: line(offset), text: code, inline: true})
+				all = append(all, Snippet{Page: page, Line: line(offset), Text: code, Inline: true})
 			}
 			return ast.WalkSkipChildren, nil
 		}

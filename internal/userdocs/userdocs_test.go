@@ -1,4 +1,4 @@
-package docs
+package userdocs
 
 import (
 	"testing"
@@ -18,11 +18,11 @@ func TestCommandsAreFoundInMarkdown(t *testing.T) {
 	}
 	var got []found
 	for _, s := range parse("page.md", []byte(page), 0) {
-		if s.inline {
-			got = append(got, found{s.line, s.text, "", false})
+		if s.Inline {
+			got = append(got, found{s.Line, s.Text, "", false})
 		}
-		for _, c := range commands(s) {
-			got = append(got, found{c.line, c.text, c.shown, c.first})
+		for _, c := range Commands(s) {
+			got = append(got, found{c.Line, c.Text, c.Shown, c.First})
 		}
 	}
 	want := []found{
@@ -48,7 +48,7 @@ func TestInvocationsAreFoundInALineOfShell(t *testing.T) {
 		"BMC=1 provision plan | grep provision; provision x":    {{"plan"}, {"x"}},
 		"echo provision": nil,
 	} {
-		if diff := cmp.Diff(want, invocations(line, "provision")); diff != "" {
+		if diff := cmp.Diff(want, Invocations(line, "provision")); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", line, diff)
 		}
 	}
