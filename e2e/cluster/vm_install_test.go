@@ -49,6 +49,9 @@ func (s *vmSite) install() {
 	}
 	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
 	s.expectBoots(0, "Pxe", "Pxe")
+	if got := s.talosctl("read /sys/devices/system/cpu/online"); got != "0-1" {
+		s.Errorf("the CPUs %q are online, want 0-1", got)
+	}
 
 	create(s.T, s.kubernetes(), "/apis/apps/v1/namespaces/default/deployments", onlyPod)
 	s.writeMarkers()

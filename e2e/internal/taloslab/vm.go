@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/disk"
+	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // VMPatch is the config patch that a VM needs.
@@ -97,7 +99,18 @@ func (vm *VM) assemble(config qemu.Config) {
 	machine, err := qemu.NewMachine(l.t.Context(), vm.network, config)
 	l.check(err)
 	vm.Machine = machine
+	// Otherwise the only sign would be a command that waits for its timeout.
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for clock.Sleep(l.t.Context(), 5*time.Second) == nil {
+			if machine.LogContains("Oops: int3") {
+				l.t.Error("the VM's kernel has panicked with int3, which is a race in QEMU: see KernelArgs")
+				return
+			}
+		}
+	})
 	l.t.Cleanup(func() {
+		watching.Wait()
 		if console := machine.SerialHistory(); l.t.Failed() && vm.Machine == machine {
 			const shown = 12_000
 			l.t.Logf("console of the VM:\n%s", console[max(0, len(console)-shown):])

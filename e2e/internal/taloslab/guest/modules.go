@@ -28,5 +28,19 @@ func loadModules([]string) error {
 			return fmt.Errorf("loading %s: %w", file, err)
 		}
 	}
+	if err := startSecondCPU(); err != nil {
+		return fmt.Errorf("starting the second CPU: %w", err)
+	}
 	return unix.Exec("/talos-init", os.Args, os.Environ())
+}
+
+// startSecondCPU ends the effect of maxcpus=1: see taloslab.KernelArgs.
+func startSecondCPU() error {
+	if err := os.MkdirAll("/sys", 0o750); err != nil {
+		return err
+	}
+	if err := unix.Mount("sysfs", "/sys", "sysfs", 0, ""); err != nil {
+		return err
+	}
+	return errors.Join(os.WriteFile("/sys/devices/system/cpu/cpu1/online", []byte("1"), 0o600), unix.Unmount("/sys", 0))
 }
