@@ -1,13 +1,14 @@
 package docs
 
 import (
-	"github.com/talos-provision/provision/internal/userdocs"
 	"go/build"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/internal/userdocs"
 )
 
 // arrows maps each package of the architecture's diagram to those that it points to.
