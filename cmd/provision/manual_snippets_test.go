@@ -46,7 +46,7 @@ func TestEverySnippetOfTheDocumentationLoads(t *testing.T) {
 			case s.Lang == "yaml" || s.Lang == "yml":
 				kind, err = loadYAML(t, s, keys)
 			case s.Lang == "json" || s.Lang == "" && strings.HasPrefix(s.Text, "{\""):
-				kind, err = "JSON", loadJSON(s.Text)
+				kind, err = "JSON", loadDocuments(json.NewDecoder(strings.NewReader(s.Text)))
 			case s.Lang == "ini":
 				kind, err = "unit file", loadINI(s.Text)
 			default:
@@ -117,7 +117,7 @@ func loadYAML(t *testing.T, s userdocs.Snippet, keys map[string]map[string]bool)
 		return kind, err
 	}
 	if err != nil {
-		return "YAML", loadDocuments(s.Text)
+		return "YAML", loadDocuments(yaml.NewDecoder(strings.NewReader(s.Text)))
 	}
 	names := slices.Sorted(maps.Keys(top))
 	all := func(kind string) bool {
@@ -134,11 +134,10 @@ func loadYAML(t *testing.T, s userdocs.Snippet, keys map[string]map[string]bool)
 	return "YAML", errors.New("its keys are neither those of provision.yaml nor those of the inventory, nor of another known program: " + strings.Join(names, ", "))
 }
 
-// loadDocuments reads a YAML text that is not a mapping, or that has several documents.
-func loadDocuments(text string) error {
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
-		var any any
-		if err := decoder.Decode(&any); errors.Is(err, io.EOF) {
+// loadDocuments reads all documents of a YAML or JSON stream.
+func loadDocuments(decoder interface{ Decode(into any) error }) error {
+	for {
+		if err := decoder.Decode(new(any)); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return err
@@ -197,18 +196,6 @@ func validateSnippet(t *testing.T, configuration, node string) error {
 		}
 	}
 	return nil
-}
-
-// loadJSON reads one document, or one per line.
-func loadJSON(text string) error {
-	for decoder := json.NewDecoder(strings.NewReader(text)); ; {
-		var any any
-		if err := decoder.Decode(&any); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
 }
 
 // loadINI reads sections and assignments, as in systemd units.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -181,8 +182,8 @@ func TestTheExamplesOfTheHelpAreCommandLines(t *testing.T) {
 				t.Errorf("%q: %v", line, err)
 				continue
 			}
-			if strings.Count(line, "'")%2 != 0 || strings.Count(line, `"`)%2 != 0 {
-				t.Errorf("%q has an open quote", line)
+			if out, err := exec.CommandContext(t.Context(), "sh", "-n", "-c", line).CombinedOutput(); err != nil {
+				t.Errorf("the shell cannot parse %q: %v: %s", line, err, out)
 			}
 			if found.CommandPath() != c.CommandPath() && len(c.Commands()) == 0 {
 				t.Errorf("the example %q is one of %q, want %q", line, found.CommandPath(), c.CommandPath())

@@ -100,6 +100,7 @@ func (vm *VM) assemble(config qemu.Config) {
 	l.check(err)
 	vm.Machine = machine
 	// Otherwise the only sign would be a command that waits for its timeout.
+	// WaitForLog parses the whole log 20 times a second, which would take CPU time from the VM for the whole run.
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for clock.Sleep(l.t.Context(), 5*time.Second) == nil {
