@@ -25,7 +25,8 @@ const (
 // That and the arguments after it speed up a boot. With norandmaps, QEMU need not translate a program again at each start.
 //
 // QEMU 7.2 and 10.0 can keep a stale translation of code that one vCPU runs while the other patches it, and then Linux
-// panics with "Oops: int3". With maxcpus=1, the kernel's own start patches it on one vCPU. Our init starts the other.
+// panics with "Oops: int3". With maxcpus=1, the kernel's own start and its first connections patch it on one vCPU.
+// Then our init starts the other.
 const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on printk.devkmsg=on module.sig_enforce=1 maxcpus=1 " +
 	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check norandmaps"
 

@@ -15,6 +15,10 @@ func loadModules([]string) error {
 	if os.Getpid() != 1 {
 		return errors.New("only the kernel of a virtual machine can start this program as init")
 	}
+	// First, because the kernel patches itself in a workqueue, which has time while the modules load.
+	if err := initHashSecrets(); err != nil {
+		return fmt.Errorf("initializing the network stack: %w", err)
+	}
 	modules, err := filepath.Glob("/modules/*.ko")
 	if err != nil {
 		return err
@@ -32,15 +36,4 @@ func loadModules([]string) error {
 		return fmt.Errorf("starting the second CPU: %w", err)
 	}
 	return unix.Exec("/talos-init", os.Args, os.Environ())
-}
-
-// startSecondCPU ends the effect of maxcpus=1: see taloslab.KernelArgs.
-func startSecondCPU() error {
-	if err := os.MkdirAll("/sys", 0o750); err != nil {
-		return err
-	}
-	if err := unix.Mount("sysfs", "/sys", "sysfs", 0, ""); err != nil {
-		return err
-	}
-	return errors.Join(os.WriteFile("/sys/devices/system/cpu/cpu1/online", []byte("1"), 0o600), unix.Unmount("/sys", 0))
 }
