@@ -128,6 +128,7 @@ func (s *vmSite) reinstallOnBond() {
 	if want := fmt.Sprintf("bond0.%d/%s/24", taloslab.VLAN, s.address); !strings.Contains(s.talosctl("get addresses"), want) {
 		s.Errorf("the VM lacks the address %s", want)
 	}
+	s.writeMarkers()
 }
 
 // expectEvicted waits for a pod with another name. A kubelet starts a pod that was not evicted again, under its old one.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
+	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // A boot under TCG takes minutes, so one machine goes through all steps, each from where the last has left it.
@@ -25,8 +26,11 @@ func TestAVirtualMachineIsInstalledUpgradedAndWiped(t *testing.T) {
 	readme := lab.ReadmeCommands(t, "../../README.md", false)
 	taloslab.RunVM(t, 110*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
 		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, address: "10.40.0.12"}
-		for _, step := range vmSteps() {
+		for i, step := range vmSteps() {
 			start := time.Now()
+			if i > 0 {
+				s.awaitSettled()
+			}
 			step.run(s)
 			if t.Failed() {
 				t.Fatalf("failed: %s", step.name)
@@ -84,6 +88,26 @@ func (s *vmSite) talosctl(args string) string {
 
 func (s *vmSite) kubernetes() *rest.RESTClient {
 	return s.lab.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig")
+}
+
+// awaitSettled waits until the workload runs, and Talos has stayed ready for several health checks. While pods start or
+// stop under TCG, the kubelet can miss the 500 ms of such a check, and a preflight then rightly refuses the node.
+func (s *vmSite) awaitSettled() {
+	s.Helper()
+	const healthCheckPeriod = 5 * time.Second
+	awaitServing(s.lab, s.kubernetes(), 1)
+	// Each change of the resource raises its version.
+	const query = `get machinestatus -o json 2>/dev/null | jq -cM '[.metadata.version, .spec.status.ready]'`
+	s.lab.Await(taloslab.StartTimeout, func(ctx context.Context) error {
+		before := s.talosctl(query)
+		if err := clock.Sleep(ctx, 4*healthCheckPeriod); err != nil {
+			return err
+		}
+		if after := s.talosctl(query); after != before || !strings.HasSuffix(after, ",true]") {
+			return fmt.Errorf("the version and readiness of the VM's MachineStatus went from %s to %s", before, after)
+		}
+		return nil
+	})
 }
 
 // vmState is what Kubernetes and the ESP say about the VM.

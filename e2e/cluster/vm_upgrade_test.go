@@ -61,7 +61,6 @@ func (s *vmSite) upgrade() {
 }
 
 func (s *vmSite) upgradeByPXE() {
-	s.writeMarkers()
 	boots := len(s.vm.Boots())
 	s.lab.SetKeys(vmFile, "talosVersion: "+taloslab.NextVersion+"\n")
 	s.enter("sudo " + upgradeVM + " --method pxe")
