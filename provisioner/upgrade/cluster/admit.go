@@ -6,15 +6,13 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Refused says why an upgrade or a removal would be unsafe. Nothing was done.
-type Refused string
-
-// Error implements error.
-func (r Refused) Error() string { return string(r) }
+type Refused = live.Refused
 
 // Admit returns an error if a plan has reasons against the upgrade. An upgrade that continues may have a node that is
 // unavailable, so it checks the cluster itself.

@@ -18,7 +18,7 @@ type nodeBMCs struct{ u *Upgrade }
 var _ upgrade.BMC = nodeBMCs{}
 
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
-	n, err := b.u.member(name)
+	n, err := b.u.live.Node(name)
 	if err != nil {
 		return "", err
 	}
@@ -26,12 +26,12 @@ func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
 }
 
 func (b nodeBMCs) PowerCycle(ctx context.Context, name string) error {
-	n, err := b.u.member(name)
+	n, err := b.u.live.Node(name)
 	if err != nil {
 		return err
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
-		m, err := b.u.observe(ctx, observation.Target{Node: n, BMC: identify})
+		m, err := b.u.live.Observe(ctx, observation.Target{Node: n, BMC: identify})
 		if err != nil {
 			return preflight.Permit{}, err
 		}
@@ -57,23 +57,9 @@ func (b nodeBMCs) checkInterval(last time.Time) error {
 	return nil
 }
 
-// bmcs opens the BMCs of the nodes.
-func (u *Upgrade) bmcs() power.BMCs {
-	return power.BMCs{Fleet: u.fleet, Dial: u.clients.Dial}
-}
-
-// observe observes one machine anew.
-func (u *Upgrade) observe(ctx context.Context, t observation.Target) (*observation.Machine, error) {
-	observer, err := u.observer()
-	if err != nil {
-		return nil, err
-	}
-	return observer.One(ctx, t)
-}
-
 // powerState also makes sure that the machine is the node's.
 func (u *Upgrade) powerState(ctx context.Context, n inventory.Node) (string, error) {
-	session, err := u.bmcs().Open(ctx, n)
+	session, err := u.live.BMCs().Open(ctx, n)
 	if err != nil {
 		return "", err
 	}
@@ -87,7 +73,7 @@ type checker func(context.Context, observation.Identify) (preflight.Permit, erro
 // changePower calls do with the permit of check, after it has made the next boot an ordinary one. Otherwise, a network
 // boot that was prepared earlier would come next.
 func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, check checker, do func(*power.Session, preflight.Permit) error) error {
-	session, err := u.bmcs().Open(ctx, n)
+	session, err := u.live.BMCs().Open(ctx, n)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func TestAnEndpointThatMovesWithItsNodeIsCheckedWhereTheNodeIs(t *testing.T) {
 	t.Parallel()
 	tree := &inventory.Tree{Nodes: []inventory.Node{{Cluster: "a", Name: "n1", IP: "192.0.2.2"}}}
 	u := newUpgrade(t.Context(), Options{Tree: tree, Request: web.UpgradeRequest{Cluster: "a"}})
-	u.moved["n1"] = "192.0.2.1"
+	u.live.MoveMember("n1", "192.0.2.1")
 	for endpoint, want := range map[string]string{"https://192.0.2.2:6443": "https://192.0.2.1:6443", "https://192.0.2.3:6443": "https://192.0.2.3:6443"} {
 		if got := u.beforeMove(endpoint); got != want {
 			t.Errorf("%s is checked at %s, want %s", endpoint, got, want)

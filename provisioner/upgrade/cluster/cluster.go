@@ -19,11 +19,9 @@ import (
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -65,17 +63,25 @@ type Options struct {
 	Log     *slog.Logger
 }
 
+// handle returns a handle on the cluster of the request.
+func (o Options) handle(ctx context.Context) *live.Cluster {
+	return live.New(ctx, live.Options{
+		Name: o.Request.Cluster, Inventory: o.Inventory, Tree: o.Tree, State: o.State, Access: o.Access, Dial: o.Dial, Leases: o.Leases,
+		KubeconfigFile: o.Kubeconfig, CallTimeout: o.Config.CallTimeout, Poll: o.Config.Poll, Publish: o.Publish, Log: o.Log,
+	})
+}
+
 // Upgrade is an upgrade of one cluster that somebody asked for.
 type Upgrade struct {
 	Options
+	live *live.Cluster
 	ctx  context.Context // ends when the cluster's Lease is lost
 	lost context.CancelCauseFunc
 	// software and target are what will run, and in which version.
 	software upgrade.Software
 	target   upgrade.Version
-	// follows is true if the target came from the inventory. newest returns the newest inventory, and may be nil.
+	// follows is true if the target came from the inventory.
 	follows bool
-	newest  func() source.Generation
 	// automatic is true if no person asked for it. granted are the risks that only the inventory accepts.
 	automatic bool
 	granted   []approval.Risk
@@ -84,8 +90,6 @@ type Upgrade struct {
 	noBMC     bool   // only Talos is asked
 	runner    runner // nil until Plan was called
 	runID     string
-	fleet     *observation.Fleet
-	clients   clients.Set
 	// endpoints has the answer of apiAt for each endpoint. movesEndpoint is true once a node is known to get another one.
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
@@ -97,13 +101,6 @@ type Upgrade struct {
 	mu sync.Mutex
 	// kubernetes is the cluster's Kubernetes API. It is nil until we have reached it.
 	kubernetes *kubernetes.Cluster
-	// nodes are those of the whole inventory, as it was last read.
-	nodes    []inventory.Node
-	reloaded *inventory.Tree
-	// observed are the machines of the cluster's nodes when the plan was made, by the node's ID.
-	observed map[string]*observation.Machine
-	// moved has the addresses that a change of their configs has given to nodes, by their names.
-	moved map[string]string
 	// excludedByInventory are those of exclude that the request selects.
 	excludedByInventory []string
 	// factsOfNode are what each node last reported about itself, by its address.
@@ -129,16 +126,18 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 	if o.Request.Canary == "" { // the cluster's canary need not be among the selected nodes
 		u.canary = slices.DeleteFunc(u.canary, func(name string) bool { return slices.Contains(u.exclude, name) })
 	}
-	return u, u.checkAccess()
+	if err := u.live.CheckAccess(u.live.Nodes()...); err != nil {
+		return u, web.Invalid(err, "")
+	}
+	return u, nil
 }
 
 // newUpgrade only knows the cluster, and not the request.
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, nodes: o.Tree.Nodes, fleet: observation.NewFleet(o.Tree.Nodes), factsOfNode: map[string]identity.Facts{}, moved: map[string]string{},
+		Options: o, live: o.handle(ctx), factsOfNode: map[string]identity.Facts{},
 		effects: newEffects(o.State), manifestsFlag: components.Manifests(o.Request.Manifests),
 	}
-	u.clients = clients.Of(ctx, u.realClients())
 	u.ctx, u.lost = context.WithCancelCause(ctx)
 	return u
 }
@@ -165,7 +164,7 @@ func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
 		return upgrade.Plan{}, err
 	}
 	u.noBMC = true
-	if err := u.identify(ctx); err != nil || !u.anyInstalled() {
+	if err := u.identify(ctx); err != nil || !u.live.AnyInstalled() {
 		return upgrade.Plan{}, err
 	}
 	u.noteNew(ctx)
@@ -206,7 +205,7 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(u.ctx, cancel)()
-	if err := u.noteInstalled(u.runID); err != nil {
+	if err := u.live.NoteInstalled(u.runID); err != nil {
 		return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, err
 	}
 	if err := Admit(plan, u.Request.Continue); err != nil {

@@ -17,7 +17,7 @@ type validation struct{ node, talosVersion, running string }
 func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.Config) []upgrade.Finding {
 	check, _ := c.validated.LoadOrStore(validation{name, talosVersion, running.Digest()}, sync.OnceValue(func() []upgrade.Finding {
 		var found inventory.Findings
-		n, err := c.u.member(name)
+		n, err := c.u.live.Node(name)
 		if n.TalosVersion = talosVersion; err == nil {
 			found, err = c.u.source(c.u.Inventory).CheckChange(n, running, c.peers)
 		}
@@ -44,7 +44,7 @@ func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.
 
 // readPeers returns the nodes of the cluster whose configs can be made. The plan reports the others.
 func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
-	for _, n := range c.u.listed() {
+	for _, n := range c.u.live.Nodes() {
 		if read := c.wanted[n.Name]; read != nil {
 			if config, err := read(); err == nil {
 				peers = append(peers, config.Peer(n))

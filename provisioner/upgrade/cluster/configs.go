@@ -51,8 +51,8 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 	marks, err := u.State.Marks()
 	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks, consent: consent}
 	c.peers = sync.OnceValue(c.readPeers)
-	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.listed()) })
-	for _, n := range u.listed() {
+	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.live.Nodes()) })
+	for _, n := range u.live.Nodes() {
 		if hasConfig(n) {
 			c.wanted[n.Name] = sync.OnceValues(func() (machineconfig.Config, error) {
 				config, _, err := u.source(u.Inventory).Read(n)
@@ -67,7 +67,7 @@ func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.Genera
 
 // compare returns the client for a node, and how the node differs from the config with the digest.
 func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin configurer, found drift.Node, digest string, err error) {
-	n, err := c.u.member(name)
+	n, err := c.u.live.Node(name)
 	if err != nil || c.wanted[name] == nil {
 		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
 	}
@@ -77,7 +77,7 @@ func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin con
 	}
 	at := n
 	at.IP = host
-	admin, able := c.u.adminOf(at).(configurer)
+	admin, able := c.u.live.Talos(at).(configurer)
 	if !able {
 		return nil, found, "", talos.ErrNotSupported
 	}
@@ -154,9 +154,7 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 
 // Move implements upgrade.Configs.
 func (c *nodeConfigs) Move(name, host string) {
-	c.u.mu.Lock()
-	defer c.u.mu.Unlock()
-	c.u.moved[name] = host
+	c.u.live.MoveMember(name, host)
 }
 
 // undoneMark names the mark with the digest of the config that a node has undone.

@@ -14,8 +14,8 @@ const checkCalls = 4
 // custom returns the checks and hooks from provision.yaml, which are for all clusters, and those from the files of this
 // cluster.
 func (u *Upgrade) custom(limits upgrade.Timeouts) (upgrade.Custom, error) {
-	if u.clients.Custom != nil {
-		return u.clients.Custom, nil
+	if u.live.Clients.Custom != nil {
+		return u.live.Clients.Custom, nil
 	}
 	own := u.Tree.Policy(u.Request.Cluster).In(u.Inventory)
 	set := &custom.Set{

@@ -16,8 +16,8 @@ import (
 // spoil the comparison.
 func (u *Upgrade) noteNew(ctx context.Context) {
 	var met []*observation.Machine
-	for _, n := range u.listed() {
-		if m := u.machineOf(n); m != nil && m.RunsConfig() && m.Known.Installed() == "" {
+	for _, n := range u.live.Nodes() {
+		if m := u.live.Machine(n); m != nil && m.RunsConfig() && m.Known.Installed() == "" {
 			met = append(met, m)
 		}
 	}

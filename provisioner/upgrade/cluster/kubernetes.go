@@ -3,17 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -22,7 +18,7 @@ import (
 // reachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
 // says so, and reachKubernetes returns no error.
 func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error {
-	if o.Kubernetes = u.clients.Kubernetes; o.Kubernetes != nil {
+	if o.Kubernetes = u.live.Clients.Kubernetes; o.Kubernetes != nil {
 		return nil
 	}
 	cluster, err := u.connect(ctx)
@@ -57,11 +53,7 @@ func (u *Upgrade) connect(ctx context.Context) (*kubernetes.Cluster, error) {
 	if known != nil {
 		return known, nil
 	}
-	kubeconfig, err := u.kubeconfig(ctx)
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := kubernetes.Connect(kubeconfig, u.Config.CallTimeout)
+	cluster, err := u.live.Kubernetes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -70,54 +62,6 @@ func (u *Upgrade) connect(ctx context.Context) (*kubernetes.Cluster, error) {
 	defer u.mu.Unlock()
 	u.kubernetes = cluster
 	return cluster, nil
-}
-
-// kubeconfig returns the file of --kubeconfig, or a kubeconfig from a control plane node. It is a secret, and is never
-// stored (I9).
-func (u *Upgrade) kubeconfig(ctx context.Context) ([]byte, error) {
-	if u.Kubeconfig != "" {
-		kubeconfig, err := os.ReadFile(u.Kubeconfig)
-		if err != nil {
-			return nil, fmt.Errorf("read --kubeconfig: %w", err)
-		}
-		return kubeconfig, nil
-	}
-	var failures []error
-	for _, n := range u.likelyControlPlanes() {
-		admin, err := talosNodes{u}.admin(n.IP)
-		if err != nil {
-			return nil, err
-		}
-		kubeconfig, err := admin.Kubeconfig(ctx, n.IP)
-		if err == nil {
-			return kubeconfig, kubernetes.SelfContained(kubeconfig)
-		}
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
-	}
-	return nil, fmt.Errorf("no control plane node returned a kubeconfig: %w", errors.Join(failures...))
-}
-
-// likelyControlPlanes returns the nodes that may be control planes, by their machine configs. Nodes without a readable
-// config come after these, and last those that were silent, because each costs a timeout.
-func (u *Upgrade) likelyControlPlanes() []inventory.Node {
-	var sure, unknown, silent []inventory.Node
-	source := machineconfig.Source{Inventory: u.Inventory}
-	for _, n := range u.members() {
-		m := u.machineOf(n)
-		switch config, ok, err := source.Read(n); {
-		case n.IP == "", m != nil && !m.Member(), err == nil && ok && !config.ControlPlane():
-		case m != nil && !m.RunsConfig():
-			silent = append(silent, n)
-		case err != nil || !ok:
-			unknown = append(unknown, n)
-		default:
-			sure = append(sure, n)
-		}
-	}
-	return slices.Concat(sure, unknown, silent)
 }
 
 // apiHost returns the address of the node at which we reach the Kubernetes API. It is empty if that address belongs to
@@ -135,7 +79,7 @@ func (u *Upgrade) apiHost(ctx context.Context, endpoint string) string {
 			return ""
 		}
 	}
-	n, known := u.findMember(func(n inventory.Node) bool { return sameAddress(n.IP, addresses[0]) })
+	n, known := u.live.FindMember(func(n inventory.Node) bool { return sameAddress(n.IP, addresses[0]) })
 	if !known {
 		return ""
 	}

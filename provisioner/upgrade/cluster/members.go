@@ -35,7 +35,7 @@ func (u *Upgrade) unselected() (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range u.members() {
+	for _, n := range u.live.Members() {
 		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
 			names = append(names, n.Name)
 		}
@@ -67,24 +67,10 @@ func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
 	return names, nil
 }
 
-// checkAccess returns an error if a node has no talosconfig.
-func (u *Upgrade) checkAccess() error {
-	for _, n := range u.members() {
-		access, err := u.Access(n)
-		switch {
-		case err != nil:
-			return web.Invalid(err, "")
-		case access == nil:
-			return web.Invalid(fmt.Errorf("the inventory has no Talos API credentials for %s: set talosconfig in the cluster's _defaults.yaml", n.ID()), "")
-		}
-	}
-	return nil
-}
-
 // unlocated returns the members whose address is not known.
 func (u *Upgrade) unlocated() []inventory.Node {
-	return slices.DeleteFunc(u.members(), func(n inventory.Node) bool {
-		m := u.machineOf(n)
+	return slices.DeleteFunc(u.live.Members(), func(n inventory.Node) bool {
+		m := u.live.Machine(n)
 		return n.IP != "" || slices.Contains(u.exclude, n.Name) || m != nil && !m.Member()
 	})
 }
@@ -106,50 +92,21 @@ func (u *Upgrade) withUnlocated(plan upgrade.Plan) upgrade.Plan {
 	return plan
 }
 
-// listed returns the cluster's nodes, as the inventory was last read.
-func (u *Upgrade) listed() []inventory.Node {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	var nodes []inventory.Node
-	for _, n := range u.nodes {
-		if n.Cluster == u.Request.Cluster {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
-// members is like listed, but the IP of each node is where it was found. If its ip was edited since, that counts.
-func (u *Upgrade) members() []inventory.Node {
-	nodes := u.listed()
-	for i, n := range nodes {
-		if m := u.machineOf(n); m != nil && m.Node.IP == n.IP {
-			nodes[i].IP = m.Address()
-		}
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for i, n := range nodes {
-		nodes[i].IP = cmp.Or(u.moved[n.Name], n.IP)
-	}
-	return nodes
-}
-
 // listMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
 // editing it, and the last version stays in use.
 func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
-	u.reload(ctx)
+	u.live.Reload(ctx)
 	known, err := machines.Load(u.State)
 	if err != nil {
 		return nil, err
 	}
 	var members []upgrade.Member
-	for _, n := range u.members() {
+	for _, n := range u.live.Members() {
 		if n.IP == "" || !u.isSelected(n) {
 			continue
 		}
-		held, machine := "", known.Find(n, u.fleet.Reported(n.ID()))
-		if m := cmp.Or(u.machineOf(n), &observation.Machine{Node: n, Known: machine}); !m.Member() {
+		held, machine := "", known.Find(n, u.live.Fleet.Reported(n.ID()))
+		if m := cmp.Or(u.live.Machine(n), &observation.Machine{Node: n, Known: machine}); !m.Member() {
 			continue
 		}
 		if machine.Hold != nil {
@@ -160,7 +117,7 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
 			Access: access,
 			Name:   n.Name, Host: n.IP, Schematic: n.SchematicID, SchematicContent: n.Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
 			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
-			Chassis: cmp.Or(u.fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held,
+			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held,
 		})
 	}
 	return members, nil
@@ -173,43 +130,4 @@ func (u *Upgrade) isSelected(n inventory.Node) bool {
 		return true
 	}
 	return slices.ContainsFunc(u.Tree.Nodes, func(known inventory.Node) bool { return known.ID() == n.ID() })
-}
-
-// reload reads the inventory again.
-func (u *Upgrade) reload(ctx context.Context) {
-	tree, findings, err := inventory.Load(u.Inventory)
-	if err == nil && findings.HasErrors() {
-		err = fmt.Errorf("it has errors: %s", findings[0])
-	}
-	if err != nil {
-		u.Log.WarnContext(ctx, "the inventory cannot be read now, so its last version is used", "inventory", u.Inventory, "error", err)
-		return
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.reloaded = tree
-	if slices.EqualFunc(u.nodes, tree.Nodes, inventory.Node.Equal) {
-		return
-	}
-	u.nodes = tree.Nodes
-	u.fleet.Replace(tree.Nodes)
-}
-
-// findMember returns the first node of the cluster for which match is true.
-func (u *Upgrade) findMember(match func(inventory.Node) bool) (inventory.Node, bool) {
-	members := u.members()
-	i := slices.IndexFunc(members, match)
-	if i < 0 {
-		return inventory.Node{}, false
-	}
-	return members[i], true
-}
-
-// member returns the node of the cluster with a name, as the inventory has it.
-func (u *Upgrade) member(name string) (inventory.Node, error) {
-	n, known := u.fleet.Node(u.Request.Cluster + "/" + name)
-	if !known {
-		return n, fmt.Errorf("the inventory no longer has the node %s", name)
-	}
-	return n, nil
 }

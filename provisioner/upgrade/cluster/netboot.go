@@ -22,7 +22,7 @@ var _ upgrade.NetBoot = netBooter{}
 
 // node returns a node with the version that it will boot.
 func (b netBooter) node(name string, target upgrade.Version) (inventory.Node, error) {
-	n, err := b.u.member(name)
+	n, err := b.u.live.Node(name)
 	n.TalosVersion = target.String()
 	return n, err
 }

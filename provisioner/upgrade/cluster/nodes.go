@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -19,17 +18,12 @@ var _ upgrade.Talos = talosNodes{}
 
 // admin returns the client for the node at an address.
 func (t talosNodes) admin(host string) (clients.Talos, error) {
-	n, known := t.u.findMember(func(n inventory.Node) bool { return n.IP == host })
+	n, known := t.u.live.FindMember(func(n inventory.Node) bool { return n.IP == host })
 	if !known {
 		return nil, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
 	}
 	_, err := t.u.Access(n)
-	return t.u.adminOf(n), err
-}
-
-// adminOf returns the client for a node. Without a talosconfig, each of its calls fails.
-func (u *Upgrade) adminOf(n inventory.Node) clients.Talos {
-	return u.clients.Talos(n, func(facts identity.Facts) error { return u.confirmMachine(n, facts) })
+	return t.u.live.Talos(n), err
 }
 
 // ask calls a method of the client for the node at an address.

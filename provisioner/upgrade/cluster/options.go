@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
@@ -34,13 +35,13 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
-	o.Unattended, o.Automatic = u.newest != nil && u.Request.Digest == "" && !u.automatic, u.automatic
-	repository, err := u.backups(u.ctx)
+	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && !u.automatic, u.automatic
+	repository, err := u.repository()
 	if err != nil {
 		return o, web.Invalid(err, "")
 	}
 	if repository != nil {
-		o.Snapshots = snapshots{u, repository}
+		o.Snapshots = snapshots{backup.Etcd{Cluster: u.live, Repository: repository}}
 	}
 	if u.follows {
 		o.Wanted = u.wanted

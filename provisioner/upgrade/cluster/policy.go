@@ -43,20 +43,9 @@ func (u *Upgrade) applyPolicy() {
 	r.Manifests = cmp.Or(r.Manifests, string(p.Manifests))
 }
 
-// newestTree returns the newest inventory and its folder. Without a daemon, listMembers has just read it again.
-func (u *Upgrade) newestTree() (*inventory.Tree, string) {
-	if u.newest != nil {
-		g := u.newest()
-		return g.Tree, g.Folder
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return cmp.Or(u.reloaded, u.Tree), u.Inventory
-}
-
 // policy returns what the newest inventory allows (I18).
 func (u *Upgrade) policy() upgrade.Policy {
-	tree, _ := u.newestTree()
+	tree, _ := u.live.NewestTree()
 	policy := upgrade.Policy{Windows: u.windows(tree)}
 	for _, p := range u.permissions(tree) {
 		if p.granted {
@@ -101,4 +90,4 @@ func (u *Upgrade) windows(tree *inventory.Tree) maintenance.Windows {
 }
 
 // Follow makes the removal ask newest for what is allowed, instead of the folder that it was made from.
-func (r *Removal) Follow(newest func() source.Generation) { r.u.newest = newest }
+func (r *Removal) Follow(newest func() source.Generation) { r.live.Follow(newest) }

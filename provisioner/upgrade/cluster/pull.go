@@ -35,9 +35,7 @@ func (u *Upgrade) schematicOf(installer string) *schematic.Schematic {
 	if err != nil {
 		return nil
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, n := range u.nodes {
+	for _, n := range u.live.LoadedTree().Nodes {
 		if n.Schematic != nil && n.SchematicID == image.Schematic {
 			return n.Schematic
 		}

@@ -28,8 +28,8 @@ func ReinstallGuards(options func(cluster string) Options) reinstall.Source {
 		u := newUpgrade(ctx, o)
 		defer u.lost(nil) // it takes no Lease
 		if q.Reload {
-			u.reload(ctx)
-			u.Tree, _ = u.newestTree()
+			u.live.Reload(ctx)
+			u.Tree, _ = u.live.NewestTree()
 			newest.Store(u.Tree)
 		}
 		return u.reinstallGuards(q.Run)
@@ -69,8 +69,8 @@ func (u *Upgrade) findKubernetes(ctx context.Context) (*kubernetes.Cluster, erro
 
 // connectForDrains leaves it to the survey to report an API that cannot be reached.
 func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (reinstall.Cluster, error) {
-	if u.clients.Kubernetes != nil {
-		return drainable{u.clients.Kubernetes, u}, nil
+	if u.live.Clients.Kubernetes != nil {
+		return drainable{u.live.Clients.Kubernetes, u}, nil
 	}
 	cluster, err := u.findKubernetes(ctx)
 	if err != nil {
@@ -102,7 +102,7 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 		} else if s.object != nil || s.kubernetesErr == nil {
 			continue
 		}
-		found := (&Removal{u: d.u, node: s.Node}).clusterFindings(*s)
+		found := (&Removal{live: d.u.live, u: d.u, node: s.Node}).clusterFindings(*s)
 		standings[i].Findings = slices.DeleteFunc(found, func(f upgrade.Finding) bool {
 			return !slices.Contains([]upgrade.Code{CodeUnfinished, upgrade.CodeKubernetesAPI, upgrade.CodeBudget}, f.Code)
 		})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -26,7 +27,9 @@ import (
 // and of the cluster shows which steps are left, so the removal may be killed and started again.
 type Removal struct {
 	web.RemovalRequest
-	by, id  string
+	by, id string
+	live   *live.Cluster
+	// u supplies the guards of the rollout loop.
 	u       *Upgrade
 	node    inventory.Node
 	options upgrade.Options // without Kubernetes until reach has run
@@ -73,7 +76,8 @@ func (p RemovalPlan) Digest() string {
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
 func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
-	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), u: newUpgrade(ctx, o)}
+	u := newUpgrade(ctx, o)
+	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), live: u.live, u: u}
 	switch {
 	case request.ToMaintenance && request.Dead:
 		return nil, web.Invalid(errors.New("--to-maintenance needs a reachable node, and --dead an unreachable one"), "use only one of them")
@@ -81,15 +85,12 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 		return nil, web.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
 	}
 	var known bool
-	if r.node, known = r.u.findMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
+	if r.node, known = r.live.FindMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
 		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in cluster %s", request.Node, o.Request.Cluster), "")
 	}
-	access, err := r.u.Access(r.node)
-	switch {
-	case err != nil:
+	err := r.live.CheckAccess(r.node)
+	if err != nil {
 		return nil, web.Invalid(err, "")
-	case access == nil:
-		return nil, web.Invalid(fmt.Errorf("the inventory has no Talos API credentials for %s: set talosconfig in the cluster's _defaults.yaml", r.node.ID()), "")
 	}
 	r.u.software = upgrade.SoftwareRemoval
 	r.u.applyPolicy()
@@ -105,7 +106,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	if err := r.reach(ctx); err != nil {
 		return RemovalPlan{}, err
 	}
-	r.u.reload(ctx)
+	r.live.Reload(ctx)
 	s, err := r.look(ctx)
 	if err != nil {
 		return RemovalPlan{}, err
@@ -211,7 +212,7 @@ func (s situation) container() bool { return s.Running.Container || s.Node.NodeI
 
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {
-	if s.Machine, err = r.u.observe(ctx, observation.Target{Node: r.node, BMC: r.u.askBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
+	if s.Machine, err = r.live.Observe(ctx, observation.Target{Node: r.node, BMC: r.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}
 	// A machine that another kind of removal has silenced will not come back in maintenance mode.
@@ -233,7 +234,7 @@ func (r *Removal) consent(planned situation) preflight.Consent {
 
 // permit runs the preflight again, right before a step (I15). identify may be nil if the step does not use the BMC.
 func (r *Removal) permit(ctx context.Context, planned situation, identify observation.Identify) (preflight.Permit, error) {
-	m, err := r.u.observe(ctx, observation.Target{Node: r.node, BMC: identify, NoBMC: true, Hosts: []string{planned.Host}, Loss: true})
+	m, err := r.live.Observe(ctx, observation.Target{Node: r.node, BMC: identify, NoBMC: true, Hosts: []string{planned.Host}, Loss: true})
 	if err != nil {
 		return preflight.Permit{}, err
 	}

@@ -30,7 +30,7 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	}
 	plan, err := r.Plan(ctx)
 	if err == nil {
-		err = r.u.noteInstalled(r.id)
+		err = r.live.NoteInstalled(r.id)
 	}
 	if err != nil {
 		return empty, nil, err
@@ -83,7 +83,7 @@ func (r *Removal) rollout(ctx context.Context) (upgrade.Options, error) {
 	o := r.options
 	o.Change, o.RunID = &removalChange{r: r}, r.id
 	o.Store, o.Members = removalStore{runStore{r.u}, r}, r.member
-	o.Publish = func(e store.Event) { r.u.Publish(r.own(e)) }
+	o.Publish = func(e store.Event) { r.live.Publish(r.own(e)) }
 	run, found, err := o.Store.Run(ctx, o.Cluster)
 	o.Continue = found && run.Finished.IsZero()
 	return o, err
@@ -95,7 +95,7 @@ func (r *Removal) member(ctx context.Context) ([]upgrade.Member, error) {
 	if err != nil || r.Dead {
 		return nil, err
 	}
-	machine, err := machines.At(r.u.State, r.node)
+	machine, err := machines.At(r.live.State, r.node)
 	removed := machine.Hold != nil && machine.Hold.Removed
 	return slices.DeleteFunc(members, func(m upgrade.Member) bool { return m.Name != r.node.Name || removed }), err
 }

@@ -55,7 +55,7 @@ func (r *Removal) lookAtNextBoot(ctx context.Context, s situation) (next unconfi
 	if s.Running.Container {
 		return unconfigured{obstacle: "it runs in a container, where a reset only stops Talos"}
 	}
-	admin := r.u.adminOf(r.node)
+	admin := r.live.Talos(r.node)
 	settings, err := admin.BootSettings(ctx, s.Host)
 	switch {
 	case err != nil:
@@ -116,7 +116,7 @@ func (r *Removal) resetVolumes(ctx context.Context, s situation) error {
 	if err != nil {
 		return err
 	}
-	if err := permit.ResetVolumes(ctx, r.u.adminOf(r.node)); !errors.Is(err, talos.ErrOutcomeUnknown) {
+	if err := permit.ResetVolumes(ctx, r.live.Talos(r.node)); !errors.Is(err, talos.ErrOutcomeUnknown) {
 		return err
 	}
 	return nil // awaitMaintenance finds out
@@ -126,8 +126,8 @@ func (r *Removal) resetVolumes(ctx context.Context, s situation) error {
 // uses the BMC, because a power cut would not help a machine that lacks an address (I6).
 func (r *Removal) awaitMaintenance(ctx context.Context, s situation) error {
 	var m *observation.Machine
-	err := r.u.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (_ string, err error) {
-		switch m, err = r.u.observe(ctx, observation.Target{Node: r.node, NoBMC: true, Hosts: []string{s.Host}}); {
+	err := r.live.Await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (_ string, err error) {
+		switch m, err = r.live.Observe(ctx, observation.Target{Node: r.node, NoBMC: true, Hosts: []string{s.Host}}); {
 		case err != nil, m.System == observation.Maintenance && m.Probe.Up():
 			return "", err
 		case m.RunsConfig():

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
@@ -78,7 +77,7 @@ func (r *Removal) steps(s situation) []removalStep {
 }
 
 func (r *Removal) hold(_ context.Context, s situation) error {
-	known, err := machines.Load(r.u.State)
+	known, err := machines.Load(r.live.State)
 	if err != nil {
 		return err
 	}
@@ -88,14 +87,14 @@ func (r *Removal) hold(_ context.Context, s situation) error {
 	}
 	if s.BMCErr == nil { // with only the serial of its chassis, the hold would cover the other boards too
 		machine.Facts = s.Facts
-		if err := r.u.State.SaveMachines(machine.Machine); err != nil {
+		if err := r.live.State.SaveMachines(machine.Machine); err != nil {
 			return err
 		}
 	}
 	if r.ToMaintenance {
-		return machines.Reset(r.u.State, r.node, r.by, time.Now())
+		return machines.Reset(r.live.State, r.node, r.by, time.Now())
 	}
-	return machines.Remove(r.u.State, r.node, r.by, time.Now())
+	return machines.Remove(r.live.State, r.node, r.by, time.Now())
 }
 
 // leaveEtcd checks once more that etcd can lose the member, right before the removal (I13).
@@ -104,7 +103,7 @@ func (r *Removal) leaveEtcd(ctx context.Context, s situation) error {
 	if err != nil {
 		return err
 	}
-	_, err = permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return r.u.adminOf(m.Node) })
+	_, err = permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return r.live.Talos(m.Node) })
 	return err
 }
 
@@ -115,11 +114,11 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 	if err != nil {
 		return err
 	}
-	admin := r.u.adminOf(r.node)
+	admin := r.live.Talos(r.node)
 	if err := permit.Reset(ctx, admin); err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
 		return err
 	}
-	late := r.u.await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
+	late := r.live.Await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
 		if s.BMCErr == nil && !r.node.BMC.NeverOff {
 			state, err := r.u.powerState(ctx, r.node)
 			if err == nil && state == string(bmc.Off) {
@@ -169,40 +168,18 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 	if !ok {
 		return errors.New("cannot reach the Kubernetes API")
 	}
-	return r.u.await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
+	return r.live.Await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
 		return "", api.DeleteNode(ctx, s.object.Name)
 	})
 }
 
 func (r *Removal) forget(_ context.Context, s situation) error {
 	event := r.event(upgrade.Pending, "removed from its cluster by "+r.by)
-	if err := machines.Removed(r.u.State, r.node, event, s.wiped() || r.ToMaintenance); err != nil {
+	if err := machines.Removed(r.live.State, r.node, event, s.wiped() || r.ToMaintenance); err != nil {
 		return err
 	}
-	r.u.Publish(event)
+	r.live.Publish(event)
 	return nil
-}
-
-// await calls look until it returns nothing to wait for, or until the time is over. Errors do not end it, because the
-// API server may have just lost a control plane.
-func (u *Upgrade) await(ctx context.Context, limit time.Duration, look func(context.Context) (waits string, err error)) error {
-	deadline := time.Now().Add(limit)
-	for {
-		waits, err := look(ctx)
-		switch {
-		case err == nil && waits == "":
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case time.Now().After(deadline) && err != nil:
-			return err
-		case time.Now().After(deadline):
-			return fmt.Errorf("after %v, %s", limit.Round(time.Second), waits)
-		}
-		if err := clock.Sleep(ctx, u.Config.Poll); err != nil {
-			return err
-		}
-	}
 }
 
 // event returns an event about the node.
@@ -212,5 +189,5 @@ func (r *Removal) event(state upgrade.State, message string) store.Event {
 
 // tell stores an event about the next step, and then publishes it.
 func (r *Removal) tell(message string) error {
-	return r.u.announce(r.event(upgrade.Drained, message))
+	return r.live.Announce(r.event(upgrade.Drained, message))
 }

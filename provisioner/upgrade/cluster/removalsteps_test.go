@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -25,7 +26,7 @@ func TestI11TheRemovalOfADeadBoardLeavesItsNeighbourAlone(t *testing.T) {
 		return n, identity.Facts{Serial: "CHASSIS", BoardSerial: "ZM" + number}
 	}
 	dead, facts := board("1")
-	r := &Removal{node: dead, id: "removal", u: &Upgrade{Options: Options{State: state, Publish: func(store.Event) {}}}}
+	r := &Removal{node: dead, id: "removal", live: &live.Cluster{Options: live.Options{State: state, Publish: func(store.Event) {}}}}
 	s := situation{Machine: &observation.Machine{Node: dead, Facts: facts}}
 	if err := r.hold(t.Context(), s); err != nil {
 		t.Fatal(err)

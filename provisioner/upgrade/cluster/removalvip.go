@@ -12,7 +12,7 @@ import (
 // lookAtVIPs asks a member of etcd for its VIPs. The lease of a dead one has ended by itself.
 func (r *Removal) lookAtVIPs(ctx context.Context, s *situation) {
 	if s.alive() && s.Etcd.Member == observation.Yes {
-		s.vips, s.vipErr = r.u.adminOf(r.node).VIPs(ctx, s.Host)
+		s.vips, s.vipErr = r.live.Talos(r.node).VIPs(ctx, s.Host)
 	}
 }
 
@@ -34,7 +34,7 @@ func (s situation) vipStep() string {
 
 // moveVIP only warns if the VIP stays, because a control plane with a broken kubelet must be removable too.
 func (r *Removal) moveVIP(ctx context.Context, s situation) error {
-	err := r.u.moveVIP(ctx, r.u.adminOf(r.node), s.Host)
+	err := r.u.moveVIP(ctx, r.live.Talos(r.node), s.Host)
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}

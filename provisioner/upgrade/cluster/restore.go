@@ -1,261 +1,49 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
-	"github.com/talos-provision/provision/provisioner/internal/restore"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/internal/recovery"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Restore replaces the etcd of a cluster by one with the data of a snapshot. It is no kind of rollout: those keep a
-// healthy cluster up node by node, and a restore needs all control planes to be without data at the same time.
+// Restore replaces the etcd of a cluster by one with the data of a snapshot.
 type Restore struct {
-	request web.RestoreRequest
-	by, id  string
-	u       *Upgrade
-	// record has the flags and the progress. Its Run is empty until the restore has begun.
-	record restore.Record
-	// planes are the control planes as the plan has observed them.
-	planes []plane
-}
-
-// restoreClient has the calls of a restore. talos.Admin implements it.
-type restoreClient interface {
-	clients.Talos
-	snapshotter
-	preflight.VolumeResetter
-	preflight.Recoverer
-	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
-	HostData(ctx context.Context, host string) ([]string, error)
-	EtcdHasData(ctx context.Context, host string) (bool, error)
-	EtcdEmpty(ctx context.Context, host string) (bool, error)
-	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
-	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
-}
-
-func (r *Restore) client(n inventory.Node) restoreClient {
-	client, _ := r.u.adminOf(n).(restoreClient) // NewRestore has checked it
-	return client
+	*recovery.Restore
+	digest string
 }
 
 // NewRestore reads the request. by names the person who asks. The request in the options is ignored.
 func NewRestore(ctx context.Context, o Options, request web.RestoreRequest, by string) (*Restore, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster}
-	r := &Restore{request: request, by: by, id: lifecycle.NewRunID(time.Now()), u: newUpgrade(ctx, o)}
-	nodes := r.u.listed()
-	if len(nodes) == 0 {
-		return nil, web.NotFound("the inventory has no cluster %s", request.Cluster)
-	}
-	if r.client(nodes[0]) == nil {
-		return nil, fmt.Errorf("restore %s: %w", request.Cluster, errors.ErrUnsupported)
-	}
-	return r, r.u.checkAccess()
-}
-
-// RunID identifies the restore in events.
-func (r *Restore) RunID() string { return r.id }
-
-// Follow makes the restore check the newest inventory before each wipe (I18).
-func (r *Restore) Follow(newest func() source.Generation) { r.u.newest = newest }
-
-// The codes of a restore's own refusals.
-const (
-	codeSnapshotUnusable = "snapshot-unusable"
-	codeSnapshotForeign  = "snapshot-foreign"
-	codeQuorum           = "quorum"
-	codeUnfinished       = "restore-unfinished"
-)
-
-// Plan verifies the snapshot and observes the control planes. It changes nothing.
-func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
-	if r.record, err = restore.Load(r.u.State, r.request.Cluster); err != nil {
-		return plan, err
-	}
-	r.mergeFlags()
-	if err := r.u.identify(ctx); err != nil {
-		return plan, err
-	}
-	if r.planes, err = r.survey(ctx); err != nil {
-		return plan, err
-	}
-	plan = web.RestorePlan{Cluster: r.request.Cluster, Continues: r.record.Run, Steps: []string{}}
-	refusals, err := r.refusals(ctx, r.planes)
+	repository, err := o.repository()
 	if err != nil {
-		return plan, err
+		return nil, web.Invalid(err, "")
 	}
-	snapshot, unusable, err := r.verifySnapshot(ctx)
+	restore, err := recovery.New(o.handle(ctx), recovery.Options{
+		Request: request, By: by, Backups: repository,
+		RebootTimeout: o.Config.RebootTimeout, VerifyTimeout: o.Config.VerifyTimeout, Grace: o.Config.Grace,
+	})
 	if err != nil {
-		return plan, err
+		return nil, err
 	}
-	plan.Snapshot, plan.Refusals = snapshot, append(append([]web.Obstacle{}, unusable...), refusals...)
-	r.record.Snapshot, r.record.Approved.Target, r.record.Approved.Machines = snapshot.Location, snapshot.Checksum, nil
-	digest := sha256.New()
-	for _, p := range r.planes {
-		shown := web.RestorePlane{Node: p.Node.Name, State: string(p.state)}
-		var losses []preflight.Loss
-		if r.wipes(p) {
-			losses = preflight.Losses(p.Machine, preflight.Restore)
-			_, _ = fmt.Fprintf(digest, "%q", p.Running.SystemVolume)
-		}
-		for _, loss := range losses {
-			shown.Destroys = append(shown.Destroys, loss.String())
-		}
-		if p.takesPart() {
-			r.record.Approved.Machines = append(r.record.Approved.Machines, approval.Machine{
-				Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{restore.Kind}, Losses: preflight.ForApproval(losses),
-			})
-		}
-		plan.ControlPlanes = append(plan.ControlPlanes, shown)
-		_, _ = fmt.Fprintf(digest, "%q %v %q", shown.Node, p.takesPart(), shown.Destroys)
-	}
-	if len(plan.Refusals) > 0 {
-		return plan, nil
-	}
-	for _, step := range r.steps(ctx) {
-		plan.Steps = append(plan.Steps, step.what)
-	}
-	_, _ = fmt.Fprintf(digest, "%q %q %v", plan.Cluster, snapshot.Checksum, r.record.NoSave)
-	plan.Notes, plan.Digest = r.notes(), hex.EncodeToString(digest.Sum(nil)[:16])
-	return plan, nil
+	return &Restore{restore, request.Digest}, nil
 }
 
-// mergeFlags adds the flags of the request to those of an unfinished restore.
-func (r *Restore) mergeFlags() {
-	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
-	record := &r.record
-	record.Lost, record.Volumes = union(record.Lost, r.request.Lost), union(record.Volumes, preflight.ParseVolumes(r.request.WipeVolumes))
-	record.NoSave = record.NoSave || r.request.NoSave
-	if r.request.AcceptDataLoss {
-		record.Approved.Accepted = []approval.Risk{approval.DataLoss}
-	}
-}
-
-// wipes reports whether a control plane still has the old data.
-func (r *Restore) wipes(p plane) bool { return p.state == planeHasData && r.record.First == "" }
-
-// first returns the control plane that recovers, or the zero plane if none takes part.
-func (r *Restore) first() plane {
-	parts := r.taking()
-	if len(parts) == 0 {
-		return plane{}
-	}
-	return parts[max(slices.IndexFunc(parts, func(p plane) bool { return p.Node.Name == r.record.First }), 0)]
-}
-
-// recovered reports whether an earlier process has restored the snapshot already.
-func (r *Restore) recovered() bool {
-	first := r.first()
-	return first.state == planeHasData && first.Node.Name == r.record.First
-}
-
-func (r *Restore) taking() []plane { return planesThat(r.planes, plane.takesPart) }
-
-func (r *Restore) notes() (notes []string) {
-	if off := planesThat(r.planes, func(p plane) bool { return p.state == planeOff }); len(off) > 0 && len(r.record.Wiped) == 0 {
-		notes = append(notes, "Powered off: "+planeNames(off)+". If the disks are intact, power on instead: etcd may regain its quorum without any loss.")
-	}
-	if slices.ContainsFunc(r.planes, func(p plane) bool { return r.wipes(p) && preflight.EtcdVolume(p.Machine)[0].Name != "ETCD" }) {
-		notes = append(notes, "Without an ETCD partition, Talos can only wipe all of EPHEMERAL, with its images and logs.")
-	}
-	if waiting := planesThat(r.planes, func(p plane) bool { return p.state == planeMaintenance }); len(waiting) > 0 {
-		notes = append(notes, fmt.Sprintf("In maintenance mode: %s. Run `provision install --cluster %s` after the restore.", planeNames(waiting), r.request.Cluster))
-	}
-	return notes
-}
-
-// Run carries out the confirmed plan. makeWay ends other work on the cluster, after everything has been checked (I12).
-// The process may be killed at any moment, and another Restore continues.
+// Run is for callers without a daemon. It plans the restore, and executes it if the plan has the digest of the request.
+// makeWay ends other work on the cluster, after everything has been checked (I12).
 func (r *Restore) Run(ctx context.Context, makeWay func(context.Context, web.RestorePlan) error) error {
-	if err := r.tell(lifecycle.Pending, "verify the snapshot and the control planes again"); err != nil {
-		return err
-	}
 	plan, err := r.Plan(ctx)
 	switch {
 	case err != nil:
 		return err
 	case len(plan.Refusals) > 0:
 		return Refused("refused, and nothing was touched: " + plan.Refusals[0].Text)
-	case plan.Digest != r.request.Digest:
+	case plan.Digest != r.digest:
 		return Refused("the plan has changed since it was confirmed, and nothing was touched: run this again")
 	}
 	if err := makeWay(ctx, plan); err != nil {
 		return err
 	}
-	release, err := runStore{r.u}.claim(ctx, "restore of "+plan.Cluster)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = release(context.WithoutCancel(ctx)) }() // a claim also ends by itself
-	r.record.Run = r.id
-	if err := errors.Join(r.u.noteInstalled(r.id), r.save()); err != nil {
-		return err
-	}
-	for _, step := range r.steps(ctx) {
-		if err := r.tell(step.state, step.what); err != nil {
-			return err
-		}
-		if err := step.do(ctx); err != nil {
-			return r.failed(ctx, fmt.Errorf("%s: %w", step.what, err))
-		}
-	}
-	if err := restore.End(r.u.State, plan.Cluster); err != nil {
-		return err
-	}
-	return r.tell(lifecycle.Ready, "etcd is restored from "+plan.Snapshot.Location)
-}
-
-func (r *Restore) save() error { return r.record.Save(r.u.State, r.request.Cluster) }
-
-func (r *Restore) failed(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	event := r.event(lifecycle.Failed, "the etcd restore failed")
-	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.request.Cluster)
-	return errors.Join(err, r.u.announce(event))
-}
-
-func (r *Restore) event(state lifecycle.State, message string) store.Event {
-	return store.Event{Time: time.Now().UTC(), Run: r.id, Cluster: r.request.Cluster, State: string(state), Message: message}
-}
-
-func (r *Restore) tell(state lifecycle.State, message string) error {
-	return r.u.announce(r.event(state, message))
-}
-
-func obstacle[C ~string](code C, node, text, hint string) web.Obstacle {
-	o := web.Obstacle{Code: string(code), Text: text, Hint: hint}
-	if node != "" {
-		o.Nodes, o.Text = []string{node}, node+": "+text
-	}
-	return o
-}
-
-func planeNames(planes []plane) string {
-	names := make([]string, 0, len(planes))
-	for _, p := range planes {
-		names = append(names, p.Node.Name)
-	}
-	return cmp.Or(strings.Join(names, ", "), "none")
-}
-
-func planesThat(planes []plane, match func(plane) bool) []plane {
-	return slices.DeleteFunc(slices.Clone(planes), func(p plane) bool { return !match(p) })
+	return r.Execute(ctx)
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -18,29 +17,12 @@ type runStore struct{ u *Upgrade }
 
 var _ upgrade.Store = runStore{}
 
-// Lock claims every node of the cluster. This excludes other runs of this process, and other controllers that share the
-// state. No other process can open a state file, because the kernel locks it until this process ends.
+// Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
 	if err := restore.Refuse(s.u.State, cluster); err != nil {
 		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
 	}
-	return s.claim(ctx, s.u.kind().Noun+" of "+cluster)
-}
-
-func (s runStore) claim(ctx context.Context, what string) (func(context.Context) error, error) {
-	members := s.u.members()
-	ids := make([]string, 0, len(members))
-	for _, n := range members {
-		ids = append(ids, n.ID())
-	}
-	claim, err := s.u.State.Claim(ctx, ids, what)
-	if errors.Is(err, store.ErrClaimed) {
-		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return claim.Release, nil
+	return s.u.live.Claim(ctx, s.u.kind().Noun+" of "+cluster)
 }
 
 func (s runStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
@@ -99,13 +81,4 @@ func (s runStore) InstallOrders(context.Context) (map[string]string, error) {
 // NoteInstallOrder replaces the note of a host.
 func (s runStore) NoteInstallOrder(_ context.Context, host, note string) error {
 	return s.u.State.SetMarks(map[string]string{installMark + host: note})
-}
-
-// announce stores an event, and then publishes it.
-func (u *Upgrade) announce(event store.Event) error {
-	if err := u.State.Tell(event); err != nil {
-		return err
-	}
-	u.Publish(event)
-	return nil
 }

@@ -37,12 +37,12 @@ func digestOf(config []byte) string {
 
 // read returns the client for a node at an address, and the node's configs.
 func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin configurer, active, stored []byte, err error) {
-	n, err := c.u.member(name)
+	n, err := c.u.live.Node(name)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	n.IP = host
-	admin, able := c.u.adminOf(n).(configurer)
+	admin, able := c.u.live.Talos(n).(configurer)
 	if !able {
 		return nil, nil, nil, talos.ErrNotSupported
 	}

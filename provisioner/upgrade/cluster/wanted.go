@@ -49,12 +49,13 @@ func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
 // Follow makes the upgrade ask newest for what is wanted, instead of the folder that it was made from. If always is true,
 // it also does so for a stored run that does not say where its target came from.
 func (u *Upgrade) Follow(newest func() source.Generation, always bool) {
-	u.newest, u.follows, u.automatic = newest, always, always
+	u.live.Follow(newest)
+	u.follows, u.automatic = always, always
 }
 
 // wanted returns an error if the newest inventory no longer names the target for a node (I17).
 func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
-	tree, folder := u.newestTree()
+	tree, folder := u.live.NewestTree()
 	nodes := tree.Nodes
 	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Cluster == r.Cluster && n.Name == r.Node })
 	if i < 0 {

@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"cmp"
@@ -54,16 +54,16 @@ func (p plane) absent() bool { return p.state == planeOff || p.state == planeLos
 // survey observes the control planes anew. Only a silent one is worth the wait for its BMC.
 func (r *Restore) survey(ctx context.Context) ([]plane, error) {
 	var targets []observation.Target
-	for _, n := range r.u.listed() {
-		if m := r.u.machineOf(n); m != nil && m.Role != observation.Worker && m.Member() {
+	for _, n := range r.cluster.Nodes() {
+		if m := r.cluster.Machine(n); m != nil && m.Role != observation.Worker && m.Member() {
 			target := observation.Target{Node: n, NoBMC: true, Hosts: []string{m.Host}}
 			if !m.RunsConfig() {
-				target.BMC = r.u.askBMC
+				target.BMC = r.cluster.AskBMC
 			}
 			targets = append(targets, target)
 		}
 	}
-	observer, err := r.u.observer()
+	observer, err := r.cluster.Observer()
 	if err != nil {
 		return nil, err
 	}
@@ -147,14 +147,14 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 	if strange != "" && !slices.Contains(r.record.Lost, strange) {
 		all = append(all, obstacle(preflight.CodeUnreachable, strange, "the cluster lists this control plane, and the inventory does not", fmt.Sprintf("add it to the inventory; or power it off, and name it with --lost %s", strange)))
 	}
-	for _, name := range r.request.Lost {
+	for _, name := range r.Request.Lost {
 		if name != strange && !slices.ContainsFunc(planes, func(p plane) bool { return p.Node.Name == name }) {
-			return nil, web.Invalid(fmt.Errorf("--lost %s: the control planes of %s are %s", name, r.request.Cluster, planeNames(planes)), "")
+			return nil, web.Invalid(fmt.Errorf("--lost %s: the control planes of %s are %s", name, r.Request.Cluster, planeNames(planes)), "")
 		}
 	}
 	if !slices.ContainsFunc(planes, plane.takesPart) {
 		all = append(all, obstacle(preflight.CodeUnreachable, "", "no configured control plane responds",
-			fmt.Sprintf("bring one back; or install them with `provision install --cluster %s`, and then restore with --accept-data-loss --snapshot NAME", r.request.Cluster)))
+			fmt.Sprintf("bring one back; or install them with `provision install --cluster %s`, and then restore with --accept-data-loss --snapshot NAME", r.Request.Cluster)))
 	}
 	leaders := planesThat(planes, func(p plane) bool { return p.quorum && r.wipes(p) })
 	if len(leaders) > 0 && !slices.Contains(r.record.Approved.Accepted, approval.DataLoss) {
@@ -168,7 +168,7 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 }
 
 func (r *Restore) startOver() string {
-	return fmt.Sprintf("start over after `provision cluster restore %s --abandon`", r.request.Cluster)
+	return fmt.Sprintf("start over after `provision cluster restore %s --abandon`", r.Request.Cluster)
 }
 
 func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
@@ -181,7 +181,7 @@ func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
 		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, name))}
 	case p.System != observation.Configured:
 		return nil
-	case slices.Contains(r.request.Lost, name):
+	case slices.Contains(r.Request.Lost, name):
 		return []web.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API responds at "+p.Host, "remove it from --lost")}
 	case r.wipes(p):
 		action = preflight.Restore
@@ -198,11 +198,11 @@ func (r *Restore) consent(planned plane) preflight.Consent {
 }
 
 func (r *Restore) strangeControlPlane(ctx context.Context) (string, error) {
-	observer, err := r.u.observer()
+	observer, err := r.cluster.Observer()
 	if err != nil {
 		return "", err
 	}
-	name, _, _ := strings.Cut(observer.StrangeControlPlane(ctx, r.u.listed()[0]), " ")
+	name, _, _ := strings.Cut(observer.StrangeControlPlane(ctx, r.cluster.Nodes()[0]), " ")
 	return name, ctx.Err()
 }
 

@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"cmp"
@@ -21,16 +21,16 @@ const readTimeout = 20 * time.Minute
 // verifySnapshot reads the whole snapshot, unless it has been restored already.
 func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
 	stored := web.RestoreSnapshot{Location: r.record.Snapshot, Checksum: r.record.Approved.Target}
-	if r.recovered() && cmp.Or(r.request.Snapshot, stored.Location) == stored.Location {
+	if r.recovered() && cmp.Or(r.Request.Snapshot, stored.Location) == stored.Location {
 		return stored, nil, nil
 	}
-	if snapshot, err = r.findSnapshot(ctx, cmp.Or(r.request.Snapshot, stored.Location)); err != nil {
+	if snapshot, err = r.findSnapshot(ctx, cmp.Or(r.Request.Snapshot, stored.Location)); err != nil {
 		return snapshot, nil, err
 	}
 	refuse := func(code string, reason error, hint string) (web.RestoreSnapshot, []web.Obstacle, error) {
 		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
 	}
-	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.request.Cluster)
+	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.Request.Cluster)
 	contents, err := r.readSnapshot(ctx, snapshot.Location, func(from io.Reader) error {
 		_, err := io.Copy(io.Discard, from)
 		return err
@@ -47,8 +47,8 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	if stored.Checksum != "" { // it was proven then, and all control planes may be rebooting now
 		return snapshot, nil, nil
 	}
-	switch err := r.u.ownsSnapshot(ctx, contents); {
-	case errors.Is(err, errForeignSnapshot):
+	switch err := backup.CheckOwner(ctx, r.cluster, contents); {
+	case errors.Is(err, backup.ErrForeign):
 		return refuse(codeSnapshotForeign, err, another)
 	case err != nil:
 		return refuse(codeSnapshotForeign, err, "bring a control plane back, so that the snapshot can be compared with it")
@@ -58,13 +58,10 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 
 // findSnapshot prefers the backups to a file, because they say when a snapshot was taken.
 func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSnapshot, error) {
-	repository, err := r.u.backups(ctx)
 	var found backup.Snapshot
-	switch {
-	case err == nil && repository == nil:
-		err = fmt.Errorf("%w: provision.yaml has neither backup nor upgrade.snapshots", backup.ErrNotFound)
-	case err == nil:
-		found, err = repository.Find(ctx, name)
+	err := fmt.Errorf("%w: provision.yaml has neither backup nor upgrade.snapshots", backup.ErrNotFound)
+	if r.Backups != nil {
+		found, err = r.Backups.Find(ctx, name)
 	}
 	switch {
 	case err == nil:
@@ -72,7 +69,7 @@ func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSna
 	case filepath.IsAbs(name):
 		return web.RestoreSnapshot{Location: name}, nil
 	case errors.Is(err, backup.ErrNotFound):
-		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.request.Cluster))
+		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.Request.Cluster))
 	}
 	return web.RestoreSnapshot{}, err
 }
@@ -95,11 +92,7 @@ func (r *Restore) readSnapshot(ctx context.Context, location string, use func(io
 
 func (r *Restore) openSnapshot(ctx context.Context, location string) (io.Reader, io.Closer, error) {
 	if !filepath.IsAbs(location) {
-		repository, err := r.u.backups(ctx)
-		if err != nil {
-			return nil, nil, err
-		}
-		plain, err := repository.Open(ctx, location, string(r.request.Identities)) // findSnapshot has found it there
+		plain, err := r.Backups.Open(ctx, location, string(r.Request.Identities)) // findSnapshot has found it there
 		return plain, plain, err
 	}
 	if info, err := os.Stat(location); err != nil || !info.Mode().IsRegular() {
@@ -109,7 +102,7 @@ func (r *Restore) openSnapshot(ctx context.Context, location string) (io.Reader,
 	if err != nil {
 		return nil, nil, err
 	}
-	plain, err := backup.Decrypt(file, string(r.request.Identities))
+	plain, err := backup.Decrypt(file, string(r.Request.Identities))
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}
@@ -117,10 +110,9 @@ func (r *Restore) openSnapshot(ctx context.Context, location string) (io.Reader,
 }
 
 // remains returns where the old databases are saved. Without backups, that is a folder beside the snapshot's file.
-func (r *Restore) remains(ctx context.Context) (*backup.Repository, error) {
-	repository, err := r.u.backups(ctx)
-	if err != nil || repository != nil {
-		return repository, err
+func (r *Restore) remains() (*backup.Repository, error) {
+	if r.Backups != nil {
+		return r.Backups, nil
 	}
-	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.request.Cluster)
+	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.Request.Cluster)
 }

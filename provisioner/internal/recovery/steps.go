@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
@@ -31,11 +32,11 @@ type restoreStep struct {
 }
 
 // steps returns the steps that are left.
-func (r *Restore) steps(ctx context.Context) (steps []restoreStep) {
+func (r *Restore) steps() (steps []restoreStep) {
 	absent, old := planesThat(r.planes, plane.absent), planesThat(r.planes, r.wipes)
 	unsaved := planesThat(old, func(p plane) bool { return r.record.Saved[p.Node.Name] == "" })
 	to := "the backups"
-	if repository, err := r.remains(ctx); err == nil {
+	if repository, err := r.remains(); err == nil {
 		to = repository.Location()
 	}
 	all, first := r.taking(), r.first().Node.Name
@@ -62,7 +63,7 @@ func (r *Restore) steps(ctx context.Context) (steps []restoreStep) {
 func (r *Restore) holdAbsent(context.Context) error {
 	for _, p := range planesThat(r.planes, func(p plane) bool { return p.absent() && p.Known.Hold == nil }) {
 		reason := fmt.Sprintf("it may have etcd data from before the restore %s: keep it off until `provision install --cluster %s --node %[3]s --reinstall %[3]s`", r.id, p.Node.Cluster, p.Node.Name)
-		if err := machines.Hold(r.u.State, p.Node, store.Hold{By: r.by, Since: time.Now().UTC(), Reason: reason}); err != nil {
+		if err := machines.Hold(r.cluster.State, p.Node, store.Hold{By: r.By, Since: time.Now().UTC(), Reason: reason}); err != nil {
 			return err
 		}
 	}
@@ -71,7 +72,7 @@ func (r *Restore) holdAbsent(context.Context) error {
 
 // saveRemains stores each database in the format of a snapshot, so that another restore can go back to it.
 func (r *Restore) saveRemains(ctx context.Context) error {
-	repository, err := r.remains(ctx)
+	repository, err := r.remains()
 	if err != nil {
 		return err
 	}
@@ -156,22 +157,22 @@ func (r *Restore) permit(ctx context.Context, p plane, action preflight.Action, 
 	return permit, nil
 }
 
+// newestNodes does not reload the handle, whose members must stay those of the plan.
 func (r *Restore) newestNodes(ctx context.Context) []inventory.Node {
-	if r.u.newest != nil {
-		return r.u.newest().Tree.Nodes
+	current := r.cluster
+	if !current.Follows() {
+		current = live.New(ctx, current.Options)
+		current.Reload(ctx)
 	}
-	if tree, findings, err := inventory.Load(r.u.Inventory); err == nil && !findings.HasErrors() {
-		return tree.Nodes
-	}
-	r.u.Log.WarnContext(ctx, "the inventory cannot be read now, so its last version is used", "inventory", r.u.Inventory)
-	return r.u.Tree.Nodes
+	tree, _ := current.NewestTree()
+	return tree.Nodes
 }
 
 // awaitEach waits until no control plane of the restore has anything to wait for, and reports each change of that.
 func (r *Restore) awaitEach(ctx context.Context, limit time.Duration, state lifecycle.State, look func(context.Context, plane, talos.Running) (waits string)) error {
 	var told string
 	var fatal error
-	late := r.u.await(ctx, limit, func(ctx context.Context) (string, error) {
+	late := r.cluster.Await(ctx, limit, func(ctx context.Context) (string, error) {
 		var all []string
 		for _, p := range r.taking() {
 			waits, running := "does not respond", r.client(p.Node).Inspect(ctx, p.Host)
@@ -221,7 +222,7 @@ func (r *Restore) awaitEmpty(ctx context.Context) error {
 // awaitReboots returns the control planes that have data when all are up.
 func (r *Restore) awaitReboots(ctx context.Context) ([]plane, error) {
 	filled := map[string]bool{}
-	err := r.awaitEach(ctx, r.u.Config.RebootTimeout, lifecycle.Rebooting, func(ctx context.Context, p plane, running talos.Running) string {
+	err := r.awaitEach(ctx, r.RebootTimeout, lifecycle.Rebooting, func(ctx context.Context, p plane, running talos.Running) string {
 		client := r.client(p.Node)
 		if goesDown(running) || running.BootID == "" || r.wipes(p) && running.BootID == r.record.Wiped[p.Node.Name] {
 			return "has not rebooted yet"
@@ -242,7 +243,7 @@ func (r *Restore) recoverFirst(ctx context.Context) error {
 	first := r.first()
 	client := r.client(first.Node)
 	// Talos answers the order before it restores. A second upload would truncate the file that it is reading.
-	if grace := time.Until(r.record.Recovered.Add(r.u.Config.Grace)); grace > 0 && r.u.await(ctx, grace, func(ctx context.Context) (string, error) {
+	if grace := time.Until(r.record.Recovered.Add(r.Grace)); grace > 0 && r.cluster.Await(ctx, grace, func(ctx context.Context) (string, error) {
 		has, err := client.EtcdHasData(ctx, first.Host)
 		return map[bool]string{false: "etcd has no data"}[has], err
 	}) == nil {
@@ -290,7 +291,7 @@ func (r *Restore) permitRecovery(ctx context.Context, name string) (preflight.Pe
 // awaitMembers also waits until each member follows the same leader.
 func (r *Restore) awaitMembers(ctx context.Context) error {
 	first := r.first()
-	err := r.awaitEach(ctx, r.u.Config.RebootTimeout, lifecycle.Verifying, func(ctx context.Context, p plane, running talos.Running) string {
+	err := r.awaitEach(ctx, r.RebootTimeout, lifecycle.Verifying, func(ctx context.Context, p plane, running talos.Running) string {
 		if len(running.Crashes) > 0 && running.Crashes[0].Service == "etcd" {
 			return "cannot start etcd: " + running.Crashes[0].Message
 		}
@@ -315,7 +316,7 @@ func (r *Restore) awaitMembers(ctx context.Context) error {
 
 // awaitKubernetes does not wait for Ready, which depends on the CNI and on what the snapshot has of it.
 func (r *Restore) awaitKubernetes(ctx context.Context) error {
-	return r.awaitEach(ctx, r.u.Config.VerifyTimeout, lifecycle.Verifying, func(_ context.Context, _ plane, running talos.Running) string {
+	return r.awaitEach(ctx, r.VerifyTimeout, lifecycle.Verifying, func(_ context.Context, _ plane, running talos.Running) string {
 		switch {
 		case !running.KubeletUp, running.Err != nil, len(running.UnreadyPods) > 0:
 			return "has static pods that are not ready"

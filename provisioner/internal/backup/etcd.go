@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
+	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
+)
+
+// verifyTimeout limits the download of a snapshot.
+const verifyTimeout = 15 * time.Minute
+
+// Etcd takes and verifies the snapshots of a running cluster. It asks no BMC.
+type Etcd struct {
+	Cluster    *live.Cluster
+	Repository *Repository
+}
+
+// Snapshotter is a client that can copy etcd. talos.Admin implements it.
+type Snapshotter interface {
+	EtcdSnapshot(ctx context.Context, host string, to io.Writer) error
+}
+
+// Take stores a snapshot of a member that has a leader. Any other may be stale, and must not displace a good one.
+func (e Etcd) Take(ctx context.Context) (Saved, error) {
+	c := e.Cluster
+	if !slices.ContainsFunc(c.Nodes(), func(n inventory.Node) bool { access, err := c.Access(n); return access != nil || err != nil }) {
+		return Saved{}, fmt.Errorf("%w, or the inventory has neither talosconfig nor secretsBundle for it", ErrNoCluster)
+	}
+	if err := c.Identify(ctx, live.NoBMC); err != nil {
+		return Saved{}, err
+	}
+	if !c.AnyInstalled() {
+		return Saved{}, fmt.Errorf("%w, or none of its nodes responds", ErrNoCluster)
+	}
+	return e.saveSnapshot(ctx, func(n inventory.Node) (uint64, error) {
+		if _, err := c.Access(n); err != nil {
+			return 0, err
+		}
+		status, err := c.Talos(n).EtcdStatus(ctx, n.IP)
+		if err == nil && (status.Leader == 0 || status.Learner) {
+			err = errors.New("its etcd member is not part of a quorum")
+		}
+		return status.RaftIndex, err
+	})
+}
+
+// TakeBeforeRollout accepts a member without a quorum, because the rollout may be the repair. The rollout has identified the
+// members already.
+func (e Etcd) TakeBeforeRollout(ctx context.Context) (Saved, error) {
+	return e.saveSnapshot(ctx, func(n inventory.Node) (uint64, error) {
+		status, _ := e.Cluster.Talos(n).EtcdStatus(ctx, n.IP) // the snapshot gives the same error
+		if status.Leader == 0 {
+			return 0, nil // its index may be behind that of the last snapshot
+		}
+		return status.RaftIndex, nil
+	})
+}
+
+// saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the Raft index of a
+// node's member, or why it must not be the source.
+func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (uint64, error)) (Saved, error) {
+	if err := restore.Refuse(e.Cluster.State, e.Cluster.Name); err != nil { // etcd may be empty or half recovered
+		return Saved{}, err
+	}
+	failures := []error{errors.New("no control plane returned a snapshot")}
+	for _, n := range e.Cluster.LikelyControlPlanes() {
+		client, ok := e.Cluster.Talos(n).(Snapshotter)
+		if !ok {
+			continue
+		}
+		var saved Saved
+		raftIndex, err := admit(n)
+		if err == nil {
+			saved, err = e.Repository.Save(ctx, raftIndex, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
+		}
+		if err == nil || errors.Is(err, ErrStorage) || ctx.Err() != nil {
+			return saved, err
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
+	}
+	return Saved{}, errors.Join(failures...)
+}
+
+// Verified is an intact snapshot.
+type Verified struct {
+	Snapshot
+	// Sum is etcd's checksum.
+	Sum string
+	// OwnerChecked is false if no control plane could confirm that it is the cluster's.
+	OwnerChecked bool
+}
+
+// Verify reads a whole snapshot, and checks its encryption, etcd's checksum, and that it is this cluster's. name and identities
+// are those of Repository.Open.
+func (e Etcd) Verify(ctx context.Context, name, identities string) (Verified, error) {
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	defer cancel()
+	s, err := e.Repository.Find(ctx, name)
+	if err != nil {
+		return Verified{}, err
+	}
+	stream, err := e.Repository.Open(ctx, s.Name, identities)
+	if err != nil {
+		return Verified{}, err
+	}
+	defer func() { _ = stream.Close() }()
+	contents, err := etcdsnapshot.Inspect(stream)
+	if err != nil {
+		return Verified{}, fmt.Errorf("%s cannot be restored: %w", s.Location, err)
+	}
+	if err := e.Cluster.Identify(ctx, live.NoBMC); err != nil {
+		return Verified{}, err
+	}
+	err = CheckOwner(ctx, e.Cluster, contents)
+	if err != nil && !errors.Is(err, ErrOwnerUnchecked) {
+		return Verified{}, fmt.Errorf("%s is intact, but %w", s.Location, err)
+	}
+	return Verified{Snapshot: s, Sum: contents.Sum, OwnerChecked: err == nil}, nil
+}

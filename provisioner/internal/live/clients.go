@@ -1,0 +1,93 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+const probeTimeout = 5 * time.Second
+
+func (c *Cluster) networkClients() clients.Set {
+	return clients.Set{
+		Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return c.Dial(ctx, n) },
+		Talos: func(n inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+			access, _ := c.Access(n) // without a talosconfig, each call fails
+			return talos.Admin{Access: access, Timeout: c.CallTimeout, Confirm: confirm}
+		},
+		Observer: func() *observation.Observer {
+			return &observation.Observer{
+				Probe: talos.Prober{Timeout: min(c.CallTimeout, probeTimeout)}.Probe,
+				Admin: observation.Admins(c.Access, c.CallTimeout), Config: observation.Configs(machineconfig.Source{Inventory: c.Inventory}),
+			}
+		},
+	}
+}
+
+// CheckAccess returns an error if the inventory has no usable talosconfig for one of the nodes.
+func (c *Cluster) CheckAccess(nodes ...inventory.Node) error {
+	for _, n := range nodes {
+		switch access, err := c.Access(n); {
+		case err != nil:
+			return err
+		case access == nil:
+			return fmt.Errorf("the inventory has no Talos API credentials for %s: set talosconfig in the cluster's _defaults.yaml", n.ID())
+		}
+	}
+	return nil
+}
+
+// Talos returns the client for a node. Before a call changes the node, its machine must prove its identity over the same
+// connection (I5). Without a talosconfig, each call fails.
+func (c *Cluster) Talos(n inventory.Node) clients.Talos {
+	return c.Clients.Talos(n, func(facts identity.Facts) error { return c.ConfirmMachine(n, facts) })
+}
+
+// BMCs opens the BMCs of the nodes.
+func (c *Cluster) BMCs() power.BMCs { return power.BMCs{Fleet: c.Fleet, Dial: c.Clients.Dial} }
+
+// Kubeconfig returns the file of --kubeconfig, or a kubeconfig from a control plane. It is a secret, and is never stored (I9).
+func (c *Cluster) Kubeconfig(ctx context.Context) ([]byte, error) {
+	if c.KubeconfigFile != "" {
+		kubeconfig, err := os.ReadFile(c.KubeconfigFile)
+		if err != nil {
+			return nil, fmt.Errorf("read --kubeconfig: %w", err)
+		}
+		return kubeconfig, nil
+	}
+	var failures []error
+	for _, n := range c.LikelyControlPlanes() {
+		if _, err := c.Access(n); err != nil {
+			return nil, err
+		}
+		kubeconfig, err := c.Talos(n).Kubeconfig(ctx, n.IP)
+		if err == nil {
+			return kubeconfig, kubernetes.SelfContained(kubeconfig)
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
+	}
+	return nil, fmt.Errorf("no control plane node returned a kubeconfig: %w", errors.Join(failures...))
+}
+
+// Kubernetes returns a new client for the endpoint of Kubeconfig.
+func (c *Cluster) Kubernetes(ctx context.Context) (*kubernetes.Cluster, error) {
+	kubeconfig, err := c.Kubeconfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return kubernetes.Connect(kubeconfig, c.CallTimeout)
+}

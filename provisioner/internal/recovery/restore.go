@@ -1,0 +1,269 @@
+// Package recovery restores the etcd of a cluster from a snapshot.
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Options configure a Restore.
+type Options struct {
+	Request web.RestoreRequest
+	// By names the operator.
+	By string
+	// Backups is nil if none are configured.
+	Backups *backup.Repository
+	// The timeouts are those of the section upgrade of provision.yaml.
+	RebootTimeout, VerifyTimeout, Grace time.Duration
+}
+
+// Restore replaces the etcd of a cluster by one with the data of a snapshot. It is no kind of rollout: those keep a
+// healthy cluster up node by node, and a restore needs all control planes to be without data at the same time.
+type Restore struct {
+	Options
+	id      string
+	cluster *live.Cluster
+	// record has the flags and the progress. Its Run is empty until the restore has begun.
+	record restore.Record
+	// planes are the control planes as the plan has observed them.
+	planes []plane
+	// planned is true if that plan had no refusal.
+	planned bool
+}
+
+// restoreClient has the calls of a restore. talos.Admin implements it.
+type restoreClient interface {
+	clients.Talos
+	backup.Snapshotter
+	preflight.VolumeResetter
+	preflight.Recoverer
+	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
+	HostData(ctx context.Context, host string) ([]string, error)
+	EtcdHasData(ctx context.Context, host string) (bool, error)
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
+	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
+	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
+}
+
+func (r *Restore) client(n inventory.Node) restoreClient {
+	client, _ := r.cluster.Talos(n).(restoreClient) // New has checked it
+	return client
+}
+
+// New checks the request against the inventory. It contacts nothing.
+func New(cluster *live.Cluster, o Options) (*Restore, error) {
+	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster}
+	nodes := cluster.Nodes()
+	if len(nodes) == 0 {
+		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
+	}
+	if r.client(nodes[0]) == nil {
+		return nil, fmt.Errorf("restore %s: %w", cluster.Name, errors.ErrUnsupported)
+	}
+	if err := cluster.CheckAccess(nodes...); err != nil {
+		return nil, web.Invalid(err, "")
+	}
+	return r, nil
+}
+
+// RunID identifies the restore in events.
+func (r *Restore) RunID() string { return r.id }
+
+// Follow makes the restore check the newest inventory before each wipe (I18).
+func (r *Restore) Follow(newest func() source.Generation) { r.cluster.Follow(newest) }
+
+// The codes of a restore's own refusals.
+const (
+	codeSnapshotUnusable = "snapshot-unusable"
+	codeSnapshotForeign  = "snapshot-foreign"
+	codeQuorum           = "quorum"
+	codeUnfinished       = "restore-unfinished"
+)
+
+// Plan verifies the snapshot and observes the control planes. It changes nothing.
+func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
+	r.planned = false
+	if r.record, err = restore.Load(r.cluster.State, r.Request.Cluster); err != nil {
+		return plan, err
+	}
+	r.mergeFlags()
+	if err := r.cluster.Identify(ctx, nil); err != nil {
+		return plan, err
+	}
+	if r.planes, err = r.survey(ctx); err != nil {
+		return plan, err
+	}
+	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Steps: []string{}}
+	refusals, err := r.refusals(ctx, r.planes)
+	if err != nil {
+		return plan, err
+	}
+	snapshot, unusable, err := r.verifySnapshot(ctx)
+	if err != nil {
+		return plan, err
+	}
+	plan.Snapshot, plan.Refusals = snapshot, append(append([]web.Obstacle{}, unusable...), refusals...)
+	r.record.Snapshot, r.record.Approved.Target, r.record.Approved.Machines = snapshot.Location, snapshot.Checksum, nil
+	digest := sha256.New()
+	for _, p := range r.planes {
+		shown := web.RestorePlane{Node: p.Node.Name, State: string(p.state)}
+		var losses []preflight.Loss
+		if r.wipes(p) {
+			losses = preflight.Losses(p.Machine, preflight.Restore)
+			_, _ = fmt.Fprintf(digest, "%q", p.Running.SystemVolume)
+		}
+		for _, loss := range losses {
+			shown.Destroys = append(shown.Destroys, loss.String())
+		}
+		if p.takesPart() {
+			r.record.Approved.Machines = append(r.record.Approved.Machines, approval.Machine{
+				Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{restore.Kind}, Losses: preflight.ForApproval(losses),
+			})
+		}
+		plan.ControlPlanes = append(plan.ControlPlanes, shown)
+		_, _ = fmt.Fprintf(digest, "%q %v %q", shown.Node, p.takesPart(), shown.Destroys)
+	}
+	if len(plan.Refusals) > 0 {
+		return plan, nil
+	}
+	for _, step := range r.steps() {
+		plan.Steps = append(plan.Steps, step.what)
+	}
+	_, _ = fmt.Fprintf(digest, "%q %q %v", plan.Cluster, snapshot.Checksum, r.record.NoSave)
+	plan.Notes, plan.Digest = r.notes(), hex.EncodeToString(digest.Sum(nil)[:16])
+	r.planned = true
+	return plan, nil
+}
+
+// mergeFlags adds the flags of the request to those of an unfinished restore.
+func (r *Restore) mergeFlags() {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	record := &r.record
+	record.Lost, record.Volumes = union(record.Lost, r.Request.Lost), union(record.Volumes, preflight.ParseVolumes(r.Request.WipeVolumes))
+	record.NoSave = record.NoSave || r.Request.NoSave
+	if r.Request.AcceptDataLoss {
+		record.Approved.Accepted = []approval.Risk{approval.DataLoss}
+	}
+}
+
+// wipes reports whether a control plane still has the old data.
+func (r *Restore) wipes(p plane) bool { return p.state == planeHasData && r.record.First == "" }
+
+// first returns the control plane that recovers, or the zero plane if none takes part.
+func (r *Restore) first() plane {
+	parts := r.taking()
+	if len(parts) == 0 {
+		return plane{}
+	}
+	return parts[max(slices.IndexFunc(parts, func(p plane) bool { return p.Node.Name == r.record.First }), 0)]
+}
+
+// recovered reports whether an earlier process has restored the snapshot already.
+func (r *Restore) recovered() bool {
+	first := r.first()
+	return first.state == planeHasData && first.Node.Name == r.record.First
+}
+
+func (r *Restore) taking() []plane { return planesThat(r.planes, plane.takesPart) }
+
+func (r *Restore) notes() (notes []string) {
+	if off := planesThat(r.planes, func(p plane) bool { return p.state == planeOff }); len(off) > 0 && len(r.record.Wiped) == 0 {
+		notes = append(notes, "Powered off: "+planeNames(off)+". If the disks are intact, power on instead: etcd may regain its quorum without any loss.")
+	}
+	if slices.ContainsFunc(r.planes, func(p plane) bool { return r.wipes(p) && preflight.EtcdVolume(p.Machine)[0].Name != "ETCD" }) {
+		notes = append(notes, "Without an ETCD partition, Talos can only wipe all of EPHEMERAL, with its images and logs.")
+	}
+	if waiting := planesThat(r.planes, func(p plane) bool { return p.state == planeMaintenance }); len(waiting) > 0 {
+		notes = append(notes, fmt.Sprintf("In maintenance mode: %s. Run `provision install --cluster %s` after the restore.", planeNames(waiting), r.Request.Cluster))
+	}
+	return notes
+}
+
+// Execute carries out the last result of Plan, which the caller has found to be the confirmed one. The process may be killed at
+// any moment, and another Restore continues.
+func (r *Restore) Execute(ctx context.Context) error {
+	if !r.planned {
+		return live.Refused("the restore has no plan that allows it, and nothing was touched")
+	}
+	release, err := r.cluster.Claim(ctx, "restore of "+r.cluster.Name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = release(context.WithoutCancel(ctx)) }() // a claim also ends by itself
+	r.record.Run = r.id
+	if err := errors.Join(r.cluster.NoteInstalled(r.id), r.save()); err != nil {
+		return err
+	}
+	for _, step := range r.steps() {
+		if err := r.tell(step.state, step.what); err != nil {
+			return err
+		}
+		if err := step.do(ctx); err != nil {
+			return r.failed(ctx, fmt.Errorf("%s: %w", step.what, err))
+		}
+	}
+	if err := restore.End(r.cluster.State, r.cluster.Name); err != nil {
+		return err
+	}
+	return r.tell(lifecycle.Ready, "etcd is restored from "+r.record.Snapshot)
+}
+
+func (r *Restore) save() error { return r.record.Save(r.cluster.State, r.Request.Cluster) }
+
+func (r *Restore) failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	event := r.event(lifecycle.Failed, "the etcd restore failed")
+	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.Request.Cluster)
+	return errors.Join(err, r.cluster.Announce(event))
+}
+
+func (r *Restore) event(state lifecycle.State, message string) store.Event {
+	return store.Event{Time: time.Now().UTC(), Run: r.id, Cluster: r.Request.Cluster, State: string(state), Message: message}
+}
+
+func (r *Restore) tell(state lifecycle.State, message string) error {
+	return r.cluster.Announce(r.event(state, message))
+}
+
+func obstacle[C ~string](code C, node, text, hint string) web.Obstacle {
+	o := web.Obstacle{Code: string(code), Text: text, Hint: hint}
+	if node != "" {
+		o.Nodes, o.Text = []string{node}, node+": "+text
+	}
+	return o
+}
+
+func planeNames(planes []plane) string {
+	names := make([]string, 0, len(planes))
+	for _, p := range planes {
+		names = append(names, p.Node.Name)
+	}
+	return cmp.Or(strings.Join(names, ", "), "none")
+}
+
+func planesThat(planes []plane, match func(plane) bool) []plane {
+	return slices.DeleteFunc(slices.Clone(planes), func(p plane) bool { return !match(p) })
+}
