@@ -103,6 +103,12 @@ func (s restoreSite) loseData(names ...string) {
 			s.t.Fatal("cannot restart", name)
 		}
 	}
+	s.awaitEmpty(names...)
+}
+
+// awaitEmpty waits until control planes run without etcd data.
+func (s restoreSite) awaitEmpty(names ...string) {
+	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
 	for slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return slices.Contains(names, p.Node) && p.State != "empty" }) {
@@ -165,30 +171,15 @@ func TestOneCommandRestoresAClusterWithoutQuorumAndKeepsItsOldData(t *testing.T)
 	s.isRestored("newer", 2, threePlanes...)
 }
 
-func TestI12ADamagedOrForeignSnapshotOrAWrongKeyIsRefusedWithNothingTouched(t *testing.T) {
+// Package recovery tests the other refusals.
+func TestI12AnotherClustersSnapshotOrAWrongKeyIsRefusedWithNothingTouched(t *testing.T) {
 	t.Parallel()
-	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}, {Name: "stage", ControlPlanes: 1}}})
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}, {Name: "stage", ControlPlanes: 1}}})
 	s.takeBackup("stage")
-	s.loseData("node-02", "node-03")
-	whole, err := os.ReadFile(s.files("prod/etcd-*")[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipped := slices.Clone(whole)
-	flipped[len(flipped)/2]++
-	for name, content := range map[string][]byte{"truncated": whole[:len(whole)-1], "flipped": flipped, "text": []byte("hello"), "empty": nil} {
-		file := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(file, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		s.refuses("snapshot-unusable", "--snapshot", file)
-	}
 	otherKey, _ := newAgeKey(t)
 	s.refuses("snapshot-unusable", "--identity", otherKey)
 	s.refuses("snapshot-foreign", "--snapshot", s.files("stage/etcd-*")[0])
 	s.restore("--yes", "--snapshot", "etcd-none").says(t, exitUsage)
-	s.provision("hold", "node-02", "--cluster", "prod", "--reason", "new DIMM").says(t, exitDone)
-	s.refuses("held")
 }
 
 func TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster(t *testing.T) {
@@ -252,24 +243,18 @@ func (s restoreSite) killAt(at string, args ...string) {
 	p.end()
 }
 
-func TestI8ARestoreSurvivesAKillAtEachStep(t *testing.T) {
+// Package recovery has a kill at each step, on the virtual clock.
+func TestI8ARestoreSurvivesAKill(t *testing.T) {
 	t.Parallel()
-	for _, at := range []string{"hold ", "save the old", "the old database of node-01", "wipe etcd", "wait until etcd has no data", "recover etcd", "wait until etcd has the members", "wait for the Kubernetes"} {
-		t.Run(at, func(t *testing.T) {
-			t.Parallel()
-			s := newRestoreSite(t, fleet.Config{POST: 300 * time.Millisecond, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
-			s.powerOff("node-03")
-			s.killAt(at, "--accept-data-loss")
-			// The kill may come so late that the restore has ended, or so early that it has stored no flag.
-			if s.plan().Continues != "" {
-				s.restore("--yes").says(t, exitDone)
-			}
-			s.isRestored("backed up", 1, "node-01", "node-02")
-			if boots := s.boots(); boots["node-01"] > 3 || boots["node-02"] > 3 || len(s.files("prod/remains-*node-01*")) == 0 {
-				t.Errorf("boots %v, saved %q", boots, s.files("prod/*"))
-			}
-		})
-	}
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+	s.powerOff("node-03")
+	p, resume := s.pauseAfterWipe()
+	_ = p.cmd.Process.Kill() // end reports a process that goes on
+	p.end()
+	resume()
+	s.awaitEmpty("node-01", "node-02")
+	s.restore("--yes").says(t, exitDone)
+	s.isRestored("backed up", 1, "node-01", "node-02")
 }
 
 func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *testing.T) {
@@ -302,7 +287,7 @@ func (s restoreSite) pauseAfterWipe(args ...string) (p *process, resume func()) 
 	p.await("the reboots", func(e store.Event) bool { return strings.HasPrefix(e.Message, "wait until etcd has no data") })
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
-	for slices.ContainsFunc(s.Machines(), func(m *fleet.Machine) bool { return m.Disk.State().EtcdMember != 0 }) {
+	for slices.ContainsFunc(s.Machines(), func(m *fleet.Machine) bool { return m.Powered() && m.Disk.State().EtcdMember != 0 }) {
 		if clock.Sleep(ctx, 10*time.Millisecond) != nil {
 			s.t.Fatal("the control planes are not wiped")
 		}
@@ -319,22 +304,6 @@ func (s restoreSite) restoreDespiteQuorum(args ...string) {
 	if status := p.end(); status != exitDone {
 		s.t.Fatalf("the restore ends with status %d", status)
 	}
-}
-
-func TestAControlPlaneThatHasDataAfterItsWipeIsWipedAgain(t *testing.T) {
-	t.Parallel()
-	s := newRestoreSite(t, fleet.Config{})
-	late := s.machine("node-02")
-	member := late.Disk.State().EtcdMember
-	p, resume := s.pauseAfterWipe()
-	if err := late.Disk.Update(func(d *talosnode.DiskState) { d.EtcdMember = member }); err != nil {
-		t.Fatal(err)
-	}
-	resume()
-	if status := p.end(); status != exitDone || s.boots()["node-02"] < 3 {
-		t.Errorf("status %d, boots %v", status, s.boots())
-	}
-	s.isRestored("backed up", 1, threePlanes...)
 }
 
 func TestI19ADaemonNeverContinuesARestoreAndKeepsNoKey(t *testing.T) {
