@@ -145,7 +145,7 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 	if r.Reinstall && !p.Reinstall && step(r.Step) == stepPoweringOff && p.installedBy != "" && switchedOff(m) {
 		return p.refuseLeftOff(r)
 	}
-	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, strings.TrimPrefix(r.Message, goesOn))
+	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, r.Message)
 	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
 	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
 		action, consent := preflight.Install, c.consentOf(p, request)

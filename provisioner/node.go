@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
 
@@ -169,9 +168,6 @@ func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
 	return old.Run == r.ID, nil
 }
 
-// goesOn begins the message of a node whose run is continued.
-const goesOn = "run resumed: "
-
 // storePlanned stores the plan's decision for the node, before any node is touched.
 func (n *node) storePlanned(p PlanNode) error {
 	n.notePlan(p)
@@ -185,7 +181,7 @@ func (n *node) storePlanned(p PlanNode) error {
 	case ActionHold, ActionFail:
 		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
 	case ActionResume:
-		return n.update(func(r *store.Node) { r.Message = goesOn + strings.TrimPrefix(r.Message, goesOn) })
+		return n.commit(func(*store.Node) {}, "run resumed: ")
 	case ActionInstall:
 		// Another controller may have installed it since the plan was made, also under another name
 		// (I11).
@@ -302,7 +298,10 @@ func (n *node) giveUp(f *Failure) error {
 }
 
 // update changes the record, stores it with an event, and publishes the event.
-func (n *node) update(change func(*store.Node)) error {
+func (n *node) update(change func(*store.Node)) error { return n.commit(change, "") }
+
+// commit is update with a prefix for the message of the event.
+func (n *node) commit(change func(*store.Node), prefix string) error {
 	before := n.snapshot()
 	record := before
 	record.Error, record.Hint, record.Cause, record.Progress = "", "", "", nil
@@ -320,7 +319,7 @@ func (n *node) update(change func(*store.Node)) error {
 	}
 	event := store.Event{
 		Time: now.UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name,
-		State: record.State, Previous: before.State, Message: record.Message, Error: record.Error, Hint: record.Hint, Cause: record.Cause,
+		State: record.State, Previous: before.State, Message: prefix + record.Message, Error: record.Error, Hint: record.Hint, Cause: record.Cause,
 		Progress: record.Progress, NeedsPerson: AsksPerson(record),
 	}
 	return lifecycle.Commit(event,

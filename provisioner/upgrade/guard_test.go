@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
@@ -142,8 +142,13 @@ var troubles = []trouble{
 // changes are the calls that change a node.
 var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send"}
 
-// startsTurn reports whether a record is the first of a task. Its state does not tell, because a retry is Gated too.
-func startsTurn(r upgrade.Record) bool { return strings.HasPrefix(r.Message, "starting: ") }
+// startsTurn reports whether an event is the first of a task. Its state alone does not tell, because a retry is Gated too.
+func startsTurn(e store.Event) bool {
+	return e.State == string(upgrade.Gated) && e.Previous == string(upgrade.Pending)
+}
+
+// lastEvent returns the event of the record that onRecord has just got.
+func (w *world) lastEvent() store.Event { return w.events[len(w.events)-1] }
 
 // I17: each trouble begins at each step of each kind. make chaos tries all steps, and the default every fifth one.
 func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
@@ -185,8 +190,8 @@ func try(t *testing.T, k kind, tr trouble, step int) (reached bool) {
 		return true
 	})
 	err := r.roll(k)
-	if !reached && k.removes == "" && r.turn == 0 {
-		t.Fatal("startsTurn has recognised no record of a whole rollout")
+	if !reached && r.turn == 0 {
+		t.Fatal("startsTurn has recognised no event of a whole rollout")
 	}
 	where := fmt.Sprintf("after %s %s %s %q", at.Node, at.Component, at.State, at.Step)
 	for _, c := range r.late {
@@ -215,7 +220,7 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 		}
 	}
 	r.onRecord = func(record upgrade.Record) {
-		if r.current = record; startsTurn(record) {
+		if r.current = record; startsTurn(r.lastEvent()) {
 			r.turn++
 		}
 		// These steps are stored between the last look of a guard and the call, which no guard can close.

@@ -22,7 +22,7 @@ func (h *history) named(r upgrade.Record) bool {
 func (h *history) noteRecord(r upgrade.Record) {
 	h.noteTurn(r)
 	switch {
-	case startsTurn(r):
+	case startsTurn(h.lastEvent()):
 		h.ordered[r.Node] = false
 	case h.named(r) && r.Disruption != upgrade.DisruptionTrial && (r.Step == "installing" || r.State == upgrade.Upgrading):
 		h.ordered[r.Node] = true

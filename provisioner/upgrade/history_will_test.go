@@ -181,7 +181,7 @@ func (h *history) noteTurn(r upgrade.Record) {
 		h.will.mayBeSuspended = true
 	}
 	switch t := h.will.turns[r.Node]; {
-	case startsTurn(r):
+	case startsTurn(h.lastEvent()):
 		h.will.turns[r.Node] = turn{began: time.Now()}
 	case t.committed.IsZero() && (r.Step == "installing" || r.State == upgrade.Upgrading):
 		t.committed = time.Now()

@@ -152,7 +152,7 @@ func (r *rack) publish(e store.Event) {
 	}
 	_ = r.do(context.Background(), "Record", e.Node, func() error { // a kill ends the context of the removal
 		wiped := r.boxes[e.Node] == nil // a repeated removal disrupts nothing
-		if open, _ := r.windows.At(time.Now()); record.State == upgrade.Gated && e.Previous == string(upgrade.Pending) && !open && !wiped {
+		if open, _ := r.windows.At(time.Now()); startsTurn(e) && !open && !wiped {
 			r.blame("%s begins at %s, outside of every window", e.Node, time.Now())
 		}
 		if r.events = append(r.events, e); r.onRecord != nil && e.Node != "" {

@@ -81,13 +81,12 @@ func (w *world) Records(ctx context.Context, _, run string) (records []upgrade.R
 
 func (w *world) Record(ctx context.Context, r upgrade.Record, e store.Event) error {
 	return w.do(ctx, "Record", r.Node, func() error {
-		if open, _ := w.windows.At(time.Now()); r.State == upgrade.Gated && e.Previous == string(upgrade.Pending) && !open {
+		if open, _ := w.windows.At(time.Now()); startsTurn(e) && !open {
 			w.blame("%s begins at %s, outside of every window", r.Node, time.Now())
 		}
-		if w.records[r.Node] = r; w.onRecord != nil {
+		if w.records[r.Node], w.events = r, append(w.events, e); w.onRecord != nil {
 			w.onRecord(r)
 		}
-		w.events = append(w.events, e)
 		return nil
 	})
 }

@@ -76,8 +76,7 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 	case n.leftByItsRun(now):
 		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "resume the run", Places: n.with(n.retry(now))}
 	case provisioner.AsksPerson(*r):
-		deadline, remedy, _ := strings.Cut(r.Message, ": ")
-		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Detail: deadline, Remedy: remedy, Places: n.with(action{})}
+		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Remedy: r.Message, Places: n.with(action{})}
 	case n.Late():
 		return need{Kind: needLate, Cause: n.Job().Text + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "check the machine's console", Places: n.with(action{})}
 	}

@@ -107,7 +107,7 @@ func TestNodesThatWaitForAPersonAreListed(t *testing.T) {
 	p := serve(t, data, nil)
 	p.needs([]string{"Action required no BMC can power the machine on", "Action required the cluster has no CNI", "Held the run was stopped before these nodes were done"},
 		[]string{"provision install --cluster prod --node n3", "provision install --cluster prod --node n2"})
-	p.says("/", "until 22:30 UTC What to do: switch it on", "after the run:")
+	p.says("/", asking.Message, "after the run:")
 }
 
 func TestAHoldIsShownOnce(t *testing.T) {
