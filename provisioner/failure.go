@@ -59,6 +59,7 @@ const (
 	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a user volume, or a new installation would reuse an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
 	CauseGuard             Cause = "cluster guard"                 // a node in service was not reinstalled, because of a maintenance window, the cluster's health, a check, a hook, its drain or `maxUnavailable`
+	CauseBusy              Cause = "busy"                          // another job is working on the cluster. Only a plan has this cause, because no run starts
 	CauseInternal          Cause = "internal"                      // provision has a bug
 )
 
@@ -107,6 +108,7 @@ var hints = map[Cause]string{
 	CauseInUse:             "check what the machines run: pass those in use to --exclude, or fix the network to them; if none is in use, --all-at-once installs all without a canary",
 	CauseVolumes:           "back up the volumes, and pass them to --wipe-volumes",
 	CauseInstaller:         "fix talosVersion, the schematic or the installer image of the machine config, or the node's route to the registry; the node keeps running",
+	CauseBusy:              "wait for it to finish, or stop it with `provision stop`",
 	CauseGuard:             "fix the problem above, and pass the node to --reinstall again; it keeps running",
 	CauseInternal:          "this is a bug: please report it with the log",
 }

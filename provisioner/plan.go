@@ -177,6 +177,20 @@ func (p Plan) Count(actions ...Action) int {
 	return count
 }
 
+// Blocked returns a copy of the plan in which every node with work to do is held, because another job works on the cluster.
+func (p Plan) Blocked(reason, hint string) Plan {
+	busy := held(CauseBusy, "%s", reason)
+	busy.Hint = hint
+	p.Nodes = slices.Clone(p.Nodes)
+	for i, n := range p.Nodes {
+		if slices.Contains([]Action{ActionInstall, ActionResume, ActionConfigure, ActionFollow}, n.Action) {
+			n.Destroys, n.Warnings, n.MayBeInUse, n.First = nil, nil, false, false
+			p.Nodes[i] = n.refuse(busy)
+		}
+	}
+	return p
+}
+
 // fitParallel is how many nodes are judged at the same time. One that is to be wiped is asked for its disks.
 const fitParallel = 64
 

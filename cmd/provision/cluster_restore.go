@@ -88,7 +88,7 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}, func(ctx context.Context, d client) error {
 		r, _ := d.Client.(restorer)
 		if !f.abandon {
-			return s.runRestore(ctx, d, r, f.RestoreRequest)
+			return s.runJob(ctx, d, &restoreJob{s: s, restorer: r, request: f.RestoreRequest})
 		}
 		info, err := r.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
@@ -100,49 +100,52 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 
 var _, _ restorer = (*web.Client)(nil), (*daemon.Own)(nil)
 
-func (s *session) runRestore(ctx context.Context, d client, r restorer, request web.RestoreRequest) error {
-	s.tellLooking(d, "the snapshot and the control planes of "+request.Cluster)
-	plan, err := r.PlanRestore(ctx, request)
-	if err != nil {
-		return planError(ctx, err)
-	}
-	if err := s.tellRestore(plan); err != nil {
+// restoreJob is the jobCommand of an etcd restore.
+type restoreJob struct {
+	s        *session
+	restorer restorer
+	request  web.RestoreRequest
+	planned  web.RestorePlan
+	ended    web.RestoreInfo
+}
+
+func (j *restoreJob) subject() string {
+	return "the snapshot and the control planes of " + j.request.Cluster
+}
+
+func (j *restoreJob) plan(ctx context.Context) (err error) {
+	j.planned, err = j.restorer.PlanRestore(ctx, j.request)
+	j.request.Snapshot, j.request.Digest = j.planned.Snapshot.Location, j.planned.Digest // a newer backup may arrive meanwhile
+	return err
+}
+
+func (j *restoreJob) review() error {
+	if err := j.s.tellRestore(j.planned); err != nil || len(j.planned.Refusals) == 0 {
 		return err
 	}
-	if len(plan.Refusals) > 0 {
-		codes := make([]string, 0, len(plan.Refusals))
-		for _, o := range plan.Refusals {
-			codes = append(codes, o.Code)
-		}
-		return &statusError{exitRefused, "refused, and nothing was touched: " + strings.Join(slices.Compact(codes), ", ")}
+	codes := make([]string, 0, len(j.planned.Refusals))
+	for _, o := range j.planned.Refusals {
+		codes = append(codes, o.Code)
 	}
-	if s.flags.dryRun {
-		return nil
-	}
-	if err := s.confirmRestore(ctx, plan); err != nil {
+	return &statusError{exitRefused, "refused, and nothing was touched: " + strings.Join(slices.Compact(codes), ", ")}
+}
+
+func (j *restoreJob) confirm(ctx context.Context) error { return j.s.confirmRestore(ctx, j.planned) }
+
+func (j *restoreJob) start(ctx context.Context) (work, error) {
+	info, err := j.restorer.StartRestore(ctx, j.request)
+	return work{name: "the restore of " + info.Cluster, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		j.ended, err = j.restorer.WaitRestore(ctx, info.ID)
 		return err
+	}}, err
+}
+
+func (j *restoreJob) report() error {
+	err := rerunStatus(j.ended.Outcome, j.ended.Error)
+	if err == nil {
+		j.s.tellRestored(j.planned)
 	}
-	request.Snapshot, request.Digest = plan.Snapshot.Location, plan.Digest // a newer backup may arrive meanwhile
-	info, err := r.StartRestore(ctx, request)
-	if err != nil {
-		return err
-	}
-	var ended web.RestoreInfo
-	w := work{name: "the restore of " + plan.Cluster, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
-		ended, err = r.WaitRestore(ctx, info.ID)
-		return err
-	}}
-	if err := s.follow(ctx, d, w); err != nil {
-		return err
-	}
-	if ended.Outcome == web.UpgradeFailed {
-		ended.Error = strings.TrimSpace(ended.Error) + "; when that is fixed, run it again to continue"
-	}
-	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to continue"); err != nil {
-		return err
-	}
-	s.tellRestored(plan)
-	return nil
+	return err
 }
 
 func (s *session) tellRestore(plan web.RestorePlan) error {

@@ -12,12 +12,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// work is a run, an upgrade or a removal that a daemon has begun.
+// work is a job that a daemon has begun.
 type work struct {
 	name   string // for messages
 	events web.StreamOptions
 	// wait returns when the work has ended.
 	wait func(context.Context) error
+	// board is nil if runJob shows the events as lines.
+	board *view
 }
 
 // viewOf describes the work of a daemon for the screen.
@@ -71,28 +73,6 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 		s.log.Warn("cannot read the last events; see `provision events` later", "error", err)
 	}
 	return nil
-}
-
-// outcomeStatus returns an error with the exit status of an upgrade or a removal that has ended. again
-// says how to continue after an interruption.
-func outcomeStatus(outcome, message, again string) error {
-	switch outcome {
-	case web.UpgradeDone:
-		return nil
-	case web.UpgradeRefused:
-		return &statusError{exitRefused, message}
-	case web.UpgradeFailed:
-		return &statusError{exitFailed, message}
-	}
-	return &statusError{exitInterrupted, "interrupted: " + again}
-}
-
-// planError returns the error of an upgrade or a removal that could not be planned.
-func planError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return &statusError{exitInterrupted, "interrupted: nothing was touched"}
-	}
-	return err
 }
 
 // tell shows an event: as data with -o json or yaml, otherwise on the board or as a short line.

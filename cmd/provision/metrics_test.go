@@ -163,6 +163,9 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 		during = s.scrape(t)
 		return during.sum("provision_node_longest_in_state_seconds", "state=Booting", "cluster=demo") > 0
 	})
+	if n := during.sum("provision_jobs_active", "cluster=demo", "kind=install"); n != 1 {
+		t.Errorf("%v jobs are active during a run", n)
+	}
 	if n := during.sum("provision_runs_active"); n != 1 {
 		t.Errorf("%v runs are active, want 1", n)
 	}
@@ -172,7 +175,7 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	if n := after.sum("provision_node_longest_in_state_seconds"); n != 0 {
 		t.Errorf("after the run, a node is still shown as on its way, for %v s", n)
 	}
-	whole := after.with(during, "provision_node_longest_in_state_seconds")
+	whole := after.with(during, "provision_node_longest_in_state_seconds").with(during, "provision_jobs_active")
 
 	t.Run("counts what happened", func(t *testing.T) { checkRun(t, after, up) })
 	t.Run("counts bytes", func(t *testing.T) {

@@ -87,64 +87,64 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 		duty = daemon.Boots
 	}
 	n := need{duty: s.unlessDry(duty), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error { return s.runRemoval(ctx, d, f.RemovalRequest) })
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+		return s.runJob(ctx, d, &removalJob{s: s, d: d, request: f.RemovalRequest})
+	})
 }
 
-// runRemoval shows the plan, asks the person, and lets the daemon carry it out. With --dry-run, it only
-// shows the plan.
-func (s *session) runRemoval(ctx context.Context, d client, r web.RemovalRequest) error {
-	s.tellLooking(d, r.Node+" and its cluster "+r.Cluster)
-	answer, err := d.PlanRemoval(ctx, r)
-	if err != nil {
-		return planError(ctx, err)
-	}
-	plan, err := decode[cluster.RemovalPlan](answer.Plan)
+// removalJob is the jobCommand of a removal.
+type removalJob struct {
+	s       *session
+	d       client
+	request web.RemovalRequest
+	planned cluster.RemovalPlan
+	ended   web.RemovalInfo
+}
+
+func (j *removalJob) subject() string {
+	return j.request.Node + " and its cluster " + j.request.Cluster
+}
+
+func (j *removalJob) plan(ctx context.Context) error {
+	answer, err := j.d.PlanRemoval(ctx, j.request)
 	if err != nil {
 		return err
 	}
-	if err := s.tellRemoval(plan); err != nil {
-		return err
-	}
-	if refused := plan.Refused(); len(refused) > 0 {
+	j.request.Digest = answer.Digest
+	j.planned, err = decode[cluster.RemovalPlan](answer.Plan)
+	return err
+}
+
+func (j *removalJob) review() error {
+	err := j.s.tellRemoval(j.planned)
+	if refused := j.planned.Refused(); err == nil && len(refused) > 0 {
 		return &statusError{exitRefused, "refused, and nothing was touched: " + cluster.Codes(refused)}
 	}
-	if s.flags.dryRun {
-		return nil
-	}
-	if err := s.confirmRemoval(ctx, plan, r.Dead); err != nil {
-		return err
-	}
-	r.Digest = answer.Digest
-	info, err := d.StartRemoval(ctx, r)
-	if err != nil {
-		return err
-	}
-	if err := s.showRemoval(ctx, d, info); err != nil || !r.ToMaintenance {
-		return err
-	}
-	say(s.errOut, "  -> it is waiting in maintenance mode. To reinstall it: %s\n", plan.Next)
-	return nil
+	return err
 }
 
-// showRemoval shows a removal until it ends, and then what is left to do.
-func (s *session) showRemoval(ctx context.Context, d client, info web.RemovalInfo) error {
-	var ended web.RemovalInfo
-	w := work{name: "the removal of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
-		ended, err = d.WaitRemoval(ctx, info.ID)
+func (j *removalJob) confirm(ctx context.Context) error {
+	return j.s.confirmRemoval(ctx, j.planned, j.request.Dead)
+}
+
+func (j *removalJob) start(ctx context.Context) (work, error) {
+	info, err := j.d.StartRemoval(ctx, j.request)
+	return work{name: "the removal of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		j.ended, err = j.d.WaitRemoval(ctx, info.ID)
 		return err
-	}}
-	if err := s.follow(ctx, d, w); err != nil {
+	}}, err
+}
+
+func (j *removalJob) report() error {
+	if err := rerunStatus(j.ended.Outcome, j.ended.Error); err != nil {
 		return err
 	}
-	if ended.Outcome == web.UpgradeFailed {
-		ended.Error = strings.TrimSpace(ended.Error) + "; when that is fixed, run it again to continue"
+	say(j.s.errOut, "%s has left %s\n", j.ended.Node, j.ended.Cluster)
+	if j.ended.Remains != "" {
+		say(j.s.errOut, "  -> %s, and commit that. It cannot be installed until then.\n", j.ended.Remains)
 	}
-	if err := outcomeStatus(ended.Outcome, ended.Error, "run it again to continue"); err != nil {
-		return err
-	}
-	say(s.errOut, "%s has left %s\n", info.Node, info.Cluster)
-	if ended.Remains != "" {
-		say(s.errOut, "  -> %s, and commit that. It cannot be installed until then.\n", ended.Remains)
+	if j.request.ToMaintenance {
+		say(j.s.errOut, "  -> it is waiting in maintenance mode. To reinstall it: %s\n", j.planned.Next)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 func stopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
-		Short: "Stop a run, an upgrade or a removal at a point where it can be resumed",
+		Short: "Stop the job of a cluster at a point where it can be resumed",
 		Long: `stop halts the work on a cluster, whether the daemon or a command in another terminal is
 running it. Each machine is first brought to a state from which the same command can continue
 later. It also suspends the cluster until ` + "`provision resume`" + `, even if nothing runs. After a

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -146,42 +147,80 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
 		}
-		return s.runUpgrade(ctx, d, f.UpgradeRequest, givenFlags(cmd))
+		return s.runJob(ctx, d, &rolloutJob{s: s, d: d, request: f.UpgradeRequest, flags: givenFlags(cmd)})
 	})
 }
 
-// runUpgrade plans an upgrade, asks the person, and lets the daemon carry it out. With --dry-run, it only
-// shows the plan.
-func (s *session) runUpgrade(ctx context.Context, d client, r web.UpgradeRequest, given []string) error {
-	s.tellLooking(d, "the nodes of "+r.Cluster)
-	plan, digest, err := d.upgradePlan(ctx, r)
+// rolloutJob is the jobCommand of an upgrade, a config change or a reboot.
+type rolloutJob struct {
+	s       *session
+	d       client
+	request web.UpgradeRequest
+	flags   []string // those that the operator has given
+	planned upgrade.Plan
+	ended   web.UpgradeInfo
+}
+
+func (j *rolloutJob) subject() string { return "the nodes of " + j.request.Cluster }
+
+// plan plans a second time if the operator wants to begin outside of the maintenance windows.
+func (j *rolloutJob) plan(ctx context.Context) (err error) {
+	r := &j.request
+	j.planned, r.Digest, err = j.d.upgradePlan(ctx, *r)
 	if err == nil && r.Continue {
-		err = checkContinueFlags(plan, given)
+		err = checkContinueFlags(j.planned, j.flags)
 	}
 	kind, _ := r.Kind() // the daemon has refused two kinds
 	switch {
 	case err != nil:
 		return err
-	case kind != "" && string(plan.Software) != kind: // an older daemon would upgrade Talos instead
+	case kind != "" && string(j.planned.Software) != kind: // an older daemon would upgrade Talos instead
 		return usageError("the daemon does not support this kind of rollout (%s): restart it with this version of provision", rollout.Of(kind).Noun)
-	case s.flags.dryRun:
-		return cmp.Or(s.tellUpgradePlan(plan), dryRunStatus(plan))
-	case !plan.Opens.IsZero():
-		if err := s.confirmOutsideWindow(ctx, plan); err != nil {
+	case j.s.flags.dryRun || j.planned.Opens.IsZero():
+		return nil
+	}
+	if err := j.s.confirmOutsideWindow(ctx, j.planned); err != nil {
+		return err
+	}
+	r.OutsideWindow, r.Digest = true, ""
+	j.s.tellLooking(j.d, j.subject())
+	return j.plan(ctx)
+}
+
+func (j *rolloutJob) review() error {
+	if err := j.s.tellUpgradePlan(j.planned); err != nil || j.s.flags.dryRun {
+		return cmp.Or(err, dryRunStatus(j.planned))
+	}
+	err := cluster.Admit(j.planned, j.request.Continue)
+	if _, refused := errors.AsType[cluster.Refused](err); refused {
+		return &statusError{exitRefused, err.Error()}
+	}
+	return webStatus(err)
+}
+
+func (j *rolloutJob) confirm(ctx context.Context) error { return j.s.confirmPlan(ctx, j.planned) }
+
+func (j *rolloutJob) start(ctx context.Context) (work, error) {
+	info, err := j.d.StartUpgrade(ctx, j.request)
+	plan := j.planned
+	return work{
+		name: "the " + rollout.Of(plan.Software).Noun + " " + info.ID,
+		// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
+		events: web.StreamOptions{After: info.After, Cluster: info.Cluster},
+		board:  new(viewOf(j.d, titleOf(plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))),
+		wait: func(ctx context.Context) (err error) {
+			j.ended, err = j.d.WaitUpgrade(ctx, info.Cluster, info.ID)
 			return err
-		}
-		r.OutsideWindow = true
-		return s.runUpgrade(ctx, d, r, given)
+		},
+	}, err
+}
+
+func (j *rolloutJob) report() error {
+	kind := rollout.Of(j.planned.Software)
+	if !j.s.asJSON {
+		j.s.tellResult(j.ended, kind.Done)
 	}
-	if err := s.confirmUpgrade(ctx, plan, r.Continue); err != nil {
-		return err
-	}
-	r.Digest = digest
-	info, err := d.StartUpgrade(ctx, r)
-	if err != nil {
-		return err
-	}
-	return s.showUpgrade(ctx, d, info, plan)
+	return outcomeStatus(j.ended.Outcome, j.ended.Error, "resume the "+kind.Noun+" with --continue")
 }
 
 func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upgrade.Plan, digest string, err error) {
@@ -191,24 +230,4 @@ func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upg
 	}
 	plan, err = decode[upgrade.Plan](answer.Plan)
 	return plan, answer.Digest, err
-}
-
-// showUpgrade shows an upgrade until it ends, and then how it ended.
-func (s *session) showUpgrade(ctx context.Context, d client, info web.UpgradeInfo, plan upgrade.Plan) error {
-	var ended web.UpgradeInfo
-	// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
-	events := web.StreamOptions{After: info.After, Cluster: info.Cluster}
-	kind := rollout.Of(plan.Software)
-	w := work{name: "the " + kind.Noun + " " + info.ID, events: events, wait: func(ctx context.Context) (err error) {
-		ended, err = d.WaitUpgrade(ctx, info.Cluster, info.ID)
-		return err
-	}}
-	v := viewOf(d, titleOf(plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))
-	if err := s.showing(ctx, v, func(ctx context.Context) error { return s.follow(ctx, d, w) }); err != nil {
-		return err
-	}
-	if !s.asJSON {
-		s.tellResult(ended, kind.Done)
-	}
-	return outcomeStatus(ended.Outcome, ended.Error, "resume the "+kind.Noun+" with --continue")
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -171,22 +170,6 @@ func dryRunStatus(plan upgrade.Plan) error {
 		return &statusError{status: exitRefused}
 	}
 	return nil
-}
-
-// confirmUpgrade shows the plan and asks the person. It returns an error if something in the plan forbids
-// the upgrade.
-func (s *session) confirmUpgrade(ctx context.Context, plan upgrade.Plan, continues bool) error {
-	if err := s.tellUpgradePlan(plan); err != nil {
-		return err
-	}
-	err := cluster.Admit(plan, continues)
-	if refused := cluster.Refused(""); errors.As(err, &refused) {
-		return &statusError{exitRefused, err.Error()}
-	}
-	if err != nil {
-		return webStatus(err)
-	}
-	return s.confirmPlan(ctx, plan)
 }
 
 // confirmOutsideWindow asks the person whether to begin although no maintenance window is open.

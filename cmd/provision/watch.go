@@ -35,11 +35,9 @@ type watched struct {
 	holds  func(ctx context.Context) ([]store.Hold, error)
 	events func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
 	lookup func(ctx context.Context, cluster, node string) ([]board.Fact, error)
-	runs   func(ctx context.Context) ([]web.RunInfo, error) // nil if the runs are unknown
-	// cluster is the cluster to watch, or "" for all. former has the runs that had ended before the
-	// watching began.
-	cluster string
-	former  map[string]bool
+	jobs   func(ctx context.Context) ([]web.Job, error) // nil if the jobs are unknown
+	// former has the jobs that had ended before the watching began.
+	former map[string]bool
 	// over returns true when nothing more can happen. If it is nil, that is never the case.
 	over func(ctx context.Context) bool
 }
@@ -99,20 +97,25 @@ func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, e
 	if err != nil {
 		return watched{}, err
 	}
-	w := watched{
-		title: s.watchTitle("the daemon"), began: time.Now(),
-		runs: remote.Runs, cluster: s.flags.cluster, former: map[string]bool{},
+	w := watched{title: s.watchTitle("the daemon"), began: time.Now(), former: map[string]bool{}}
+	if i := slices.IndexFunc(runs, func(r web.RunInfo) bool { return r.Attended }); i >= 0 {
+		w.title, w.over = "a command on "+runs[i].Cluster+", watching", func(ctx context.Context) bool { return !remote.Available(ctx) }
 	}
-	for _, r := range runs {
-		w.former[r.ID] = !r.Finished.IsZero()
-		if r.Attended {
-			w.over = func(ctx context.Context) bool { return !remote.Available(ctx) }
+	w.jobs = func(ctx context.Context) ([]web.Job, error) {
+		jobs, err := remote.Jobs(ctx, s.flags.cluster)
+		if errors.Is(err, web.ErrNotFound) { // an older daemon
+			return web.ReleasedJobs{Controller: remote}.Jobs(ctx, s.flags.cluster)
 		}
+		return jobs, err
 	}
-	if work := workOf(runs, w.cluster, w.former); work.Title != "" {
+	jobs, err := w.jobs(ctx)
+	for _, j := range jobs {
+		w.former[j.ID] = j.Outcome != store.PastRunning
+	}
+	if work := workOf(jobs, w.former); work.Title != "" {
 		w.title, w.began = work.Title, work.Began
 	}
-	return w, nil
+	return w, err
 }
 
 // errOver is returned when the run that somebody watches has ended.

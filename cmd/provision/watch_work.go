@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -95,48 +94,42 @@ func roundSpan(d time.Duration) string {
 func (w watched) look(ctx context.Context) (work board.Source, holds []store.Hold, err error) {
 	ctx, cancel := context.WithTimeout(ctx, workSilence)
 	defer cancel()
-	if holds, err = w.holds(ctx); err != nil || w.runs == nil {
+	if holds, err = w.holds(ctx); err != nil || w.jobs == nil {
 		return work, holds, err
 	}
-	runs, err := w.runs(ctx)
-	return workOf(runs, w.cluster, w.former), holds, err
+	jobs, err := w.jobs(ctx)
+	return workOf(jobs, w.former), holds, err
 }
 
-// workOf returns the run to show: one that has not ended, otherwise the newest that has ended since the
-// watching began. former has the runs that had ended before. The newest run is the first in runs.
-func workOf(runs []web.RunInfo, cluster string, former map[string]bool) (ended board.Source) {
-	for _, r := range runs {
-		if cluster != "" && cluster != r.Cluster || former[r.ID] {
-			continue
-		}
-		work := board.Source{Title: fmt.Sprintf("run %s of %s, watching", r.ID, r.Cluster), Began: r.Started}
-		if r.ID == daemon.UnnamedRun {
-			work.Title = fmt.Sprintf("a run of %s, watching", r.Cluster)
-		}
-		if r.Finished.IsZero() {
+// workOf returns the job to show: one that has not ended, otherwise the newest that has ended since the watching began.
+// former has the jobs that had ended before. A job that is continued keeps its ID, and leaves former. The newest job comes first.
+func workOf(jobs []web.Job, former map[string]bool) (ended board.Source) {
+	for _, j := range jobs {
+		work := board.Source{Title: fmt.Sprintf("%s %s of %s, watching", j.What(), j.ID, j.Cluster), Began: j.Started}
+		if j.Outcome == store.PastRunning {
+			delete(former, j.ID)
 			return work
 		}
-		if ended.Title == "" {
+		if ended.Title == "" && !former[j.ID] {
 			ended = work
-			ended.Ended, ended.How = r.Finished, howEnded(r)
+			ended.Ended, ended.How = j.Finished, howEnded(j.Past)
 		}
 	}
 	return ended
 }
 
-// howEnded says in a few words how a run ended.
-func howEnded(r web.RunInfo) string {
-	switch {
-	case r.Stopped:
+// howEnded says in a few words how a job ended.
+func howEnded(p store.Past) string {
+	switch givenUp := p.Failed + p.Held; {
+	case p.Outcome == store.PastStopped:
 		return "stopped"
-	case r.Error != "":
-		return r.Error
-	case r.Summary == nil:
-		return "result unknown"
-	case len(r.Summary.Failed)+len(r.Summary.Held) == 0:
-		return fmt.Sprintf("%d done", len(r.Summary.Done))
+	case p.Error != "":
+		return p.Error
+	case givenUp == 0:
+		return fmt.Sprintf("%d done", p.Nodes)
+	default:
+		return fmt.Sprintf("%d done, %d failed, %d held", max(p.Nodes-givenUp, 0), p.Failed, p.Held)
 	}
-	return fmt.Sprintf("%d done, %d failed, %d held", len(r.Summary.Done), len(r.Summary.Failed), len(r.Summary.Held))
 }
 
 // about shows the state of the work on the board, if there is one.

@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -17,30 +16,30 @@ import (
 func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	over := func(r web.RunInfo) web.RunInfo {
-		r.Finished = noon.Add(time.Hour)
-		r.Summary = &web.RunSummary{Done: make([]store.Node, 17), Failed: make([]store.Node, 7)}
-		return r
+	running := func(id, kind string) web.Job {
+		return web.Job{Past: store.Past{ID: id, Cluster: "a", Kind: kind, Started: noon, Nodes: 24, Outcome: store.PastRunning}}
 	}
-	first, second := web.RunInfo{ID: "r1", Cluster: "a", Started: noon}, web.RunInfo{ID: "r2", Cluster: "b", Started: noon}
-	alone := web.RunInfo{ID: daemon.UnnamedRun, Cluster: "a", Started: noon}
-	shown := board.Source{Title: "run r1 of a, watching", Began: noon}
+	over := func(j web.Job) web.Job {
+		j.Finished, j.Failed, j.Outcome = noon.Add(time.Hour), 7, store.PastFailed
+		return j
+	}
+	first, second := running("r1", ""), running("r2", "restore")
+	shown := board.Source{Title: "installation r1 of a, watching", Began: noon}
 	ended := shown
 	ended.Ended, ended.How = noon.Add(time.Hour), "17 done, 7 failed, 0 held"
 	for name, tt := range map[string]struct {
-		runs    []web.RunInfo
-		cluster string
-		former  map[string]bool
-		want    board.Source
+		jobs   []web.Job
+		former map[string]bool
+		want   board.Source
 	}{
-		"none":                      {nil, "", nil, board.Source{}},
-		"under way":                 {[]web.RunInfo{over(second), first}, "", nil, shown},
-		"of this cluster":           {[]web.RunInfo{second, first}, "a", nil, shown},
-		"ended meanwhile":           {[]web.RunInfo{over(first)}, "", nil, ended},
-		"ended before the watching": {[]web.RunInfo{over(first)}, "", map[string]bool{"r1": true}, board.Source{}},
-		"of another process":        {[]web.RunInfo{alone}, "", nil, board.Source{Title: "a run of a, watching", Began: noon}},
+		"none":                      {nil, nil, board.Source{}},
+		"under way":                 {[]web.Job{over(second), first}, nil, shown},
+		"of another kind":           {[]web.Job{second, over(first)}, nil, board.Source{Title: "restore r2 of a, watching", Began: noon}},
+		"ended meanwhile":           {[]web.Job{over(first)}, nil, ended},
+		"ended before the watching": {[]web.Job{over(first)}, map[string]bool{"r1": true}, board.Source{}},
+		"continued meanwhile":       {[]web.Job{first}, map[string]bool{"r1": true}, shown},
 	} {
-		if diff := cmp.Diff(tt.want, workOf(tt.runs, tt.cluster, tt.former)); diff != "" {
+		if diff := cmp.Diff(tt.want, workOf(tt.jobs, tt.former)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -132,10 +132,10 @@ func markName(m machines.Found) string {
 	return m.ID
 }
 
-// mustWait reports whether the cluster is suspended, or another run comes first. A person may have stopped
+// mustWait reports whether the cluster is suspended, or another job comes first. A person may have stopped
 // it, or a command may have left it unfinished. Then a person must continue it.
 func (d *Daemon) mustWait(cluster string) (bool, error) {
-	if d.hasRun(cluster) || d.pauses(cluster) {
+	if d.isBusy(cluster) || d.pauses(cluster) {
 		return true, nil
 	}
 	if err := d.refuseSuspended(cluster); errors.Is(err, errSuspended) {

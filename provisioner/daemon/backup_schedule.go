@@ -85,9 +85,9 @@ func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semapho
 				return time.Time{}, err
 			}
 			defer slots.Release(1)
-			installing := d.installs(name)
+			installing := d.hasRun(name)
 			taken, err := d.TakeSnapshot(ctx, name)
-			if err != nil && (installing || d.installs(name)) { // a new cluster has no etcd until its run has ended
+			if err != nil && (installing || d.hasRun(name)) { // a new cluster has no etcd until its run has ended
 				err = installingError{err}
 			}
 			return taken.Taken, err
@@ -107,12 +107,6 @@ func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semapho
 type installingError struct{ error }
 
 func (installingError) Is(target error) bool { return target == backup.ErrNoCluster }
-
-func (d *Daemon) installs(name string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.active(installs, name) != nil
-}
 
 // BackupStatuses implements web.BackupKeeper.
 func (d *Daemon) BackupStatuses(context.Context) ([]web.BackupStatus, error) {

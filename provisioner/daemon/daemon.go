@@ -91,7 +91,7 @@ type Daemon struct {
 	leading    *leading // nil on standby
 	standby    string   // tells people why the daemon does not lead
 
-	jobs        map[string]*job // by ID: the active ones, and the newest ended one of each cluster and lane
+	jobs        map[string]*job // by ID: the active ones, and the newest ended one of each cluster and kind
 	requested   map[string]*requestedUpgrade
 	comparisons map[string]web.Comparison // the newest of each cluster
 	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due

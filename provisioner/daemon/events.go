@@ -18,8 +18,10 @@ func (d *Daemon) published(e store.Event) {
 	d.countReboot(e)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if j := d.jobs[e.Run]; j != nil && j.lane == installs {
-		j.enlistedOnce.Do(func() { close(j.enlisted) })
+	if j := d.jobs[e.Run]; j != nil {
+		if install, ok := j.op.(*installOp); ok {
+			install.enlistedOnce.Do(func() { close(install.enlisted) })
+		}
 	}
 	d.wakeReaders()
 }

@@ -76,6 +76,16 @@ func (g guests) StartRemoval(context.Context, web.RemovalRequest) (web.RemovalIn
 	return web.RemovalInfo{}, g.busy()
 }
 
+// PlanRestore implements web.Restorer.
+func (g guests) PlanRestore(context.Context, web.RestoreRequest) (web.RestorePlan, error) {
+	return web.RestorePlan{}, g.busy()
+}
+
+// StartRestore implements web.Restorer.
+func (g guests) StartRestore(context.Context, web.RestoreRequest) (web.RestoreInfo, error) {
+	return web.RestoreInfo{}, g.busy()
+}
+
 // AbandonUpgrade implements web.Controller.
 func (g guests) AbandonUpgrade(context.Context, string) (web.UpgradeInfo, error) {
 	return web.UpgradeInfo{}, g.busy()

@@ -51,7 +51,7 @@ func (d *Daemon) Standing() string {
 	if d.leading == nil {
 		return d.standby
 	}
-	return fmt.Sprintf("leads site %q with %s, and has %s", d.opts.Site, english.Plural(len(d.generation.Tree.Nodes), "node", ""), english.Plural(len(d.activeJobs(installs)), "active run", ""))
+	return fmt.Sprintf("leads site %q with %s, and has %s", d.opts.Site, english.Plural(len(d.generation.Tree.Nodes), "node", ""), english.Plural(len(activeJobsOf[*installOp](d)), "active run", ""))
 }
 
 // Health says what works and what does not.

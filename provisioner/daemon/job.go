@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
+	"reflect"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
@@ -15,47 +15,58 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// lane says which jobs exclude each other. A cluster has at most one active job in each lane.
-type lane int
+// operation is the work of a job. Installation, rollout, removal and restore each have an adapter. A value serves one job.
+type operation interface {
+	// Plan changes nothing.
+	Plan(ctx context.Context) (planned, error)
+	// Run executes that plan.
+	Run(ctx context.Context) error
+}
 
-const (
-	installs lane = iota
-	rollouts
-	removals
-	restores
-)
+// resumable is an operation that a daemon continues by itself, and that therefore stores more than its history.
+type resumable interface {
+	// recordStop stores that an operator has stopped it.
+	recordStop() error
+	// summarize adds its result to its entry in the history. It returns false if it has only been interrupted, and goes on here
+	// or on another controller. The caller holds Daemon.mu.
+	summarize(past *store.Past, interrupted bool) (final bool)
+}
 
-// job is an installation, a rollout, a removal or a restore that this process works on, or has worked on. It outlives the request
-// that started it.
-type job struct {
-	lane
-	past store.Past // its ID, cluster, kind and caller, and in the end its outcome
+// planned is what the daemon needs to know about the plan of any operation.
+type planned struct {
+	// past has its ID, cluster, kind, target and caller, and in the end its outcome.
+	past   store.Past
+	digest string
+	// changed is the answer to a request with another digest. It may be nil.
+	changed error
+	// nodes are those that it works on, if they are known.
+	nodes []string
+	// changes is what a stop or a failure suspends.
+	changes stopped
+	// claimsNothing lets it run beside a job of another kind, and preempts lets it interrupt automatic jobs.
+	claimsNothing, preempts bool
 	// refused is true if it will only report why it cannot begin. It then has the ID of the unfinished rollout, whose history stays.
 	refused bool
+}
+
+// job is an operation that this process works on, or has worked on. It outlives the request that started it.
+type job struct {
+	op operation
+	planned
 	// automatic is true if no person has requested it. A suspension forbids such a job.
 	automatic bool
-	nodes     []string // the nodes that it works on, if they are known
-	after     uint64   // the number of the last event before the job
+	after     uint64 // the number of the last event before the job
 	cancel    context.CancelFunc
 	ended     chan struct{} // closed at the end
-	work      func(context.Context) error
 	// begun is called before the work, and concluded after its end. Both may be nil.
 	begun, concluded func()
-
-	installation
-	request web.UpgradeRequest
-	stops   []string    // the versions on the way, with the target as the last one
-	changes stopped     // what a stop or a failure of it suspends
-	reboots rebootCount // zero unless it is automatic
 
 	// The following fields are valid when ended is closed.
 	outcome string
 	err     error
-	result  upgrade.Result
-	remains string
 }
 
-// start is the only way in which a job begins. ctx must end with the lead of the site, and not with the request for the
+// start is the only way in which a planned job begins. ctx must end with the lead of the site, and not with the request for the
 // job. start calls j.cancel when the job has ended or cannot begin.
 func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
 	j.past.Site, j.past.Started, j.past.Outcome = d.opts.Site, time.Now(), store.PastRunning
@@ -90,84 +101,43 @@ func (d *Daemon) carryOut(ctx context.Context, j *job) error {
 			return err
 		}
 	}
-	err := j.work(ctx)
-	d.suspendForFailure(ctx, j, err)
-	return err
+	return j.op.Run(ctx)
 }
 
-func (d *Daemon) register(l *leading, j *job) (err error) {
-	if j.after, err = d.opts.Store.LastEvent(); err != nil {
-		return err
-	}
-	j.ended = make(chan struct{})
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.leading != l {
-		return refuseLost()
-	}
-	if other := d.active(j.lane, j.past.Cluster); other != nil {
-		return web.BusyWith(other.busy())
-	}
-	if j.lane == installs { // it changes the nodes, so the other plans of the cluster are outdated
-		d.shown = slices.DeleteFunc(d.shown, func(p shownPlan) bool { return p.plan.Cluster == j.past.Cluster })
-	}
-	d.jobs[j.past.ID] = j
-	l.jobs.Add(1)
-	return nil
-}
-
-// conclude stores how a job has ended. It replaces the ended job of its lane, for which a client may have waited until now.
+// conclude stores how a job has ended. It replaces the ended job of its kind, for which a client may have waited until now.
 func (d *Daemon) conclude(ctx context.Context, j *job, err error) {
 	defer close(j.ended)
-	past, cause := j.past, err
-	if err != nil && ctx.Err() != nil {
+	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil
+	if interrupted {
 		cause = errors.Join(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
 	}
-	past.Finished, past.Failed, past.Held = time.Now(), len(j.summary.Failed), len(j.summary.Held)
-	for _, n := range j.result.Nodes {
-		countGivenUp(&past, string(n.State))
-	}
-	past, outcome := withOutcome(past, cause)
 	d.mu.Lock()
-	j.past.Finished, j.outcome, j.err = past.Finished, outcome, err
-	continues := j.lane == installs && err != nil && ctx.Err() != nil && !j.stopped // here or on another controller
+	final := true
+	if r, ok := j.op.(resumable); ok {
+		final = r.summarize(&past, interrupted)
+	}
+	past.Finished = time.Now()
+	past, j.outcome = withOutcome(past, cause)
+	j.past.Finished, j.err = past.Finished, err
 	maps.DeleteFunc(d.jobs, func(_ string, o *job) bool {
-		return o.lane == j.lane && o.past.Cluster == past.Cluster && (o == j) == continues
+		return o.sameKind(j) && o.past.Cluster == past.Cluster && (o == j) != final
 	})
-	if j.lane != rollouts { // dropRequested counts a rollout
+	if !is[*rolloutOp](j) { // dropRequested counts a rollout
 		d.changes[past.Cluster]++
 	}
 	d.mu.Unlock()
-	if !continues && !j.refused {
+	if final && !j.refused {
 		d.keepPast(past)
 	}
 }
 
-// activeJobs returns the jobs of a lane that have not ended. The caller holds d.mu.
-func (d *Daemon) activeJobs(l lane) []*job {
-	return slices.DeleteFunc(slices.Collect(maps.Values(d.jobs)), func(j *job) bool { return j.lane != l || !j.active() })
+// is reports whether the operation of a job has a type.
+func is[T operation](j *job) bool {
+	_, ok := j.op.(T)
+	return ok
 }
 
-// newestJobs returns the newest job of a lane for each cluster. The caller holds d.mu.
-func (d *Daemon) newestJobs(l lane) map[string]*job {
-	newest := map[string]*job{}
-	for _, j := range d.jobs {
-		if j.lane == l && (newest[j.past.Cluster] == nil || j.active()) {
-			newest[j.past.Cluster] = j
-		}
-	}
-	return newest
-}
-
-// active returns the job of a lane that works on a cluster, or nil. The caller holds d.mu.
-func (d *Daemon) active(l lane, cluster string) *job {
-	for _, j := range d.jobs {
-		if j.lane == l && j.past.Cluster == cluster && j.active() {
-			return j
-		}
-	}
-	return nil
-}
+func (j *job) sameKind(other *job) bool { return reflect.TypeOf(j.op) == reflect.TypeOf(other.op) }
 
 func (j *job) active() bool {
 	select {
@@ -178,13 +148,8 @@ func (j *job) active() bool {
 	}
 }
 
-// busy describes the job to a person who wants to start another one.
-func (j *job) busy() web.Busy {
-	return web.Busy{Run: j.past.ID, Cluster: j.past.Cluster, Nodes: j.nodes}
-}
-
-// stop interrupts the job and waits until it has ended.
-func (j *job) stop(ctx context.Context) error {
+// interrupt cancels the job and waits until it has ended.
+func (j *job) interrupt(ctx context.Context) error {
 	j.cancel()
 	select {
 	case <-j.ended:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -15,7 +16,7 @@ type metrics struct {
 	d       *Daemon
 	backups backupMetrics
 
-	leads, alive, refused, findings, install, nodes, runs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
+	leads, alive, refused, findings, install, nodes, runs, jobs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
 
 	health, sync, swept *prometheus.Desc
 }
@@ -35,7 +36,8 @@ func (d *Daemon) Collector() prometheus.Collector {
 		findings:  desc("inventory_findings", "Findings of the latest inventory, by severity.", "severity"),
 		install:   desc("inventory_install_nodes", "Nodes of the inventory in use that are marked install: true.", "cluster"),
 		nodes:     desc("inventory_nodes", "Nodes of the inventory in use.", "cluster"),
-		runs:      desc("runs_active", "Runs in progress on this controller."),
+		runs:      desc("runs_active", "Installations in progress on this controller."),
+		jobs:      desc("jobs_active", "Jobs in progress on this controller, by kind: install, talos, kubernetes, config, reboot, removal or restore.", "cluster", "kind"),
 		states:    desc("nodes", "Nodes by last known state.", "cluster", "state"),
 		ages:      desc("node_longest_in_state_seconds", "Longest time that a node of an active run has been in its current state, by state. Excludes nodes that have reached their goal, failed or are held.", "cluster", "state"),
 		unknown:   desc("unknown_machines", "Machines that requested a boot script and matched no inventory node, or several; at most 1,000 are kept."),
@@ -50,7 +52,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 
 // Describe implements prometheus.Collector.
 func (m metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended, m.health, m.sync, m.swept} {
+	for _, desc := range []*prometheus.Desc{m.leads, m.alive, m.refused, m.findings, m.install, m.nodes, m.runs, m.jobs, m.states, m.ages, m.holds, m.unknown, m.blocked, m.suspended, m.health, m.sync, m.swept} {
 		to <- desc
 	}
 	m.backups.describe(to)
@@ -62,16 +64,27 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
 	m.d.mu.Lock()
-	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, m.d.activeJobs(installs)
+	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, activeJobsOf[*installOp](m.d)
 	plans := map[string]provisioner.Plan{} // of the active runs, by the ID of the run
 	for _, j := range runs {
-		plans[j.past.ID] = j.plan
+		plans[j.past.ID] = j.adapter.plan
+	}
+	jobs := map[[2]string]int{}
+	for _, j := range activeJobsOf[operation](m.d) {
+		kind := rollout.Of(j.past.Kind).Name
+		if is[*installOp](j.job) {
+			kind = "install"
+		}
+		jobs[[2]string{j.past.Cluster, kind}]++
 	}
 	m.d.mu.Unlock()
 	gauge(m.leads, truth(leads), m.d.opts.Site)
 	alive := m.d.opts.Store.Alive() == nil
 	gauge(m.alive, truth(alive))
 	gauge(m.runs, float64(len(runs)))
+	for key, count := range jobs {
+		gauge(m.jobs, float64(count), key[0], key[1])
+	}
 	m.backups.collect(m.d.backupStatuses(), gauge)
 	if src != nil {
 		status := src.Status()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -19,9 +18,8 @@ import (
 type Own struct {
 	*Daemon
 	user string
-	// upgrade and upgradePlan are from the last call of PlanUpgrade.
-	upgrade     Upgrade
-	upgradePlan upgrade.Plan
+	// rollout is from the last call of PlanUpgrade.
+	rollout *rolloutOp
 }
 
 // NewOwn makes the daemon for the command of a user. It does nothing yet.

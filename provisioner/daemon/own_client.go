@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -48,7 +49,7 @@ func (o *Own) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) 
 
 // Wait implements Client. If ctx ends, it interrupts the run, and returns how the run ended.
 func (o *Own) Wait(ctx context.Context, id string) (web.RunInfo, error) {
-	j, err := o.await(ctx, id)
+	j, err := await[*installOp](ctx, o, id)
 	if err != nil {
 		return web.RunInfo{}, err
 	}
@@ -56,29 +57,19 @@ func (o *Own) Wait(ctx context.Context, id string) (web.RunInfo, error) {
 }
 
 // PlanUpgrade implements Client.
-func (o *Own) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	u, plan, err := o.planUpgrade(ctx, r, false)
-	if err != nil {
-		return web.UpgradePlanAnswer{}, err
-	}
-	o.upgrade, o.upgradePlan = u, plan
-	return upgradeAnswer(plan)
+func (o *Own) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (answer web.UpgradePlanAnswer, err error) {
+	o.rollout, answer, err = o.previewRollout(ctx, r, o.by())
+	return answer, err
 }
 
 // StartUpgrade implements Client. It starts the last plan, because this daemon has no other inventory
-// and no other client that could have changed it.
-func (o *Own) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
-	l, err := o.leader()
+// and no other client that could have changed it. No daemon continues the job.
+func (o *Own) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+	if o.rollout == nil {
+		return web.UpgradeInfo{}, errPlanChanged()
+	}
+	j, err := o.submit(context.WithoutCancel(ctx), r.Digest, func(context.Context, *leading) (*job, error) { return &job{op: o.rollout}, nil })
 	if err != nil {
-		return web.UpgradeInfo{}, err
-	}
-	u, plan := o.upgrade, o.upgradePlan
-	if u == nil || upgradeDigest(plan) != r.Digest {
-		return web.UpgradeInfo{}, refuseChangedUpgrade()
-	}
-	running, cancel := context.WithCancel(l.ctx)
-	j := o.rolloutJob(u, r, plan, o.by(), cancel)
-	if err := o.start(running, l, j); err != nil { // no daemon continues it
 		return web.UpgradeInfo{}, err
 	}
 	return j.upgradeInfo(), nil
@@ -87,16 +78,16 @@ func (o *Own) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.Upgrade
 // WaitUpgrade implements Client, like Wait. It does not read the state, whose loss may have ended the
 // upgrade.
 func (o *Own) WaitUpgrade(ctx context.Context, _, id string) (web.UpgradeInfo, error) {
-	j, err := o.await(ctx, id)
+	j, err := await[*rolloutOp](ctx, o, id)
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
 	info := j.upgradeInfo()
-	j.describe(&info)
+	describeRollout(j, &info)
 	if info.Outcome == web.UpgradeRefused && errors.Is(j.err, upgrade.ErrPull) {
 		info.Outcome = web.UpgradeFailed // scripts rely on exit status 1 here, and on 3 from a service
 	}
-	err = convert(j.result.Nodes, &info.Nodes)
+	err = convert(j.adapter.result.Nodes, &info.Nodes)
 	return info, err
 }
 
@@ -122,7 +113,7 @@ func (o *Own) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Remov
 
 // WaitRemoval implements Client, like Wait.
 func (o *Own) WaitRemoval(ctx context.Context, id string) (web.RemovalInfo, error) {
-	j, err := o.await(ctx, id)
+	j, err := await[*removalOp](ctx, o, id)
 	if err != nil {
 		return web.RemovalInfo{}, err
 	}
@@ -130,14 +121,15 @@ func (o *Own) WaitRemoval(ctx context.Context, id string) (web.RemovalInfo, erro
 }
 
 // await returns a job when it has ended. The end of ctx interrupts the job.
-func (o *Own) await(ctx context.Context, id string) (*job, error) {
+func await[T operation](ctx context.Context, o *Own, id string) (typedJob[T], error) {
 	o.mu.Lock()
-	j := o.jobs[id]
+	jobs := jobsOf[T](o.Daemon)
 	o.mu.Unlock()
-	if j == nil {
-		return nil, web.NotFound("this command did not start %s", id)
+	i := slices.IndexFunc(jobs, func(j typedJob[T]) bool { return j.past.ID == id })
+	if i < 0 {
+		return typedJob[T]{}, web.NotFound("this command did not start %s", id)
 	}
-	defer context.AfterFunc(ctx, j.cancel)()
-	<-j.ended // a job ends soon after it is cancelled
-	return j, nil
+	defer context.AfterFunc(ctx, jobs[i].cancel)()
+	<-jobs[i].ended // a job ends soon after it is cancelled
+	return jobs[i], nil
 }

@@ -55,8 +55,9 @@ func (d *Daemon) worksOn(n store.Node) bool {
 	if j == nil || !j.active() || j.past.Cluster != n.Cluster {
 		return false
 	}
-	if goal, planned := j.goals[n.Name]; planned {
-		return !provisioner.Ended(n, goal)
+	if install, ok := j.op.(*installOp); ok {
+		goal, planned := install.goals[n.Name]
+		return planned && !provisioner.Ended(n, goal)
 	}
-	return j.lane == rollouts && !state.GivenUp() && state != lifecycle.Upgraded
+	return is[*rolloutOp](j) && !state.GivenUp() && state != lifecycle.Upgraded
 }

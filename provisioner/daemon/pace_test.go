@@ -29,7 +29,7 @@ func TestNodesThatAreWorkedOnAreToldWithWhatIsUsual(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.jobs["r2"] = &job{past: store.Past{ID: "r2", Cluster: "demo"}, installation: installation{goals: map[string]provisioner.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
+	d.jobs["r2"] = &job{planned: planned{past: store.Past{ID: "r2", Cluster: "demo"}}, op: &installOp{goals: map[string]provisioner.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
 	nodes, err := d.Nodes(t.Context(), "")
 	got := map[string]*store.Usual{}
 	for _, n := range nodes {

@@ -34,22 +34,37 @@ type shownPlan struct {
 
 // Plan says what a run would do, and keeps the plan for Start.
 func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, error) {
+	var g source.Generation
+	op := &installOp{makePlan: func(ctx context.Context) (plan provisioner.Plan, err error) {
+		plan, g, err = d.planInstall(ctx, r)
+		return plan, err
+	}}
+	busy, err := d.preview(ctx, op)
+	switch {
+	case err != nil:
+		return web.PlanAnswer{}, err
+	case busy != nil: // with a digest of its own, so that it confirms nothing after the other job has ended (I16)
+		blocked := op.plan.Blocked(busy.Message, busy.Hint)
+		return web.PlanAnswer{Digest: blocked.Digest(), Plan: blocked}, nil //nolint:nilerr // the plan reports it
+	}
+	return web.PlanAnswer{Digest: d.keepPlan(op.plan, g), Plan: op.plan}, nil
+}
+
+// planInstall returns a plan, and the generation that it is made from.
+func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan provisioner.Plan, g source.Generation, err error) {
 	l, err := d.leader()
 	if err != nil {
-		return web.PlanAnswer{}, err
+		return plan, g, err
 	}
 	settings, g := d.current()
 	request, err := newRequest(g.Tree, settings, r)
 	if err != nil {
-		return web.PlanAnswer{}, err
+		return plan, g, err
 	}
 	request.Looking, request.Daemon = &provisioner.Looking{}, !d.own
 	defer d.trackPlanning(r.Cluster, request.Looking)()
-	plan, err := l.controller.Plan(ctx, request)
-	if err != nil {
-		return web.PlanAnswer{}, err
-	}
-	return web.PlanAnswer{Digest: d.keepPlan(plan, g), Plan: plan}, nil
+	plan, err = l.controller.Plan(ctx, request)
+	return plan, g, err
 }
 
 // newRequest checks what a person typed, and finds the nodes.
@@ -140,19 +155,6 @@ func (d *Daemon) keepPlan(plan provisioner.Plan, g source.Generation) (digest st
 	d.shown = append(d.shown, p)
 	d.shown = d.shown[max(0, len(d.shown)-maxPlans):]
 	return p.digest
-}
-
-// confirmedPlan returns the plan that a person has confirmed by its digest. If the plan is different now,
-// the error has the new one.
-func (d *Daemon) confirmedPlan(ctx context.Context, r web.RunRequest) (provisioner.Plan, error) {
-	if plan, found := d.findPlan(r.Digest); found {
-		return plan, nil
-	}
-	answer, err := d.Plan(ctx, r)
-	if err == nil && answer.Digest != r.Digest {
-		err = web.PlanChanged(answer)
-	}
-	return answer.Plan, err
 }
 
 // findPlan returns the newest plan with a digest, if it may still be started.

@@ -131,7 +131,7 @@ func (d *Daemon) working(records []store.Node) (map[string]bool, error) {
 	}
 	d.mu.Lock()
 	for id, j := range d.jobs {
-		if active[id] = j.active(); active[id] && j.lane != installs { // the records show how far an installation is
+		if active[id] = j.active(); active[id] && !is[*installOp](j) { // the records show how far an installation is
 			for _, name := range j.nodes {
 				working[j.past.Cluster+"/"+name] = true
 			}

@@ -69,9 +69,9 @@ func TestOnlyTheNodesThatAJobIsChangingCountAsPlanned(t *testing.T) {
 	t.Parallel()
 	d, long, ended := watching(t), time.Now().Add(-time.Hour), make(chan struct{})
 	close(ended)
-	d.jobs["named"] = &job{lane: rollouts, nodes: []string{"named"}, past: store.Past{Cluster: "demo"}}
-	d.jobs["over"] = &job{lane: removals, nodes: []string{"formerly named"}, past: store.Past{Cluster: "demo"}, ended: ended}
-	d.jobs["active"] = &job{lane: installs, nodes: []string{"queued", "installed", "reinstalling"}, past: store.Past{Cluster: "demo"}}
+	d.jobs["named"] = &job{op: &rolloutOp{}, planned: planned{nodes: []string{"named"}, past: store.Past{Cluster: "demo"}}}
+	d.jobs["over"] = &job{op: &removalOp{}, planned: planned{nodes: []string{"formerly named"}, past: store.Past{Cluster: "demo"}}, ended: ended}
+	d.jobs["active"] = &job{op: &installOp{}, planned: planned{nodes: []string{"queued", "installed", "reinstalling"}, past: store.Past{Cluster: "demo"}}}
 	records := []store.Node{
 		{Name: "queued", Run: "active", State: "Pending"},
 		{Name: "installed", Run: "active", State: "Ready", Goal: "ready"},

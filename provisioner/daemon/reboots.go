@@ -93,11 +93,12 @@ func (d *Daemon) countReboot(e store.Event) {
 	}
 	var id string
 	d.mu.Lock()
-	if j := d.active(rollouts, e.Cluster); j != nil && j.reboots.ids[e.Node] != "" {
-		if orders && !j.reboots.charged[e.Node] {
-			id = j.reboots.ids[e.Node]
+	if j, active := activeJobOf[*rolloutOp](d, e.Cluster); active && j.adapter.reboots.ids[e.Node] != "" {
+		reboots := j.adapter.reboots
+		if orders && !reboots.charged[e.Node] {
+			id = reboots.ids[e.Node]
 		}
-		j.reboots.charged[e.Node] = orders
+		reboots.charged[e.Node] = orders
 	}
 	d.mu.Unlock()
 	if id == "" {

@@ -39,10 +39,10 @@ func (d *Daemon) reconcile(l *leading) {
 			l.compared[name] = &comparison{}
 		}
 		c, r, seen := l.compared[name], d.requested[name], fmt.Sprint(g.ID, " ", d.changes[name])
-		if c.working || r != nil && r.working || d.active(rollouts, name) != nil {
+		if c.working || r != nil && r.working || hasActive[*rolloutOp](d, name) {
 			continue
 		}
-		compares := slices.Contains(own, name) && !d.isChanging(name) && (c.seen != seen || time.Now().After(c.next))
+		compares := slices.Contains(own, name) && len(d.activeJobs(name)) == 0 && (c.seen != seen || time.Now().After(c.next))
 		if !compares && !d.isDue(r) {
 			continue
 		}
@@ -51,11 +51,6 @@ func (d *Daemon) reconcile(l *leading) {
 		}
 		l.jobs.Go(func() { d.reconcileCluster(l, name, c, compares) })
 	}
-}
-
-// isChanging reports whether nodes are installed, removed or restored. The caller holds d.mu.
-func (d *Daemon) isChanging(name string) bool {
-	return d.active(installs, name) != nil || d.active(removals, name) != nil || d.active(restores, name) != nil
 }
 
 // isDue reports whether a requested upgrade should be tried now. The caller holds d.mu.
@@ -176,7 +171,7 @@ func (d *Daemon) blockedUpgrades() map[string]string {
 	defer d.mu.Unlock()
 	blocked := map[string]string{}
 	for name, r := range d.requested {
-		if r.problem != "" && d.active(rollouts, name) == nil {
+		if r.problem != "" && !hasActive[*rolloutOp](d, name) {
 			blocked[name] = r.waits
 		}
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/internal/fault"
@@ -12,48 +13,76 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// PlanRemoval says what the removal of a node would do.
-func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalPlanAnswer, error) {
-	var answer web.RemovalPlanAnswer
+// removalOp is the operation of a removal. After a restart the daemon does not continue it, because a person may have stopped
+// the daemon to save the node.
+type removalOp struct {
+	d       *Daemon
+	removal Removal
+	request web.RemovalRequest
+	past    store.Past
+	plan    cluster.RemovalPlan
+}
+
+// newRemoval plans nothing yet. The files of its generation stay until ctx ends.
+func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
 	if _, err := d.leader(); err != nil {
-		return answer, err
+		return nil, err
 	}
-	_, g := d.current()
-	removal, err := d.opts.Host.Removal(ctx, r, web.Caller(ctx), g, d.published)
+	removal, err := d.opts.Host.Removal(ctx, r, by, d.pinned(ctx), d.published)
+	if err != nil {
+		return nil, err
+	}
+	if f, able := removal.(*cluster.Removal); able && !d.own {
+		f.Follow(d.newestGeneration)
+	}
+	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
+	return &removalOp{d: d, removal: removal, request: r, past: past}, nil
+}
+
+// Plan implements operation.
+func (o *removalOp) Plan(ctx context.Context) (p planned, err error) {
+	o.plan, err = o.removal.Plan(ctx)
+	p = planned{past: o.past, nodes: []string{o.request.Node}}
+	if o.request.Digest != "" { // the released API accepts a removal without one
+		p.digest = o.plan.Digest()
+	}
+	return p, err
+}
+
+// Run implements operation. The removal plans once more while it holds the cluster's locks (I15).
+func (o *removalOp) Run(ctx context.Context) error {
+	err := o.removal.Run(ctx)
+	_, outcome := withOutcome(o.past, err)
+	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, upgrade.ErrFailed) {
+		o.d.suspendForFailure(planned{past: o.past}, nil)
+	}
+	return err
+}
+
+// PlanRemoval says what the removal of a node would do.
+func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	op, err := d.newRemoval(ctx, r, web.Caller(ctx))
 	if err != nil {
 		return answer, err
 	}
-	plan, err := removal.Plan(ctx)
+	busy, err := d.preview(ctx, op)
 	if err != nil {
 		return answer, err
 	}
-	answer.Digest = plan.Digest()
-	err = convert(plan, &answer.Plan)
+	op.plan.Findings, answer.Digest = withBusy(op.plan.Findings, busy), op.plan.Digest()
+	err = convert(op.plan, &answer.Plan)
 	return answer, err
 }
 
-// StartRemoval starts the removal of a node. The removal makes its own plan, and refuses to continue if
-// the plan has an objection or is not the confirmed one. After a restart the daemon does not continue it, because a
-// person may have stopped the daemon to save the node.
+// StartRemoval starts the removal of a node.
 func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
-	l, err := d.leader()
+	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
+		op, err := d.newRemoval(running, r, web.Caller(ctx))
+		return &job{op: op}, err
+	})
 	if err != nil {
-		return web.RemovalInfo{}, err
-	}
-	running, cancel := context.WithCancel(l.ctx)
-	removal, err := d.opts.Host.Removal(running, r, web.Caller(ctx), d.pinned(running), d.published)
-	if err != nil {
-		cancel()
-		return web.RemovalInfo{}, err
-	}
-	if r, able := removal.(*cluster.Removal); able && !d.own {
-		r.Follow(d.newestGeneration)
-	}
-	j := &job{
-		lane: removals, nodes: []string{r.Node}, cancel: cancel, work: removal.Run, remains: removal.Remains(),
-		past: store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: web.Caller(ctx), Nodes: 1},
-	}
-	if err := d.start(running, l, j); err != nil {
 		return web.RemovalInfo{}, err
 	}
 	return j.removalInfo(true), nil
@@ -61,8 +90,8 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 
 func (j *job) removalInfo(active bool) web.RemovalInfo {
 	info := web.RemovalInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
-	if !active {
-		info.Outcome, info.Error, info.Remains = j.outcome, fault.Text(j.err), j.remains
+	if op, ok := j.op.(*removalOp); ok && !active {
+		info.Outcome, info.Error, info.Remains = j.outcome, fault.Text(j.err), op.removal.Remains()
 	}
 	return info
 }
@@ -72,7 +101,7 @@ func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	all := make([]web.RemovalInfo, 0, len(d.jobs))
-	for _, j := range d.newestJobs(removals) {
+	for _, j := range newestJobsOf[*removalOp](d) {
 		all = append(all, j.removalInfo(j.active()))
 	}
 	slices.SortFunc(all, func(a, b web.RemovalInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })

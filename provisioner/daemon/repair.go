@@ -20,19 +20,23 @@ func (d *Daemon) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	_, plan, err := d.planUpgrade(ctx, web.UpgradeRequest{Cluster: r.Cluster, Config: true}, true)
-	return plan, err == nil && plan.Repairs()
+	op, err := d.planRollout(ctx, web.UpgradeRequest{Cluster: r.Cluster, Config: true}, "", true)
+	if err != nil {
+		return upgrade.Plan{}, false
+	}
+	return op.plan, op.plan.Repairs()
 }
 
 // isCorrected reports whether a commit has changed every config of a failed job while that still waited for its node. A
 // suspension would name the correction as its target, and so never end (I19).
-func (d *Daemon) isCorrected(ctx context.Context, j *job) bool {
-	if d.own { // a command has one generation
+func (o *rolloutOp) isCorrected(ctx context.Context) bool {
+	if o.d.own { // a command has one generation
 		return false
 	}
-	plan, repairs := d.repairPlan(ctx, j.request)
+	plan, repairs := o.d.repairPlan(ctx, o.request)
+	configs := stoppedPlan(o.plan).configs
 	return repairs && !slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
-		failed, planned := j.changes.configs[n.Node]
+		failed, planned := configs[n.Node]
 		return planned && (n.Config == failed || n.Config == "")
 	})
 }

@@ -56,10 +56,11 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	u, plan, err := d.planUpgrade(ctx, request, r.Automatic)
+	op, err := d.planRollout(ctx, request, r.By, r.Automatic)
 	if err != nil {
 		return err
 	}
+	plan := op.plan
 	if r.Confirmed != nil && !request.Continue {
 		if refusal := approval.AuthorizePlan(*r.Confirmed, plan.Approval()); refusal != nil { // I18
 			d.announce(request.Cluster, r.Run, lifecycle.Held, "the waiting "+kindOf(r.Request).Noun+" was dropped, because "+refusal.Text+": request it again", nil)
@@ -69,7 +70,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	if r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !isUrgent(plan) && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)) {
 		return blockedPlan{plan}
 	}
-	return d.runRequested(ctx, l, r, d.rolloutJob(u, request, plan, r.By, cancel), u, plan)
+	return d.runRequested(ctx, l, r, op, cancel)
 }
 
 // isUrgent is true for a half upgraded node, a step "after" and the end of a withdrawn upgrade. They do not wait for the window.
@@ -78,9 +79,10 @@ func isUrgent(plan upgrade.Plan) bool {
 }
 
 // runRequested carries out the job of a requested upgrade, unless its window is closed. After an error, it has not begun.
-func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, j *job, u Upgrade, plan upgrade.Plan) (err error) {
-	if j.automatic = r.Automatic; j.automatic {
-		if j.reboots, err = d.budgetReboots(u, plan); err != nil {
+func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgrade, op *rolloutOp, cancel context.CancelFunc) (err error) {
+	j, plan := &job{op: op, planned: op.describePlan(), automatic: r.Automatic, cancel: cancel}, op.plan
+	if j.automatic {
+		if op.reboots, err = d.budgetReboots(op.upgrade, plan); err != nil {
 			return err
 		}
 	}
@@ -97,7 +99,7 @@ func (d *Daemon) runRequested(ctx context.Context, l *leading, r *requestedUpgra
 		return err
 	}
 	<-j.ended
-	d.settleRequested(l, r, j.result, j.err)
+	d.settleRequested(l, r, op.result, j.err)
 	if errors.Is(j.err, upgrade.ErrWithdrawn) || errors.Is(j.err, upgrade.ErrClosed) {
 		_ = clock.Sleep(l.ctx, retryInterval) // the next plan follows at once, and may end in the same way
 	}

@@ -174,7 +174,7 @@ func seen(t *testing.T, h *upgrading) {
 func (d *Daemon) hasUpgrade(cluster string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.requested[cluster] != nil || d.active(rollouts, cluster) != nil
+	return d.requested[cluster] != nil || hasActive[*rolloutOp](d, cluster)
 }
 
 // told returns the events about the cluster.

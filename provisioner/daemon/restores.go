@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -23,86 +24,104 @@ type restoreHost interface {
 	Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
 }
 
-func (d *Daemon) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*cluster.Restore, error) {
+// restoreOp is the operation of an etcd restore. Only a request leads here: the daemon neither starts nor continues one.
+type restoreOp struct {
+	d       *Daemon
+	by      string
+	restore *cluster.Restore
+	plan    web.RestorePlan
+}
+
+// newRestore plans nothing yet. The files of its generation stay until ctx ends.
+func (d *Daemon) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*restoreOp, error) {
+	if _, err := d.leader(); err != nil {
+		return nil, err
+	}
 	host, able := d.opts.Host.(restoreHost)
 	if !able {
 		return nil, web.Unavailable(errors.New("this daemon cannot restore etcd"), "")
 	}
-	return host.Restore(ctx, r, by, d.pinned(ctx), d.published)
-}
-
-// PlanRestore implements web.Restorer.
-func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
-	if _, err := d.leader(); err != nil {
-		return web.RestorePlan{}, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	work, err := d.newRestore(ctx, r, web.Caller(ctx))
+	work, err := host.Restore(ctx, r, by, d.pinned(ctx), d.published)
 	if err != nil {
-		return web.RestorePlan{}, err
-	}
-	return work.Plan(ctx)
-}
-
-// StartRestore implements web.Restorer. Only a request leads here: the daemon neither starts nor continues a restore.
-func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
-	l, err := d.leader()
-	if err != nil {
-		return web.RestoreInfo{}, err
-	}
-	if r.Digest == "" {
-		return web.RestoreInfo{}, web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
-	}
-	running, cancel := context.WithCancel(l.ctx)
-	work, err := d.newRestore(running, r, web.Caller(ctx))
-	if err != nil {
-		cancel()
-		return web.RestoreInfo{}, err
+		return nil, err
 	}
 	if !d.own {
 		work.Follow(d.newestGeneration)
 	}
-	j := &job{lane: restores, cancel: cancel, past: store.Past{ID: work.RunID(), Cluster: r.Cluster, Kind: restore.Kind, By: web.Caller(ctx)}}
-	j.work = func(ctx context.Context) error {
-		return work.Run(ctx, func(ctx context.Context, plan web.RestorePlan) error { return d.makeWay(ctx, j, plan) })
-	}
-	if err := d.start(running, l, j); err != nil {
-		return web.RestoreInfo{}, err
-	}
-	return d.restoreInfo(j), nil
+	return &restoreOp{d: d, by: by, restore: work}, nil
 }
 
-// makeWay suspends the cluster, and waits until its automatic jobs have ended. They must not continue by themselves
-// afterwards, because the restore takes back their cordons and Leases (I19).
-func (d *Daemon) makeWay(ctx context.Context, j *job, plan web.RestorePlan) error {
-	d.mu.Lock()
-	j.past.Target, j.past.Nodes = plan.Snapshot.Location, len(plan.ControlPlanes)
-	for _, p := range plan.ControlPlanes {
-		j.nodes = append(j.nodes, p.Node)
+// Plan implements operation. A plan with a refusal has no digest, so no request can confirm it.
+func (o *restoreOp) Plan(ctx context.Context) (p planned, err error) {
+	if o.plan, err = o.restore.Plan(ctx); err != nil {
+		return p, err
 	}
-	var others []*job
-	for _, other := range d.jobs {
-		if other != j && other.past.Cluster == plan.Cluster && other.active() {
-			others = append(others, other)
+	p = planned{digest: o.plan.Digest, preempts: true, past: store.Past{
+		ID: o.restore.RunID(), Cluster: o.plan.Cluster, Kind: restore.Kind, Target: o.plan.Snapshot.Location, Nodes: len(o.plan.ControlPlanes), By: o.by,
+	}}
+	for _, controlPlane := range o.plan.ControlPlanes {
+		p.nodes = append(p.nodes, controlPlane.Node)
+	}
+	if refusals := o.plan.Refusals; len(refusals) > 0 {
+		p.changed = &web.Error{Code: web.CodePlanChanged, Message: "refused, and nothing was touched: " + refusals[0].Text, Hint: refusals[0].Hint}
+	}
+	return p, nil
+}
+
+// Run implements operation. It first suspends the cluster, and waits until its automatic jobs have ended. They must not continue
+// by themselves afterwards, because the restore takes back their cordons and Leases (I19).
+func (o *restoreOp) Run(ctx context.Context) error {
+	d := o.d
+	_, err := d.suspend(store.Suspension{Cluster: o.plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: o.by}, stopped{})
+	d.mu.Lock()
+	others := d.activeJobs(o.plan.Cluster)
+	d.mu.Unlock()
+	for _, other := range others {
+		if other.automatic {
+			err = errors.Join(err, other.interrupt(ctx))
 		}
 	}
-	d.mu.Unlock()
-	if i := slices.IndexFunc(others, func(o *job) bool { return !o.automatic }); i >= 0 {
-		return cluster.Refused("run " + others[i].past.ID + " is working on the cluster; nothing was changed: stop it with `provision stop --cluster " + plan.Cluster + "`")
+	if err != nil {
+		return err
 	}
-	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: j.past.By}, stopped{})
-	for _, other := range others {
-		err = errors.Join(err, other.stop(ctx))
-	}
-	return err
+	return o.restore.Execute(ctx)
 }
 
-func (d *Daemon) restoreInfo(j *job) web.RestoreInfo {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	info := web.RestoreInfo{ID: j.past.ID, Cluster: j.past.Cluster, By: j.past.By, After: j.after, Active: j.active()}
-	if !info.Active {
+// PlanRestore implements web.Restorer.
+func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	op, err := d.newRestore(ctx, r, web.Caller(ctx))
+	if err != nil {
+		return web.RestorePlan{}, err
+	}
+	busy, err := d.preview(ctx, op)
+	plan := op.plan
+	if busy != nil {
+		plan.Refusals = slices.Insert(plan.Refusals, 0, web.Obstacle{Code: string(upgrade.CodeBusy), Text: busy.Message, Hint: busy.Hint})
+		plan.Steps, plan.Digest = []string{}, ""
+	}
+	return plan, err
+}
+
+// StartRestore implements web.Restorer.
+func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
+	if r.Digest == "" {
+		return web.RestoreInfo{}, web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
+	}
+	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
+		op, err := d.newRestore(running, r, web.Caller(ctx))
+		return &job{op: op}, err
+	})
+	if err != nil {
+		return web.RestoreInfo{}, err
+	}
+	return j.restoreInfo(true), nil
+}
+
+func (j *job) restoreInfo(active bool) web.RestoreInfo {
+	info := web.RestoreInfo{ID: j.past.ID, Cluster: j.past.Cluster, By: j.past.By, After: j.after, Active: active}
+	if !active {
 		info.Outcome, info.Error = j.outcome, fault.Text(j.err)
 	}
 	return info
@@ -111,11 +130,11 @@ func (d *Daemon) restoreInfo(j *job) web.RestoreInfo {
 // Restores implements web.Restorer.
 func (d *Daemon) Restores(context.Context) ([]web.RestoreInfo, error) {
 	d.mu.Lock()
-	newest := d.newestJobs(restores)
+	newest := newestJobsOf[*restoreOp](d)
 	d.mu.Unlock()
 	all := make([]web.RestoreInfo, 0, len(newest))
 	for _, j := range newest {
-		all = append(all, d.restoreInfo(j))
+		all = append(all, j.restoreInfo(j.active()))
 	}
 	slices.SortFunc(all, func(a, b web.RestoreInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
 	return all, nil
@@ -128,8 +147,8 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if j := d.active(restores, name); j != nil {
-		return web.RestoreInfo{}, web.BusyWith(j.busy())
+	if j, active := activeJobOf[*restoreOp](d, name); active {
+		return web.RestoreInfo{}, j.busy()
 	}
 	record, err := restore.Load(d.opts.Store, name)
 	switch {
@@ -154,9 +173,9 @@ func (o *Own) AbandonRestore(ctx context.Context, name string) (web.RestoreInfo,
 
 // WaitRestore is like Wait.
 func (o *Own) WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error) {
-	j, err := o.await(ctx, id)
+	j, err := await[*restoreOp](ctx, o, id)
 	if err != nil {
 		return web.RestoreInfo{}, err
 	}
-	return o.restoreInfo(j), nil
+	return j.restoreInfo(false), nil
 }

@@ -17,7 +17,7 @@ import (
 // one before the state became unavailable.
 func (d *Daemon) resumeRuns(l *leading) {
 	for _, r := range d.endDeparted(l) {
-		due := r.Daemon && !r.Stopped && !d.hasRun(r.Cluster) && !d.pauses(r.Cluster)
+		due := r.Daemon && !r.Stopped && !d.isBusy(r.Cluster) && !d.pauses(r.Cluster)
 		if due && (!r.Automatic || d.refuseSuspended(r.Cluster) == nil) {
 			d.resumeRun(l, r)
 		}
@@ -45,11 +45,11 @@ func (d *Daemon) resumeFirst(l *leading) {
 		return
 	}
 	d.mu.Lock()
-	runs := d.activeJobs(installs)
+	runs := activeJobsOf[*installOp](d)
 	d.mu.Unlock()
 	for _, j := range runs {
 		select {
-		case <-j.enlisted:
+		case <-j.adapter.enlisted:
 		case <-j.ended:
 		case <-bounded.Done():
 		}

@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner"
@@ -16,7 +15,7 @@ import (
 // first. They include runs of earlier daemons.
 func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 	d.mu.Lock()
-	jobs := slices.DeleteFunc(slices.Collect(maps.Values(d.jobs)), func(j *job) bool { return j.lane != installs })
+	jobs := jobsOf[*installOp](d)
 	d.mu.Unlock()
 	stored, err := d.opts.Store.Runs()
 	if err != nil {
@@ -90,7 +89,7 @@ func (d *Daemon) storedInfo(r store.Run) (web.RunInfo, error) {
 }
 
 // info describes a run of this process.
-func (d *Daemon) info(j *job) (web.RunInfo, error) {
+func (d *Daemon) info(j typedJob[*installOp]) (web.RunInfo, error) {
 	info := web.RunInfo{
 		ID: j.past.ID, Cluster: j.past.Cluster, Started: j.past.Started, Site: d.opts.Site, By: j.past.By, After: j.after,
 		Nodes: len(j.nodes), States: map[string]int{},
@@ -106,9 +105,10 @@ func (d *Daemon) info(j *job) (web.RunInfo, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	info.Finished, info.Stopped, info.Summary = j.past.Finished, j.stopped, summaryOf(j.past.ID, j.summary)
+	summary := j.adapter.summary
+	info.Finished, info.Stopped, info.Summary = j.past.Finished, j.adapter.stopped, summaryOf(j.past.ID, summary)
 	info.Error = fault.Text(j.err)
-	for _, n := range slices.Concat(j.summary.Done, j.summary.Failed, j.summary.Held, j.summary.Unfinished) {
+	for _, n := range slices.Concat(summary.Done, summary.Failed, summary.Held, summary.Unfinished) {
 		info.States[n.State]++
 	}
 	return info, nil

@@ -12,142 +12,165 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// installation is the part of a job that only installations have.
-type installation struct {
+// installOp is the operation of an installation.
+type installOp struct {
+	d  *Daemon
+	l  *leading
+	by string
+	// makePlan returns the plan. It is called once.
+	makePlan func(context.Context) (provisioner.Plan, error)
+	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
+	marks map[string]string
+
 	plan  provisioner.Plan
 	goals map[string]provisioner.Goal // by the names of the nodes
 	// enlisted is closed by the first event of the run. From then on the boot services know its nodes.
 	enlisted     chan struct{}
 	enlistedOnce sync.Once
-	stopped      bool // by a person
-	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
-	marks   map[string]string
-	summary provisioner.Summary // valid when the job has ended
+	stopped      bool                // by a person; Daemon.mu guards it
+	summary      provisioner.Summary // valid when the job has ended
 }
 
-// Start executes the plan that a person has seen and confirmed by its digest. If the plan is different
-// now, nothing is started, and the error has the new plan.
-func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
-	l, err := d.leader()
-	if err != nil {
-		return web.RunInfo{}, err
+// Plan implements operation.
+func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
+	if o.plan, err = o.makePlan(ctx); err != nil {
+		return p, err
 	}
-	plan, err := d.confirmedPlan(ctx, r)
-	if err != nil {
-		return web.RunInfo{}, err
-	}
-	if d.own { // a command shows the progress of its downloads before it shows the run
-		if err := cmp.Or(d.opts.Host.Prepare(ctx, plan), ctx.Err()); err != nil {
-			return web.RunInfo{}, err
-		}
-	}
-	j, err := d.launch(l, plan, web.Caller(ctx), false, nil)
-	if err != nil {
-		return web.RunInfo{}, err
-	}
-	return d.info(j)
-}
-
-// launch starts a run.
-func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, automatic bool, marks map[string]string) (*job, error) {
-	ctx, cancel := context.WithCancel(l.ctx)
-	j := &job{
-		lane: installs, past: store.Past{ID: plan.RunID(), Cluster: plan.Cluster, By: by}, cancel: cancel, automatic: automatic,
-		installation: installation{plan: plan, marks: marks, enlisted: make(chan struct{}), goals: map[string]provisioner.Goal{}},
-	}
-	if len(plan.Bootstrap) > 0 {
-		d.pinned(ctx) // a step's program runs in the checkout
-	}
-	for _, n := range plan.Nodes {
-		j.goals[n.Node] = n.Until
+	o.goals, o.enlisted = map[string]provisioner.Goal{}, make(chan struct{})
+	p = planned{past: store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster, By: o.by}, digest: o.plan.Digest()}
+	for _, n := range o.plan.Nodes {
+		o.goals[n.Node] = n.Until
 		if n.Action != provisioner.ActionSkip {
-			j.nodes = append(j.nodes, n.Node)
-			j.past.Nodes, j.past.Target = len(j.nodes), string(n.Until) // without a requested goal, any node's will do
+			p.nodes = append(p.nodes, n.Node)
+			p.past.Nodes, p.past.Target = len(p.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
 	}
-	j.work = func(ctx context.Context) error {
-		err := surviving(func() error { return d.execute(ctx, l, j) })
-		d.settleRun(j, err, err != nil && ctx.Err() == nil)
-		return err
-	}
-	j.concluded = func() {
-		d.published(store.Event{})
-		l.wake()
-	}
-	return j, d.start(ctx, l, j)
+	p.claimsNothing, p.changed = len(p.nodes) == 0, web.PlanChanged(web.PlanAnswer{Digest: p.digest, Plan: o.plan})
+	return p, nil
 }
 
-func (d *Daemon) execute(ctx context.Context, l *leading, j *job) (err error) {
-	d.pace.Forget(j.past.Cluster) // an interruption is no part of the time that a machine needs
-	if err := d.opts.Host.Prepare(ctx, j.plan); err != nil {
-		return err
-	}
-	if err := d.opts.Store.SetMarks(j.marks); err != nil {
-		return err
-	}
-	j.summary, err = l.controller.Run(ctx, j.plan)
+// Run implements operation.
+func (o *installOp) Run(ctx context.Context) error {
+	err := surviving(func() error { return o.execute(ctx) })
+	o.settle(err, err != nil && ctx.Err() == nil)
 	return err
 }
 
-// settleRun decides whether and when a run is continued. failed is false if it was only interrupted.
-func (d *Daemon) settleRun(j *job, err error, failed bool) {
-	if failed {
-		d.opts.Log.Error("a run ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
-	}
-	d.mu.Lock()
-	stopped := j.stopped
-	j.stopped = stopped || d.own && err != nil && !failed // no daemon continues the interrupted run of a command
-	d.backoffs.note(j.past.Cluster, failed)
-	d.mu.Unlock()
-	if stopped { // the run may not have been in the store yet when Stop marked it
-		if err := d.markStopped(j); err != nil {
-			d.opts.Log.Error("the stop of a run could not be stored, so the daemon may resume it", "run", j.past.ID, "error", err)
-		}
-	}
-}
-
-// Stop ends a run or a removal so that it can be continued, and returns when it has ended. The daemon
-// does not continue it without a request. It suspends the cluster even if nothing runs.
-func (d *Daemon) Stop(ctx context.Context, cluster string) error {
-	d.mu.Lock()
-	run, removal, restore := d.active(installs, cluster), d.active(removals, cluster), d.active(restores, cluster)
-	if run != nil {
-		run.stopped = true
-	}
-	rollsOut := d.active(rollouts, cluster) != nil || d.requested[cluster] != nil
-	d.mu.Unlock()
-	if j := cmp.Or(restore, run, removal); j != nil {
-		err := d.suspendFor(ctx, store.SuspendedByStop, cluster, stopped{})
-		if j == run {
-			err = errors.Join(err, d.markStopped(run))
-		}
-		return errors.Join(err, j.stop(ctx))
-	}
-	if !rollsOut { // a rollout is left to StopUpgrade
-		if err := d.StopUpgrade(ctx, cluster); !errors.Is(err, web.ErrNotFound) {
-			return err
-		}
-	}
-	return web.NotFound("no run of %s is active", cluster)
-}
-
-// markStopped stores that no daemon may start or continue the run without a request. If the run is not
-// in the store yet, or has ended there, it needs no mark.
-func (d *Daemon) markStopped(j *job) error {
-	if err := d.opts.Store.SetMarks(j.marks); err != nil {
+func (o *installOp) execute(ctx context.Context) (err error) {
+	d := o.d
+	d.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
+	if err := d.opts.Host.Prepare(ctx, o.plan); err != nil {
 		return err
 	}
-	err := d.opts.Store.StopRun(j.past.Cluster, d.opts.Site, j.past.ID)
+	if err := d.opts.Store.SetMarks(o.marks); err != nil {
+		return err
+	}
+	o.summary, err = o.l.controller.Run(ctx, o.plan)
+	return err
+}
+
+// settle decides whether and when the run is continued. failed is false if it was only interrupted.
+func (o *installOp) settle(err error, failed bool) {
+	d, log := o.d, o.d.opts.Log.With("run", o.plan.RunID(), "cluster", o.plan.Cluster)
+	if failed {
+		log.Error("a run ended early", "error", err)
+	}
+	d.mu.Lock()
+	stopped := o.stopped
+	o.stopped = stopped || d.own && err != nil && !failed // no daemon continues the interrupted run of a command
+	d.backoffs.note(o.plan.Cluster, failed)
+	d.mu.Unlock()
+	if stopped { // the run may not have been in the store yet when it was stopped
+		if err := o.recordStop(); err != nil {
+			log.Error("the stop of a run could not be stored, so the daemon may resume it", "error", err)
+		}
+	}
+}
+
+// recordStop implements resumable. If the run is not in the store yet, or has ended there, it needs no mark.
+func (o *installOp) recordStop() error {
+	d := o.d
+	d.mu.Lock()
+	o.stopped = true
+	d.mu.Unlock()
+	if err := d.opts.Store.SetMarks(o.marks); err != nil {
+		return err
+	}
+	err := d.opts.Store.StopRun(o.plan.Cluster, d.opts.Site, o.plan.RunID())
 	if errors.Is(err, store.ErrNoRun) {
 		return nil
 	}
 	return err
 }
 
+// summarize implements resumable.
+func (o *installOp) summarize(past *store.Past, interrupted bool) bool {
+	past.Failed, past.Held = len(o.summary.Failed), len(o.summary.Held)
+	return !interrupted || o.stopped
+}
+
+// newJob returns the job of the installation. ctx is that of the job.
+func (o *installOp) newJob(ctx context.Context) *job {
+	return &job{
+		op: o,
+		begun: func() {
+			if len(o.plan.Bootstrap) > 0 {
+				o.d.pinned(ctx) // a step's program runs in the checkout
+			}
+		},
+		concluded: func() {
+			o.d.published(store.Event{})
+			o.l.wake()
+		},
+	}
+}
+
+// Start executes the plan that a person has seen and confirmed by its digest. If the plan is different
+// now, nothing is started, and the error has the new plan.
+func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
+	if plan, shown := d.findPlan(r.Digest); shown && d.own { // a command shows the progress of its downloads before it shows the run
+		if err := cmp.Or(d.opts.Host.Prepare(ctx, plan), ctx.Err()); err != nil {
+			return web.RunInfo{}, err
+		}
+	}
+	op := &installOp{d: d, by: web.Caller(ctx)}
+	op.makePlan = func(ctx context.Context) (provisioner.Plan, error) {
+		if plan, shown := d.findPlan(r.Digest); shown {
+			return plan, nil
+		}
+		plan, g, err := d.planInstall(ctx, r)
+		if err == nil { // the operator may confirm this one next
+			d.keepPlan(plan, g)
+		}
+		return plan, err
+	}
+	j, err := d.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
+		op.l = l
+		return op.newJob(running), nil
+	})
+	if err != nil {
+		return web.RunInfo{}, err
+	}
+	return d.info(typedJob[*installOp]{j, op})
+}
+
+// launch starts a run that the daemon has planned by itself.
+func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, automatic bool, marks map[string]string) (j *job, err error) {
+	ctx, cancel := context.WithCancel(l.ctx)
+	op := &installOp{d: d, l: l, by: by, marks: marks, makePlan: func(context.Context) (provisioner.Plan, error) { return plan, nil }}
+	j = op.newJob(ctx)
+	j.cancel, j.automatic = cancel, automatic
+	if j.planned, err = op.Plan(ctx); err != nil {
+		cancel()
+		return nil, err
+	}
+	return j, d.start(ctx, l, j)
+}
+
 func (d *Daemon) hasRun(cluster string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.active(installs, cluster) != nil
+	return hasActive[*installOp](d, cluster)
 }
 
 // pauses reports whether the daemon waits after a failed run before it starts another one without a

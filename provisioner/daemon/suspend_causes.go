@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -40,9 +39,9 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last, r := d.newestJobs(rollouts)[cluster], d.requested[cluster]
+	last, r := newestJobsOf[*rolloutOp](d)[cluster], d.requested[cluster]
 	switch unfinished := found && run.Finished.IsZero(); {
-	case last != nil && !last.refused && (last.active() || unfinished && last.past.ID == run.ID):
+	case last.job != nil && !last.refused && (last.active() || unfinished && last.past.ID == run.ID):
 		return last.changes, true, nil
 	case unfinished:
 		what.kind = rollout.Of(run.Software)
@@ -63,40 +62,35 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 }
 
 // suspendForDowngrade is called before the first node goes back, because the daemon would upgrade it again at once.
-func (d *Daemon) suspendForDowngrade(j *job, plan upgrade.Plan) error {
+func (o *rolloutOp) suspendForDowngrade() error {
+	d, plan, described := o.d, o.plan, o.describePlan()
 	back := slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return (n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume) && n.Version.Compare(plan.Target) > 0
 	})
-	if !j.request.Downgrade || j.refused || !back {
+	if !o.request.Downgrade || described.refused || !back {
 		return nil
 	}
-	what := j.changes
+	what := described.changes
 	_, g := d.current()
 	for _, n := range nodesIn(g, plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
 		if version, err := upgrade.ParseVersion(n.TalosVersion); err == nil && version.Compare(plan.Target) > 0 {
 			what.nodes = append(slices.Clip(what.nodes), n.Name)
 		}
 	}
-	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: j.past.By}, what)
+	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: o.by}, what)
 	return err
 }
 
 // suspendForFailure keeps the next node from what has just failed on one. A failed installation does not count: no running
 // node was harmed, and the daemon tries it again only after its entry has changed.
-func (d *Daemon) suspendForFailure(ctx context.Context, j *job, failure error) {
-	_, outcome := withOutcome(j.past, failure)
-	if halfRemoved := j.lane == removals && outcome == web.UpgradeFailed && ctx.Err() == nil; !halfRemoved && !errors.Is(failure, upgrade.ErrFailed) {
-		return
+func (d *Daemon) suspendForFailure(failed planned, nodes []upgrade.Record) {
+	past := failed.past
+	reason := "in the " + past.What() + " " + past.ID
+	if i := slices.IndexFunc(nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
+		reason = nodes[i].Node + " (" + string(nodes[i].Verdict) + ") " + reason
 	}
-	if d.isCorrected(ctx, j) {
-		return
-	}
-	reason := "in the " + rollout.Of(j.past.Kind).Noun + " " + j.past.ID
-	if i := slices.IndexFunc(j.result.Nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
-		reason = j.result.Nodes[i].Node + " (" + string(j.result.Nodes[i].Verdict) + ") " + reason
-	}
-	if _, err := d.suspend(store.Suspension{Cluster: j.past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, j.changes); err != nil {
-		d.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", j.past.Cluster, "run", j.past.ID, "error", err)
+	if _, err := d.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, failed.changes); err != nil {
+		d.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", past.Cluster, "run", past.ID, "error", err)
 	}
 }
 

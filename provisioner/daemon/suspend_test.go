@@ -197,10 +197,7 @@ func TestI19ASuspensionInterruptsAnAutomaticRolloutUntilResume(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", bad), untilStopped)
 		s.suspendNow()
 		s.expect("at first", "demo suspend", 1)
-		s.mu.Lock()
-		active := s.active(rollouts, "demo")
-		s.mu.Unlock()
-		if active != nil {
+		if s.isBusy("demo") {
 			t.Error("the rollout goes on")
 		}
 		s.restart(versions("g1", bad))

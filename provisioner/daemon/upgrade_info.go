@@ -25,18 +25,18 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	jobs := d.newestJobs(rollouts)
+	jobs := newestJobsOf[*rolloutOp](d)
 	for cluster, r := range d.requested {
-		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster] == nil {
+		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster].job == nil {
 			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, Software: kindOf(r.Request).Stored, By: r.By, Nodes: []web.UpgradeNode{}})
 		}
 	}
 	listed := map[string]bool{}
 	for i := range all {
 		u := &all[i]
-		if j := jobs[u.Cluster]; j != nil && j.past.ID == u.ID {
+		if j := jobs[u.Cluster]; j.job != nil && j.past.ID == u.ID {
 			listed[u.Cluster] = true
-			j.describe(u)
+			describeRollout(j, u)
 		}
 		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && d.requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
 			u.Stopped = "the process that ran it has exited: " + continueHint(rollout.Of(u.Software), u.Cluster)
@@ -45,7 +45,7 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	for cluster, j := range jobs {
 		if !listed[cluster] { // it is not in the store until it has touched a node
 			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Nodes: []web.UpgradeNode{}}
-			j.describe(&info)
+			describeRollout(j, &info)
 			all = append(all, info)
 		}
 	}
@@ -64,16 +64,18 @@ func isHeld(holders []store.Holder, cluster string) bool {
 	return slices.ContainsFunc(holders, func(h store.Holder) bool { return strings.HasPrefix(h.Key, cluster+"/") })
 }
 
-// describe adds what this process knows about its upgrade.
-func (j *job) describe(info *web.UpgradeInfo) {
-	info.By, info.After, info.Active, info.Request = j.past.By, j.after, j.active(), new(j.request)
+// describeRollout adds what this process knows about its upgrade.
+func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
+	info.By, info.After, info.Active, info.Request = j.past.By, j.after, j.active(), new(j.adapter.request)
 	if info.Active {
-		info.Stops = j.stops
+		for _, stop := range j.adapter.plan.Stops {
+			info.Stops = append(info.Stops, stop.String())
+		}
 		info.Stopped = "" // the store has the reason from the previous process
 		return
 	}
 	info.Outcome, info.Error = j.outcome, fault.Text(j.err)
-	for _, f := range j.result.Findings {
+	for _, f := range j.adapter.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}
 }

@@ -2,33 +2,45 @@ package daemon
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // PlanUpgrade says what an upgrade would do.
 func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	_, plan, err := d.planUpgrade(ctx, r, false)
-	if err != nil {
-		return web.UpgradePlanAnswer{}, err
-	}
-	return upgradeAnswer(plan)
+	_, answer, err := d.previewRollout(ctx, r, web.Caller(ctx))
+	return answer, err
 }
 
-func upgradeAnswer(plan upgrade.Plan) (web.UpgradePlanAnswer, error) {
-	answer := web.UpgradePlanAnswer{Digest: upgradeDigest(plan)}
-	err := convert(plan, &answer.Plan)
-	return answer, err
+func (d *Daemon) previewRollout(ctx context.Context, r web.UpgradeRequest, by string) (op *rolloutOp, answer web.UpgradePlanAnswer, err error) {
+	if op, err = d.newRollout(ctx, r, by, false); err != nil {
+		return nil, answer, err
+	}
+	busy, err := d.preview(ctx, op)
+	if err != nil {
+		return nil, answer, err
+	}
+	plan := op.plan
+	plan.Findings = withBusy(plan.Findings, busy)
+	answer.Digest = upgradeDigest(plan)
+	err = convert(plan, &answer.Plan)
+	return op, answer, err
+}
+
+// withBusy puts another job first among the findings of a plan. busy may be nil.
+func withBusy(findings []upgrade.Finding, busy *web.Error) []upgrade.Finding {
+	if busy == nil {
+		return findings
+	}
+	f := upgrade.Find(upgrade.CodeBusy, "", "%s", busy.Message)
+	f.Hint = busy.Hint
+	return append([]upgrade.Finding{f}, findings...)
 }
 
 // convert copies a value into a type with the same JSON form.
@@ -40,77 +52,28 @@ func convert(from, to any) error {
 	return json.Unmarshal(raw, to)
 }
 
-// follower is an Upgrade that can ask the newest inventory before each node.
-type follower interface {
-	Follow(newest func() source.Generation, always bool)
-}
-
-// planUpgrade makes an upgrade and its plan. The files of its generation stay until ctx ends.
-func (d *Daemon) planUpgrade(ctx context.Context, r web.UpgradeRequest, automatic bool) (Upgrade, upgrade.Plan, error) {
-	l, err := d.leader()
-	if err != nil {
-		return nil, upgrade.Plan{}, err
-	}
-	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
-	if err != nil {
-		return nil, upgrade.Plan{}, err
-	}
-	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
-		f.Follow(d.newestGeneration, automatic)
-	}
-	plan, err := u.Plan(ctx)
-	return u, plan, err
-}
-
-// upgradeDigest is the same for two plans that do the same to the same nodes in the same order. Notes
-// and the texts of findings do not count, because they change nothing.
-func upgradeDigest(p upgrade.Plan) string {
-	sum := sha256.New()
-	line := func(values ...any) { _, _ = fmt.Fprintf(sum, "%q\n", values) } // a hash never returns an error
-	line(p.Cluster, p.Software, p.Target, p.Stops, p.Continues)
-	for _, object := range p.Deletes {
-		line(object)
-	}
-	for _, n := range p.Nodes {
-		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
-	}
-	for _, f := range p.All() {
-		if f.Blocks != upgrade.ScopeNote {
-			line(f.Code, f.Blocks, f.Node)
-		}
-	}
-	return hex.EncodeToString(sum.Sum(nil)[:16])
-}
-
 // StartUpgrade executes the plan that a person has seen and confirmed. It makes the plan again. If the
 // plan is different now, nothing is started.
-func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info web.UpgradeInfo, err error) {
-	l, err := d.leader()
+func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+	j, err := d.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
+		op, err := d.newRollout(running, r, web.Caller(ctx), false)
+		if err != nil {
+			return nil, err
+		}
+		return d.newRequestedJob(l, op), nil
+	})
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	running, cancel := context.WithCancel(l.ctx) // not from ctx, because the upgrade outlives the request
-	defer func() {
-		if err != nil {
-			cancel()
-		}
-	}()
-	defer context.AfterFunc(ctx, cancel)() // only while this function works
-	u, plan, err := d.planUpgrade(running, r, false)
-	switch {
-	case ctx.Err() != nil:
-		return web.UpgradeInfo{}, ctx.Err()
-	case err != nil:
-		return web.UpgradeInfo{}, err
-	case upgradeDigest(plan) != r.Digest:
-		return web.UpgradeInfo{}, refuseChangedUpgrade()
-	}
-	r.Digest = ""
-	requested := &requestedUpgrade{Request: r, By: web.Caller(ctx), Confirmed: new(plan.Approval()), working: true}
-	j := d.rolloutJob(u, r, plan, requested.By, cancel)
+	return j.upgradeInfo(), nil
+}
+
+// newRequestedJob returns a job that stores its request, so that it continues after a restart and in the next window.
+func (d *Daemon) newRequestedJob(l *leading, op *rolloutOp) *job {
+	j, requested := &job{op: op}, &requestedUpgrade{Request: op.request, By: op.by, working: true}
 	var errSave error
 	j.begun = func() {
-		requested.Run = j.past.ID
+		requested.Run, requested.Confirmed = j.past.ID, new(op.plan.Approval())
 		errSave = d.saveRequested(requested)
 	}
 	j.concluded = func() {
@@ -118,40 +81,10 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (info w
 		if err != nil {
 			d.opts.Log.Error("a rollout ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
 		}
-		d.settleRequested(l, requested, j.result, err)
+		d.settleRequested(l, requested, op.result, err)
 		d.mu.Lock()
 		requested.working = false
 		d.mu.Unlock()
-	}
-	if err := d.start(running, l, j); err != nil {
-		return web.UpgradeInfo{}, err
-	}
-	return j.upgradeInfo(), nil
-}
-
-func refuseChangedUpgrade() error {
-	return &web.Error{Code: web.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
-}
-
-// rolloutJob returns the job that carries out a plan.
-func (d *Daemon) rolloutJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, by string, cancel context.CancelFunc) *job {
-	j := &job{
-		lane: rollouts, request: r, changes: stoppedPlan(plan), cancel: cancel, refused: plan.Continues != "" && cluster.Admit(plan, r.Continue) != nil,
-		past: store.Past{ID: u.RunID(), Cluster: plan.Cluster, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: by},
-	}
-	for _, n := range plan.Nodes {
-		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
-			j.past.Nodes++
-		}
-	}
-	for _, stop := range plan.Stops {
-		j.stops = append(j.stops, stop.String())
-	}
-	j.work = func(ctx context.Context) (err error) {
-		if err = d.suspendForDowngrade(j, plan); err == nil {
-			j.result, err = u.Run(ctx, plan)
-		}
-		return err
 	}
 	return j
 }
@@ -159,19 +92,16 @@ func (d *Daemon) rolloutJob(u Upgrade, r web.UpgradeRequest, plan upgrade.Plan, 
 // StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended. It suspends the cluster
 // even if there is none.
 func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
-	what, _, errRead := d.unfinishedRollout(cluster)
 	d.mu.Lock()
-	active, requested := d.active(rollouts, cluster), d.requested[cluster] != nil
+	j, active := activeJobOf[*rolloutOp](d, cluster)
+	waiting := d.requested[cluster] != nil
 	d.mu.Unlock()
-	what.job = active
-	err := errors.Join(errRead, d.dropRequested(cluster), d.suspendFor(ctx, store.SuspendedByStop, cluster, what))
-	switch {
-	case active != nil:
-		return errors.Join(err, active.stop(ctx))
-	case err != nil:
+	if active {
+		return d.stop(ctx, j.job)
+	}
+	what, _, err := d.unfinishedRollout(cluster)
+	if err := errors.Join(err, d.dropRequested(cluster), d.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
 		return err
-	case requested: // it was waiting
-		return nil
 	}
 	return web.NotFound("no rollout of %s is active", cluster)
 }
@@ -199,10 +129,10 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 		return web.UpgradeInfo{}, err
 	}
 	d.mu.Lock()
-	active := d.active(rollouts, cluster)
+	j, active := activeJobOf[*rolloutOp](d, cluster)
 	d.mu.Unlock()
-	if active != nil {
-		return web.UpgradeInfo{}, web.BusyWith(active.busy())
+	if active {
+		return web.UpgradeInfo{}, j.busy()
 	}
 	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: cluster}, d.pinned(ctx), l.controller, d.published)
 	if err != nil {

@@ -18,7 +18,7 @@ type Past struct {
 	Site    string `json:"site,omitempty"`
 	// Upgrade means that it is a rolling upgrade and not an installation.
 	Upgrade bool `json:"upgrade,omitempty"`
-	// Kind is kubernetes, reboot or removal. It is empty for an installation and for an upgrade of Talos.
+	// Kind is kubernetes, config, reboot, removal or restore. It is empty for an installation and for an upgrade of Talos.
 	Kind string `json:"kind,omitempty"`
 	// Target is the goal of a run, the version of an upgrade, or the node of a removal.
 	Target string `json:"target,omitempty"`

@@ -271,9 +271,11 @@ func (j *job) RunID() string { return j.o.RunID }
 
 type removalJob struct{ *job }
 
+// Plan has no findings, so the daemon admits the removal. The real one in Run plans under the cluster's locks.
 func (removalJob) Plan(context.Context) (cluster.RemovalPlan, error) {
-	return cluster.RemovalPlan{}, errors.ErrUnsupported
+	return cluster.RemovalPlan{}, nil
 }
+
 func (removalJob) Remains() string { return "" }
 
 func (j removalJob) Run(ctx context.Context) error {

@@ -260,8 +260,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeHealth: true,
 		// Of the snapshot, in rollout_test.go. Of the manifests and the VIP, in the tests of the command.
 		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true, upgrade.CodeVIPMoves: true,
-		// Of the identity and of an unfinished rollout, in the tests of the command.
-		upgrade.CodeWrongMachine: true, upgrade.CodeUnfinished: true,
+		// Of the identity, of an unfinished rollout and of another job, in the tests of the command.
+		upgrade.CodeWrongMachine: true, upgrade.CodeUnfinished: true, upgrade.CodeBusy: true,
 		// Of a change of configs, in the tests of the command.
 		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
 		upgrade.CodeConfigWarning: true, upgrade.CodeConfigBreaking: true, upgrade.CodeEndpointDead: true,

@@ -109,6 +109,7 @@ const (
 	CodeHookFailed       Code = "hook-failed"                // a custom hook failed
 	CodeSnapshot         Code = "snapshot-failed"            // the etcd snapshot failed, so no control plane is changed
 	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
+	CodeBusy             Code = "busy"                       // another job of this controller is working on the cluster
 	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and `--continue` cannot add them
 	CodeNeedsUncordon    Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
 
@@ -225,6 +226,7 @@ var reasons = map[Code]reason{
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then use --continue"},
 	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then use --continue"},
 	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
+	CodeBusy:             {ScopeRun, "wait for it to finish, or stop it with `provision stop`"},
 	CodeStillExcluded:    {ScopeNote, "finish or abandon this rollout, then start another one for these nodes"},
 	CodeNeedsUncordon:    {ScopeRun, "continue without --no-drain; or use --abandon, start again with --no-drain, and run `kubectl uncordon` afterwards"},
 

@@ -62,6 +62,8 @@ type Busy struct {
 	Run     string   `json:"run"`
 	Cluster string   `json:"cluster"`
 	Nodes   []string `json:"nodes"`
+	// Kind names the job, such as installation or reboot. It may be empty.
+	Kind string `json:"kind,omitempty"`
 }
 
 // Error returns what went wrong, and what to do.
@@ -107,17 +109,18 @@ func PlanChanged(now PlanAnswer) *Error {
 
 // BusyWith returns the error for a run whose nodes belong to other runs at the moment.
 func BusyWith(others ...Busy) *Error {
-	texts := make([]string, 0, len(others))
+	texts, stop := make([]string, 0, len(others)), "provision stop"
 	for _, o := range others {
 		has := "is working on the cluster"
 		if len(o.Nodes) > 0 {
 			has = "has " + someOf(o.Nodes)
 		}
-		texts = append(texts, fmt.Sprintf("run %s of %s %s", o.Run, o.Cluster, has))
+		texts = append(texts, fmt.Sprintf("%s %s of %s %s", cmp.Or(o.Kind, "run"), o.Run, o.Cluster, has))
+		stop = "provision stop --cluster " + o.Cluster
 	}
 	return &Error{
 		Code: CodeBusy, Message: strings.Join(texts, "; "),
-		Hint: "wait for it to finish, stop it, or skip those nodes with --exclude", Busy: others,
+		Hint: "wait for it to finish, or stop it with `" + stop + "`", Busy: others,
 	}
 }
 

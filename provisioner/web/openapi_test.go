@@ -133,6 +133,8 @@ var bodies = map[string]struct{ request, answer any }{
 	"GET /api/v1/runs":                                 {nil, []web.RunInfo{}},
 	"GET /api/v1/runs/{id}":                            {nil, web.RunInfo{}},
 	"GET /api/v1/history":                              {nil, []store.Past{}},
+	"GET /api/v1/jobs":                                 {nil, []web.Job{}},
+	"POST /api/v1/jobs/{id}/stop":                      {nil, nil},
 	"GET /api/v1/holds":                                {nil, []store.Hold{}},
 	"GET /api/v1/inventory":                            {nil, web.InventoryInfo{}},
 	"GET /api/v1/events":                               {nil, web.Event{}},

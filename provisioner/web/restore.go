@@ -11,7 +11,7 @@ import (
 type Restorer interface {
 	// PlanRestore verifies the snapshot and observes the control planes. It changes nothing.
 	PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan, error)
-	// StartRestore begins or continues a restore. It returns at once.
+	// StartRestore plans a restore again, and begins or continues it in the background.
 	StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error)
 	// Restores returns the newest restore of each cluster that this process has begun.
 	Restores(ctx context.Context) ([]RestoreInfo, error)
@@ -146,7 +146,7 @@ func (c *Client) PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan
 
 // StartRestore implements Restorer.
 func (c *Client) StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error) {
-	return post[RestoreInfo](ctx, c, planTimeout, "/restores", r)
+	return post[RestoreInfo](ctx, c, restorePlanTimeout, "/restores", r)
 }
 
 // Restores implements Restorer.
@@ -160,18 +160,6 @@ func (c *Client) AbandonRestore(ctx context.Context, cluster string) (RestoreInf
 }
 
 // WaitRestore waits for the end of a restore. A daemon that was restarted does not continue it.
-func (c *Client) WaitRestore(ctx context.Context, id string) (info RestoreInfo, err error) {
-	err = c.poll(ctx, func() (over bool, err error) {
-		all, err := c.Restores(ctx)
-		if err != nil {
-			return false, err
-		}
-		for _, info = range all {
-			if info.ID == id {
-				return !info.Active, nil
-			}
-		}
-		return false, NotFound("the daemon does not know the restore %q: it was restarted; run the same command again to continue", id)
-	})
-	return info, err
+func (c *Client) WaitRestore(ctx context.Context, id string) (RestoreInfo, error) {
+	return waitListed(ctx, c, c.Restores, func(r RestoreInfo) (bool, bool) { return r.ID == id, !r.Active }, errRestarted("restore", id))
 }

@@ -22,6 +22,10 @@ type NodeHealth struct {
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
 	Hint    string `json:"hint,omitempty"`
+	// Detail is the part of Message that is specific to this node.
+	Detail string `json:"detail,omitempty"`
+	// Restoring means that it is a failing control plane of a cluster with an unfinished etcd restore.
+	Restoring bool `json:"restoring,omitempty"`
 	// Checked is when the node was probed, and Since when it was first found Down or Degraded.
 	Checked time.Time `json:"checked,omitzero"`
 	Since   time.Time `json:"since,omitzero"`

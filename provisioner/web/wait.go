@@ -19,21 +19,11 @@ func (c *Client) Wait(ctx context.Context, id string) (info RunInfo, err error) 
 
 // WaitUpgrade waits until the daemon no longer works on an upgrade, like Wait. A daemon that was
 // restarted does not remember how the upgrade ended. Then Outcome is empty.
-func (c *Client) WaitUpgrade(ctx context.Context, cluster, id string) (info UpgradeInfo, err error) {
-	err = c.poll(ctx, func() (over bool, err error) {
-		all, err := c.Upgrades(ctx)
-		if err != nil {
-			return false, err
-		}
-		for _, info = range all {
-			if info.Cluster == cluster && info.ID == id {
-				return !info.Active && !info.continuesSoon(), nil
-			}
-		}
-		info = UpgradeInfo{}
-		return false, NotFound("the rollout %q of %s no longer exists: another one was started", id, cluster)
-	})
-	return info, err
+func (c *Client) WaitUpgrade(ctx context.Context, cluster, id string) (UpgradeInfo, error) {
+	match := func(u UpgradeInfo) (bool, bool) {
+		return u.Cluster == cluster && u.ID == id, !u.Active && !u.continuesSoon()
+	}
+	return waitListed(ctx, c, c.Upgrades, match, NotFound("the rollout %q of %s no longer exists: another one was started", id, cluster))
 }
 
 // continuesSoon returns whether a daemon that has just started will soon continue the upgrade by
@@ -44,18 +34,29 @@ func (u UpgradeInfo) continuesSoon() bool {
 
 // WaitRemoval waits for the end of a removal. A daemon that was restarted does not know the removal
 // any more.
-func (c *Client) WaitRemoval(ctx context.Context, id string) (info RemovalInfo, err error) {
-	err = c.poll(ctx, func() (over bool, err error) {
-		all, err := c.Removals(ctx)
+func (c *Client) WaitRemoval(ctx context.Context, id string) (RemovalInfo, error) {
+	return waitListed(ctx, c, c.Removals, func(r RemovalInfo) (bool, bool) { return r.ID == id, !r.Active }, errRestarted("removal", id))
+}
+
+func errRestarted(kind, id string) error {
+	return NotFound("the daemon does not know the %s %q: it was restarted; run the same command again to continue", kind, id)
+}
+
+// waitListed polls a list until the job that matches has ended. It returns missing if the list has none.
+func waitListed[T any](ctx context.Context, c *Client, list func(context.Context) ([]T, error), match func(T) (found, ended bool), missing error) (info T, err error) {
+	err = c.poll(ctx, func() (bool, error) {
+		all, err := list(ctx)
 		if err != nil {
 			return false, err
 		}
-		for _, info = range all {
-			if info.ID == id {
-				return !info.Active, nil
+		for _, one := range all {
+			if found, ended := match(one); found {
+				info = one
+				return ended, nil
 			}
 		}
-		return false, NotFound("the daemon does not know the removal %q: it was restarted; run the same command again to continue", id)
+		info = *new(T)
+		return false, missing
 	})
 	return info, err
 }

@@ -65,13 +65,14 @@ var verdicts = map[string]struct {
 // verdict returns the health for a reason. The message is the summary, and the detail after a colon.
 func verdict(reason, detail string) web.NodeHealth {
 	v := verdicts[reason]
-	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Hint: v.hint}
+	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail, Hint: v.hint}
 }
 
 // Working returns the health of a node that a job has begun to change since its probe.
 func Working(h web.NodeHealth) web.NodeHealth {
 	working := verdict(reasonJob, "")
 	h.Status, h.Reason, h.Message, h.Hint, h.Since = working.Status, working.Reason, working.Message, "", time.Time{}
+	h.Detail, h.Restoring = "", false
 	return h
 }
 

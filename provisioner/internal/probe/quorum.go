@@ -27,7 +27,7 @@ func (p *Prober) adviseOnEtcd(c *cluster) {
 	for _, n := range failing {
 		switch reason := n.health.Reason; {
 		case unfinished.Run != "":
-			n.health.Hint = RestoreHint(c.name)
+			n.health.Hint, n.health.Restoring = RestoreHint(c.name), true
 		case !led && len(failing) == len(planes) && (reason == reasonEtcd || reason == reasonMaintenance):
 			n.health.Hint = hintNoQuorum
 		}

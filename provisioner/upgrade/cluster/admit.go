@@ -18,7 +18,7 @@ type Refused = live.Refused
 // unavailable, so it checks the cluster itself.
 func Admit(plan upgrade.Plan, continues bool) error {
 	blocked := plan.Blocked()
-	other := slices.IndexFunc(blocked, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeUnfinished })
+	other := slices.IndexFunc(blocked, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeBusy || f.Code == upgrade.CodeUnfinished })
 	switch {
 	case other >= 0:
 		return Refused(blocked[other].Text + ": " + blocked[other].Hint)

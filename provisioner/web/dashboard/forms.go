@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/rollout"
@@ -23,10 +22,11 @@ type formHandler func(r *http.Request, v Viewer) (next string, err error)
 // notices are the messages after a form, by the parameter done of the page's URL. The URL contains
 // only this key, so that a link cannot put its own text on the page.
 var notices = map[string]string{
-	"held":     "Held. No run touches this node's power until it is released.",
-	"released": "Released. Runs may work on this node again.",
-	"stopped":  "Stopped. To continue the run, use `provision install --cluster NAME`.",
-	"reload":   "The daemon is reading the inventory now.",
+	"held":        "Held. No run touches this node's power until it is released.",
+	"released":    "Released. Runs may work on this node again.",
+	"stopped":     "Stopped. To continue the run, use `provision install --cluster NAME`.",
+	"interrupted": "Stopped. To continue, run the same command again.",
+	"reload":      "The daemon is reading the inventory now.",
 }
 
 // noticeOf returns the message that the query of a page asks for, or "".
@@ -79,24 +79,22 @@ func (s *site) release(r *http.Request, _ Viewer) (string, error) {
 	return nodeURL(cluster, node) + "?done=released", s.opts.Control.Release(r.Context(), cluster, node)
 }
 
-// stop stops an active run, or an upgrade that this daemon works on.
+// stop stops a job that this daemon works on.
 func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
-	id := r.PathValue("id")
-	runs, err := s.opts.Control.Runs(r.Context())
-	if err != nil {
+	job, err := s.findJob(r, r.PathValue("id"))
+	switch {
+	case err != nil:
 		return "", err
+	case !job.Active:
+		return "", web.NotFound("this run is not in progress")
 	}
-	if i := slices.IndexFunc(runs, func(run web.RunInfo) bool { return run.ID == id && run.Finished.IsZero() }); i >= 0 {
-		return runURL(id) + "?done=stopped", s.opts.Control.Stop(r.Context(), runs[i].Cluster)
+	notice := "interrupted"
+	if job.Upgrade {
+		notice = "halted&kind=" + url.QueryEscape(job.Kind)
+	} else if job.Kind == "" {
+		notice = "stopped"
 	}
-	upgrades, err := s.opts.Control.Upgrades(r.Context())
-	if err != nil {
-		return "", err
-	}
-	if i := slices.IndexFunc(upgrades, func(u web.UpgradeInfo) bool { return u.ID == id && u.Active }); i >= 0 {
-		return runURL(id) + "?done=halted&kind=" + url.QueryEscape(upgrades[i].Software), s.opts.Control.StopUpgrade(r.Context(), upgrades[i].Cluster)
-	}
-	return "", web.NotFound("this run is not in progress")
+	return runURL(job.ID) + "?done=" + notice, web.JobsOf(s.opts.Control).StopJob(r.Context(), job.ID)
 }
 
 func (s *site) reload(r *http.Request, _ Viewer) (string, error) {

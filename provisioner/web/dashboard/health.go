@@ -101,10 +101,9 @@ func (n nodeRow) healthNeed() need {
 	if kind == (needKind{}) || !h.Member || h.Hint == "" || n.Hold != nil {
 		return need{}
 	}
-	cause := cmp.Or(probe.Summary(h.Reason), h.Message)
-	wanted := need{Kind: kind, Cause: cause, Detail: strings.TrimPrefix(strings.TrimPrefix(h.Message, cause), ": "), Remedy: h.Hint, Since: h.Since, Places: n.with(action{})}
+	wanted := need{Kind: kind, Cause: cmp.Or(probe.Summary(h.Reason), h.Message), Detail: h.Detail, Remedy: h.Hint, Since: h.Since, Places: n.with(action{})}
 	switch {
-	case h.Hint == probe.RestoreHint(n.Cluster): // the remedy is a command for one cluster
+	case h.Restoring: // the remedy is a command for one cluster
 		wanted.alike = n.Cluster
 	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off"):
 		wanted.Places = n.with(action{verb: verbPowerOn})

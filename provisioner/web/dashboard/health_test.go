@@ -41,7 +41,7 @@ func TestAMemberThatIsDownIsTheFirstNeedUnlessItIsHeld(t *testing.T) {
 func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
 	t.Parallel()
 	data, lost := prod(), poweredOff
-	lost.Hint = probe.RestoreHint("prod")
+	lost.Hint, lost.Restoring = probe.RestoreHint("prod"), true
 	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n2", lost)}
 	serve(t, data, nil).says("/", "provision cluster restore prod", "provision bmc power on --cluster prod --node n1 Copy")
 }

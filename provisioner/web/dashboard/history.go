@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // pastRow is a run of any kind in the history of a cluster.
@@ -26,24 +27,27 @@ func (s *site) pastRows(r *http.Request, cluster string) ([]pastRow, error) {
 	return rows, err
 }
 
-// findPast returns the entry of a run. Its ID is empty if the history has none.
-func (s *site) findPast(r *http.Request, id string) (store.Past, error) {
-	past, err := s.opts.Control.History(r.Context(), "")
-	if i := slices.IndexFunc(past, func(p store.Past) bool { return p.ID == id }); i >= 0 {
-		return past[i], nil
+// findJob returns a job of any kind. Its ID is empty if the history has none.
+func (s *site) findJob(r *http.Request, id string) (web.Job, error) {
+	jobs, err := web.JobsOf(s.opts.Control).Jobs(r.Context(), "")
+	if i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.ID == id }); i >= 0 {
+		return jobs[i], nil
 	}
-	return store.Past{}, err
+	return web.Job{}, err
 }
 
 // pastData is the data of the page of a run of which only the history and the events tell.
 type pastData struct {
 	pastRow
 	Log runLog
+	// MayStop means that the job is active, and that the viewer may stop it.
+	MayStop bool
 }
 
-func (s *site) past(r *http.Request, run store.Past) (page, error) {
+func (s *site) past(r *http.Request, job web.Job, v Viewer) (page, error) {
+	run := job.Past
 	log, err := readRunLog(r.Context(), s.opts.Control, run)
-	d := pastData{pastRow{Past: run}, log}
+	d := pastData{pastRow{Past: run}, log, job.Active && v.MayAct}
 	p := page{title: "Run " + run.ID, section: "runs", template: "past", data: d, cluster: run.Cluster, slow: true}
 	if run.Outcome == store.PastRunning || isLive(r) { // a page that saw it running also gets its end
 		p.parts = []part{{template: "past-state", data: d}, {template: "past-nodes", data: d}, {template: "run-events", data: log}}

@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// runRow is a run or a rolling upgrade in a table.
+// runRow is a job in a table.
 type runRow struct {
 	ID, Cluster       string
 	Kind              string // for people, such as installation or reboot
@@ -74,7 +74,7 @@ func (r runRow) Outcome() outcome {
 	return outcome{g, word + failures(r.Failed, r.Held, r.Total)}
 }
 
-// runRows returns all known runs and upgrades, the newest first.
+// runRows returns the known installations and rollouts, and the other active jobs, the newest first.
 func runRows(now *snapshot) []runRow {
 	rows := make([]runRow, 0, len(now.runs)+len(now.upgrades))
 	for _, r := range now.runs {
@@ -82,6 +82,11 @@ func runRows(now *snapshot) []runRow {
 	}
 	for _, u := range now.upgrades {
 		rows = append(rows, rowOfUpgrade(u))
+	}
+	for _, j := range now.jobs {
+		if j.Active && !slices.ContainsFunc(rows, func(r runRow) bool { return r.ID == j.ID }) {
+			rows = append(rows, runRow{ID: j.ID, Cluster: j.Cluster, Kind: j.What(), Rolling: true, Started: j.Started, By: j.By, Site: j.Site, Total: j.Nodes, Stoppable: true})
+		}
 	}
 	slices.SortStableFunc(rows, func(a, b runRow) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.Cluster, b.Cluster)) })
 	return rows
@@ -154,7 +159,7 @@ type runData struct {
 
 func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	id := r.PathValue("id")
-	past, err := s.findPast(r, id)
+	past, err := s.findJob(r, id)
 	if err != nil {
 		return page{}, err
 	}
@@ -165,7 +170,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	} else if i := slices.IndexFunc(now.upgrades, func(u web.UpgradeInfo) bool { return u.ID == id }); i >= 0 {
 		d.runRow, d.Upgrade = rowOfUpgrade(now.upgrades[i]), now.upgrades[i].Nodes
 	} else if past.ID != "" {
-		return s.past(r, past)
+		return s.past(r, past, v)
 	} else {
 		return page{}, web.NotFound("There is no run %s. The history keeps the latest fifty of each cluster.", clip(id, maxText))
 	}

@@ -18,6 +18,7 @@ type snapshot struct {
 	clusters    []string
 	runs        []web.RunInfo
 	upgrades    []web.UpgradeInfo
+	jobs        []web.Job
 	kinds       map[string]string // of jobs, by their IDs
 	collisions  []web.Collision
 	unknown     []store.Unknown    // the last seen first
@@ -107,7 +108,6 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		fleet    []web.InventoryNode
 		records  []store.Node
 		holds    []store.Hold
-		history  []store.Past
 		statuses []web.NodeStatus
 	)
 	for _, read := range []func() error{
@@ -118,7 +118,7 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		func() (err error) { s.unknown, err = c.Unknown(ctx); return err },
 		func() (err error) { s.runs, err = c.Runs(ctx); return err },
 		func() (err error) { s.upgrades, err = c.Upgrades(ctx); return err },
-		func() (err error) { history, err = c.History(ctx, ""); return err },
+		func() (err error) { s.jobs, err = web.JobsOf(c).Jobs(ctx, ""); return err },
 		func() (err error) {
 			if keeper, able := c.(comparisonKeeper); able {
 				s.comparisons, err = keeper.Comparisons(ctx)
@@ -153,7 +153,7 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 	}
 	slices.SortStableFunc(s.unknown, func(a, b store.Unknown) int { return b.Seen.Compare(a.Seen) })
 	s.nodes = joinNodes(fleet, records, holds, s.collisions)
-	s.seeKinds(history)
+	s.seeKinds()
 	s.seeMachines()
 	s.seeStatuses(statuses)
 	for _, n := range s.nodes {
@@ -165,10 +165,10 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 }
 
 // seeKinds notes the kind of each known job, because records and events only have its ID.
-func (s *snapshot) seeKinds(history []store.Past) {
-	s.kinds = make(map[string]string, len(history))
-	for _, p := range history {
-		s.kinds[p.ID] = p.Kind
+func (s *snapshot) seeKinds() {
+	s.kinds = make(map[string]string, len(s.jobs))
+	for _, j := range s.jobs {
+		s.kinds[j.ID] = j.Kind
 	}
 	for _, u := range s.upgrades {
 		s.kinds[u.ID] = u.Software

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// submit admits the job that an operator has confirmed. It plans the job again, and starts nothing if another job conflicts or
+// the plan has another digest. build gets the context of the job, which outlives the request.
+func (d *Daemon) submit(ctx context.Context, digest string, build func(running context.Context, l *leading) (*job, error)) (_ *job, err error) {
+	l, err := d.leader()
+	if err != nil {
+		return nil, err
+	}
+	running, cancel := context.WithCancel(l.ctx)
+	defer func() {
+		if err != nil {
+			cancel()
+		}
+	}()
+	defer context.AfterFunc(ctx, cancel)() // only while the request waits
+	j, err := build(running, l)
+	if err == nil {
+		j.cancel = cancel
+		j.planned, err = j.op.Plan(running)
+	}
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return nil, err
+	}
+	if busy := d.findConflict(j); busy != nil {
+		return nil, busy
+	}
+	if j.digest != digest {
+		return nil, cmp.Or(j.changed, errPlanChanged())
+	}
+	return j, d.start(running, l, j)
+}
+
+func errPlanChanged() error {
+	return &web.Error{Code: web.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
+}
+
+// preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.
+func (d *Daemon) preview(ctx context.Context, op operation) (busy *web.Error, err error) {
+	j := &job{op: op}
+	if j.planned, err = op.Plan(ctx); err != nil {
+		return nil, err
+	}
+	return d.findConflict(j), nil
+}
+
+func (d *Daemon) findConflict(j *job) *web.Error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.findConflictLocked(j)
+}
+
+// findConflictLocked is the rule for which jobs exclude each other in one process. The claims in the state exclude those of
+// other controllers.
+func (d *Daemon) findConflictLocked(j *job) *web.Error {
+	for _, other := range d.activeJobs(j.past.Cluster) {
+		switch {
+		case j.preempts && other.automatic:
+		case j.preempts, j.sameKind(other), !j.claimsNothing && !other.claimsNothing:
+			return other.busy()
+		}
+	}
+	return nil
+}
+
+// busy describes the job to an operator who wants to start another one.
+func (j *job) busy() *web.Error {
+	return web.BusyWith(web.Busy{Run: j.past.ID, Cluster: j.past.Cluster, Nodes: j.nodes, Kind: j.past.What()})
+}
+
+// register looks for a conflict under the lock that adds the job, because two requests may be planned at the same time.
+func (d *Daemon) register(l *leading, j *job) (err error) {
+	if j.after, err = d.opts.Store.LastEvent(); err != nil {
+		return err
+	}
+	j.ended = make(chan struct{})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leading != l {
+		return refuseLost()
+	}
+	if busy := d.findConflictLocked(j); busy != nil {
+		return busy
+	}
+	// The job changes nodes, so the plans that were shown for the cluster are outdated.
+	d.shown = slices.DeleteFunc(d.shown, func(p shownPlan) bool { return p.plan.Cluster == j.past.Cluster })
+	d.jobs[j.past.ID] = j
+	l.jobs.Add(1)
+	return nil
+}

@@ -1,0 +1,127 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// rolloutOp is the operation of an upgrade, a config change or a reboot.
+type rolloutOp struct {
+	d       *Daemon
+	by      string
+	upgrade Upgrade
+	request web.UpgradeRequest
+	// plan is valid if isPlanned. It is made once, because upgrade remembers what it has observed for it.
+	plan      upgrade.Plan
+	isPlanned bool
+	reboots   rebootCount    // zero unless it is automatic
+	result    upgrade.Result // valid when the job has ended
+}
+
+// newRollout plans nothing yet. The files of its generation stay until ctx ends.
+func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+	l, err := d.leader()
+	if err != nil {
+		return nil, err
+	}
+	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
+	if err != nil {
+		return nil, err
+	}
+	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
+		f.Follow(d.newestGeneration, automatic)
+	}
+	r.Digest = ""
+	return &rolloutOp{d: d, by: by, upgrade: u, request: r}, nil
+}
+
+// Plan implements operation.
+func (o *rolloutOp) Plan(ctx context.Context) (p planned, err error) {
+	if !o.isPlanned {
+		if o.plan, err = o.upgrade.Plan(ctx); err != nil {
+			return p, err
+		}
+		o.isPlanned = true
+	}
+	return o.describePlan(), nil
+}
+
+func (o *rolloutOp) describePlan() planned {
+	plan := o.plan
+	p := planned{
+		past:   store.Past{ID: o.upgrade.RunID(), Cluster: plan.Cluster, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: o.by},
+		digest: upgradeDigest(plan), changes: stoppedPlan(plan), refused: plan.Continues != "" && cluster.Admit(plan, o.request.Continue) != nil,
+	}
+	for _, n := range plan.Nodes {
+		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
+			p.past.Nodes++
+		}
+	}
+	return p
+}
+
+// Run implements operation.
+func (o *rolloutOp) Run(ctx context.Context) error {
+	err := o.suspendForDowngrade()
+	if err == nil {
+		o.result, err = o.upgrade.Run(ctx, o.plan)
+	}
+	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected(ctx) {
+		o.d.suspendForFailure(o.describePlan(), o.result.Nodes)
+	}
+	return err
+}
+
+// recordStop implements resumable.
+func (o *rolloutOp) recordStop() error { return o.d.dropRequested(o.plan.Cluster) }
+
+// summarize implements resumable. A rollout that is continued becomes a job with the same ID.
+func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
+	for _, n := range o.result.Nodes {
+		countGivenUp(past, string(n.State))
+	}
+	return true
+}
+
+// follower is an Upgrade that can ask the newest inventory before each node.
+type follower interface {
+	Follow(newest func() source.Generation, always bool)
+}
+
+// planRollout makes and plans a rollout that the daemon continues or begins by itself.
+func (d *Daemon) planRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+	op, err := d.newRollout(ctx, r, by, automatic)
+	if err == nil {
+		_, err = op.Plan(ctx)
+	}
+	return op, err
+}
+
+// upgradeDigest is the same for two plans that do the same to the same nodes in the same order. Notes
+// and the texts of findings do not count, because they change nothing.
+func upgradeDigest(p upgrade.Plan) string {
+	sum := sha256.New()
+	line := func(values ...any) { _, _ = fmt.Fprintf(sum, "%q\n", values) } // a hash never returns an error
+	line(p.Cluster, p.Software, p.Target, p.Stops, p.Continues)
+	for _, object := range p.Deletes {
+		line(object)
+	}
+	for _, n := range p.Nodes {
+		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
+	}
+	for _, f := range p.All() {
+		if f.Blocks != upgrade.ScopeNote {
+			line(f.Code, f.Blocks, f.Node)
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
