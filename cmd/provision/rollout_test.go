@@ -170,11 +170,8 @@ func TestI15ARemovalDestroysOnlyWhatItsConfirmedPlanNamed(t *testing.T) {
 	}
 	request.Digest = other.Digest
 	info, err := d.StartRemoval(t.Context(), request)
-	if err == nil {
-		info, err = d.WaitRemoval(t.Context(), info.ID)
-	}
-	if err != nil || info.Outcome != web.UpgradeRefused || len(s.cordoned()) > 0 {
-		t.Errorf("the removal ended as %+v, %v; %q are cordoned", info, err, s.cordoned())
+	if !errors.Is(err, web.ErrPlanChanged) || len(s.cordoned()) > 0 {
+		t.Errorf("the removal began as %+v, %v; %q are cordoned", info, err, s.cordoned())
 	}
 	s.wantHarmed()
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // A system volume needs no --wipe-volumes, so only the approved plan protects the rest of its disk.
@@ -33,5 +35,25 @@ func TestI18ARemovalWipesNoDiskThatItsPlanDidNotName(t *testing.T) {
 			t.Errorf("the next plan names the disk, but its removal ended with %v", err)
 		}
 		w.sound()
+	})
+}
+
+// The daemon compares the digest at admission, but the node may be reinstalled before the removal has its locks.
+func TestI15ARemovalComparesItsDigestAgainUnderTheLocks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 1, "v1.13.4")
+		r := w.inRack()
+		err := w.live(func(ctx context.Context) error {
+			request := web.RemovalRequest{Cluster: "prod", Node: "w-1", Digest: "of another installation"}
+			removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(w.options("v1.13.9")), request, "mei")
+			if err != nil {
+				return err
+			}
+			return removal.Run(ctx)
+		})
+		if _, refused := errors.AsType[cluster.Refused](err); !refused || w.boxes["w-1"] == nil || w.cordons() > 0 {
+			t.Errorf("the removal ended with %v, and w-1 is wiped: %t", err, w.boxes["w-1"] == nil)
+		}
 	})
 }
