@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"log"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
@@ -72,12 +74,30 @@ func provision(t *testing.T, args ...string) result {
 
 func provisionAt(t *testing.T, in io.Reader, terminal bool, args ...string) result {
 	t.Helper()
+	defer watchForks(t)()
 	var out, errOut bytes.Buffer
 	status := run(args, &app{in: in, out: &out, errOut: &errOut, terminal: terminal})
 	if t.Failed() || testing.Verbose() {
 		t.Logf("provision %s: status %d\n%s%s", strings.Join(args, " "), status, out.String(), errOut.String())
 	}
 	return result{status, out.String(), errOut.String()}
+}
+
+// watchForks returns a function that waits until every child that is forked from now on has been executed. Until then, the
+// child of a parallel test holds the sockets that a command has closed, and the next command could not bind their ports.
+func watchForks(t *testing.T) (wait func()) {
+	t.Helper()
+	r, w, err := os.Pipe() // a child holds w as long as the sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		err := errors.Join(w.Close(), r.SetReadDeadline(time.Now().Add(time.Minute)))
+		_, errRead := io.Copy(io.Discard, r)
+		if err := errors.Join(err, errRead, r.Close()); err != nil {
+			t.Errorf("wait for forked children: %v", err)
+		}
+	}
 }
 
 // install runs `provision --cluster demo --yes -o json` on a fleet. It returns the result and the
