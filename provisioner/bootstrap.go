@@ -35,10 +35,8 @@ func (n *node) bootstrap(ctx context.Context) error {
 	case err != nil:
 		return err
 	case found.member != "":
-		n.bootstrapped = true // the cluster exists, and this node joins it
-		n.run.steps.etcdExists()
-		n.releaseBootstrap(ctx)
-		return nil
+		defer n.releaseBootstrap(ctx)
+		return n.noteEtcd() // the cluster exists, and this node joins it
 	case found.doubt != "":
 		n.bootstrapWaits = found.doubt
 		return nil
@@ -64,14 +62,22 @@ func (n *node) bootstrap(ctx context.Context) error {
 	err = permit.Bootstrap(ctx, n.admin)
 	switch {
 	case err == nil, errors.Is(err, talos.ErrAlreadyBootstrapped):
-		n.bootstrapped = true
-		n.run.steps.etcdExists()
-		return nil // the claim is kept until the node is Ready, because others see no etcd member before
+		return n.noteEtcd() // the claim is kept until the node is Ready, because others see no etcd member before
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
 	// The node is asked again at the next poll. Talos refuses a second bootstrap of the same node.
 	n.bootstrapWaits = fmt.Sprintf("asking %s to bootstrap: %v", n.Name, err)
+	return nil
+}
+
+// noteEtcd ends the node's attempts to bootstrap, and lets the steps begin.
+func (n *node) noteEtcd() error {
+	if err := stateFailure(n.c.registry().NoteEtcd(n.Cluster)); err != nil {
+		return err
+	}
+	n.bootstrapped = true
+	n.run.steps.etcdExists()
 	return nil
 }
 
@@ -143,7 +149,7 @@ type etcdCensus struct {
 // census asks every control plane of the inventory, also those that are not part of the run. A
 // silent one may have the cluster's data.
 func (c *Controller) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
-	if err := restore.Refuse(c.opts.Store, first.Cluster); err != nil { // all control planes are empty in the middle of one
+	if err := restore.Refuse(c.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
 		return etcdCensus{doubt: err.Error()}, nil //nolint:nilerr // the node waits for its end
 	}
 	var found etcdCensus

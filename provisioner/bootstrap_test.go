@@ -85,13 +85,13 @@ func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
 	c, n, other := inLife(t, s, Installed, stepNone)
 	other.record.State, other.record.SeenInMaintenance = string(Installed), true
-	if err := (restore.Record{Run: "r"}).Save(c.opts.Store, n.Cluster); err != nil {
+	if err := (restore.Record{Run: "r"}).Save(c.registry(), n.Cluster); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.bootstrap(t.Context()); err != nil || len(s.bootstraps) != 0 {
 		t.Fatalf("bootstraps %v (%v), although the empty control planes wait for a snapshot", s.bootstraps, err)
 	}
-	if err := errors.Join(restore.End(c.opts.Store, n.Cluster), n.bootstrap(t.Context())); err != nil || len(s.bootstraps) != 1 {
+	if err := errors.Join(restore.End(c.registry(), n.Cluster), n.bootstrap(t.Context())); err != nil || len(s.bootstraps) != 1 {
 		t.Errorf("bootstraps %v (%v) after the restore was abandoned", s.bootstraps, err)
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/guard"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -82,8 +82,10 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 }
 
 func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
-	if err := n.c.opts.Store.SetMarks(map[string]string{n.run.cordonMark() + object.Name: n.Name}); err != nil {
-		return &lifecycle.StoreError{Err: err}
+	cordon := record.Cordon{Site: n.run.Site, Object: object.Name, Node: n.Name}
+	err := stateFailure(n.c.registry().Update(n.Cluster, func(c *record.Cluster) { c.Cordons = append(withoutCordon(c.Cordons, cordon), cordon) }))
+	if err != nil {
+		return err
 	}
 	if err := cmp.Or(n.tell("cordoning "+object.Name+guard.Until(time.Now().Add(object.Patience))), n.mayAct(ctx)); err != nil {
 		return err
@@ -102,9 +104,9 @@ func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Durati
 	return n.tell(message)
 }
 
-// cordonMark begins the marks of the state for the Node objects that runs may have cordoned (I8). The name of the object
-// follows, and the value is that of its node, or empty after the uncordon.
-func (r *run) cordonMark() string { return fmt.Sprintf("cordon in %s/%s/", r.Cluster, r.Site) }
+func withoutCordon(cordons []record.Cordon, gone record.Cordon) []record.Cordon {
+	return slices.DeleteFunc(cordons, func(c record.Cordon) bool { return c.Site == gone.Site && c.Object == gone.Object })
+}
 
 // uncordon removes the node's cordon. After an interruption, a node that was taken down and is not wiped yet keeps it for
 // the run that continues, because its old installation may come back.
@@ -144,18 +146,21 @@ func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due fun
 	if c.current().Guards == nil {
 		return nil
 	}
-	marks, failures := c.opts.Store.Marks()
-	for mark, owner := range marks {
-		name, is := strings.CutPrefix(mark, r.cordonMark())
-		if !is || owner == "" || !due(owner) {
+	// Every node of a run comes here, and finding the record costs as much as the fleet is large.
+	if all, err := c.opts.Store.Clusters(); err != nil || !slices.ContainsFunc(all, func(c record.Cluster) bool { return len(c.Cordons) > 0 }) {
+		return err
+	}
+	cluster, failures := c.registry().Find(r.Cluster)
+	for _, cordon := range cluster.Cordons {
+		if cordon.Site != r.Site || !due(cordon.Node) {
 			continue
 		}
-		err := c.uncordonObject(ctx, r, name, patient)
+		err := c.uncordonObject(ctx, r, cordon.Object, patient)
 		if err == nil {
-			err = c.opts.Store.SetMarks(map[string]string{mark: ""})
+			_, err = c.opts.Store.UpdateCluster(cluster.ID, func(c *record.Cluster) { c.Cordons = withoutCordon(c.Cordons, cordon) })
 		}
 		if err != nil {
-			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or `kubectl uncordon %s`", err, name))
+			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or `kubectl uncordon %s`", err, cordon.Object))
 		}
 	}
 	return failures

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -136,6 +137,7 @@ type Plan struct {
 	// Bootstrap are the cluster's bootstrap steps. It is empty if none is due and the state knows nothing about them.
 	Bootstrap []PlanStep `json:"bootstrap,omitempty"`
 
+	cluster record.Cluster
 	steps   plannedSteps
 	request Request
 	id      string // of the run
@@ -232,6 +234,9 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
 	c.judgeGuards(ctx, &plan, known)
+	if plan.cluster, err = c.registry().Identify(request.Cluster); err != nil {
+		return Plan{}, err
+	}
 	if err := c.judgeSteps(ctx, &plan, known); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -59,13 +60,11 @@ func (s *runSteps) failure() error {
 	return nil
 }
 
-// openSteps replaces the record of a cluster that is proven to be empty, before its etcd is bootstrapped (I8).
+// openSteps forgets the steps of a cluster that is proven to be empty, before its etcd is bootstrapped (I8).
 func (n *node) openSteps() error {
-	record := bootstrap.Record{Cluster: n.Cluster, ID: clusterID(n.config.Authority()), Run: n.run.ID, Open: len(n.run.steps.all) > 0}
-	if err := record.Save(n.c.opts.Store); err != nil {
-		return &lifecycle.StoreError{Err: err}
-	}
-	return nil
+	return stateFailure(n.c.registry().Confirm(n.Cluster, func(c *record.Cluster) {
+		c.Bootstrap, c.Bootstrapping = record.Bootstrap{Run: n.run.ID, Open: len(n.run.steps.all) > 0}, true
+	}))
 }
 
 // stepsError means that a bootstrap step has failed. The run ends, and the next one resumes at that step.
@@ -108,12 +107,8 @@ func (c *Controller) closeSteps(r *run) error {
 	if !r.steps.closes {
 		return nil
 	}
-	record, err := bootstrap.Read(c.opts.Store, r.Cluster, r.steps.id)
-	if err != nil {
-		return err
-	}
-	record.Open = false
-	return record.Save(c.opts.Store)
+	_, err := c.registry().Update(r.Cluster, func(c *record.Cluster) { c.Bootstrap.Open = false })
+	return err
 }
 
 // stepsRight is the key of the claim that lets one controller run the steps of a cluster. No node can have this name.
@@ -127,12 +122,13 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 		return err
 	}
 	defer release()
-	record, err := bootstrap.Read(c.opts.Store, r.Cluster, r.steps.id)
+	cluster, err := c.registry().Identify(r.Cluster)
 	if err != nil {
 		return err
 	}
+	results := bootstrap.Record(cluster.Bootstrap)
 	due := slices.DeleteFunc(slices.Clone(r.steps.due), func(s *bootstrap.Step) bool {
-		return !r.steps.requested && (!record.OpenFor(r.ID, r.Automatic) || record.Steps[s.Name].Done)
+		return !r.steps.requested && (!results.OpenFor(r.ID, r.Automatic) || results.Steps[s.Name].Done)
 	})
 	if len(due) == 0 {
 		return nil
@@ -144,11 +140,15 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
+	if cluster, err = c.registry().NoteEtcd(r.Cluster); err != nil {
+		return err
+	}
+	target.ID = cluster.ID
 	r.steps.working.Store(true)
 	defer r.steps.working.Store(false)
 	defer func() { r.steps.worked.Store(new(time.Now())) }()
 	for _, s := range due {
-		if err := c.runStep(ctx, r, s, target, &record); err != nil {
+		if err := c.runStep(ctx, r, s, target); err != nil {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 }
 
 // runStep stores the result of a step before the next one begins (I8).
-func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, target bootstrap.Target, record *bootstrap.Record) error {
+func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, target bootstrap.Target) error {
 	if err := c.authorizeStep(r, s); err != nil {
 		return stepsError{fmt.Errorf("the bootstrap step %s was not run: %w", s.Name, err)}
 	}
@@ -170,9 +170,14 @@ func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, tar
 	if failure != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	record.Steps[s.Name] = bootstrap.Result{Run: r.ID, Time: time.Now().UTC(), Done: failure == nil}
-	record.Open = record.Open && !record.Finished(r.steps.all)
-	if err := errors.Join(untold, record.Save(c.opts.Store)); err != nil {
+	_, err := c.opts.Store.UpdateCluster(target.ID, func(c *record.Cluster) {
+		steps := map[string]record.StepResult{}
+		maps.Copy(steps, c.Bootstrap.Steps)
+		steps[s.Name] = record.StepResult{Run: r.ID, Time: time.Now().UTC(), Done: failure == nil}
+		c.Bootstrap.Steps = steps
+		c.Bootstrap.Open = c.Bootstrap.Open && !bootstrap.Record(c.Bootstrap).Finished(r.steps.all)
+	})
+	if err := errors.Join(untold, err); err != nil {
 		return err
 	}
 	if failure != nil {
@@ -203,7 +208,7 @@ func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, er
 	limit := c.budgets().ReadyTimeout
 	timed, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	target := bootstrap.Target{Name: r.Cluster, ID: r.steps.id, Retry: c.opts.PollInterval}
+	target := bootstrap.Target{Name: r.Cluster, Retry: c.opts.PollInterval}
 	var reason error
 	var told time.Time
 	for {

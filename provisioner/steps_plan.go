@@ -2,8 +2,6 @@ package provisioner
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -43,8 +41,6 @@ func CheckBootstrap(ctx context.Context, folder string, nodes []inventory.Node, 
 type plannedSteps struct {
 	// all are those of the inventory, and due those of the run.
 	all, due []*bootstrap.Step
-	// id is that of the cluster's record.
-	id string
 	// requested means that a person has asked for the due steps, so they run whatever the record says.
 	requested bool
 	// afterEtcd means that the cluster was not found, so the run may bootstrap it.
@@ -75,10 +71,7 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan, known *machines
 	}
 	p := &plan.steps
 	p.all = bootstrap.Of(current.Folder, nodes[0])
-	record, err := c.stepsRecord(plan, nodes)
-	if err != nil {
-		return err
-	}
+	record := bootstrap.Record(plan.cluster.Bootstrap)
 	p.afterEtcd = len(p.all) > 0 && c.mayBootstrap(ctx, c.observer(known), *plan)
 	isDue, err := c.dueSteps(plan, record)
 	if err != nil {
@@ -102,26 +95,6 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan, known *machines
 	}
 	plan.refuseForSteps()
 	return ctx.Err()
-}
-
-// stepsRecord reads the record of the plan's cluster. Without steps and an open record, it makes no machine config.
-func (c *Controller) stepsRecord(plan *Plan, nodes []inventory.Node) (bootstrap.Record, error) {
-	if len(plan.steps.all) == 0 {
-		return bootstrap.Read(c.opts.Store, plan.Cluster, "")
-	}
-	for _, n := range nodes {
-		if config, has, err := c.configOf(n); err == nil && has {
-			plan.steps.id = clusterID(config.Authority())
-			break
-		}
-	}
-	return bootstrap.Read(c.opts.Store, plan.Cluster, plan.steps.id)
-}
-
-// clusterID identifies a cluster by the certificate of its CA.
-func clusterID(authority string) string {
-	sum := sha256.Sum256([]byte(authority))
-	return hex.EncodeToString(sum[:8])
 }
 
 // add makes a step a part of the run.

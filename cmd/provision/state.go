@@ -190,7 +190,7 @@ func (a *app) restore(ctx context.Context, file string) error {
 		if len(w.Wipes) > 0 {
 			say(a.out, ", which was to wipe %s", foldNames(w.Wipes))
 		}
-		say(a.out, "\n    -> %s --cluster %s shows what is left to do\n", looksAt(w), w.Cluster)
+		say(a.out, "\n    -> %s shows what is left to do\n", looksAt(w))
 	}
 	return nil
 }
@@ -199,11 +199,13 @@ func (a *app) restore(ctx context.Context, file string) error {
 func looksAt(w store.Work) string {
 	switch w.Kind {
 	case "upgrade":
-		return "provision upgrade --continue --dry-run"
+		return "provision upgrade --continue --dry-run --cluster " + w.Cluster
+	case "restore":
+		return "provision cluster restore " + w.Cluster + " --dry-run"
 	case "removal":
-		return "provision remove " + w.Wipes[0] + " --dry-run"
+		return "provision remove " + w.Wipes[0] + " --dry-run --cluster " + w.Cluster
 	}
-	return "provision plan"
+	return "provision plan --cluster " + w.Cluster
 }
 
 // unfinishedIn returns the unfinished work of a backup.

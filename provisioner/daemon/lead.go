@@ -27,6 +27,7 @@ type leading struct {
 	resumed    chan struct{} // closed when the interrupted runs have their nodes again
 	// installsSeen identifies what autoInstall has completely handled.
 	installsSeen string
+	synced       string // the generation whose renames the cluster records have
 	backups      backupSchedules
 	compared     map[string]*comparison // by cluster
 	suspensions  []store.Suspension     // as watchSuspensions has last seen them
@@ -216,11 +217,13 @@ func (d *Daemon) setUp(ctx context.Context) (*leading, error) {
 func (d *Daemon) work(l *leading) error {
 	d.resumeFirst(l)
 	d.loadRequested()
+	d.syncClusters(l)
 	d.settleHistory(l.ctx)
 	close(l.resumed)
 	for {
 		if err := d.opts.Store.Alive(); err == nil {
 			began := time.Now()
+			d.syncClusters(l)
 			d.watchSuspensions(l)
 			d.resumeRuns(l)
 			d.autoInstall(l)

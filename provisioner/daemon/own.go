@@ -90,12 +90,15 @@ func (o *Own) settleState(ctx context.Context, duty Duty) error {
 	if !duty.Writes() {
 		return nil
 	}
+	_, g := o.current()
+	if _, err := o.registry(g).Sync(); err != nil {
+		return err
+	}
 	o.settleHistory(ctx)
 	// The state only has the newest upgrade of a cluster, and this command may replace it.
 	if _, err := o.openRequests(); err != nil {
 		return err
 	}
-	_, g := o.current()
 	return machines.EndRemovals(o.opts.Store, g.Tree.Nodes)
 }
 

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"strings"
 
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -26,17 +26,13 @@ type requestedUpgrade struct {
 	Confirmed *approval.Plan `json:"confirmed,omitempty"`
 
 	// The following fields belong to this process.
-	waits string // the reason for the wait, for people
+	clusterID string
+	waits     string // the reason for the wait, for people
 	// problem is the error whose end it waits for, and obstacles are the findings behind it.
 	problem   string
 	obstacles []web.Obstacle
 	backoff   backoff // the upgrade waits until its end
 	working   bool    // the request of a person is being executed
-}
-
-// requestMark is the name of the mark that keeps the requested upgrade of a cluster.
-func (d *Daemon) requestMark(cluster string) string {
-	return "upgrade asked in site " + d.opts.Site + ": " + cluster
 }
 
 // loadRequested takes the requested upgrades of this site from the state.
@@ -55,29 +51,32 @@ func (d *Daemon) loadRequested() {
 // again. It removes those whose upgrade has ended, because a command may have finished or abandoned it
 // while no daemon ran.
 func (d *Daemon) openRequests() (map[string]*requestedUpgrade, error) {
-	marks, err := d.opts.Store.Marks()
-	if err != nil {
-		return nil, err
-	}
-	requested, removed := map[string]*requestedUpgrade{}, map[string]string{}
-	for name, text := range marks {
-		cluster, found := strings.CutPrefix(name, d.requestMark(""))
-		if !found || text == "" {
+	all, failures := d.opts.Store.Clusters()
+	requested := map[string]*requestedUpgrade{}
+	for _, c := range all {
+		text := c.Requested[d.opts.Site]
+		if text == nil {
 			continue
 		}
-		r := &requestedUpgrade{}
+		r := &requestedUpgrade{clusterID: c.ID}
 		var run upgrade.Run
-		_, err := d.opts.Store.UpgradeRun(cluster, &run)
-		switch err = errors.Join(err, json.Unmarshal([]byte(text), r)); {
+		_, err := d.opts.Store.UpgradeRun(c.Name, &run)
+		switch err = errors.Join(err, json.Unmarshal(text, r)); {
 		case err != nil:
-			d.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", cluster, "error", err)
+			d.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", c.Name, "error", err)
 		case run.ID == r.Run && !run.Finished.IsZero():
-			removed[name] = ""
+			failures = errors.Join(failures, d.storeRequest(c.ID, nil))
 		default:
-			requested[cluster] = r
+			r.Request.Cluster, requested[c.Name] = c.Name, r
 		}
 	}
-	return requested, d.opts.Store.SetMarks(removed)
+	return requested, failures
+}
+
+// storeRequest replaces the requested upgrade of this site in a cluster's record. nil deletes it.
+func (d *Daemon) storeRequest(clusterID string, text json.RawMessage) error {
+	_, err := d.opts.Store.UpdateCluster(clusterID, func(c *record.Cluster) { c.SetRequested(d.opts.Site, text) })
+	return err
 }
 
 // forgetRequested leaves all upgrades to the controller that leads the site.
@@ -96,13 +95,15 @@ func (d *Daemon) saveRequested(r *requestedUpgrade) error {
 	if err != nil {
 		return err
 	}
-	marks := map[string]string{d.requestMark(r.Request.Cluster): string(text)}
-	if err := d.opts.Store.SetMarks(marks); err != nil {
+	g := d.newestGeneration()
+	defer g.Pin()()
+	c, err := d.registry(g).Update(r.Request.Cluster, func(c *record.Cluster) { c.SetRequested(d.opts.Site, text) })
+	if err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.requested[r.Request.Cluster] = r
+	r.clusterID, d.requested[r.Request.Cluster] = c.ID, r
 	return nil
 }
 
@@ -110,14 +111,17 @@ func (d *Daemon) saveRequested(r *requestedUpgrade) error {
 // it then.
 func (d *Daemon) dropRequested(cluster string) error {
 	d.mu.Lock()
-	found := d.requested[cluster] != nil
+	var id string
+	if r := d.requested[cluster]; r != nil {
+		id = r.clusterID
+	}
 	delete(d.requested, cluster)
 	d.changes[cluster]++
 	d.mu.Unlock()
-	if !found {
+	if id == "" {
 		return nil
 	}
-	return d.opts.Store.SetMarks(map[string]string{d.requestMark(cluster): ""})
+	return d.storeRequest(id, nil)
 }
 
 // saveRun stores the ID of an upgrade that has begun. Another process recognises the upgrade by it.

@@ -145,12 +145,13 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 	if _, err := d.leader(); err != nil {
 		return web.RestoreInfo{}, err
 	}
+	registry := d.registry(d.newestGeneration())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if j, active := activeJobOf[*restoreOp](d, name); active {
 		return web.RestoreInfo{}, j.busy()
 	}
-	record, err := restore.Load(d.opts.Store, name)
+	record, err := restore.Load(registry, name)
 	switch {
 	case err != nil:
 		return web.RestoreInfo{}, err
@@ -158,7 +159,7 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 		return web.RestoreInfo{}, web.NotFound("%s has no unfinished restore", name)
 	}
 	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + web.Caller(ctx)}
-	return web.RestoreInfo{ID: record.Run, Cluster: name}, errors.Join(restore.End(d.opts.Store, name), d.opts.Store.Tell(event))
+	return web.RestoreInfo{ID: record.Run, Cluster: name}, errors.Join(restore.End(registry, name), d.opts.Store.Tell(event))
 }
 
 // StartRestore implements web.Restorer.

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"maps"
 	"slices"
@@ -93,6 +94,17 @@ func sameCluster(members []member) inventory.Findings {
 
 // Authority returns machine.ca.crt, the authority of the Talos API, or "".
 func (c Config) Authority() string { return c.of().facts.machineCA }
+
+// ClusterFingerprint returns a hash of Talos' cluster ID, which no rotation changes, or "" if the config has none.
+func (c Config) ClusterFingerprint() string {
+	documents, _ := documentsOf(c.Data()) // Parse has read it
+	id := scalar(side{c, tree(documents)}.first("DiscoveryIdentityConfig.clusterID", "cluster.id"))
+	if id == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(id))
+	return hex.EncodeToString(sum[:8])
+}
 
 // machineCA returns the hash of the authority of the Talos API.
 func (c Config) machineCA() string { return hashOfPEM(c.Authority()) }

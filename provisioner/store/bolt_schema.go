@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -21,6 +22,7 @@ func migrations() []migration {
 		{"1", "2", migrate1},
 		{"2", "3", migrate2},
 		{"3", "4", migrate3},
+		{"4", "5", migrate4},
 	}
 }
 
@@ -57,12 +59,41 @@ func migrate3(tx *bbolt.Tx) error {
 	})
 }
 
-// migrate1 creates all buckets, and adds a key for the number of unknown machines.
-func migrate1(tx *bbolt.Tx) error {
+// migrate4 turns the facts in marks into typed records, and gives the state an ID.
+func migrate4(tx *bbolt.Tx) error {
+	if err := addBuckets(tx); err != nil {
+		return err
+	}
+	converted, err := convertMarks(boltTx{tx})
+	if err != nil {
+		return err
+	}
+	converted.set(bucketMeta, keyID, []byte(rand.Text()))
+	for name, values := range converted {
+		for key, value := range values {
+			if bucket := tx.Bucket([]byte(name)); value == nil {
+				err = errors.Join(err, bucket.Delete([]byte(key)))
+			} else {
+				err = errors.Join(err, bucket.Put([]byte(key), value))
+			}
+		}
+	}
+	return err
+}
+
+func addBuckets(tx *bbolt.Tx) error {
 	for _, b := range keptBuckets() {
 		if _, err := tx.CreateBucketIfNotExists([]byte(b.name)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// migrate1 creates all buckets, and adds a key for the number of unknown machines.
+func migrate1(tx *bbolt.Tx) error {
+	if err := addBuckets(tx); err != nil {
+		return err
 	}
 	count := tx.Bucket([]byte(bucketUnknown)).Stats().KeyN
 	return tx.Bucket([]byte(bucketMeta)).Put([]byte(keyUnknown), []byte(strconv.Itoa(count)))
@@ -72,7 +103,8 @@ func createBuckets(tx *bbolt.Tx) error {
 	if err := migrate1(tx); err != nil {
 		return err
 	}
-	return tx.Bucket([]byte(bucketMeta)).Put([]byte(keySchema), []byte(SchemaVersion))
+	meta := tx.Bucket([]byte(bucketMeta))
+	return errors.Join(meta.Put([]byte(keyID), []byte(rand.Text())), meta.Put([]byte(keySchema), []byte(SchemaVersion)))
 }
 
 // prepare migrates an opened state to the current schema.

@@ -115,6 +115,7 @@ func (d *etcdDB) prepare() error {
 		_, err := d.client.Txn(ctx).If(d.empty()).Then(
 			clientv3.OpPut(d.key(bucketMeta, []byte(keySchema)), SchemaVersion),
 			clientv3.OpPut(d.key(bucketMeta, []byte(keySequence)), sequence{}.String()),
+			clientv3.OpPut(d.key(bucketMeta, []byte(keyID)), rand.Text()),
 		).Commit()
 		return err
 	})
@@ -165,46 +166,6 @@ func (d *etcdDB) schemaState() (found bool, err error) {
 		return false, errors.Join(err, fmt.Errorf("state %s has no %s: %w; restore a backup into another prefix", d.at, keySequence, ErrDamaged))
 	}
 	return true, nil
-}
-
-// olderSchemas can be migrated. 2 had no boots of nodes, and 3 had no machines. In etcd, a bucket
-// exists if it has a key.
-var olderSchemas = []string{"2", "3"}
-
-// raiseSchema adds a record for every machine. Then it writes the new schema, which keeps older
-// programs off, because their backups would not contain these records. It changes nothing else. Two
-// controllers may do this at the same time, and one may die in between.
-func (d *etcdDB) raiseSchema(from string) error {
-	if d.o.ReadOnly {
-		return nil
-	}
-	key := d.key(bucketMeta, []byte(keySchema))
-	unchanged := clientv3.Compare(clientv3.Value(key), "=", from)
-	err := d.addMachines(unchanged)
-	if err == nil {
-		_, err = d.transact([]clientv3.Cmp{unchanged}, clientv3.OpPut(key, SchemaVersion))
-	}
-	if err != nil {
-		return fmt.Errorf("migrate the state %s from schema %s to %s: %w; the existing data is unchanged: retry", d.at, from, SchemaVersion, err)
-	}
-	return nil
-}
-
-// addMachines writes the machine of every node's record while a condition holds.
-func (d *etcdDB) addMachines(condition clientv3.Cmp) error {
-	var ops []clientv3.Op
-	err := (&etcdReader{d: d}).walk(bucketNodes, nil, nil, func(_, record []byte) error {
-		if key, value := migratedMachine(record); key != nil {
-			ops = append(ops, clientv3.OpPut(d.key(bucketMachines, key), string(value)))
-		}
-		return nil
-	})
-	for some := range slices.Chunk(ops, etcdCapacity) {
-		if err == nil {
-			_, err = d.transact([]clientv3.Cmp{condition}, some...)
-		}
-	}
-	return err
 }
 
 func (d *etcdDB) foreign() error {

@@ -119,13 +119,17 @@ func (s *Store) SavePast(p Past) error {
 		} else {
 			all = append(all, next)
 		}
-		slices.SortStableFunc(all, func(a, b Past) int { return a.Started.Compare(b.Started) })
-		return putJSON(tx, bucketHistory, []byte(p.Cluster), all[max(0, len(all)-historyLength):])
+		return putHistory(tx, p.Cluster, all)
 	})
 	if err != nil {
 		return fmt.Errorf("write the run %s into the history of %s in the state %s: %w", p.ID, p.Cluster, s.path, err)
 	}
 	return nil
+}
+
+func putHistory(tx writer, cluster string, all []Past) error {
+	slices.SortStableFunc(all, func(a, b Past) int { return a.Started.Compare(b.Started) })
+	return putJSON(tx, bucketHistory, []byte(cluster), all[max(0, len(all)-historyLength):])
 }
 
 // History returns the runs and upgrades of a cluster, the newest first. An empty name means all

@@ -45,6 +45,9 @@ type Machine struct {
 // NodeID returns the last name of the machine as cluster/name.
 func (m Machine) NodeID() string { return m.Cluster + "/" + m.Node }
 
+// IdentifiesCluster is false for a worker, which may move to another cluster, and for a machine that was removed from its own.
+func (m Machine) IdentifiesCluster() bool { return m.Role != "worker" && m.Removed.IsZero() }
+
 // machineIDLength is the length of an ID in hex digits.
 const machineIDLength = 16
 

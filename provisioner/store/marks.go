@@ -27,8 +27,8 @@ func (s *Store) Marks() (map[string]string, error) {
 	return marks, nil
 }
 
-// SetMarks writes marks, and does not change others. A mark says which generation of something was
-// handled last, for example of a node, given as cluster/name. Many marks need several transactions,
+// SetMarks writes marks, and does not change others. A mark is a cursor: it says which generation of something was
+// handled last. Restore deletes all marks, so facts need a record. Many marks need several transactions,
 // in the order of their names.
 func (s *Store) SetMarks(marks map[string]string) error {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(marks)), s.db.capacity()) {

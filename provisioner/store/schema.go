@@ -3,11 +3,14 @@ package store
 import (
 	"encoding/json"
 	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/record"
 )
 
 // SchemaVersion is the version of the schema in every state. An older state is migrated when it is
 // opened for writing. A newer one is refused.
-const SchemaVersion = "4"
+const SchemaVersion = "5"
 
 const (
 	bucketMeta         = "meta"
@@ -18,12 +21,18 @@ const (
 	bucketUpgradeRuns  = "upgrade-runs"  // by cluster: the newest upgrade
 	bucketUpgradeNodes = "upgrade-nodes" // by cluster and node: its record in the newest upgrade
 	bucketHolds        = "holds"         // by the ID of the machine; in schema 3 by cluster and node
-	bucketMarks        = "marks"         // by the ID of a machine (in schema 3 by cluster/name), or by another word
+	bucketMarks        = "marks"         // cursors that are safe to lose, by the ID of a machine or by another word
 	bucketLeases       = "leases"        // by site and address
 	bucketBoots        = "boots"         // by cluster and node: its last boot script
 	bucketMachines     = "machines"      // by ID: what protects a machine under every name
 	bucketPaces        = "paces"         // by model: how long its machines stay in each state
 	bucketHistory      = "history"       // by cluster: its newest runs and upgrades
+
+	bucketClusters      = "clusters"       // by ID: what is known about a cluster under every name
+	bucketSuspensions   = "suspensions"    // by ID; they follow the machines of their cluster
+	bucketReboots       = "reboots"        // by the ID of a machine: its automatic reboots
+	bucketPending       = "pending"        // by installation: its pending config keys
+	bucketInstallOrders = "install-orders" // by host, which outlasts a rename
 
 	// Rights only exist in etcd, and are not part of a backup.
 	bucketClaims  = "claims"  // by cluster/node
@@ -36,6 +45,8 @@ const (
 // Keys of bucketMeta.
 const (
 	keySchema = "schema"
+	// keyID is the random ID of the state.
+	keyID = "id"
 	// keyUnknown is the number of unknown machines.
 	keyUnknown = "unknown"
 	// keySequence is in etcd only. It is the number of the newest event, with the last commit.
@@ -67,6 +78,11 @@ func keptBuckets() []kept {
 		{bucketMachines, decodes(func(m Machine) []byte { return []byte(m.ID) })},
 		{bucketPaces, decodes(func(p Pace) []byte { return []byte(p.Model) })},
 		{bucketHistory, decodes(func([]Past) []byte { return nil })},
+		{bucketClusters, decodes(func(c record.Cluster) []byte { return []byte(c.ID) })},
+		{bucketSuspensions, decodes(func(s Suspension) []byte { return []byte(s.ID) })},
+		{bucketReboots, decodes(func([]time.Time) []byte { return nil })},
+		{bucketPending, decodes(func([]record.PendingKey) []byte { return nil })},
+		{bucketInstallOrders, decodes(func(o record.InstallOrder) []byte { return []byte(o.Host) })},
 	}
 }
 

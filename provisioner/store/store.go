@@ -70,7 +70,18 @@ func openPath(path string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{db: db, path: path}, nil
+	return newStore(db, path, o)
+}
+
+func newStore(db database, path string, o Options) (*Store, error) {
+	if !o.ReadOnly {
+		return &Store{db: db, path: path}, nil
+	}
+	migrated, err := asMigrated(db)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("read the state %s: %w", path, err), db.Close())
+	}
+	return &Store{db: migrated, path: path}, nil
 }
 
 // Connect opens a state at a location: the path of a bbolt file, or
@@ -89,7 +100,7 @@ func Connect(ctx context.Context, location string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{db: db, path: at.String()}, nil
+	return newStore(db, at.String(), o)
 }
 
 // Alive returns nil if etcd has confirmed this controller's session within the last three quarters

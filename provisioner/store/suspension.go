@@ -43,12 +43,6 @@ type StoppedTarget struct {
 	Basis  string `json:"basis,omitempty"`
 }
 
-// Suspensions and reboots are marks, so that they need no new schema.
-const (
-	suspensionMark = "suspension: "
-	rebootsMark    = "reboots: "
-)
-
 // decodedSuspension is a suspension together with its stored form. It is never changed.
 type decodedSuspension struct {
 	raw []byte
@@ -63,13 +57,13 @@ func (s *Store) Suspensions() ([]Suspension, error) {
 	}
 	err := s.db.view(func(tx reader) error {
 		read = nil
-		return tx.walk(bucketMarks, []byte(suspensionMark), nil, func(_, raw []byte) error {
+		return tx.walk(bucketSuspensions, nil, nil, func(_, raw []byte) error {
 			if i := len(read); i < len(known) && bytes.Equal(known[i].raw, raw) {
 				read = append(read, known[i])
 				return nil
 			}
 			read = append(read, decodedSuspension{raw: bytes.Clone(raw)})
-			return decodeMark(raw, &read[len(read)-1].Suspension)
+			return json.Unmarshal(raw, &read[len(read)-1].Suspension)
 		})
 	})
 	if err != nil {
@@ -93,11 +87,7 @@ func (s *Store) ReplaceSuspension(old *Suspension, others ...Suspension) (replac
 			return err
 		}
 		for _, other := range others {
-			raw, err := encodeMark(other)
-			if err == nil {
-				err = tx.put(bucketMarks, []byte(suspensionMark+other.ID), raw)
-			}
-			if err != nil {
+			if err := putJSON(tx, bucketSuspensions, []byte(other.ID), other); err != nil {
 				return err
 			}
 		}
@@ -113,24 +103,20 @@ func removeSuspension(tx writer, old *Suspension) (bool, error) {
 	if old == nil {
 		return true, nil
 	}
-	key := []byte(suspensionMark + old.ID)
-	raw, err := tx.get(bucketMarks, key)
-	if err != nil || raw == nil {
-		return false, err
-	}
+	key := []byte(old.ID)
 	var stored Suspension // a newer program may have added fields
-	if err := decodeMark(raw, &stored); err != nil {
+	if found, err := getJSON(tx, bucketSuspensions, key, &stored); err != nil || !found {
 		return false, err
 	}
-	is, err := encodeMark(stored)
+	is, err := json.Marshal(stored)
 	if err != nil {
 		return false, err
 	}
-	was, err := encodeMark(old)
+	was, err := json.Marshal(old)
 	if err != nil || !bytes.Equal(is, was) {
 		return false, err
 	}
-	return true, tx.del(bucketMarks, key)
+	return true, tx.del(bucketSuspensions, key)
 }
 
 // Reboots returns when a daemon has rebooted a machine by itself after a time, the oldest first.
@@ -152,11 +138,7 @@ func (s *Store) NoteReboot(machine string, at time.Time, keep time.Duration) err
 		if err != nil {
 			return err
 		}
-		raw, err := encodeMark(append(times, at.UTC()))
-		if err != nil {
-			return err
-		}
-		return tx.put(bucketMarks, []byte(rebootsMark+machine), raw)
+		return putJSON(tx, bucketReboots, []byte(machine), append(times, at.UTC()))
 	})
 	if err != nil {
 		return fmt.Errorf("write a reboot of a machine to the state %s: %w", s.path, err)
@@ -165,26 +147,9 @@ func (s *Store) NoteReboot(machine string, at time.Time, keep time.Duration) err
 }
 
 func rebootsAfter(get func(bucket string, key []byte) ([]byte, error), machine string, after time.Time) (times []time.Time, err error) {
-	raw, err := get(bucketMarks, []byte(rebootsMark+machine))
+	raw, err := get(bucketReboots, []byte(machine))
 	if err == nil && raw != nil {
-		err = decodeMark(raw, &times)
+		err = json.Unmarshal(raw, &times)
 	}
 	return slices.DeleteFunc(times, func(t time.Time) bool { return !t.After(after) }), err
-}
-
-// encodeMark returns the JSON of a value as a mark, which is a string in JSON.
-func encodeMark(value any) ([]byte, error) {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(string(text))
-}
-
-func decodeMark(raw []byte, into any) error {
-	var text string
-	if err := json.Unmarshal(raw, &text); err != nil {
-		return err
-	}
-	return json.Unmarshal([]byte(text), into)
 }

@@ -2,18 +2,20 @@ package store
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/talos-provision/provision/provisioner/internal/record"
 )
 
 // Work is something that was begun and has not ended. Its JSON is stable.
 type Work struct {
-	// Kind is run, upgrade or removal.
+	// Kind is run, upgrade, removal or restore.
 	Kind    string `json:"kind"`
 	Cluster string `json:"cluster"`
 	// ID is empty for a removal.
@@ -22,7 +24,7 @@ type Work struct {
 	Wipes []string `json:"wipes,omitempty"`
 }
 
-// Unfinished returns the runs, upgrades and removals that have not ended.
+// Unfinished returns the runs, upgrades, removals and etcd restores that have not ended.
 func (s *Store) Unfinished() ([]Work, error) {
 	all, err := s.unfinishedRuns()
 	if err != nil {
@@ -39,6 +41,15 @@ func (s *Store) Unfinished() ([]Work, error) {
 	for _, u := range upgrades {
 		if u.Finished.IsZero() {
 			all = append(all, Work{Kind: "upgrade", Cluster: u.Cluster, ID: u.ID})
+		}
+	}
+	clusters, err := s.Clusters()
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range clusters {
+		if c.Restore != nil {
+			all = append(all, Work{Kind: "restore", Cluster: c.Name, ID: c.Restore.Run, Wipes: slices.Sorted(maps.Keys(c.Restore.Wiped))})
 		}
 	}
 	holds, err := s.Holds()
@@ -81,15 +92,11 @@ func (s *Store) unfinishedRuns() ([]Work, error) {
 // nodes to install as it does at its first start, because the marks would make old changes look new. A machine
 // that had not come up may have been installed since.
 func suspendWork(tx *bbolt.Tx) error {
-	marks, err := clearMarks(tx)
-	if err != nil {
+	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {
 		return err
 	}
 	all := Suspension{ID: SuspendedByRestore, Cause: SuspendedByRestore, Since: time.Now().UTC()}
-	raw, err := encodeMark(all)
-	if err == nil {
-		err = marks.Put([]byte(suspensionMark+all.ID), raw)
-	}
+	err := errors.Join(addBuckets(tx), putJSON(boltTx{tx}, bucketSuspensions, []byte(all.ID), all), rewrite(tx.Bucket([]byte(bucketClusters)), revokeOrders))
 	if err != nil {
 		return err
 	}
@@ -110,9 +117,9 @@ func suspendWork(tx *bbolt.Tx) error {
 func rewrite[T any](bucket *bbolt.Bucket, change func(*T) bool) error {
 	changed := map[string][]byte{}
 	err := bucket.ForEach(func(key, raw []byte) (err error) {
-		var record T
-		if err = json.Unmarshal(raw, &record); err == nil && change(&record) {
-			changed[string(key)], err = json.Marshal(record)
+		var value T
+		if err = json.Unmarshal(raw, &value); err == nil && change(&value) {
+			changed[string(key)], err = json.Marshal(value)
 		}
 		return err
 	})
@@ -124,21 +131,11 @@ func rewrite[T any](bucket *bbolt.Bucket, change func(*T) bool) error {
 	return err
 }
 
-// clearMarks keeps only the reboots of the machines, which still count against their budget (I7).
-func clearMarks(tx *bbolt.Tx) (*bbolt.Bucket, error) {
-	marks, err := tx.CreateBucketIfNotExists([]byte(bucketMarks))
-	if err != nil {
-		return nil, err
+// revokeOrders keeps every fact of a cluster, but not what would let a job go on as if no time had passed (I15). The rollouts
+// stay unfinished, and a restore needs its flag again if etcd has a quorum by now.
+func revokeOrders(c *record.Cluster) bool {
+	if c.Requested = nil; c.Restore != nil {
+		c.Restore.Approved.Accepted = nil
 	}
-	var names []string
-	err = marks.ForEach(func(name, _ []byte) error {
-		names = append(names, string(name))
-		return nil
-	})
-	for _, name := range names {
-		if err == nil && !strings.HasPrefix(name, rebootsMark) {
-			err = marks.Delete([]byte(name))
-		}
-	}
-	return marks, err
+	return true
 }

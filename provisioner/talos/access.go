@@ -33,6 +33,8 @@ type Access struct {
 	Endpoints, Nodes []string
 	// Roles are the Talos roles of the client certificate, such as "os:admin".
 	Roles []string
+	// Authority is the certificate of the cluster's CA, as PEM in base64.
+	Authority string
 	// NotAfter is when the client certificate expires.
 	NotAfter time.Time
 
@@ -144,6 +146,7 @@ func newAccess(name string, section *clientconfig.Context) (*Access, error) {
 		Endpoints:  section.Endpoints,
 		Nodes:      section.Nodes,
 		Roles:      certificate.Leaf.Subject.Organization,
+		Authority:  section.CA,
 		NotAfter:   certificate.Leaf.NotAfter,
 		hosts:      hostsOf(section),
 		clientAuth: forClients(certificate.Leaf),

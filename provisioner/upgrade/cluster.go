@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -62,7 +63,7 @@ type Machine struct {
 	ServesAPI bool
 
 	leftOut, holdsVIP, repair bool
-	orderNote                 string // its note in the orderLog
+	orderNote                 record.InstallOrder // its note in the orderLog
 }
 
 // version returns the version that runs, or false if the node does not report one.

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -165,7 +166,7 @@ func (r *rack) publish(e store.Event) {
 
 // exchange writes the holds of the world to the state, and reads from there which hooks a removal owes.
 func (r *rack) exchange() {
-	marks, err := r.state.Marks()
+	stored, err := clusters.Registry{State: r.state}.Find("prod")
 	r.check(err)
 	held := map[string]string{}
 	r.with(func() {
@@ -173,8 +174,8 @@ func (r *rack) exchange() {
 			held[name] = b.Held
 		}
 		r.removal = upgrade.Run{}
-		if text := marks["removal in prod"]; text != "" {
-			r.check(json.Unmarshal([]byte(text), &r.removal))
+		if stored.Removal != nil {
+			r.check(json.Unmarshal(stored.Removal, &r.removal))
 		}
 	})
 	for _, n := range r.nodes {

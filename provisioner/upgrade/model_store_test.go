@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -98,7 +99,7 @@ func (w *world) Tell(ctx context.Context, e store.Event) error {
 	})
 }
 
-func (w *world) InstallOrders(ctx context.Context) (notes map[string]string, err error) {
+func (w *world) InstallOrders(ctx context.Context) (notes map[string]record.InstallOrder, err error) {
 	err = w.do(ctx, "InstallOrders", "", func() error {
 		notes = maps.Clone(w.notes)
 		return nil
@@ -106,9 +107,9 @@ func (w *world) InstallOrders(ctx context.Context) (notes map[string]string, err
 	return notes, err
 }
 
-func (w *world) NoteInstallOrder(ctx context.Context, host, note string) error {
-	return w.do(ctx, "NoteInstallOrder", host, func() error {
-		w.notes[host] = note
+func (w *world) NoteInstallOrder(ctx context.Context, order record.InstallOrder) error {
+	return w.do(ctx, "NoteInstallOrder", order.Host, func() error {
+		w.notes[order.Host] = order
 		return nil
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -112,7 +113,7 @@ type world struct {
 	removal upgrade.Run // where it is kept apart from the upgrade of the cluster
 	records map[string]upgrade.Record
 	events  []store.Event
-	notes   map[string]string // of the orders to install, by host
+	notes   map[string]record.InstallOrder // of the orders to install, by host
 	pulls   []string
 	badTags map[string]bool
 	unsound []string // what must never happen, and did
@@ -135,7 +136,7 @@ type world struct {
 func newWorld(t *testing.T, controlPlanes, workers int, version string) *world {
 	w := &world{
 		t: t, boxes: map[string]*box{}, records: map[string]upgrade.Record{}, lag: map[string]uint64{},
-		broken: map[string]error{}, badTags: map[string]bool{}, notes: map[string]string{}, limit: 1,
+		broken: map[string]error{}, badTags: map[string]bool{}, notes: map[string]record.InstallOrder{}, limit: 1,
 	}
 	for i := range controlPlanes {
 		w.add(fmt.Sprintf("cp-%d", i+1), fmt.Sprintf("10.0.0.%d", i+1), upgrade.ControlPlane, version)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -19,15 +20,15 @@ import (
 // orderLog is a Store that remembers the last order to install for each host. Unlike a Record, a note outlasts its run.
 type orderLog interface {
 	// InstallOrders returns the notes by host.
-	InstallOrders(ctx context.Context) (map[string]string, error)
-	NoteInstallOrder(ctx context.Context, host, note string) error
+	InstallOrders(ctx context.Context) (map[string]record.InstallOrder, error)
+	NoteInstallOrder(ctx context.Context, order record.InstallOrder) error
 }
 
 // foreignImage stands for the image of an installer that somebody else has started.
 const foreignImage = "an unknown image"
 
 // installOrders returns no notes if the store keeps none.
-func (r *Runner) installOrders(ctx context.Context) (map[string]string, error) {
+func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOrder, error) {
 	log, keeps := r.o.Store.(orderLog)
 	if !keeps {
 		return nil, nil
@@ -42,7 +43,7 @@ func (r *Runner) installOrders(ctx context.Context) (map[string]string, error) {
 // noteOrder stores the image that the node may have installed in a boot, or "" for none.
 func (n *node) noteOrder(ctx context.Context, bootID, image string) error {
 	if log, keeps := n.r.o.Store.(orderLog); keeps {
-		if err := log.NoteInstallOrder(context.WithoutCancel(ctx), n.record.Host, bootID+" "+image); err != nil {
+		if err := log.NoteInstallOrder(context.WithoutCancel(ctx), record.InstallOrder{Host: n.record.Host, BootID: bootID, Image: image}); err != nil {
 			return &lifecycle.StoreError{Err: err}
 		}
 	}
@@ -52,11 +53,11 @@ func (n *node) noteOrder(ctx context.Context, bootID, image string) error {
 
 // orderedIn returns the image that a node may have installed in a boot, or "". Released versions wrote no note, so then
 // the record says it.
-func orderedIn(bootID, note string, r Record) string {
-	switch noted, image, _ := strings.Cut(note, " "); {
+func orderedIn(bootID string, note record.InstallOrder, r Record) string {
+	switch {
 	case bootID == "":
-	case noted == bootID:
-		return image
+	case note.BootID == bootID:
+		return note.Image
 	case r.BootID == bootID && cmp.Or(r.FailedStep, r.Step) == string(stepInstalling) && r.Verdict != VerdictInstaller:
 		return r.Image
 	}

@@ -67,7 +67,7 @@ func (e Etcd) TakeBeforeRollout(ctx context.Context) (Saved, error) {
 // saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the Raft index of a
 // node's member, or why it must not be the source.
 func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (uint64, error)) (Saved, error) {
-	if err := restore.Refuse(e.Cluster.State, e.Cluster.Name); err != nil { // etcd may be empty or half recovered
+	if err := restore.Refuse(e.Cluster.Registry(), e.Cluster.Name); err != nil { // etcd may be empty or half recovered
 		return Saved{}, err
 	}
 	failures := []error{errors.New("no control plane returned a snapshot")}

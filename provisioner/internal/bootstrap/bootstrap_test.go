@@ -186,27 +186,3 @@ func TestAProgramEndsAtItsTimeout(t *testing.T) {
 		t.Errorf("the step ends with %v", err)
 	}
 }
-
-type marks map[string]string
-
-func (m marks) Marks() (map[string]string, error) { return m, nil }
-
-func (m marks) SetMarks(more map[string]string) error {
-	for name, value := range more {
-		m[name] = value
-	}
-	return nil
-}
-
-func TestAnotherClusterOfTheSameNameInheritsNoSteps(t *testing.T) {
-	t.Parallel()
-	state := marks{}
-	if err := (Record{Cluster: "prod", ID: "1", Run: "r", Open: true}).Save(state); err != nil {
-		t.Fatal(err)
-	}
-	for id, open := range map[string]bool{"1": true, "2": false} {
-		if r, err := Read(state, "prod", id); err != nil || r.Open != open {
-			t.Errorf("cluster %s has %+v, %v", id, r, err)
-		}
-	}
-}

@@ -1,64 +1,9 @@
 package bootstrap
 
-import (
-	"encoding/json"
-	"fmt"
-	"time"
-)
+import "github.com/talos-provision/provision/provisioner/internal/record"
 
-// Record is what the state knows about the steps of one cluster. Its JSON is stable.
-type Record struct {
-	Cluster string `json:"-"`
-	// ID tells the cluster from another one that takes its name. It is empty if that cannot be told.
-	ID string `json:"id,omitempty"`
-	// Run has bootstrapped etcd. It is empty for a cluster that was adopted.
-	Run string `json:"run,omitempty"`
-	// Open means that the steps that follow this bootstrap have not all finished.
-	Open  bool              `json:"open,omitempty"`
-	Steps map[string]Result `json:"steps,omitempty"`
-}
-
-// Result is how a step ended when it last ran.
-type Result struct {
-	Run  string    `json:"run"`
-	Time time.Time `json:"time"`
-	Done bool      `json:"done"`
-}
-
-// Marks is the part of the state that has the records.
-type Marks interface {
-	Marks() (map[string]string, error)
-	SetMarks(map[string]string) error
-}
-
-func markOf(cluster string) string { return "bootstrap steps: " + cluster }
-
-// Read returns the record of a cluster, which is empty if there is none.
-func Read(state Marks, cluster, id string) (Record, error) {
-	empty := Record{Cluster: cluster, ID: id, Steps: map[string]Result{}}
-	marks, err := state.Marks()
-	text := marks[markOf(cluster)]
-	if err != nil || text == "" {
-		return empty, err
-	}
-	stored := Record{Cluster: cluster, Steps: map[string]Result{}}
-	if err := json.Unmarshal([]byte(text), &stored); err != nil {
-		return empty, fmt.Errorf("read the bootstrap steps of %s from the state: %w", cluster, err)
-	}
-	if id != "" && stored.ID != id {
-		return empty, nil
-	}
-	return stored, nil
-}
-
-// Save stores the record.
-func (r Record) Save(state Marks) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("store the bootstrap steps of %s: %w", r.Cluster, err)
-	}
-	return state.SetMarks(map[string]string{markOf(r.Cluster): string(text)})
-}
+// Record is what the state knows about the steps of one cluster.
+type Record record.Bootstrap
 
 // Known reports whether the state has seen the cluster's bootstrap, or one of its steps.
 func (r Record) Known() bool { return r.Run != "" || len(r.Steps) > 0 }

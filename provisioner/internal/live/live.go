@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -70,6 +71,11 @@ func New(ctx context.Context, o Options) *Cluster {
 	return c
 }
 
+// Registry returns the cluster records for the inventory that the work began with, in which the cluster has its name.
+func (c *Cluster) Registry() clusters.Registry {
+	return clusters.Registry{State: c.State, Folder: c.Inventory, Nodes: c.Tree.Nodes}
+}
+
 // Refused says why a job would be unsafe. Nothing was done.
 type Refused string
 
@@ -79,6 +85,14 @@ func (r Refused) Error() string { return string(r) }
 // Claim claims every node of the cluster in the state. This excludes the other jobs of this process, and the controllers that
 // share the state. The error wraps upgrade.ErrLocked if one of them has a node.
 func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.Context) error, err error) {
+	if _, err := c.Registry().Sync(); err != nil {
+		return nil, err
+	}
+	if former, err := c.Registry().StoredName(c.Name); err != nil {
+		return nil, err
+	} else if former != c.Name {
+		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", upgrade.ErrLocked, c.Name)
+	}
 	nodes := c.Nodes()
 	ids := make([]string, 0, len(nodes))
 	for _, n := range nodes {

@@ -1,43 +1,32 @@
 package pending
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// markPrefix begins the name of the mark that has the entries of an installation.
-const markPrefix = "config pending: "
-
-// State keeps marks. A *store.Store implements it.
+// State keeps the entries by installation. A *store.Store implements it.
 type State interface {
-	Marks() (map[string]string, error)
-	SetMarks(marks map[string]string) error
+	PendingKeys() (map[string][]record.PendingKey, error)
+	SavePendingKeys(changed map[string][]record.PendingKey) error
 }
 
 // Load reads the book of a state.
 func Load(s State) (Book, error) {
-	marks, err := s.Marks()
+	stored, err := s.PendingKeys()
 	if err != nil {
 		return nil, err
 	}
 	book := Book{}
-	for name, text := range marks {
-		installation, found := strings.CutPrefix(name, markPrefix)
-		if !found || text == "" {
-			continue
+	for installation, keys := range stored {
+		for _, k := range keys {
+			book[installation] = append(book[installation], Entry{Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run})
 		}
-		var entries []Entry
-		if err := json.Unmarshal([]byte(text), &entries); err != nil {
-			return nil, fmt.Errorf("read the mark %q of the state: %w", name, err)
-		}
-		book[installation] = entries
 	}
 	return book, nil
 }
@@ -96,19 +85,18 @@ func (l *Ledger) End(effect machineconfig.Effect, installations ...string) error
 func (l *Ledger) update(installations []string, change func([]Entry) []Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	book, marks := maps.Clone(l.book), map[string]string{}
+	book, changed := maps.Clone(l.book), map[string][]record.PendingKey{}
 	for _, installation := range installations {
 		entries := change(slices.Clone(book[installation]))
 		if slices.Equal(entries, book[installation]) {
 			continue
 		}
-		var text []byte
-		if len(entries) > 0 {
-			text, _ = json.Marshal(entries) //nolint:errchkjson // it has only strings
+		book[installation], changed[installation] = entries, nil
+		for _, e := range entries {
+			changed[installation] = append(changed[installation], record.PendingKey{Path: e.Path, Effect: string(e.Effect), Was: e.Was, Talos: e.Talos, Run: e.Run})
 		}
-		book[installation], marks[markPrefix+installation] = entries, string(text)
 	}
-	if err := l.state.SetMarks(marks); err != nil {
+	if err := l.state.SavePendingKeys(changed); err != nil {
 		return err
 	}
 	l.book = book

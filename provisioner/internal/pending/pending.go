@@ -23,7 +23,7 @@ var needs = map[machineconfig.Effect]string{
 	machineconfig.EffectReinstall: "a reinstallation",
 }
 
-// Entry is a key that a rollout has sent to a node. Its JSON is stored.
+// Entry is a key that a rollout has sent to a node. Its JSON is that of the API.
 type Entry struct {
 	Path   string               `json:"path"`
 	Effect machineconfig.Effect `json:"effect"`

@@ -9,15 +9,16 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-type marks map[string]string
+type stored map[string][]record.PendingKey
 
-func (m marks) Marks() (map[string]string, error) { return maps.Clone(m), nil }
+func (m stored) PendingKeys() (map[string][]record.PendingKey, error) { return maps.Clone(m), nil }
 
-func (m marks) SetMarks(more map[string]string) error {
+func (m stored) SavePendingKeys(more map[string][]record.PendingKey) error {
 	maps.Copy(m, more)
 	return nil
 }
@@ -32,7 +33,7 @@ var keys = []machineconfig.Key{
 // lab is a node whose keys all have one number as their value. Each call reads the state anew, as after a kill.
 type lab struct {
 	t           *testing.T
-	state       marks
+	state       stored
 	role, token string
 	node        pending.Node
 	runs        int
@@ -40,7 +41,7 @@ type lab struct {
 
 func newLab(t *testing.T, role, token string) *lab {
 	t.Helper()
-	l := &lab{t: t, state: marks{}, role: role, token: token}
+	l := &lab{t: t, state: stored{}, role: role, token: token}
 	l.node.Running = talos.Running{SystemVolume: "first", Version: "v1.14.0"}
 	l.activate(1)
 	return l

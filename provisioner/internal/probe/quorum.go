@@ -3,6 +3,7 @@ package probe
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 )
 
@@ -22,7 +23,11 @@ func (p *Prober) adviseOnEtcd(c *cluster) {
 	if len(failing) == 0 || slices.ContainsFunc(planes, func(n *node) bool { return n.working }) {
 		return
 	}
-	unfinished, _ := restore.Load(p.Store, c.name) // an unreadable record must not hide the outage
+	registry := clusters.Registry{State: p.Store}
+	for _, n := range p.nodes {
+		registry.Nodes = append(registry.Nodes, n.Node)
+	}
+	unfinished, _ := restore.Load(registry, c.name) // an unreadable record must not hide the outage
 	led := slices.ContainsFunc(planes, func(n *node) bool { return n.answers() && n.vitals.Member.Leader != 0 })
 	for _, n := range failing {
 		switch reason := n.health.Reason; {

@@ -3,6 +3,7 @@ package probe
 import (
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -28,12 +29,12 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
 		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)
-		s.must(restore.Record{Run: "r1"}.Save(s.state, "prod"))
+		s.must(restore.Record{Run: "r1"}.Save(clusters.Registry{State: s.state}, "prod"))
 		hints("after an interrupted restore", resume, resume, resume, worker)
 		s.working = map[string]bool{"prod/n0": true, "prod/n1": true}
 		hints("while the restore runs", "", "", silent, "")
 		s.working = nil
-		s.must(restore.End(s.state, "prod"))
+		s.must(restore.End(clusters.Registry{State: s.state}, "prod"))
 		hints("after it was abandoned", hintNoQuorum, hintNoQuorum, silent, worker)
 	})
 }

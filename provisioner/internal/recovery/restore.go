@@ -104,7 +104,7 @@ const (
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 	r.planned = false
-	if r.record, err = restore.Load(r.cluster.State, r.Request.Cluster); err != nil {
+	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err
 	}
 	r.mergeFlags()
@@ -223,13 +223,13 @@ func (r *Restore) Execute(ctx context.Context) error {
 			return r.failed(ctx, fmt.Errorf("%s: %w", step.what, err))
 		}
 	}
-	if err := restore.End(r.cluster.State, r.cluster.Name); err != nil {
+	if err := restore.End(r.cluster.Registry(), r.cluster.Name); err != nil {
 		return err
 	}
 	return r.tell(lifecycle.Ready, "etcd is restored from "+r.record.Snapshot)
 }
 
-func (r *Restore) save() error { return r.record.Save(r.cluster.State, r.Request.Cluster) }
+func (r *Restore) save() error { return r.record.Save(r.cluster.Registry(), r.Request.Cluster) }
 
 func (r *Restore) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -32,7 +33,7 @@ func (s *site) remains(node string) []string {
 }
 
 func (s *site) unfinished() bool {
-	record, err := restore.Load(s.state, "prod")
+	record, err := restore.Load(clusters.Registry{State: s.state}, "prod")
 	must(s.t, err)
 	return record.Run != ""
 }

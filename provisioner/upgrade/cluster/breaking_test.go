@@ -22,6 +22,7 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = state.Close() })
 	u := &Upgrade{Options: Options{State: state, Request: web.UpgradeRequest{Cluster: "a", AllowBreaking: "subnets,volumes"}}}
+	u.claimed.Store(true)
 	approved := approval.Plan{Machines: []approval.Machine{{Node: "n1", Target: "digest", Changes: []approval.Change{"config", approval.Breaking("subnets")}}}}
 	if err := (runStore{u}).SaveRun(t.Context(), upgrade.Run{ID: "run", Cluster: "a", Approved: &approved}); err != nil {
 		t.Fatal(err)

@@ -105,6 +105,8 @@ type Upgrade struct {
 	excludedByInventory []string
 	// factsOfNode are what each node last reported about itself, by its address.
 	factsOfNode map[string]identity.Facts
+	// claimed means that the run has locked the cluster in the state, and etcdNoted that the cluster's record knows of its etcd.
+	claimed, etcdNoted atomic.Bool
 }
 
 // New reads the request. It returns a web.ErrInvalid if the request or the inventory is wrong.

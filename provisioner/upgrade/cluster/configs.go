@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -31,7 +32,7 @@ type nodeConfigs struct {
 	validated sync.Map
 	peers     func() []machineconfig.Peer
 	unread    func() map[string]inventory.Finding
-	// undone has the marks of the state when the rollout was planned.
+	// undone has the digest of the config that each node had rolled back when the rollout was planned.
 	undone map[string]string
 	// previous has the previousConfigs of each node that has begun a trial.
 	previous sync.Map
@@ -48,8 +49,8 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 	if err != nil {
 		return nil, err
 	}
-	marks, err := u.State.Marks()
-	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: marks, consent: consent}
+	stored, err := u.live.Registry().Find(u.live.Name)
+	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: stored.RolledBack, consent: consent}
 	c.peers = sync.OnceValue(c.readPeers)
 	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.live.Nodes()) })
 	for _, n := range u.live.Nodes() {
@@ -113,7 +114,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return find(upgrade.CodeConfigForbidden, "%s", found.Refusal)
 	case d.NewHost != "" && !d.Live:
 		return find(upgrade.CodeConfigInvalid, "its new address cannot be applied in try mode without the changes that need a reboot: apply them separately")
-	case c.undone[undoneMark(c.u.Request.Cluster, name)] == digest && !c.u.Request.Retry:
+	case c.undone[name] == digest && !c.u.Request.Retry:
 		return find(upgrade.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
@@ -157,20 +158,25 @@ func (c *nodeConfigs) Move(name, host string) {
 	c.u.live.MoveMember(name, host)
 }
 
-// undoneMark names the mark with the digest of the config that a node has undone.
-func undoneMark(cluster, node string) string { return "config undone: " + cluster + "/" + node }
-
 // noteUndone keeps the next rollout from cutting a node off again with the same config.
 func (u *Upgrade) noteUndone(result upgrade.Result) error {
-	marks := map[string]string{}
+	digests := map[string]string{}
 	for _, r := range result.Nodes {
 		if r.Verdict == upgrade.VerdictUndone {
-			marks[undoneMark(r.Cluster, r.Node)] = r.Config
+			digests[r.Node] = r.Config
 		} else if r.Config != "" && r.State == upgrade.Upgraded {
-			marks[undoneMark(r.Cluster, r.Node)] = ""
+			digests[r.Node] = ""
 		}
 	}
-	return u.State.SetMarks(marks)
+	if len(digests) == 0 {
+		return nil
+	}
+	_, err := u.live.Registry().Update(u.live.Name, func(c *record.Cluster) {
+		for node, digest := range digests {
+			c.SetRolledBack(node, digest)
+		}
+	})
+	return err
 }
 
 // wantedConfig returns an error unless a node's config in a folder is the one of its record.

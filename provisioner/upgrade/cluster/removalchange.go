@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -131,14 +132,14 @@ type removalStore struct {
 	r *Removal // nil after its process has ended
 }
 
-func removalMark(cluster string) string { return "removal in " + cluster }
-
 func (s removalStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
-	marks, err := s.u.State.Marks()
-	if text := marks[removalMark(cluster)]; err == nil && text != "" {
-		return run, true, json.Unmarshal([]byte(text), &run)
+	stored, err := s.u.live.Registry().Find(cluster)
+	if err != nil || stored.Removal == nil {
+		return run, false, err
 	}
-	return run, false, err
+	err = json.Unmarshal(stored.Removal, &run)
+	run.Cluster = cluster
+	return run, true, err
 }
 
 func (s removalStore) SaveRun(_ context.Context, run upgrade.Run) (err error) {
@@ -148,7 +149,8 @@ func (s removalStore) SaveRun(_ context.Context, run upgrade.Run) (err error) {
 			return err
 		}
 	}
-	return s.u.State.SetMarks(map[string]string{removalMark(run.Cluster): string(text)})
+	_, err = s.u.live.Registry().Update(run.Cluster, func(c *record.Cluster) { c.Removal = text })
+	return err
 }
 
 func (removalStore) Records(context.Context, string, string) ([]upgrade.Record, error) {

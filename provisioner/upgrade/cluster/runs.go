@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -19,14 +19,33 @@ var _ upgrade.Store = runStore{}
 
 // Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
-	if err := restore.Refuse(s.u.State, cluster); err != nil {
+	if err := restore.Refuse(s.u.live.Registry(), cluster); err != nil {
 		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
 	}
-	return s.u.live.Claim(ctx, s.u.kind().Noun+" of "+cluster)
+	if _, err := s.u.live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename
+		return nil, err
+	}
+	release, err := s.u.live.Claim(ctx, s.u.kind().Noun+" of "+cluster)
+	s.u.claimed.Store(err == nil)
+	return release, err
+}
+
+// storedName is the former name of a renamed cluster until Lock has moved its rollout, which a plan may not do.
+func (s runStore) storedName(cluster string) (string, error) {
+	if s.u.claimed.Load() {
+		return cluster, nil
+	}
+	return s.u.live.Registry().StoredName(cluster)
 }
 
 func (s runStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
-	found, err = s.u.State.UpgradeRun(cluster, &run)
+	stored, err := s.storedName(cluster)
+	if err != nil || stored == "" {
+		return run, false, err
+	}
+	if found, err = s.u.State.UpgradeRun(stored, &run); found {
+		run.Cluster = cluster
+	}
 	return run, found, err
 }
 
@@ -35,13 +54,17 @@ func (s runStore) SaveRun(_ context.Context, run upgrade.Run) error {
 }
 
 func (s runStore) Records(_ context.Context, cluster, run string) ([]upgrade.Record, error) {
+	stored, err := s.storedName(cluster)
+	if err != nil || stored == "" {
+		return nil, err
+	}
 	var records []upgrade.Record
-	err := s.u.State.UpgradeRecords(cluster, func(raw []byte) error {
+	err = s.u.State.UpgradeRecords(stored, func(raw []byte) error {
 		var r upgrade.Record
 		if err := json.Unmarshal(raw, &r); err != nil {
 			return err
 		}
-		if r.Run == run {
+		if r.Cluster = cluster; r.Run == run {
 			records = append(records, r)
 		}
 		return nil
@@ -60,25 +83,25 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 			return err
 		}
 	}
+	if record.State == upgrade.Upgraded && record.KubernetesName != "" && !s.u.etcdNoted.Swap(true) {
+		if _, err := s.u.live.Registry().NoteEtcd(record.Cluster); err != nil {
+			return err
+		}
+	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }
 
-// installMark begins the name of the mark with the last order to install at an address. The address outlasts a rename.
-const installMark = "installer at "
-
 // InstallOrders returns what NoteInstallOrder has stored, by host.
-func (s runStore) InstallOrders(context.Context) (map[string]string, error) {
-	marks, err := s.u.State.Marks()
-	notes := map[string]string{}
-	for name, note := range marks {
-		if host, is := strings.CutPrefix(name, installMark); is {
-			notes[host] = note
-		}
+func (s runStore) InstallOrders(context.Context) (map[string]record.InstallOrder, error) {
+	orders, err := s.u.State.InstallOrders()
+	byHost := make(map[string]record.InstallOrder, len(orders))
+	for _, o := range orders {
+		byHost[o.Host] = o
 	}
-	return notes, err
+	return byHost, err
 }
 
-// NoteInstallOrder replaces the note of a host.
-func (s runStore) NoteInstallOrder(_ context.Context, host, note string) error {
-	return s.u.State.SetMarks(map[string]string{installMark + host: note})
+// NoteInstallOrder replaces the order of a host.
+func (s runStore) NoteInstallOrder(_ context.Context, order record.InstallOrder) error {
+	return s.u.State.SaveInstallOrder(order)
 }

@@ -1,0 +1,62 @@
+package daemon
+
+import (
+	"maps"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/clusters"
+)
+
+// registry returns the cluster records for a generation. Without an inventory, the stored names count.
+func (d *Daemon) registry(g source.Generation) clusters.Registry {
+	r := clusters.Registry{State: d.opts.Store, Folder: g.Folder}
+	if g.Tree != nil {
+		r.Nodes = g.Tree.Nodes
+	}
+	return r
+}
+
+// syncClusters follows the renames of a new generation, before any work looks for its cluster by name (I22).
+func (d *Daemon) syncClusters(l *leading) {
+	g := d.newestGeneration()
+	if l.synced == g.ID {
+		return
+	}
+	defer g.Pin()()
+	done, err := d.registry(g).Sync()
+	if err == nil {
+		err = d.renameRequested(g)
+	}
+	if err != nil {
+		d.opts.Log.Warn("the cluster records could not be updated for the inventory; retrying", "generation", g.ID, "error", err)
+	} else if done {
+		l.synced = g.ID
+	}
+}
+
+// renameRequested keeps each waiting rollout with its cluster.
+func (d *Daemon) renameRequested(g source.Generation) error {
+	all, err := d.registry(g).All()
+	if err != nil {
+		return err
+	}
+	names := make(map[string]string, len(all))
+	for name, c := range all {
+		names[c.ID] = name
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	moved := map[string]*requestedUpgrade{}
+	for name, r := range d.requested {
+		if names[r.clusterID] == name {
+			continue
+		}
+		delete(d.requested, name)
+		if to := names[r.clusterID]; to != "" {
+			moved[to] = &requestedUpgrade{Request: r.Request, By: r.By, Automatic: r.Automatic, Run: r.Run, Confirmed: r.Confirmed, clusterID: r.clusterID}
+			moved[to].Request.Cluster = to
+		}
+	}
+	maps.Copy(d.requested, moved)
+	return nil
+}
