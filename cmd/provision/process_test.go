@@ -36,7 +36,13 @@ func startProcessOn(t *testing.T, f *fleet.Fleet, cluster string) *process {
 // startCommand starts any command line that prints events.
 func startCommand(t *testing.T, args ...string) *process {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	return startProgram(t, os.Args[0], args...)
+}
+
+// startProgram is startCommand for any build of provision.
+func startProgram(t *testing.T, program string, args ...string) *process {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Env = append(os.Environ(), asProvision+"=1")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
