@@ -26,7 +26,7 @@ func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
 func (p Plan) approval(earlier *approval.Plan, machineOf func(int, PlanNode) machines.Found) approval.Plan {
 	before, request := *cmp.Or(earlier, &approval.Plan{}), p.request
 	request.NoDrain = request.NoDrain || p.givesUpCluster()
-	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted, Bootstrap: p.steps.approved()}
+	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted, Etcd: p.approvedEtcd(), Bootstrap: p.steps.approved()}
 	// The inventory approves an automatic run each time.
 	limited := request.Continued && !request.Automatic && earlier != nil
 	if limited {

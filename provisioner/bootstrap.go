@@ -41,6 +41,9 @@ func (n *node) bootstrap(ctx context.Context) error {
 		n.bootstrapWaits = found.doubt
 		return nil
 	}
+	if err := n.authorizeBootstrap(); err != nil {
+		return err
+	}
 	if step(n.snapshot().Step) != stepBootstrapping {
 		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstrapping etcd: every control plane of the cluster is waiting for it"}); err != nil {
 			return err
@@ -69,6 +72,17 @@ func (n *node) bootstrap(ctx context.Context) error {
 	// The node is asked again at the next poll. Talos refuses a second bootstrap of the same node.
 	n.bootstrapWaits = fmt.Sprintf("asking %s to bootstrap: %v", n.Name, err)
 	return nil
+}
+
+// authorizeBootstrap returns the failure that holds the node, unless the approved plan has this bootstrap (I18, I22).
+func (n *node) authorizeBootstrap() error {
+	cluster, err := n.c.registry().Identify(n.Cluster)
+	if err != nil || n.run.approval().Etcd.Allows(cluster.EtcdSince) {
+		return stateFailure(cluster, err)
+	}
+	f := held(CauseBootstrap, "no control plane of %s has an etcd, and the approved plan does not bootstrap an empty one", n.Cluster)
+	f.Hint = restoreHint(n.Cluster, false)
+	return f
 }
 
 // noteEtcd ends the node's attempts to bootstrap, and lets the steps begin.

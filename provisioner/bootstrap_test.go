@@ -91,7 +91,8 @@ func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 	if err := n.bootstrap(t.Context()); err != nil || len(s.bootstraps) != 0 {
 		t.Fatalf("bootstraps %v (%v), although the empty control planes wait for a snapshot", s.bootstraps, err)
 	}
-	if err := errors.Join(restore.End(c.registry(), n.Cluster), n.bootstrap(t.Context())); err != nil || len(s.bootstraps) != 1 {
+	// The approval of the run is older than the restore (I22).
+	if err := errors.Join(restore.End(c.registry(), n.Cluster), n.bootstrap(t.Context())); causeOf(err) != CauseBootstrap || len(s.bootstraps) != 0 {
 		t.Errorf("bootstraps %v (%v) after the restore was abandoned", s.bootstraps, err)
 	}
 }

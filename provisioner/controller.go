@@ -99,6 +99,8 @@ type Inventory struct {
 	// Guards returns what protects the working nodes of a cluster. Package host sets it. It is nil in all generations, or
 	// in none. Then nothing delays a reinstallation.
 	Guards reinstall.Source
+	// NewestSnapshot returns the location of an etcd backup that may be a cluster's, or "". It may be nil.
+	NewestSnapshot func(ctx context.Context, cluster string) (string, error)
 }
 
 // Options are what a Controller works with. Dial and Prober are required. Run also needs Store, and

@@ -50,7 +50,7 @@ const (
 	CauseNotInstalled      Cause = "install never finished"        // the node accepted its machine config, but never ran from its disk. The message has the last status from Talos and its time
 	CauseInstalledDiffers  Cause = "installed differently"         // the node runs, but with another version, schematic, hostname or disk than in the inventory
 	CauseEtcd              Cause = "etcd"                          // the control plane was not touched, because etcd needs it: it is the only one, or another one is down or lagging. `--accept-data-loss` continues without this check
-	CauseBootstrap         Cause = "bootstrap"                     // etcd was not bootstrapped, because a control plane of the inventory did not respond, or its etcd is waiting for something, such as its NTP server; or a bootstrap step has failed
+	CauseBootstrap         Cause = "bootstrap"                     // etcd was not bootstrapped, because the cluster has had one, because a control plane of the inventory did not respond, or its etcd is waiting for something, such as its NTP server; or a bootstrap step has failed
 	CauseNotReady          Cause = "never ready"                   // the node is installed, but Talos or Kubernetes does not report it as ready
 	CauseBudget            Cause = "budget"                        // the node reached the run's power cycle limit
 	CauseHeld              Cause = "held by a person"              // someone has put the node on hold; `provision hold` shows who and why

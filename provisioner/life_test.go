@@ -190,7 +190,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	for _, n := range c.nodes {
 		entry := PlanNode{Reinstall: true}.approved(approval.Machine{}, false)
 		entry.Node = n.Name
-		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}}
+		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
 		n.run.observer = c.observer(machines.Told(nil, nil))
 		n.config, n.admin, n.goal = config, s, UntilReady
 		n.BMC.Address = "10.9.9.9"

@@ -134,6 +134,8 @@ type Plan struct {
 	Nodes   []PlanNode `json:"nodes"`
 	// NewState means that the state knows no machine, so it cannot tell which ones are installed.
 	NewState bool `json:"newState,omitempty"`
+	// Etcd is nil unless the run may bootstrap etcd.
+	Etcd *PlanEtcd `json:"etcd,omitempty"`
 	// Bootstrap are the cluster's bootstrap steps. It is empty if none is due and the state knows nothing about them.
 	Bootstrap []PlanStep `json:"bootstrap,omitempty"`
 
@@ -157,6 +159,9 @@ func (p Plan) Digest() string {
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 	}
 	_, _ = fmt.Fprintf(sum, "%q %q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.granted, p.request.AllAtOnce, p.request.WipeVolumes)
+	if etcd := p.approvedEtcd(); etcd != nil {
+		_, _ = fmt.Fprintf(sum, "etcd %d %t\n", etcd.Replaces.UnixMicro(), etcd.DataLoss)
+	}
 	for _, s := range p.steps.approved() {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %t\n", p.Cluster, s.Name, s.Digest, s.Requested)
 	}
@@ -183,7 +188,7 @@ func (p Plan) Count(actions ...Action) int {
 func (p Plan) Blocked(reason, hint string) Plan {
 	busy := held(CauseBusy, "%s", reason)
 	busy.Hint = hint
-	p.Nodes = slices.Clone(p.Nodes)
+	p.Nodes, p.Etcd = slices.Clone(p.Nodes), nil
 	for i, n := range p.Nodes {
 		if slices.Contains([]Action{ActionInstall, ActionResume, ActionConfigure, ActionFollow}, n.Action) {
 			n.Destroys, n.Warnings, n.MayBeInUse, n.First = nil, nil, false, false
@@ -237,7 +242,10 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if plan.cluster, err = c.registry().Identify(request.Cluster); err != nil {
 		return Plan{}, err
 	}
-	if err := c.judgeSteps(ctx, &plan, known); err != nil {
+	if err := c.judgeEtcd(ctx, &plan, c.observer(known)); err != nil {
+		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
+	}
+	if err := c.judgeSteps(ctx, &plan); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
 	orderTrial(plan.Nodes, request)

@@ -26,7 +26,7 @@ type Request struct {
 	// runs there (I2).
 	Reinstall map[string]bool
 	// AcceptDataLoss allows reinstalling control planes even if the cluster may lose its data
-	// (I13).
+	// (I13), and bootstrapping a cluster that has had an etcd (I22).
 	AcceptDataLoss bool
 	// OutsideWindow allows reinstalling working nodes while no maintenance window is open.
 	OutsideWindow bool
@@ -124,6 +124,9 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 		return Summary{}, err
 	}
 	defer c.unregister(nodes)
+	if err := c.noteEarlierEtcd(&plan); err != nil {
+		return Summary{}, err
+	}
 	if err := c.approve(r, plan, nodes); err != nil {
 		return Summary{}, err
 	}

@@ -8,8 +8,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/machines"
 )
 
 // StepAction is what a run would do with a bootstrap step.
@@ -63,7 +61,7 @@ func (p plannedSteps) approved() []approval.BootstrapStep {
 }
 
 // judgeSteps adds the bootstrap steps to a plan whose nodes are judged.
-func (c *Controller) judgeSteps(ctx context.Context, plan *Plan, known *machines.Known) error {
+func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 	current := c.current()
 	nodes := current.of(plan.Cluster)
 	if len(nodes) == 0 || c.opts.Store == nil {
@@ -72,7 +70,6 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan, known *machines
 	p := &plan.steps
 	p.all = bootstrap.Of(current.Folder, nodes[0])
 	record := bootstrap.Record(plan.cluster.Bootstrap)
-	p.afterEtcd = len(p.all) > 0 && c.mayBootstrap(ctx, c.observer(known), *plan)
 	isDue, err := c.dueSteps(plan, record)
 	if err != nil {
 		return err
@@ -150,31 +147,6 @@ func (c *Controller) dueSteps(plan *Plan, record bootstrap.Record) (func(name st
 // seeksReady reports whether the run takes the node to Ready, or finds it there.
 func (p PlanNode) seeksReady() bool {
 	return p.Until == UntilReady && p.Action != ActionSkip && p.failure == nil
-}
-
-// startsEmpty reports whether the node gets a new installation before it joins its cluster.
-func (p PlanNode) startsEmpty() bool {
-	return p.Action == ActionInstall || p.Action == ActionConfigure || p.Action == ActionResume && State(p.record.State).Rank() < Installed.Rank()
-}
-
-// mayBootstrap reports whether the run brings up a control plane, and none that stays is a member of etcd. Only the census
-// of the run proves that there is none.
-func (c *Controller) mayBootstrap(ctx context.Context, observer *observation.Observer, plan Plan) bool {
-	begins := func(p PlanNode) bool { return p.seeksReady() && p.Action != ActionDone && p.config.ControlPlane() }
-	if !slices.ContainsFunc(plan.Nodes, begins) {
-		return false
-	}
-	empty := map[string]bool{}
-	for _, p := range plan.Nodes {
-		empty[p.Node] = p.startsEmpty()
-	}
-	return !slices.ContainsFunc(c.current().of(plan.Cluster), func(n inventory.Node) bool {
-		if config, has, err := c.configOf(n); empty[n.Name] || err != nil || !has || !config.ControlPlane() {
-			return false
-		}
-		member, _ := c.askEtcd(ctx, observer, n)
-		return member
-	})
 }
 
 // refuseForSteps keeps the run from touching any machine while one of its steps cannot run (I12).

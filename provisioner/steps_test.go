@@ -323,6 +323,6 @@ func TestAClusterThatIsBootstrappedAnewGetsItsStepsAgain(t *testing.T) {
 	withSteps(t, func(_ *testing.T, s *stepsSim) {
 		s.expect(Request{}, "run", false, "cni")
 		s.bootstrapped, s.applied = time.Time{}, nil // as after `talosctl reset` of EPHEMERAL
-		s.expect(Request{}, "run", false, "cni")
+		s.expect(Request{AcceptDataLoss: true}, "run", false, "cni")
 	}, "cni")
 }

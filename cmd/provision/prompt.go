@@ -13,12 +13,17 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 )
 
-// confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap steps may run.
+// confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap may run.
 func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	cycled, installed := s.affected(plan)
 	machines := len(cycled) + len(installed) + len(byHand(plan))
-	if machines+len(stepLines(plan, provisioner.StepRun)) == 0 || s.flags.yes {
+	steps := len(stepLines(plan, provisioner.StepRun))
+	bootstraps := plan.Etcd != nil && (plan.Etcd.DataLoss || s.terminal) // scripts finish new clusters without --yes
+	if machines+steps == 0 && !bootstraps || s.flags.yes {
 		return nil
+	}
+	if !s.terminal && machines+steps == 0 {
+		return &statusError{exitRefused, "an empty etcd would be bootstrapped, and there is no terminal to confirm: pass --yes"}
 	}
 	if !s.terminal && machines == 0 {
 		return &statusError{exitRefused, "bootstrap steps would run, and there is no terminal to confirm: pass --yes"}

@@ -14,15 +14,23 @@ type risk struct {
 	lines   []string
 }
 
-// risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap steps.
+// risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap with its steps.
 func risksOf(p provisioner.Plan) []risk {
 	all := append([]risk{
 		{"These machines are powered on, Talos does not respond, and they MAY BE IN USE", maybeInUse(p)},
 		{"These machines have NO BMC, so they must be POWERED ON MANUALLY", byHand(p)},
 		{"This will be LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
+		{"An EMPTY etcd will be BOOTSTRAPPED", etcdLines(p)},
 	}, stepRisks(p)...)
 	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
+}
+
+func etcdLines(p provisioner.Plan) []string {
+	if p.Etcd == nil {
+		return nil
+	}
+	return []string{p.Etcd.Reason}
 }
 
 func maybeInUse(p provisioner.Plan) []string {

@@ -46,7 +46,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
-	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes even if the cluster's etcd data may be permanently LOST")
+	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
 	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")

@@ -65,6 +65,10 @@ func (d *Daemon) probeNodes(l *leading) error {
 		if now.generation != seen.generation || now.reloads != seen.reloads {
 			unpin()
 			unpin = g.Pin()
+			p.SawEtcd = func(name string) error {
+				_, err := d.registry(g).NoteEtcd(name)
+				return err
+			}
 			p.Follow(slices.DeleteFunc(slices.Clone(g.Tree.Nodes), d.ofAnotherSite), func() probe.Sources { return host.ProbeSources(g) })
 		}
 		last, seen = time.Now(), now

@@ -92,7 +92,26 @@ func New(o Options) *Host { return &Host{opts: o} }
 // Inventory describes a generation to the controller.
 func (h *Host) Inventory(g source.Generation) provisioner.Inventory {
 	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
-	return provisioner.Inventory{Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: configs, Access: NewAccesses(configs).admin, Guards: h.guards(g)}
+	return provisioner.Inventory{
+		Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: configs, Access: NewAccesses(configs).admin, Guards: h.guards(g),
+		NewestSnapshot: func(ctx context.Context, name string) (string, error) { return h.newestSnapshot(ctx, name, g) },
+	}
+}
+
+// newestSnapshot returns "" if a cluster has none, or if no storage is configured.
+func (h *Host) newestSnapshot(ctx context.Context, name string, g source.Generation) (string, error) {
+	if u := h.opts.Upgrades; !u.Backup.Enabled() && u.Config.Snapshots == "" {
+		return "", nil
+	}
+	backups, err := h.Backups(ctx, name, g)
+	if err != nil {
+		return "", err
+	}
+	all, err := backups.List(ctx)
+	if len(all) == 0 {
+		return "", err
+	}
+	return all[0].Location, nil
 }
 
 // Controller makes the controller of the site.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/record"
 )
 
@@ -88,7 +89,7 @@ func convertMarks(tx reader) (changes, error) {
 		}
 		return nil
 	})
-	if err = errors.Join(err, c.addMachines(tx), c.addStaleMembers(tx), c.addEtcd(tx)); err != nil {
+	if err = errors.Join(err, c.addMachines(tx), c.addStaleMembers(tx), c.addEtcd(tx), c.approveBootstraps(tx)); err != nil {
 		return nil, err
 	}
 	for name, cluster := range c.clusters {
@@ -182,4 +183,16 @@ func (c *conversion) addEtcd(tx reader) error {
 		}
 	}
 	return err
+}
+
+// approveBootstraps lets an unfinished reinstallation with --accept-data-loss go on, which included the bootstrap.
+func (c *conversion) approveBootstraps(tx reader) (failures error) {
+	err := visitAll(tx, bucketRuns, func(key string, r Run) {
+		cluster := c.clusters[r.Cluster]
+		if cluster != nil && r.Finished.IsZero() && r.AcceptDataLoss && r.Approved != nil && cluster.Restore == nil && cluster.Bootstrap.Run != r.ID {
+			r.Approved.Etcd = &approval.EtcdBootstrap{Replaces: cluster.EtcdSince, DataLoss: true}
+			failures = errors.Join(failures, c.put(bucketRuns, key, r))
+		}
+	})
+	return errors.Join(err, failures)
 }

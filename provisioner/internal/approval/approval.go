@@ -2,7 +2,10 @@
 // authorizes an irreversible step against it (I18). The plan is stored with the job, so its JSON is stable.
 package approval
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Plan is what a job may do.
 type Plan struct {
@@ -13,8 +16,23 @@ type Plan struct {
 	Accepted []Risk `json:"accepted,omitempty"`
 	// Granted are the risks that the inventory allowed. A commit can revoke them.
 	Granted []Risk `json:"granted,omitempty"`
+	// Etcd is nil unless a run may bootstrap an empty etcd.
+	Etcd *EtcdBootstrap `json:"etcd,omitempty"`
 	// Bootstrap are the bootstrap steps that a run may carry out.
 	Bootstrap []BootstrapStep `json:"bootstrap,omitempty"`
+}
+
+// EtcdBootstrap allows one bootstrap (I15).
+type EtcdBootstrap struct {
+	// Replaces is the EtcdSince of the cluster's record at the approval.
+	Replaces time.Time `json:"replaces,omitzero"`
+	// DataLoss means that an operator has given up the data of an earlier etcd.
+	DataLoss bool `json:"dataLoss,omitempty"`
+}
+
+// Allows is false without an approval, and if the cluster has got another etcd since.
+func (b *EtcdBootstrap) Allows(etcdSince time.Time) bool {
+	return b != nil && b.Replaces.Equal(etcdSince)
 }
 
 // BootstrapStep is a step as it was when it was approved.

@@ -15,6 +15,7 @@ type cluster struct {
 	nodes   []*node
 	ledger  ledger // nil until it is loaded
 	unsaved bool   // the state has an older ledger
+	sawEtcd bool
 
 	api      *kubernetes.Cluster
 	failures int // lists that have failed in a row

@@ -67,6 +67,8 @@ type Prober struct {
 	// health that it reports.
 	Publish func(map[string]web.NodeHealth)
 	Tell    func(store.Event) error
+	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
+	SawEtcd func(cluster string) error
 
 	sources  func() Sources
 	from     Sources
@@ -109,7 +111,7 @@ func (p *Prober) Follow(nodes []inventory.Node, sources func() Sources) {
 		c := clusters[listed.Cluster]
 		if c == nil {
 			c = cmp.Or(p.clusters[listed.Cluster], &cluster{name: listed.Cluster})
-			clusters[c.name], c.nodes, c.api = c, nil, nil
+			clusters[c.name], c.nodes, c.api, c.sawEtcd = c, nil, nil, false
 		}
 		n := cmp.Or(before[listed.ID()], &node{})
 		n.Node, n.cluster, n.probed = listed, c, time.Time{}
@@ -147,7 +149,7 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 		return ctx.Err()
 	}
 	p.Publish(p.judge())
-	return p.announce(interval)
+	return errors.Join(p.announce(interval), p.reportEtcd())
 }
 
 // openCredentials reads the credentials once, and again after retry if some did not work.

@@ -28,7 +28,7 @@ func (p *Prober) adviseOnEtcd(c *cluster) {
 		registry.Nodes = append(registry.Nodes, n.Node)
 	}
 	unfinished, _ := restore.Load(registry, c.name) // an unreadable record must not hide the outage
-	led := slices.ContainsFunc(planes, func(n *node) bool { return n.answers() && n.vitals.Member.Leader != 0 })
+	led := slices.ContainsFunc(planes, (*node).hasLeader)
 	for _, n := range failing {
 		switch reason := n.health.Reason; {
 		case unfinished.Run != "":
@@ -37,4 +37,20 @@ func (p *Prober) adviseOnEtcd(c *cluster) {
 			n.health.Hint = hintNoQuorum
 		}
 	}
+}
+
+func (n *node) hasLeader() bool { return n.answers() && n.vitals.Member.Leader != 0 }
+
+// reportEtcd lets the state know of the etcd of a cluster that no job has worked on (I22).
+func (p *Prober) reportEtcd() error {
+	for _, c := range p.clusters {
+		if p.SawEtcd == nil || c.sawEtcd || !slices.ContainsFunc(c.nodes, (*node).hasLeader) {
+			continue
+		}
+		if err := p.SawEtcd(c.name); err != nil {
+			return err
+		}
+		c.sawEtcd = true
+	}
+	return nil
 }

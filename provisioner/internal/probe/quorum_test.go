@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/internal/clusters"
@@ -36,5 +37,23 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 		s.working = nil
 		s.must(restore.End(clusters.Registry{State: s.state}, "prod"))
 		hints("after it was abandoned", hintNoQuorum, hintNoQuorum, silent, worker)
+	})
+}
+
+func TestI22AnEtcdIsReportedOnceItHasALeader(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		var seen []string
+		s.prober.SawEtcd = func(cluster string) error {
+			seen = append(seen, cluster)
+			return nil
+		}
+		s.change(0, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Preparing", 0 })
+		if s.sweeps(2); len(seen) != 0 {
+			s.t.Errorf("an etcd that waits for its bootstrap was reported: %v", seen)
+		}
+		s.change(0, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Running", 1 })
+		if s.sweeps(2); !slices.Equal(seen, []string{"prod"}) {
+			s.t.Errorf("reported %v, want prod once", seen)
+		}
 	})
 }
