@@ -29,7 +29,7 @@ func backupTakeCommand(a *app) *cobra.Command {
 		Use:   "take",
 		Short: "Take an etcd snapshot now",
 		Long: `take stores a snapshot from a control plane that is part of the etcd quorum, and then
-removes the snapshots beyond backup.keep.
+removes the cluster's own snapshots beyond backup.keep.
 
 Exit status: 0 stored; 1 failed, and nothing was removed; 2 usage, configuration or
 inventory error; 130 interrupted.`,
@@ -57,8 +57,10 @@ func backupListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the stored etcd snapshots, newest first",
-		Long: `list shows the complete snapshots of a cluster, including those in upgrade.snapshots. The
-generation increases when etcd is bootstrapped again or restored. No node has to be reachable.
+		Long: `list shows the complete snapshots of a cluster, including those in upgrade.snapshots and
+under former names. The generation increases when etcd is bootstrapped again or restored.
+The ownership is unknown if the name has no cluster ID, or one that the state does not know.
+No node has to be reachable.
 
 Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inventory error.`,
 		Example: `  provision cluster backup list k8s-prod
@@ -75,7 +77,7 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
 				case len(all) == 0:
 					return tell(a.errOut, "%s has no snapshots: `provision cluster backup take %[1]s` takes one\n", a.flags.cluster)
 				}
-				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED"}, all, snapshotRow)
+				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED", "OWNERSHIP"}, all, snapshotRow)
 			})
 		},
 	}
@@ -85,9 +87,9 @@ func sizeOfSnapshot(s web.Snapshot) string { return humanize.IBytes(uint64(max(s
 
 func snapshotRow(s web.Snapshot) []string {
 	if !s.Encrypted {
-		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no"}
+		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no", s.Ownership}
 	}
-	return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), strconv.Itoa(s.Generation), "yes"}
+	return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), strconv.Itoa(s.Generation), "yes", s.Ownership}
 }
 
 func backupVerifyCommand(a *app) *cobra.Command {
@@ -123,7 +125,7 @@ Exit status: 0 intact, and from this cluster (checked if a control plane respond
 			})
 		},
 	}
-	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the newest)")
+	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the cluster's newest)")
 	addIdentity(c, &keyFile)
 	return c
 }

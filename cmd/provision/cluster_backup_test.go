@@ -8,9 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	agelib "filippo.io/age"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -121,6 +124,14 @@ func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 			name := plantSnapshot(t, s.Fleet, "prod", bad.content)
 			s.backup("verify", "prod", "--identity", key.file, "--snapshot", name).says(t, exitFailed, bad.says)
 		}
+		all := backupData[[]web.Snapshot](s, "list", "prod")
+		if len(all) != 3 || all[2].Ownership != "unknown" {
+			t.Fatalf("the list is %+v, want the name without an ID last, as unknown", all)
+		}
+		s.backup("list", "prod").says(t, exitDone, "unknown")
+		if err := os.Remove(all[2].Location); err != nil { // retention leaves it
+			t.Fatal(err)
+		}
 	}
 	check()
 	d := startDaemon(t, s.Fleet)
@@ -144,6 +155,63 @@ func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 	if v := backupData[web.VerifiedSnapshot](s, "verify", "prod", "--identity", key.file); v.OwnerChecked {
 		t.Errorf("the owner was checked without a control plane: %+v", v)
 	}
+}
+
+func TestI22BackupsFollowAClusterThroughARenameAndASwap(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "blue", ControlPlanes: 1}, {Name: "green", ControlPlanes: 1}}})
+	key := enableBackups(t, s.Fleet, "interval: 1h, keep: 2")
+	take := func(cluster string) web.Snapshot {
+		t.Helper()
+		taken := backupData[web.TakenSnapshot](s, "take", cluster)
+		if len(taken.Warnings) > 0 || taken.Ownership != "own" || filepath.Base(filepath.Dir(taken.Location)) != cluster {
+			t.Errorf("%s has taken %+v", cluster, taken)
+		}
+		return taken.Snapshot
+	}
+	has := func(cluster string, want ...web.Snapshot) {
+		t.Helper()
+		if diff := cmp.Diff(want, backupData[[]web.Snapshot](s, "list", cluster)); diff != "" {
+			t.Errorf("the snapshots of %s (-want +got):\n%s", cluster, diff)
+		}
+		if v := backupData[web.VerifiedSnapshot](s, "verify", cluster, "--identity", key.file); v.Snapshot != want[0] || !v.OwnerChecked {
+			t.Errorf("%s has verified %+v, want %s", cluster, v, want[0].Name)
+		}
+		r := provision(t, "cluster", "restore", cluster, "--identity", key.file, "--accept-data-loss", "--dry-run", "--config", s.ConfigFile())
+		if !strings.Contains(r.out, want[0].Name) || r.status == exitRefused {
+			t.Errorf("the restore of %s does not use %s: %+v", cluster, want[0].Name, r)
+		}
+	}
+
+	first := take("blue") // without a daemon, which records no name
+	move(t, s.Fleet, "blue", "prod")
+	has("prod", first)
+	second := take("prod")
+	has("prod", second, first)
+
+	d := startDaemon(t, s.Fleet)
+	reports := func(want map[string]time.Time) func() bool {
+		return func() bool {
+			all, _ := d.BackupStatuses(t.Context()) // none after an error
+			return len(all) == len(want) && !slices.ContainsFunc(all, func(b web.BackupStatus) bool { return !b.Newest.Equal(want[b.Cluster]) })
+		}
+	}
+	d.until("the scheduled snapshot of green", func() bool { all, _ := d.Snapshots(t.Context(), "green"); return len(all) == 1 })
+	third, green := take("prod"), take("green")
+	d.until("the status of both", reports(map[string]time.Time{"prod": third.Taken, "green": green.Taken}))
+
+	// One generation has both renames, so the name prod never leaves the inventory.
+	d.signal(syscall.SIGSTOP)
+	move(t, s.Fleet, "prod", "old")
+	move(t, s.Fleet, "green", "prod")
+	d.signal(syscall.SIGCONT)
+	d.until("the status after the swap", reports(map[string]time.Time{"old": third.Taken, "prod": green.Taken}))
+	take("prod")
+	older, newer := take("prod"), take("prod")
+	has("prod", newer, older)
+	has("old", third, second, first)
+	fourth := take("old")
+	has("old", fourth, third, first)
 }
 
 func TestARolloutStoresItsSnapshotAmongTheBackupsOnceTheyAreConfigured(t *testing.T) {

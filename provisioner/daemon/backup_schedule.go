@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/fault"
@@ -48,22 +51,37 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	stops, slots := map[string]context.CancelFunc{}, semaphore.NewWeighted(parallelBackups)
+	type started struct {
+		clusterID string
+		schedule  *backup.Schedule
+		stop      context.CancelFunc
+	}
+	byName, slots := map[string]started{}, semaphore.NewWeighted(parallelBackups)
+	var identified *inventory.Tree
+	var ids map[string]string
 	for {
-		next := map[string]*backup.Schedule{}
-		for _, name := range d.ownClusters(d.newestGeneration().Tree) {
-			if next[name] = l.backups.of(name); next[name] == nil {
-				schedule := d.newSchedule(name, config.Interval, slots)
-				ctx, stop := context.WithCancel(l.ctx)
-				next[name], stops[name] = schedule, stop
-				running.Go(func() { schedule.Run(ctx) })
+		if g := d.newestGeneration(); g.Tree != identified {
+			if now, err := d.identifyOwnClusters(g); err != nil {
+				d.opts.Log.Warn("the backup schedules cannot follow the inventory; retrying", "error", err)
+			} else {
+				identified, ids = g.Tree, now
 			}
 		}
-		for name, stop := range stops {
-			if next[name] == nil {
-				stop()
-				delete(stops, name)
+		for name, s := range byName {
+			if ids[name] != s.clusterID { // its status is that of a cluster that no longer has the name
+				s.stop()
+				delete(byName, name)
 			}
+		}
+		next := map[string]*backup.Schedule{}
+		for name, id := range ids {
+			if _, runs := byName[name]; !runs {
+				schedule := d.newSchedule(name, config.Interval, slots)
+				ctx, stop := context.WithCancel(l.ctx)
+				byName[name] = started{id, schedule, stop}
+				running.Go(func() { schedule.Run(ctx) })
+			}
+			next[name] = byName[name].schedule
 		}
 		l.backups.mu.Lock()
 		l.backups.all = next
@@ -74,11 +92,34 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 	}
 }
 
+// identifyOwnClusters returns the IDs of the site's clusters by their names.
+func (d *Daemon) identifyOwnClusters(g source.Generation) (map[string]string, error) {
+	defer g.Pin()()
+	ids := map[string]string{}
+	for _, name := range d.ownClusters(g.Tree) {
+		c, err := d.registry(g).Identify(name)
+		if err != nil {
+			return nil, fmt.Errorf("identify the cluster %s: %w", name, err)
+		}
+		ids[name] = c.ID
+	}
+	return ids, nil
+}
+
 func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semaphore.Weighted) *backup.Schedule {
 	return &backup.Schedule{
 		Interval: interval,
 		Newest: func(ctx context.Context) (time.Time, error) {
-			return withBackups(ctx, d, name, (*cluster.Backups).Newest)
+			newest, err := withBackups(ctx, d, name, (*cluster.Backups).Newest)
+			if err != nil || !newest.IsZero() || interval > 0 {
+				return newest, err
+			}
+			// No own snapshot will follow by itself, so the metrics keep the one that a restore would use.
+			unknown, err := d.Snapshots(ctx, name)
+			if i := slices.IndexFunc(unknown, func(s web.Snapshot) bool { return s.Encrypted }); i >= 0 {
+				newest = unknown[i].Taken
+			}
+			return newest, err
 		},
 		Take: func(ctx context.Context) (time.Time, error) {
 			if err := slots.Acquire(ctx, 1); err != nil {

@@ -63,6 +63,7 @@ func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapsh
 	if err != nil {
 		return web.TakenSnapshot{}, err
 	}
+	schedule := l.backups.of(name) // another cluster may have the name when the snapshot is stored
 	taken, err := withBackups(ctx, d, name, (*cluster.Backups).Take)
 	if err != nil || d.own { // a command opens the state only to read
 		return taken, err
@@ -71,7 +72,7 @@ func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapsh
 	for _, warning := range taken.Warnings {
 		d.announce(name, "", lifecycle.BackupWarning, warning, nil)
 	}
-	if schedule := l.backups.of(name); schedule != nil {
+	if schedule != nil {
 		schedule.Succeeded(taken.Taken)
 	}
 	return taken, nil

@@ -17,6 +17,9 @@ type Snapshot struct {
 	Encrypted bool      `json:"encrypted"`
 	// Generation rises when etcd was bootstrapped again or restored. An unencrypted snapshot has none.
 	Generation int `json:"generation,omitempty"`
+	// Ownership is own if the name has the cluster's ID, foreign if it has that of another cluster in the state, and otherwise
+	// unknown. Retention only deletes own snapshots, and lists omit foreign ones.
+	Ownership string `json:"ownership,omitempty"`
 }
 
 // TakenSnapshot is a new snapshot.

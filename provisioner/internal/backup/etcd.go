@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // verifyTimeout limits the download of a snapshot.
@@ -81,12 +82,24 @@ func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (uint
 		if err == nil {
 			saved, err = e.Repository.Save(ctx, raftIndex, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
 		}
-		if err == nil || errors.Is(err, ErrStorage) || ctx.Err() != nil {
-			return saved, err
+		if err == nil {
+			return e.recordCluster(saved), nil
+		}
+		if errors.Is(err, ErrStorage) || ctx.Err() != nil {
+			return Saved{}, err
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
 	}
 	return Saved{}, errors.Join(failures...)
+}
+
+// recordCluster stores the ID and the name under which a snapshot was saved. The snapshot is good without that, because the ID of
+// a cluster without a record is derived from its secrets.
+func (e Etcd) recordCluster(saved Saved) Saved {
+	if _, err := e.Cluster.Registry().NoteEtcd(e.Cluster.Name); err != nil && !store.IsReadOnly(err) {
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("the record of %s was not stored in the state: %v", e.Cluster.Name, err))
+	}
+	return saved
 }
 
 // Verified is an intact snapshot.
@@ -107,7 +120,7 @@ func (e Etcd) Verify(ctx context.Context, name, identities string) (Verified, er
 	if err != nil {
 		return Verified{}, err
 	}
-	stream, err := e.Repository.Open(ctx, s.Name, identities)
+	stream, err := e.Repository.Open(ctx, s.Location, identities)
 	if err != nil {
 		return Verified{}, err
 	}

@@ -14,10 +14,22 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// folder is a storage on this host. Only its owner can read it, because a snapshot has every secret of its cluster.
+// folder is a root or a storage on this host. Only its owner can read it, because a snapshot has every secret of its cluster.
 type folder string
 
 func (f folder) location(name string) string { return filepath.Join(string(f), name) }
+
+func (f folder) storageOf(cluster string) storage { return folder(f.location(cluster)) }
+
+func (f folder) clusters(context.Context) (names []string, err error) {
+	entries, err := f.entries()
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
 
 func (f folder) put(_ context.Context, name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(string(f), 0o700); err != nil {

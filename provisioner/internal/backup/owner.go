@@ -4,10 +4,65 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 	"github.com/talos-provision/provision/provisioner/internal/live"
 )
+
+// Owner is the cluster of a Repository, as far as the state knows it.
+type Owner struct {
+	ID string
+	// FormerNames may each have a folder with its snapshots.
+	FormerNames []string
+	// Others are the IDs of the state's other clusters.
+	Others []string
+}
+
+// OwnerOf returns the function that New needs for a cluster. It reads the state and the cluster's secrets.
+func OwnerOf(c *live.Cluster) func() (Owner, error) {
+	return func() (Owner, error) {
+		own, err := c.Registry().Identify(c.Name)
+		if err != nil {
+			return Owner{}, fmt.Errorf("identify the cluster %s: %w", c.Name, err)
+		}
+		all, err := c.State.Clusters()
+		if err != nil {
+			return Owner{}, fmt.Errorf("read the cluster records: %w", err)
+		}
+		owner := Owner{ID: own.ID, FormerNames: own.FormerNames}
+		for _, other := range all {
+			if other.ID != own.ID {
+				owner.Others = append(owner.Others, other.ID)
+			}
+		}
+		return owner, nil
+	}
+}
+
+// Ownership says whose ID the name of a snapshot has.
+type Ownership string
+
+const (
+	// Own snapshots have the cluster's ID. Only they count for the schedule and for retention.
+	Own Ownership = "own"
+	// Foreign snapshots have the ID of another cluster in the state.
+	Foreign Ownership = "foreign"
+	// Unknown snapshots have no ID, or one that another site or a lost state has given. They may be the cluster's.
+	Unknown Ownership = "unknown"
+)
+
+func (o Owner) classify(clusterID string) Ownership {
+	switch {
+	case clusterID == "":
+		return Unknown
+	case clusterID == o.ID:
+		return Own
+	case slices.Contains(o.Others, clusterID):
+		return Foreign
+	}
+	return Unknown
+}
 
 var (
 	// ErrForeign is wrapped if a snapshot is not proven to be of the cluster, although a control plane has answered.

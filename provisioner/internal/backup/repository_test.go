@@ -3,7 +3,9 @@ package backup
 import (
 	"bytes"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -32,6 +34,11 @@ type keyed struct {
 	key string
 }
 
+// ownerOf returns an owner whose ID depends only on the name.
+func ownerOf(cluster string) func() (Owner, error) {
+	return func() (Owner, error) { return Owner{ID: fmt.Sprintf("%.8x", sha256.Sum256([]byte(cluster)))}, nil }
+}
+
 func newKeyed(t testing.TB, c Config, plain Plain, cluster string) keyed {
 	t.Helper()
 	identity := must(age.GenerateX25519Identity())
@@ -39,7 +46,7 @@ func newKeyed(t testing.TB, c Config, plain Plain, cluster string) keyed {
 	if err := c.Check(); err != nil {
 		t.Fatal(err)
 	}
-	return keyed{must(New(c, plain, cluster)), t, "# a comment\nAGE-PLUGIN-YUBIKEY-1QQ\n" + identity.String() + "\n"}
+	return keyed{must(New(c, plain, cluster, ownerOf(cluster))), t, "# a comment\nAGE-PLUGIN-YUBIKEY-1QQ\n" + identity.String() + "\n"}
 }
 
 func writing(text string) func(io.Writer) error {
@@ -171,7 +178,7 @@ func TestAClusterThatWasBootstrappedAgainDoesNotDisplaceItsEarlierSnapshots(t *t
 func TestThePlainSnapshotsOfUpgradesStayReadableAndAreNotPrunedByBackups(t *testing.T) {
 	t.Parallel()
 	plain := Plain{Folder: t.TempDir(), Keep: 2}
-	old := keyed{must(New(DefaultConfig(), plain, "prod")), t, ""}
+	old := keyed{must(New(DefaultConfig(), plain, "prod", ownerOf("prod"))), t, ""}
 	old.save(3, "one")
 	old.save(2, "two")
 	if saved := old.save(1, "three"); string(must(os.ReadFile(saved.Location))) != "three" || len(saved.Warnings) > 0 {
@@ -210,7 +217,7 @@ func TestASnapshotFromTheFutureDoesNotSuspendTheSchedule(t *testing.T) {
 	t.Parallel()
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
 	saved := r.save(1, "one")
-	must(0, r.storage.put(t.Context(), "etcd-29990101T000000.000Z-g1-i1.snapshot.age", writing("x")))
+	must(0, r.storage.put(t.Context(), "etcd-29990101T000000.000Z-"+saved.clusterID+"-g1-i1.snapshot.age", writing("x")))
 	if newest := must(r.Newest(t.Context())); !newest.Equal(saved.Taken) {
 		t.Errorf("the newest is of %v, want %v", newest, saved.Taken)
 	}
@@ -219,9 +226,10 @@ func TestASnapshotFromTheFutureDoesNotSuspendTheSchedule(t *testing.T) {
 func TestSnapshotsThatAFastClockHasNamedDoNotDisplaceLaterOnes(t *testing.T) {
 	t.Parallel()
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
-	must(r.put(t.Context(), "etcd-29990101T000000.000Z-g1-i10.snapshot.age", writing("stale")))
+	must(r.put(t.Context(), "etcd-29990101T000000.000Z-"+must(r.identify()).ID+"-g1-i10.snapshot.age", writing("stale")))
 	r.save(20, "two")
 	r.holds("two", "stale")
+	r = r.as("renamed", Owner{ID: must(r.identify()).ID, FormerNames: []string{"prod"}})
 	r.save(30, "three")
 	r.holds("three", "two")
 }
@@ -277,6 +285,8 @@ func TestI9AnInvalidSettingIsNamedWithoutItsSecret(t *testing.T) {
 func FuzzOnlyANameThatWeWriteIsASnapshot(f *testing.F) {
 	f.Add("etcd-20261227T202202.000Z-g2-i48213.snapshot.age")
 	f.Add("etcd-20261227T202202.000Z.snapshot")
+	f.Add("etcd-20261227T202202.000Z-0123456789abcdef-g2-i48213.snapshot.age")
+	f.Add("etcd-20261227T202202.000Z-0123456789abcdef.snapshot")
 	f.Add("etcd-20261399T202202.000Z-g01-i9999999999999999999.snapshot.age")
 	f.Fuzz(func(t *testing.T, name string) {
 		if s, ours := parseName(name); ours && (s.fileName() != name || filepath.Base(name) != name) {

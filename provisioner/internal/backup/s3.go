@@ -17,15 +17,32 @@ import (
 // partSize is all that an upload holds in memory. S3 allows 10,000 parts, which is far more than any etcd.
 const partSize = 16 << 20
 
-// bucket is a storage in S3.
+// bucket is a root or a storage in S3.
 type bucket struct {
 	config S3
-	// prefix ends with the cluster's name and a slash.
+	// prefix ends with a slash, unless it is empty.
 	prefix string
 }
 
-func newBucket(c S3, cluster string) bucket {
-	return bucket{c, strings.TrimPrefix(path.Join(c.Prefix, cluster), "/") + "/"}
+func keyPrefix(parts ...string) string {
+	if joined := strings.Trim(path.Join(parts...), "/"); joined != "" && joined != "." {
+		return joined + "/"
+	}
+	return ""
+}
+
+func (b bucket) storageOf(cluster string) storage {
+	return bucket{b.config, keyPrefix(b.prefix, cluster)}
+}
+
+func (b bucket) clusters(ctx context.Context) (names []string, err error) {
+	keys, err := b.list(ctx)
+	for key := range keys {
+		if name, isPrefix := strings.CutSuffix(key, "/"); isPrefix && name != "" {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 func (b bucket) location(name string) string {

@@ -39,6 +39,11 @@ func TestS3(t *testing.T) {
 		return n
 	}
 	storageContract(t, Config{S3: s3Of(server)}, uploads)
+	ownershipContract(t, func(name string) Config {
+		c := Config{S3: s3Of(server)}
+		c.S3.Prefix = name
+		return c
+	})
 
 	t.Run("an outage in mid-upload behind a private CA keeps the good snapshot", func(t *testing.T) {
 		var gone atomic.Bool

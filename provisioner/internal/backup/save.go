@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -23,18 +24,22 @@ type Saved struct {
 	Warnings []string
 }
 
-// Save stores a snapshot, and only then removes the oldest ones. raftIndex is that of the etcd member, or 0 if it is
-// unknown.
+// Save stores a snapshot, and only then removes the oldest of the cluster's own (I22). raftIndex is that of the etcd
+// member, or 0 if it is unknown.
 func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.Writer) error) (Saved, error) {
-	older, err := r.managed(ctx)
+	owner, err := r.identify()
+	if err != nil {
+		return Saved{}, err
+	}
+	found, err := r.scan(ctx, owner, r.root, r.encrypts())
 	if err != nil {
 		return Saved{}, storageError{err}
 	}
-	last := Snapshot{Generation: 1}
+	older, last := found.only(Own), Snapshot{Generation: 1}
 	if len(older) > 0 {
-		last = older[0]
+		last = slices.MinFunc(older, byProgress)
 	}
-	saved := Saved{Snapshot: r.next(last, raftIndex)}
+	saved := Saved{Snapshot: r.next(owner, last, raftIndex)}
 	if len(older) > 0 && saved.Generation > last.Generation {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
 			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", last.Name))
@@ -43,15 +48,15 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
 		return Saved{}, err
 	}
-	if err := errors.Join(swept, r.prune(ctx, older, saved.Generation)); err != nil {
-		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files in %s were not removed: %v", r.Location(), err))
+	if err := errors.Join(found.unreadable, swept, r.prune(ctx, older, saved.Generation)); err != nil {
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files of %s were not removed: %v", r.name, err))
 	}
 	return saved, nil
 }
 
 // next names the snapshot that follows last. A Raft index only falls when etcd starts anew.
-func (r *Repository) next(last Snapshot, raftIndex uint64) Snapshot {
-	s := Snapshot{Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts()}
+func (r *Repository) next(owner Owner, last Snapshot, raftIndex uint64) Snapshot {
+	s := Snapshot{Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts(), Ownership: Own, clusterID: owner.ID, storage: r.storage}
 	if s.Encrypted {
 		s.Generation, s.raftIndex = last.Generation, cmp.Or(raftIndex, last.raftIndex)
 	}
@@ -74,7 +79,7 @@ func (r *Repository) prune(ctx context.Context, older []Snapshot, generation int
 			continue
 		}
 		if kept++; kept > r.keep {
-			if err := r.storage.remove(ctx, s.Name); err != nil {
+			if err := s.storage.remove(ctx, s.Name); err != nil {
 				return err
 			}
 		}

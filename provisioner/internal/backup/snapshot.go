@@ -18,14 +18,19 @@ type Snapshot struct {
 	// Generation counts from 1, and rises when etcd was bootstrapped again, be it empty or from a snapshot. It is 0 for a
 	// plain snapshot.
 	Generation int
+	Ownership  Ownership
 
+	// clusterID is "" in a name from before clusters had IDs.
+	clusterID string
 	raftIndex uint64
+	// storage has the file.
+	storage storage
 }
 
 // A name has all that retention needs, so that it works without the private key and without the state. Plain snapshots
-// have the names of upgrade.snapshots.
+// have neither a generation nor a Raft index.
 var (
-	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:\.snapshot|-g(\d{1,9})-i(\d{1,19})\.snapshot\.age)$`)
+	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:\.snapshot|-g(\d{1,9})-i(\d{1,19})\.snapshot\.age)$`)
 	// ownUpload matches the start of the names that this package writes, also with the dot of a temporary file.
 	ownUpload = regexp.MustCompile(`^\.?(?:etcd|remains)-(\d{8}T\d{6}\.\d{3}Z)`)
 )
@@ -34,11 +39,18 @@ const stampLayout = "20060102T150405.000Z"
 
 func stamp(t time.Time) string { return t.UTC().Format(stampLayout) }
 
+// fromFuture reports whether a wrong clock has named the snapshot.
+func (s Snapshot) fromFuture() bool { return time.Until(s.Taken) >= time.Minute }
+
 func (s Snapshot) fileName() string {
-	if !s.Encrypted {
-		return "etcd-" + stamp(s.Taken) + ".snapshot"
+	name := "etcd-" + stamp(s.Taken)
+	if s.clusterID != "" {
+		name += "-" + s.clusterID
 	}
-	return fmt.Sprintf("etcd-%s-g%d-i%d.snapshot.age", stamp(s.Taken), s.Generation, s.raftIndex)
+	if !s.Encrypted {
+		return name + ".snapshot"
+	}
+	return fmt.Sprintf("%s-g%d-i%d.snapshot.age", name, s.Generation, s.raftIndex)
 }
 
 // parseName returns false for a name that fileName cannot have made.
@@ -47,10 +59,10 @@ func parseName(name string) (Snapshot, bool) {
 	if parts == nil {
 		return Snapshot{}, false
 	}
-	s := Snapshot{Name: name, Encrypted: parts[2] != ""}
+	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != ""}
 	s.Taken, _ = time.Parse(stampLayout, parts[1]) // an error fails the comparison below
-	s.Generation, _ = strconv.Atoi(parts[2])
-	s.raftIndex, _ = strconv.ParseUint(parts[3], 10, 64)
+	s.Generation, _ = strconv.Atoi(parts[3])
+	s.raftIndex, _ = strconv.ParseUint(parts[4], 10, 64)
 	return s, s.fileName() == name
 }
 

@@ -68,6 +68,8 @@ type site struct {
 	tree    *inventory.Tree
 	backups *backup.Repository
 	key     string
+	// clusterID is the owner of backups.
+	clusterID string
 
 	mu            sync.Mutex
 	controlPlanes []*controlPlane
@@ -99,7 +101,9 @@ func newSite(t *testing.T) *site {
 		n.BMC.Address = fmt.Sprint("198.51.100.", i+1)
 		s.tree.Nodes, s.controlPlanes = append(s.tree.Nodes, n), append(s.controlPlanes, &controlPlane{Node: n, data: "newer"})
 	}
-	s.backups, err = backup.New(backup.Config{Recipients: []string{key.Recipient().String()}, Folder: s.folder, Keep: 5}, backup.Plain{}, "prod")
+	s.clusterID = "0123456789abcdef"
+	s.backups, err = backup.New(backup.Config{Recipients: []string{key.Recipient().String()}, Folder: s.folder, Keep: 5}, backup.Plain{}, "prod",
+		func() (backup.Owner, error) { return backup.Owner{ID: s.clusterID}, nil })
 	must(t, err)
 	s.backUp("backed up")
 	s.openState()

@@ -50,6 +50,8 @@ type Restore struct {
 	planes []plane
 	// planned is true if that plan had no refusal.
 	planned bool
+	// snapshotNotes name the newer snapshots that it could not check.
+	snapshotNotes []string
 }
 
 // restoreClient has the calls of a restore. talos.Admin implements it.
@@ -151,7 +153,7 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
 	_, _ = fmt.Fprintf(digest, "%q %q %v", plan.Cluster, snapshot.Checksum, r.record.NoSave)
-	plan.Notes, plan.Digest = r.notes(), hex.EncodeToString(digest.Sum(nil)[:16])
+	plan.Notes, plan.Digest = append(r.notes(), r.snapshotNotes...), hex.EncodeToString(digest.Sum(nil)[:16])
 	r.planned = true
 	return plan, nil
 }

@@ -15,11 +15,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+const codeSnapshotAmbiguous = "snapshot-ambiguous"
+
 // readTimeout limits one pass over a snapshot.
 const readTimeout = 20 * time.Minute
 
 // verifySnapshot reads the whole snapshot, unless it has been restored already.
 func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
+	r.snapshotNotes = nil
 	stored := web.RestoreSnapshot{Location: r.record.Snapshot, Checksum: r.record.Approved.Target}
 	if r.recovered() && cmp.Or(r.Request.Snapshot, stored.Location) == stored.Location {
 		return stored, nil, nil
@@ -31,10 +34,7 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
 	}
 	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.Request.Cluster)
-	contents, err := r.readSnapshot(ctx, snapshot.Location, func(from io.Reader) error {
-		_, err := io.Copy(io.Discard, from)
-		return err
-	})
+	contents, err := r.inspectSnapshot(ctx, snapshot.Location)
 	if errors.Is(err, backup.ErrWrongKey) {
 		return refuse(codeSnapshotUnusable, err, "")
 	} else if err != nil {
@@ -53,7 +53,40 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	case err != nil:
 		return refuse(codeSnapshotForeign, err, "bring a control plane back, so that the snapshot can be compared with it")
 	}
-	return snapshot, nil, nil
+	if r.Request.Snapshot == "" && stored.Location == "" {
+		refusals, err = r.checkNewerSnapshots(ctx, snapshot)
+	}
+	return snapshot, refusals, err
+}
+
+// checkNewerSnapshots refuses a default that is stale, because another state backs the cluster up under another ID. Only the
+// Kubernetes CA tells those snapshots from another site's.
+func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSnapshot) ([]web.Obstacle, error) {
+	newer, err := r.Backups.NewerUnknown(ctx, chosen.Taken)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range newer {
+		contents, err := r.inspectSnapshot(ctx, s.Location)
+		if err == nil {
+			err = backup.CheckOwner(ctx, r.cluster, contents)
+		}
+		switch {
+		case err == nil:
+			text := fmt.Sprintf("%s is newer than %s, and also has this cluster's Kubernetes CA", s.Name, filepath.Base(chosen.Location))
+			return []web.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, "choose one, such as with --snapshot "+s.Name)}, nil
+		case !errors.Is(err, backup.ErrForeign):
+			r.snapshotNotes = append(r.snapshotNotes, fmt.Sprintf("%s is newer and may be this cluster's, but cannot be checked: %v", s.Name, err))
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func (r *Restore) inspectSnapshot(ctx context.Context, location string) (etcdsnapshot.Contents, error) {
+	return r.readSnapshot(ctx, location, func(from io.Reader) error {
+		_, err := io.Copy(io.Discard, from)
+		return err
+	})
 }
 
 // findSnapshot prefers the backups to a file, because they say when a snapshot was taken.
@@ -114,5 +147,5 @@ func (r *Restore) remains() (*backup.Repository, error) {
 	if r.Backups != nil {
 		return r.Backups, nil
 	}
-	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.Request.Cluster)
+	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.Request.Cluster, backup.OwnerOf(r.cluster))
 }

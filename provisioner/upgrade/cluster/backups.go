@@ -14,18 +14,21 @@ type Backups struct{ etcd backup.Etcd }
 
 // NewBackups returns a web.ErrInvalid if no storage is configured. It contacts nothing.
 func NewBackups(ctx context.Context, o Options) (*Backups, error) {
-	repository, err := o.repository()
+	c := o.handle(ctx)
+	repository, err := o.repository(c)
 	if err != nil {
 		return nil, web.Invalid(err, "")
 	}
 	if repository == nil {
 		return nil, web.Invalid(errors.New("backups are not configured"), "set backup.recipients in provision.yaml, and restart the daemon (docs/backups.md)")
 	}
-	return &Backups{backup.Etcd{Cluster: o.handle(ctx), Repository: repository}}, nil
+	return &Backups{backup.Etcd{Cluster: c, Repository: repository}}, nil
 }
 
 func describeSnapshot(s backup.Snapshot) web.Snapshot {
-	return web.Snapshot{Name: s.Name, Location: s.Location, Taken: s.Taken, Size: s.Size, Encrypted: s.Encrypted, Generation: s.Generation}
+	return web.Snapshot{
+		Name: s.Name, Location: s.Location, Taken: s.Taken, Size: s.Size, Encrypted: s.Encrypted, Generation: s.Generation, Ownership: string(s.Ownership),
+	}
 }
 
 // Newest returns the time from which the schedule counts, or the zero time.
@@ -33,7 +36,7 @@ func (b *Backups) Newest(ctx context.Context) (time.Time, error) {
 	return b.etcd.Repository.Newest(ctx)
 }
 
-// List returns the snapshots, newest first.
+// List returns the snapshots that are not known to be another cluster's, newest first.
 func (b *Backups) List(ctx context.Context) ([]web.Snapshot, error) {
 	all, err := b.etcd.Repository.List(ctx)
 	described := make([]web.Snapshot, 0, len(all))

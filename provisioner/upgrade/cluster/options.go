@@ -36,7 +36,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
 	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && !u.automatic, u.automatic
-	repository, err := u.repository()
+	repository, err := u.repository(u.live)
 	if err != nil {
 		return o, web.Invalid(err, "")
 	}

@@ -16,11 +16,12 @@ type Restore struct {
 // NewRestore reads the request. by names the person who asks. The request in the options is ignored.
 func NewRestore(ctx context.Context, o Options, request web.RestoreRequest, by string) (*Restore, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster}
-	repository, err := o.repository()
+	c := o.handle(ctx)
+	repository, err := o.repository(c)
 	if err != nil {
 		return nil, web.Invalid(err, "")
 	}
-	restore, err := recovery.New(o.handle(ctx), recovery.Options{
+	restore, err := recovery.New(c, recovery.Options{
 		Request: request, By: by, Backups: repository,
 		RebootTimeout: o.Config.RebootTimeout, VerifyTimeout: o.Config.VerifyTimeout, Grace: o.Config.Grace,
 	})

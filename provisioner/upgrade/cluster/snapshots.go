@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/live"
 )
 
 // BackupConfig is the section backup of provision.yaml.
@@ -13,8 +14,8 @@ type BackupConfig = backup.Config
 func DefaultBackupConfig() BackupConfig { return backup.DefaultConfig() }
 
 // repository returns the cluster's repository, or nil if neither backup nor upgrade.snapshots is configured.
-func (o Options) repository() (*backup.Repository, error) {
-	return backup.New(o.Backup, backup.Plain{Folder: o.Config.Snapshots, Keep: o.Config.KeepSnapshots}, o.Request.Cluster)
+func (o Options) repository(c *live.Cluster) (*backup.Repository, error) {
+	return backup.New(o.Backup, backup.Plain{Folder: o.Config.Snapshots, Keep: o.Config.KeepSnapshots}, c.Name, backup.OwnerOf(c))
 }
 
 // snapshots takes the snapshot before a rollout.

@@ -1,0 +1,78 @@
+package recovery
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// backUpAs stores a snapshot as another state does, which knows its cluster prod by another ID.
+func (s *site) backUpAs(clusterID string, content []byte) (name string) {
+	defer func(own string) { s.clusterID = own }(s.clusterID)
+	s.clusterID = clusterID
+	time.Sleep(time.Second)
+	saved, err := s.backups.Save(s.t.Context(), 1, func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	})
+	must(s.t, err)
+	return saved.Name
+}
+
+const anotherID = "fedcba9876543210"
+
+func TestI22AStaleDefaultIsRefusedIfAnotherStateHasNewerBackups(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.loseQuorum()
+		s.backUpAs(anotherID, snapshotOf("prod", "the daemon's"))
+		s.backUpAs("aaaaaaaaaaaaaaaa", snapshotOf("another site", "theirs"))
+		plan, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context())
+		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "snapshot-ambiguous" {
+			t.Fatalf("the plan is %+v, %v", plan, err)
+		}
+		_, hinted, _ := strings.Cut(plan.Refusals[0].Hint, "--snapshot ")
+		must(t, s.restore(t.Context(), web.RestoreRequest{Snapshot: hinted}))
+		if s.recovered != "the daemon's" {
+			t.Errorf("the hint has restored %q", s.recovered)
+		}
+	})
+}
+
+func TestI22TheDefaultSnapshotAmongThoseOfOtherStates(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		newer     []byte
+		stateLost bool
+		// chosen and noted are about the newer snapshot.
+		chosen, noted bool
+	}{
+		"another site's is ignored":          {newer: snapshotOf("another site", "theirs")},
+		"an unreadable one is named":         {newer: []byte("corrupt"), noted: true},
+		"without an own one, the newest one": {newer: snapshotOf("prod", "latest"), stateLost: true, chosen: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t)
+				s.loseQuorum()
+				newer := s.backUpAs(anotherID, tt.newer)
+				if tt.stateLost {
+					s.clusterID = "aaaaaaaaaaaaaaaa"
+				}
+				plan, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context())
+				noted := slices.ContainsFunc(plan.Notes, func(note string) bool { return strings.Contains(note, newer) })
+				if err != nil || len(plan.Refusals) > 0 || (filepath.Base(plan.Snapshot.Location) == newer) != tt.chosen || noted != tt.noted {
+					t.Errorf("the plan is %+v, %v", plan, err)
+				}
+			})
+		})
+	}
+}
