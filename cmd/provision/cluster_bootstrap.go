@@ -32,6 +32,7 @@ error; 3 not confirmed; 130 interrupted.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterBootstrap(cmd.Context(), steps) },
 	}
 	a.addYes(c, "run the steps without confirmation")
+	a.addIgnoreController(c)
 	c.Flags().StringSliceVar(&steps, "step", nil, "run only these steps, even if they are done: cni,flux")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the steps")
 	return c

@@ -58,6 +58,7 @@ safety; 130 interrupted.`,
 	p.BoolVar(&f.NoSave, "no-save", false, "wipe the old databases without saving them")
 	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished restore; no node is touched")
 	a.addYes(c, "wipe the etcd data without confirmation")
+	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only verify the snapshot and show the plan")
 	return c
 }

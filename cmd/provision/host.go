@@ -42,7 +42,7 @@ func (s *session) daemonOptions(h host.Options) (daemon.Options, error) {
 	changeable, err := reloadable(c)
 	o := daemon.Options{
 		Store: h.Store, Host: host.New(h), Site: c.Site, Settings: changeable, KeepEvents: c.Serve.KeepEvents, Checks: c.Checks, Log: s.log,
-		CheckedOut: checkedOut,
+		CheckedOut: checkedOut, IgnoreController: s.flags.ignoreController,
 	}
 	if store.IsEtcd(c.State) { // otherwise no other controller could take over
 		o.Link = c.HasLink

@@ -72,7 +72,8 @@ type app struct {
 	errOut   io.Writer
 	terminal bool // a person can answer questions
 	flags    flags
-	rule     rule // of the command
+	command  *cobra.Command // nil until the command line is parsed
+	rule     rule           // of the command
 	screen   screen
 	pulls    pulls
 	// interrupted is closed at the first signal, for work without a context. In tests it may be nil.
@@ -116,6 +117,8 @@ type flags struct {
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.
 	maxFailures string
+	// ignoreController allows changing a cluster that a daemon with another state manages.
+	ignoreController bool
 	// sudo means that the command line began with sudo.
 	sudo bool
 }
@@ -182,7 +185,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		SilenceErrors: true,
 		Version:       buildVersion(),
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
-			a.rule = ruleOf(pathBelow(c))
+			a.command, a.rule = c, ruleOf(pathBelow(c))
 			return cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c), a.checkOutput())
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -61,6 +61,7 @@ safety; 130 interrupted (run it again to continue).`,
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "timeout for draining the node (default from provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
 	a.addYes(c, "drain and wipe the node without confirmation")
+	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c
 }

@@ -42,6 +42,7 @@ const wipeVolumesUsage = "user volumes that may be LOST, by the names that the p
 func (a *app) runFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	a.addYes(cmd, "power cycle machines without confirmation")
+	a.addIgnoreController(cmd)
 	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
 	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -77,6 +78,8 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	var admin *web.Server
+	options.Contact = func() kubernetes.Contact { return s.contact(admin.Addr()) }
 	d, err := daemon.New(options)
 	if err != nil {
 		return err
@@ -84,8 +87,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err := inventory.open(ctx, d); err != nil {
 		return usageError("%v", err)
 	}
-	admin, err := s.adminServer(d, o.Metrics)
-	if err != nil {
+	if admin, err = s.adminServer(d, o.Metrics); err != nil {
 		return err
 	}
 	hooks, err := s.webhooks(state, d, o.Metrics)

@@ -78,6 +78,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	}
 	f.register(c)
 	a.addYes(c, "reboot nodes without confirmation")
+	a.addIgnoreController(c)
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
 	return c

@@ -8,8 +8,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// submit admits the job that an operator has confirmed. It plans the job again, and starts nothing if another job conflicts or
-// the plan has another digest. build gets the context of the job, which outlives the request.
+// submit admits the job that an operator has confirmed. It plans the job again, and starts nothing if another state's daemon
+// manages the cluster, another job conflicts, or the plan has another digest. build gets the context of the job, which
+// outlives the request.
 func (d *Daemon) submit(ctx context.Context, digest string, build func(running context.Context, l *leading) (*job, error)) (_ *job, err error) {
 	l, err := d.leader()
 	if err != nil {
@@ -30,6 +31,9 @@ func (d *Daemon) submit(ctx context.Context, digest string, build func(running c
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
+	if err := d.refuseManaged(ctx, j.planned); err != nil {
+		return nil, err
+	}
 	if busy := d.findConflict(j); busy != nil {
 		return nil, busy
 	}
@@ -44,9 +48,14 @@ func errPlanChanged() error {
 }
 
 // preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.
-func (d *Daemon) preview(ctx context.Context, op operation) (busy *web.Error, err error) {
+// A command that is going to submit the job is refused here already if another state manages the cluster.
+func (d *Daemon) preview(ctx context.Context, cluster string, op operation) (busy *web.Error, err error) {
+	d.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
 	j := &job{op: op}
 	if j.planned, err = op.Plan(ctx); err != nil {
+		return nil, err
+	}
+	if err := d.refuseManaged(ctx, j.planned); err != nil {
 		return nil, err
 	}
 	return d.findConflict(j), nil

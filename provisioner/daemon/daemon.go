@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/pace"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -69,7 +70,11 @@ type Options struct {
 	Link func() error
 	// CheckedOut returns the commit of an inventory whose folder is a git checkout, for the history of a cluster. It may be nil.
 	CheckedOut func(g source.Generation, cluster string) store.PastCommit
-	Log        *slog.Logger
+	// Contact says how commands reach this daemon. It is called while the daemon leads, and may be nil.
+	Contact func() kubernetes.Contact
+	// IgnoreController lets the daemon of a command change a cluster that a daemon with another state manages.
+	IgnoreController bool
+	Log              *slog.Logger
 }
 
 const (
@@ -96,6 +101,9 @@ type Daemon struct {
 	comparisons map[string]web.Comparison // the newest of each cluster
 	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
 	reloads     int                       // counts the calls of Reload
+
+	// lookups has the controller Leases by cluster. It is nil unless this is the daemon of a command that must respect them.
+	lookups map[string]*leaseLookup
 
 	shown    []shownPlan
 	planning map[*provisioner.Looking]string // the clusters of the plans that are being made

@@ -41,6 +41,9 @@ type planned struct {
 	changed error
 	// nodes are those that it works on, if they are known.
 	nodes []string
+	// touches are the nodes that it would change. Without any, it changes the cluster as a whole, unless it is passive.
+	touches []string
+	passive bool
 	// changes is what a stop or a failure suspends.
 	changes stopped
 	// claimsNothing lets it run beside a job of another kind, and preempts lets it interrupt automatic jobs.

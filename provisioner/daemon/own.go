@@ -59,6 +59,9 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 	if !duty.ReachesMachines() {
 		return command(ctx)
 	}
+	if duty.ChangesMachines() && !o.opts.IgnoreController {
+		o.lookups = map[string]*leaseLookup{}
+	}
 	var leadership *store.Leadership
 	if duty == Boots {
 		if leadership, err = o.leadSite(ctx); err != nil {

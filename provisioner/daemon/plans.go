@@ -39,7 +39,7 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 		plan, g, err = d.planInstall(ctx, r)
 		return plan, err
 	}}
-	busy, err := d.preview(ctx, op)
+	busy, err := d.preview(ctx, r.Cluster, op)
 	switch {
 	case err != nil:
 		return web.PlanAnswer{}, err

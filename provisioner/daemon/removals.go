@@ -42,7 +42,7 @@ func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string
 // Plan implements operation.
 func (o *removalOp) Plan(ctx context.Context) (p planned, err error) {
 	o.plan, err = o.removal.Plan(ctx)
-	p = planned{past: o.past, nodes: []string{o.request.Node}}
+	p = planned{past: o.past, nodes: []string{o.request.Node}, touches: []string{o.request.Node}}
 	if o.request.Digest != "" { // the released API accepts a removal without one
 		p.digest = o.plan.Digest()
 	}
@@ -67,7 +67,7 @@ func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer 
 	if err != nil {
 		return answer, err
 	}
-	busy, err := d.preview(ctx, op)
+	busy, err := d.preview(ctx, r.Cluster, op)
 	if err != nil {
 		return answer, err
 	}

@@ -206,8 +206,8 @@ func TestACommitWithAnotherVersionUpgradesTheCluster(t *testing.T) {
 	})
 }
 
-// kubernetes gives all nodes of an inventory a version of Kubernetes.
-func kubernetes(g source.Generation, version string) source.Generation {
+// withKubernetes gives all nodes of an inventory a version of Kubernetes.
+func withKubernetes(g source.Generation, version string) source.Generation {
 	for i := range g.Tree.Nodes {
 		g.Tree.Nodes[i].KubernetesVersion = version
 	}
@@ -231,8 +231,8 @@ func TestACommitDuringAComparisonDoesNotChangeTheOrderOfUpgrades(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), done)
 	h.kubernetes = "v1.35.0"
-	d.opts.Host = committing{h, sync.OnceFunc(func() { d.Apply(kubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })}
-	start(t, d, kubernetes(versions("g1", "v1.13.9"), "v1.35.0"))
+	d.opts.Host = committing{h, sync.OnceFunc(func() { d.Apply(withKubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })}
+	start(t, d, withKubernetes(versions("g1", "v1.13.9"), "v1.35.0"))
 	until(t, "both upgrades", func() bool { return strings.Contains(h.executed(), ";") && ended(d)() })
 	if got, want := h.executed(), "demo[] continue=false; demo[] continue=false kubernetes"; got != want {
 		t.Errorf("the upgrades were %q, want %q", got, want)
@@ -249,9 +249,9 @@ func TestACommitWithBothVersionsUpgradesTheOneThatCanGoFirst(t *testing.T) {
 			t.Parallel()
 			h, d := newUpgrading(t, openState(t), done)
 			h.kubernetes = tt.from
-			start(t, d, kubernetes(versions("g1", "v1.13.9", "v1.13.9"), tt.from))
+			start(t, d, withKubernetes(versions("g1", "v1.13.9", "v1.13.9"), tt.from))
 			seen(t, h)
-			d.Apply(kubernetes(versions("g2", "v1.14.1", "v1.14.1"), tt.to))
+			d.Apply(withKubernetes(versions("g2", "v1.14.1", "v1.14.1"), tt.to))
 			until(t, "both upgrades", func() bool { return h.executed() == tt.want && ended(d)() })
 		})
 	}

@@ -95,7 +95,7 @@ func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.Res
 	if err != nil {
 		return web.RestorePlan{}, err
 	}
-	busy, err := d.preview(ctx, op)
+	busy, err := d.preview(ctx, r.Cluster, op)
 	plan := op.plan
 	if busy != nil {
 		plan.Refusals = slices.Insert(plan.Refusals, 0, web.Obstacle{Code: string(upgrade.CodeBusy), Text: busy.Message, Hint: busy.Hint})

@@ -64,6 +64,7 @@ func (o *rolloutOp) describePlan() planned {
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
 			p.past.Nodes++
+			p.touches = append(p.touches, n.Node)
 		}
 	}
 	return p

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +32,9 @@ type installOp struct {
 	summary      provisioner.Summary // valid when the job has ended
 }
 
+// idleActions leave a node as it is.
+var idleActions = []provisioner.Action{provisioner.ActionSkip, provisioner.ActionDone, provisioner.ActionHold, provisioner.ActionFail}
+
 // Plan implements operation.
 func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 	if o.plan, err = o.makePlan(ctx); err != nil {
@@ -44,7 +48,11 @@ func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 			p.nodes = append(p.nodes, n.Node)
 			p.past.Nodes, p.past.Target = len(p.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
+		if !slices.Contains(idleActions, n.Action) {
+			p.touches = append(p.touches, n.Node)
+		}
 	}
+	p.passive = p.touches == nil && !slices.ContainsFunc(o.plan.Bootstrap, func(s provisioner.PlanStep) bool { return s.Action == provisioner.StepRun })
 	p.claimsNothing, p.changed = len(p.nodes) == 0, web.PlanChanged(web.PlanAnswer{Digest: p.digest, Plan: o.plan})
 	return p, nil
 }

@@ -136,7 +136,7 @@ func TestI19OnlyAnotherTargetForEveryNodeEndsAStop(t *testing.T) {
 				s.expect("after an unrelated commit", tt.causes, 0)
 				s.Apply(versions("pin", good, bad))
 				s.expect("after one node was pinned", tt.causes, 0)
-				s.Apply(kubernetes(versions("other kind", bad, bad), "v1.36.0"))
+				s.Apply(withKubernetes(versions("other kind", bad, bad), "v1.36.0"))
 				s.expect("after another target has changed", tt.causes, 0)
 				s.restart(renamed(versions("rename", bad, bad)))
 				s.expect("after a rename", strings.ReplaceAll(tt.causes, "demo", "quay"), 0)

@@ -22,7 +22,7 @@ func (d *Daemon) previewRollout(ctx context.Context, r web.UpgradeRequest, by st
 	if op, err = d.newRollout(ctx, r, by, false); err != nil {
 		return nil, answer, err
 	}
-	busy, err := d.preview(ctx, op)
+	busy, err := d.preview(ctx, r.Cluster, op)
 	if err != nil {
 		return nil, answer, err
 	}

@@ -1,11 +1,16 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -90,4 +95,49 @@ func (c *Cluster) Kubernetes(ctx context.Context) (*kubernetes.Cluster, error) {
 		return nil, err
 	}
 	return kubernetes.Connect(kubeconfig, c.CallTimeout)
+}
+
+// parallelKubeconfigs exceeds the usual number of control planes, and bounds the connections to nodes without a role.
+const parallelKubeconfigs = 16
+
+// KubernetesWithin is Kubernetes for a caller that has not observed the nodes, and cannot wait for a dead one. It renders no
+// machine config, asks all nodes that are not labelled as workers at once, and takes the first kubeconfig.
+func (c *Cluster) KubernetesWithin(ctx context.Context, timeout time.Duration) (*kubernetes.Cluster, error) {
+	if c.KubeconfigFile != "" {
+		return c.Kubernetes(ctx)
+	}
+	nodes := slices.DeleteFunc(c.Members(), func(n inventory.Node) bool { return n.IP == "" || n.MachineType() == "worker" })
+	slices.SortStableFunc(nodes, func(a, b inventory.Node) int { return cmp.Compare(b.MachineType(), a.MachineType()) })
+	if len(nodes) == 0 {
+		return nil, errors.New("the inventory has no control plane node with an ip")
+	}
+	if err := c.CheckAccess(nodes[0]); err != nil { // a prompt for the key of the secrets does not count towards the timeout
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var (
+		group errgroup.Group
+		first atomic.Pointer[[]byte]
+	)
+	group.SetLimit(parallelKubeconfigs)
+	for _, n := range nodes {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			kubeconfig, err := c.Talos(n).Kubeconfig(ctx, n.IP)
+			if err == nil {
+				err = kubernetes.SelfContained(kubeconfig)
+			}
+			if err == nil && first.CompareAndSwap(nil, &kubeconfig) {
+				cancel()
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); first.Load() == nil {
+		return nil, fmt.Errorf("no control plane node returned a kubeconfig: %w", err)
+	}
+	return kubernetes.Connect(*first.Load(), timeout)
 }

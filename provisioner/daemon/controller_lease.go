@@ -1,0 +1,120 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/controllers"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+)
+
+// leaseHost is a Host that reaches the controller Leases of its clusters.
+type leaseHost interface {
+	ControllerLeases(ctx context.Context, cluster string, g source.Generation) (controllers.API, error)
+}
+
+// parallelRenewals keeps clusters that are down from delaying the others.
+const parallelRenewals = 16
+
+// renewControllerLeases records in each cluster with a node of the site that this state manages it, until the leadership ends.
+// The Leases are never released, so that they also protect the clusters during a restart.
+func (d *Daemon) renewControllerLeases(l *leading) error {
+	host, able := d.opts.Host.(leaseHost)
+	if !able || d.own {
+		return nil
+	}
+	renewers := map[string]*leaseRenewer{}
+	for {
+		g := d.newestGeneration()
+		next := map[string]*leaseRenewer{}
+		for _, n := range g.Tree.Nodes {
+			if !d.ofAnotherSite(n) && next[n.Cluster] == nil {
+				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{d: d, host: host, cluster: n.Cluster})
+			}
+		}
+		renewers = next
+		if lease, err := d.controllerLease(); err == nil { // the state reports its own failures
+			var group errgroup.Group
+			group.SetLimit(parallelRenewals)
+			for _, r := range renewers {
+				group.Go(func() error { r.renewAndLog(l.ctx, lease); return nil })
+			}
+			_ = group.Wait() // each has logged its error
+		}
+		if clock.Sleep(l.ctx, controllers.RenewInterval) != nil {
+			return nil //nolint:nilerr // the end of the leadership is no failure
+		}
+	}
+}
+
+func (d *Daemon) controllerLease() (kubernetes.ControllerLease, error) {
+	var contact kubernetes.Contact
+	if d.opts.Contact != nil {
+		contact = d.opts.Contact()
+	}
+	state, err := d.opts.Store.ID()
+	return kubernetes.ControllerLease{State: state, Site: d.opts.Site, Contact: contact, Expires: time.Now().Add(controllers.LeaseDuration)}, err
+}
+
+// leaseRenewer renews the Lease in one cluster.
+type leaseRenewer struct {
+	d       *Daemon
+	host    leaseHost
+	cluster string
+
+	// api is kept between renewals, so that they ask no node. In another generation, the name may mean another cluster.
+	api        controllers.API
+	generation string
+	// failing and rivals were logged last.
+	failing bool
+	rivals  []string
+}
+
+// renewAndLog logs only changes. A failure is no warning, because a cluster need not be installed, and the probes report an outage.
+func (r *leaseRenewer) renewAndLog(ctx context.Context, own kubernetes.ControllerLease) {
+	var all []kubernetes.ControllerLease
+	err := surviving(func() (err error) {
+		all, err = r.renew(ctx, own)
+		return err
+	})
+	log := r.d.opts.Log.With("cluster", r.cluster)
+	if err != nil && !r.failing && !errors.Is(ctx.Err(), context.Canceled) {
+		log.Info("the controller Lease cannot be renewed; retrying", "error", err)
+	}
+	if r.failing = err != nil; r.failing {
+		r.api = nil // the endpoint may have moved, or the certificate has expired
+		return
+	}
+	var states []string
+	for _, rival := range controllers.Rivals(all, own) {
+		if states = append(states, rival.State); !slices.Contains(r.rivals, rival.State) {
+			log.Warn("a daemon with another state manages the same nodes, and neither sees the other's holds: stop one, or share a state in etcd", "host", rival.Host)
+		}
+	}
+	r.rivals = states
+}
+
+// renew returns the Leases of all daemons.
+func (r *leaseRenewer) renew(ctx context.Context, own kubernetes.ControllerLease) (_ []kubernetes.ControllerLease, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if g := r.d.pinned(ctx); r.api == nil || r.generation != g.ID {
+		if r.api, err = r.host.ControllerLeases(ctx, r.cluster, g); err != nil {
+			return nil, err
+		}
+		r.generation = g.ID
+	}
+	ctx, cancel = context.WithTimeout(ctx, controllers.Timeout)
+	defer cancel()
+	if err := r.api.RenewControllerLease(ctx, own); err != nil {
+		return nil, err
+	}
+	return r.api.ControllerLeases(ctx)
+}
