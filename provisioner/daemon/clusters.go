@@ -23,7 +23,7 @@ func (d *Daemon) syncClusters(l *leading) {
 		return
 	}
 	defer g.Pin()()
-	done, err := d.registry(g).Sync()
+	done, err := d.registry(g).Sync(d.ownClusters(g.Tree)...)
 	if err == nil {
 		err = d.renameRequested(g)
 	}
@@ -34,15 +34,21 @@ func (d *Daemon) syncClusters(l *leading) {
 	}
 }
 
-// renameRequested keeps each waiting rollout with its cluster.
-func (d *Daemon) renameRequested(g source.Generation) error {
+// clusterNames returns the name of each cluster by the ID of its record.
+func (d *Daemon) clusterNames(g source.Generation) (map[string]string, error) {
 	all, err := d.registry(g).All()
-	if err != nil {
-		return err
-	}
 	names := make(map[string]string, len(all))
 	for name, c := range all {
 		names[c.ID] = name
+	}
+	return names, err
+}
+
+// renameRequested keeps each waiting rollout with its cluster.
+func (d *Daemon) renameRequested(g source.Generation) error {
+	names, err := d.clusterNames(g)
+	if err != nil {
+		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

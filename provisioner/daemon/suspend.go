@@ -66,6 +66,11 @@ func (d *Daemon) suspend(s store.Suspension, what stopped) (store.Suspension, er
 	if err != nil {
 		return s, err
 	}
+	owner, err := d.registry(g).Find(s.Cluster)
+	if err != nil {
+		return s, err
+	}
+	s.ClusterID = owner.ID
 	s.ID, s.Since, s.Kind, s.Committed, s.Machines = rand.Text(), time.Now().UTC(), what.kindName(), committed(g), untargeted(members)
 	if _, err := d.opts.Store.ReplaceSuspension(nil, s); err != nil {
 		return s, err

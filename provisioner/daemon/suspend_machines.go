@@ -16,6 +16,8 @@ type suspensions struct {
 	// nodes has the node of each known machine by its ID, and members the IDs of each cluster of the inventory.
 	nodes   map[string]inventory.Node
 	members map[string][]string
+	// names has the name of each cluster by the ID of its record.
+	names map[string]string
 }
 
 // readSuspensions only reads the machines if there is a suspension. Without an inventory, the stored names count.
@@ -27,6 +29,9 @@ func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
 	}
 	known, err := machines.Load(d.opts.Store)
 	if err != nil {
+		return found, err
+	}
+	if found.names, err = d.clusterNames(g); err != nil {
 		return found, err
 	}
 	certain := map[string]bool{}
@@ -47,7 +52,7 @@ func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
 	return found, nil
 }
 
-// clustersOf names the clusters that a suspension applies to: those that have its machines, and the one with its name.
+// clustersOf names the clusters that a suspension applies to: those that have its machines, and its own.
 func (f suspensions) clustersOf(s store.Suspension) []string {
 	if s.Cluster == "" && len(f.members) > 0 {
 		return slices.Sorted(maps.Keys(f.members))
@@ -58,10 +63,18 @@ func (f suspensions) clustersOf(s store.Suspension) []string {
 			names[n.Cluster] = true
 		}
 	}
-	if _, exists := f.members[s.Cluster]; exists || len(names) == 0 {
-		names[s.Cluster] = true
+	if _, exists := f.members[f.ownerOf(s)]; exists || len(names) == 0 {
+		names[f.ownerOf(s)] = true
 	}
 	return slices.Sorted(maps.Keys(names))
+}
+
+// ownerOf names the cluster that was suspended (I22). If the inventory no longer has it, one that has taken its name counts.
+func (f suspensions) ownerOf(s store.Suspension) string {
+	if _, exists := f.members[f.names[s.ClusterID]]; exists {
+		return f.names[s.ClusterID]
+	}
+	return s.Cluster
 }
 
 func (f suspensions) covers(s store.Suspension, cluster string) bool {
@@ -70,7 +83,8 @@ func (f suspensions) covers(s store.Suspension, cluster string) bool {
 
 // wasOf reports whether a name is the former one of a suspension's cluster. A command that has no inventory shows it.
 func (f suspensions) wasOf(s store.Suspension, cluster string) bool {
-	return s.Cluster == cluster && len(f.clustersOf(s)) == 1
+	_, taken := f.members[cluster]
+	return s.Cluster == cluster && !taken && len(f.clustersOf(s)) == 1
 }
 
 // of returns the suspensions that apply to a cluster.
@@ -90,8 +104,8 @@ func (d *Daemon) endSuspension(f suspensions, s store.Suspension, cluster string
 	rest := s
 	rest.Machines = maps.Clone(s.Machines)
 	maps.DeleteFunc(rest.Machines, func(id string, _ store.StoppedTarget) bool { return f.nodes[id].Cluster == cluster })
-	if s.Cluster == cluster {
-		rest.Cluster = others[0]
+	if f.ownerOf(s) == cluster {
+		rest.Cluster, rest.ClusterID = others[0], ""
 	}
 	return d.opts.Store.ReplaceSuspension(&s, rest)
 }
@@ -105,6 +119,11 @@ func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except st
 		}
 		one := all
 		one.ID, one.Cluster, one.Machines = all.ID+" of "+name, name, map[string]store.StoppedTarget{}
+		for id, named := range f.names {
+			if named == name {
+				one.ClusterID = id
+			}
+		}
 		for _, id := range ids {
 			one.Machines[id] = store.StoppedTarget{}
 		}

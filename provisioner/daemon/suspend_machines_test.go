@@ -49,3 +49,22 @@ func TestI11ASuspensionFollowsNodesThatHaveOnlyASerialAndSparesTheirNeighbours(t
 		})
 	}
 }
+
+func TestI22ASuspensionStaysWithItsClusterWhenAnotherTakesItsName(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		beside := func(g source.Generation, name string) source.Generation {
+			g.Tree.Nodes = append(g.Tree.Nodes, inventory.Node{Cluster: name, Name: "other", BoardSerial: "OTHER", TalosVersion: good})
+			return g
+		}
+		first := beside(versions("g1", good, good), "annex")
+		s := newSite(t, openState(t), first, done)
+		_, err := s.registry(first).NoteEtcd("demo")
+		must(t, err)
+		s.suspendNow()
+		s.restart(beside(renamed(versions("g2", good, good)), "demo"))
+		s.expect("after the cutover", "quay suspend", 0)
+		s.resume("demo")
+		s.expect("after the other cluster was resumed", "quay suspend", 0)
+	})
+}

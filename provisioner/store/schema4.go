@@ -17,15 +17,19 @@ import (
 // conversion turns the facts that schemas 3 and 4 kept in marks into typed records. Its result only depends on what it reads,
 // so two controllers may migrate at once, and a reader sees the IDs that a migration will store.
 type conversion struct {
-	changes  changes
-	clusters map[string]*record.Cluster // by name
+	changes     changes
+	clusters    map[string]*record.Cluster // by name
+	suspensions []Suspension
 	// seeds make an ID differ from that of a cluster with the same name in another state.
 	seeds map[string][]string
 }
 
 // factMarks has a converter for each prefix of a mark's name. It gets the rest of the name, and the value, which is not empty.
 var factMarks = map[string]func(c *conversion, rest, text string) error{
-	"suspension: ":     func(c *conversion, id, text string) error { return c.move(bucketSuspensions, id, text) },
+	"suspension: ": func(c *conversion, _, text string) error {
+		c.suspensions = append(c.suspensions, Suspension{})
+		return json.Unmarshal([]byte(text), &c.suspensions[len(c.suspensions)-1])
+	},
 	"reboots: ":        func(c *conversion, machine, text string) error { return c.move(bucketReboots, machine, text) },
 	"config pending: ": func(c *conversion, installation, text string) error { return c.move(bucketPending, installation, text) },
 	"installer at ": func(c *conversion, host, text string) error {
@@ -92,13 +96,22 @@ func convertMarks(tx reader) (changes, error) {
 	if err = errors.Join(err, c.addMachines(tx), c.addStaleMembers(tx), c.addEtcd(tx), c.approveBootstraps(tx)); err != nil {
 		return nil, err
 	}
+	return c.changes, c.assignIDs()
+}
+
+// assignIDs stores the clusters, and the suspensions that refer to them.
+func (c *conversion) assignIDs() (err error) {
 	for name, cluster := range c.clusters {
 		cluster.ID = record.Fingerprint(append(c.seeds[name], name, cluster.Bootstrap.Run)...)
-		if err := c.put(bucketClusters, cluster.ID, cluster); err != nil {
-			return nil, err
-		}
+		err = errors.Join(err, c.put(bucketClusters, cluster.ID, cluster))
 	}
-	return c.changes, nil
+	for _, s := range c.suspensions {
+		if cluster := c.clusters[s.Cluster]; cluster != nil {
+			s.ClusterID = cluster.ID
+		}
+		err = errors.Join(err, c.put(bucketSuspensions, s.ID, s))
+	}
+	return err
 }
 
 func (c *conversion) cluster(name string) *record.Cluster {

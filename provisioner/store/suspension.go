@@ -23,11 +23,13 @@ const (
 type Suspension struct {
 	ID string `json:"id"`
 	// Cluster is the last name of the cluster. It is empty after a restore, until an inventory says which clusters exist.
-	Cluster string    `json:"cluster"`
-	Cause   string    `json:"cause"`
-	Reason  string    `json:"reason,omitempty"`
-	By      string    `json:"by,omitempty"`
-	Since   time.Time `json:"since"`
+	Cluster string `json:"cluster"`
+	// ClusterID is that of the cluster's record, which the suspension follows. If it is empty, the name counts.
+	ClusterID string    `json:"clusterID,omitempty"`
+	Cause     string    `json:"cause"`
+	Reason    string    `json:"reason,omitempty"`
+	By        string    `json:"by,omitempty"`
+	Since     time.Time `json:"since"`
 	// Kind names the kind of rollout whose target was stopped. If it is empty, no commit ends the suspension.
 	Kind string `json:"kind,omitempty"`
 	// Committed is the time of the commit that the targets are from. It is zero for a folder.

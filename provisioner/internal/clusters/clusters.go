@@ -29,7 +29,7 @@ type Registry struct {
 // All returns the records by the names of their clusters. That includes those that the inventory no longer has, unless another
 // cluster has their name. It reads no file.
 func (r Registry) All() (map[string]record.Cluster, error) {
-	m, err := r.match(false)
+	m, err := r.match()
 	all := make(map[string]record.Cluster, len(m.found))
 	for name := range m.found {
 		all[name] = m.named(name)
@@ -39,14 +39,14 @@ func (r Registry) All() (map[string]record.Cluster, error) {
 
 // Find returns one of All. Its ID is empty if there is none.
 func (r Registry) Find(name string) (record.Cluster, error) {
-	m, err := r.match(false)
+	m, err := r.match()
 	return m.named(name), err
 }
 
 // StoredName returns the name under which the state has a cluster's rollout until the next Sync. It is empty if what is stored under
 // the cluster's name belongs to another one.
 func (r Registry) StoredName(name string) (string, error) {
-	m, err := r.match(true)
+	m, err := r.match(name)
 	if c := m.found[name]; c != nil {
 		return c.Name, err
 	}
@@ -59,7 +59,7 @@ func (r Registry) StoredName(name string) (string, error) {
 // Identify is like Find, but also compares the cluster's secrets, so it tells a new cluster from the one whose machines or name
 // it has taken. Without a record, it returns the one that NoteEtcd would create.
 func (r Registry) Identify(name string) (record.Cluster, error) {
-	m, err := r.match(true)
+	m, err := r.match(name)
 	if err != nil {
 		return record.Cluster{}, err
 	}
@@ -73,7 +73,7 @@ func (r Registry) Identify(name string) (record.Cluster, error) {
 
 // Update changes the record of a cluster, and creates it if there is none. change may run several times.
 func (r Registry) Update(name string, change func(*record.Cluster)) (record.Cluster, error) {
-	m, err := r.match(true)
+	m, err := r.match(name)
 	if err != nil {
 		return record.Cluster{}, err
 	}
@@ -83,7 +83,7 @@ func (r Registry) Update(name string, change func(*record.Cluster)) (record.Clus
 // Confirm is Update for a cluster whose nodes have accepted the inventory's credentials. Only that proves that changed secrets
 // are those of another cluster, which gets a new record, and no mistake in the inventory.
 func (r Registry) Confirm(name string, change func(*record.Cluster)) (record.Cluster, error) {
-	m, err := r.match(true)
+	m, err := r.match(name)
 	if err != nil {
 		return record.Cluster{}, err
 	}
@@ -106,9 +106,10 @@ func (r Registry) NoteEtcd(name string) (record.Cluster, error) {
 }
 
 // Sync stores the inventory's names and machines in the records, and moves the rollouts and histories of renamed clusters. It
-// renames none while a job works under one of the names, and done is false then.
-func (r Registry) Sync() (done bool, err error) {
-	m, err := r.match(true)
+// renames none while a job works under one of the names, and done is false then. It only reads the files of the
+// clusters in read.
+func (r Registry) Sync(read ...string) (done bool, err error) {
+	m, err := r.match(read...)
 	if err != nil {
 		return false, err
 	}
@@ -117,7 +118,7 @@ func (r Registry) Sync() (done bool, err error) {
 		if m.found[name].Name != name {
 			renamed = append(renamed, name)
 		}
-		if ids := m.machines[name]; len(ids) > 0 && !slices.Equal(ids, m.found[name].Machines) {
+		if ids := m.machines[name]; len(ids) > 0 && !m.guessed[name] && !slices.Equal(ids, m.found[name].Machines) {
 			if _, err := m.save(name, func(*record.Cluster) {}); err != nil {
 				return false, err
 			}

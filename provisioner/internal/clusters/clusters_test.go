@@ -122,7 +122,7 @@ func TestI22AClusterKeepsItsIDAndNoOtherGetsIt(t *testing.T) {
 					t.Errorf("%s has the record of %s, want %s: %+v", cluster, got, want, read)
 				}
 				stored := must[record.Cluster](t)(registry.NoteEtcd(cluster))
-				must[bool](t)(registry.Sync())
+				must[bool](t)(registry.Sync(cluster))
 				if found := must[record.Cluster](t)(registry.Find(cluster)); s.origin(stored.ID) != want || found.ID != stored.ID || used[stored.ID] {
 					t.Errorf("%s was stored as %s and is found as %s, want the record of %s", cluster, stored.ID, found.ID, want)
 				}
@@ -201,4 +201,34 @@ func TestADeletedClusterLeavesItsRolloutToNoOther(t *testing.T) {
 	if must[bool](t)(back.Sync()); !must[bool](t)(s.state.UpgradeRun("old", new(struct{}))) {
 		t.Error("the old cluster has lost its rollout")
 	}
+}
+
+func TestClustersWithoutKnownMachinesAreToldApartByTheirSecrets(t *testing.T) {
+	t.Parallel()
+	s := emptySite(t)
+	for name := range original {
+		s.ids[name] = must[record.Cluster](t)(s.with(original).NoteEtcd(name)).ID
+	}
+	swapped := s.with(layout{"green": original["prod"], "prod": original["green"]})
+	for name, was := range map[string]string{"prod": "green", "green": "prod"} {
+		if c := must[record.Cluster](t)(swapped.Identify(name)); s.origin(c.ID) != was {
+			t.Errorf("%s has the record of %s, want %s", name, s.origin(c.ID), was)
+		}
+		must[bool](t)(swapped.Sync(name))
+	}
+}
+
+func TestNoFileOfAnotherClusterIsRead(t *testing.T) {
+	t.Parallel()
+	registry := newSite(t).with(layout{"green": original["green"], "prod": "n1: s3 ca3", "next": "n2: s4 ca4"})
+	identity := registry.Identity
+	registry.Identity = func(nodes []inventory.Node) record.Identity {
+		if name := nodes[0].Cluster; name != "green" {
+			t.Errorf("the files of %s were read, which may run its programs", name)
+		}
+		return identity(nodes)
+	}
+	must[record.Cluster](t)(registry.Identify("green"))
+	must[bool](t)(registry.Sync("green"))
+	must[record.Cluster](t)(registry.Find("prod"))
 }

@@ -21,25 +21,31 @@ type matching struct {
 	machines   map[string][]string
 	found      map[string]*record.Cluster
 	identities map[string]record.Identity
+	// guessed has the clusters that only their name has matched.
+	guessed map[string]bool
 }
 
 // match recognises a cluster by its machines, then by its name, and then by its CA and endpoint. The last, and telling a new
-// cluster from the one whose name it has, need readFiles. No file is read for a cluster that its machines identify.
-func (r Registry) match(readFiles bool) (*matching, error) {
+// cluster from the one whose name it has, read its files, which may run programs. That is only done for the clusters in read.
+func (r Registry) match(read ...string) (*matching, error) {
 	m := &matching{
 		Registry: r, nodes: map[string][]inventory.Node{}, machines: map[string][]string{},
-		found: map[string]*record.Cluster{}, identities: map[string]record.Identity{},
+		found: map[string]*record.Cluster{}, identities: map[string]record.Identity{}, guessed: map[string]bool{},
 	}
-	if err := m.load(readFiles); err != nil {
+	if err := m.load(len(read) > 0); err != nil {
 		return m, err
 	}
 	m.matchByMachines()
-	m.matchRest(func(name string, c *record.Cluster) bool {
-		return c.Name == name && (!readFiles || mayBeSame(c.Identity, m.identity(name)))
+	m.matchRest(read, func(name string, c *record.Cluster) bool {
+		return c.Name == name && mayBeSame(c.Identity, m.identity(name))
 	})
-	if readFiles {
-		m.matchRest(func(name string, c *record.Cluster) bool { return isSame(c.Identity, m.identity(name)) })
-	}
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(m.nodes)), func(name string) bool { return slices.Contains(read, name) })
+	m.matchRest(others, func(name string, c *record.Cluster) bool {
+		contested := func(rival string) bool { return m.found[rival] == nil && isSame(c.Identity, m.identity(rival)) }
+		m.guessed[name] = c.Name == name && (!slices.ContainsFunc(read, contested) || mayBeSame(c.Identity, m.identity(name)))
+		return m.guessed[name]
+	})
+	m.matchRest(read, func(name string, c *record.Cluster) bool { return isSame(c.Identity, m.identity(name)) })
 	for i, c := range m.records {
 		if m.nodes[c.Name] == nil && m.found[c.Name] == nil && !m.taken(&m.records[i]) {
 			m.found[c.Name] = &m.records[i]
@@ -48,13 +54,13 @@ func (r Registry) match(readFiles bool) (*matching, error) {
 	return m, nil
 }
 
-func (m *matching) load(readFiles bool) (err error) {
+func (m *matching) load(needsMachines bool) (err error) {
 	if m.State != nil {
 		if m.records, err = m.State.Clusters(); err != nil {
 			return err
 		}
 	}
-	if len(m.records) == 0 && !readFiles {
+	if len(m.records) == 0 && !needsMachines {
 		return nil
 	}
 	known, err := machines.Load(m.State)
@@ -73,6 +79,11 @@ func (m *matching) load(readFiles bool) (err error) {
 	return nil
 }
 
+func (m *matching) has(name, machine string) bool {
+	_, found := slices.BinarySearch(m.machines[name], machine)
+	return found
+}
+
 func (m *matching) taken(c *record.Cluster) bool {
 	return slices.Contains(slices.Collect(maps.Values(m.found)), c)
 }
@@ -89,7 +100,7 @@ func (m *matching) matchByMachines() {
 		for i, c := range m.records {
 			score := 0
 			for _, id := range c.Machines {
-				if _, common := slices.BinarySearch(m.machines[name], id); common {
+				if m.has(name, id) {
 					score += 2
 				}
 			}
@@ -109,8 +120,8 @@ func (m *matching) matchByMachines() {
 	}
 }
 
-func (m *matching) matchRest(fits func(name string, c *record.Cluster) bool) {
-	for _, name := range slices.Sorted(maps.Keys(m.nodes)) {
+func (m *matching) matchRest(names []string, fits func(name string, c *record.Cluster) bool) {
+	for _, name := range names {
 		for i := range m.records {
 			if c := &m.records[i]; m.found[name] == nil && !m.taken(c) && fits(name, c) {
 				m.found[name] = c
@@ -125,9 +136,7 @@ func (m *matching) checkSecrets(name string) {
 		return
 	}
 	delete(m.found, name)
-	m.matchRest(func(other string, c *record.Cluster) bool {
-		return other == name && isSame(c.Identity, m.identity(name))
-	})
+	m.matchRest([]string{name}, func(name string, c *record.Cluster) bool { return isSame(c.Identity, m.identity(name)) })
 }
 
 func differ(a, b string) bool { return a != "" && b != "" && a != b }
@@ -210,7 +219,7 @@ func (m *matching) save(name string, change func(*record.Cluster)) (record.Clust
 	if stored == nil {
 		stored = &record.Cluster{ID: m.newID(name), Name: name, Identity: m.identity(name)}
 	}
-	isOwn := func(id string) bool { return slices.Contains(ids, id) }
+	isOwn := func(id string) bool { return m.has(name, id) }
 	for i, other := range m.records {
 		replaced := m.found[name] == nil && other.Name == name && !m.taken(&m.records[i])
 		if other.ID == stored.ID || !replaced && !slices.ContainsFunc(other.Machines, isOwn) {

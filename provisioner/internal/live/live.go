@@ -85,7 +85,7 @@ func (r Refused) Error() string { return string(r) }
 // Claim claims every node of the cluster in the state. This excludes the other jobs of this process, and the controllers that
 // share the state. The error wraps upgrade.ErrLocked if one of them has a node.
 func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.Context) error, err error) {
-	if _, err := c.Registry().Sync(); err != nil {
+	if _, err := c.Registry().Sync(c.Name); err != nil {
 		return nil, err
 	}
 	if former, err := c.Registry().StoredName(c.Name); err != nil {
