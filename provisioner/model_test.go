@@ -33,9 +33,27 @@ const raceSeeds = 40
 // PlayModel plays the random histories. doJob carries out an upgrade or a removal, and guards are those of the product.
 func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guards func(GuardSettings) reinstall.Source) {
 	t.Helper()
-	first, count := uint64(1), uint64(modelSeeds)
+	required := []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained}
+	PlaySeeds(t, modelSeeds, required, func(t *testing.T, seed uint64) map[string]int {
+		t.Helper()
+		m := newModel(t, seed, doJob)
+		if m.inherited {
+			m.guards = m.guardsWith(guards)
+		}
+		m.play()
+		m.w.mu.Lock()
+		defer m.w.mu.Unlock()
+		return maps.Clone(m.w.counts)
+	})
+}
+
+// PlaySeeds plays a history for each seed on the virtual clock. play returns what has happened in it. With the usual number
+// of seeds or more, each required thing must happen, because a model whose work is always refused would prove nothing.
+func PlaySeeds(t *testing.T, usual uint64, required []string, play func(*testing.T, uint64) map[string]int) {
+	t.Helper()
+	first, count := uint64(1), usual
 	if needs.Race {
-		count = raceSeeds
+		count = min(count, raceSeeds)
 	}
 	if n, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32); err == nil {
 		count = n
@@ -43,9 +61,12 @@ func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guar
 	if n, err := strconv.ParseUint(os.Getenv("MODEL_SEED"), 10, 32); err == nil {
 		first, count = n, 1
 	}
+	if count < usual {
+		required = nil
+	}
 	var mu sync.Mutex
 	counts := map[string]int{}
-	t.Cleanup(func() { judgeCounts(t, counts, count) })
+	t.Cleanup(func() { judgeCounts(t, counts, required) })
 	const workers = 4
 	for worker := range uint64(workers) {
 		t.Run(fmt.Sprintf("part %d", worker), func(t *testing.T) {
@@ -53,16 +74,10 @@ func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guar
 			for seed := first + worker; seed < first+count; seed += workers {
 				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						m := newModel(t, seed, doJob)
-						if m.inherited {
-							m.guards = m.guardsWith(guards)
-						}
-						m.play()
-						m.w.mu.Lock()
-						defer m.w.mu.Unlock()
+						happened := play(t, seed)
 						mu.Lock()
 						defer mu.Unlock()
-						for what := range m.w.counts {
+						for what := range happened {
 							counts[what]++
 						}
 					})
@@ -74,15 +89,14 @@ func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guar
 	}
 }
 
-// judgeCounts logs in how many histories each thing has happened. A model whose work is always refused
-// would prove nothing.
-func judgeCounts(t *testing.T, counts map[string]int, histories uint64) {
+// judgeCounts logs in how many histories each thing has happened.
+func judgeCounts(t *testing.T, counts map[string]int, required []string) {
 	t.Helper()
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories have %s", counts[what], what)
 	}
-	for _, what := range []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained} {
-		if counts[what] == 0 && histories >= modelSeeds && !t.Failed() {
+	for _, what := range required {
+		if counts[what] == 0 && !t.Failed() {
 			t.Errorf("no history has %s", what)
 		}
 	}
