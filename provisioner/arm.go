@@ -51,8 +51,8 @@ func powerCycle(ctx context.Context, n *node) (transition, error) {
 	if at == stepAsking {
 		return awaitPerson(ctx, n)
 	}
-	if err := ctx.Err(); err != nil && at == stepPoweringOff {
-		return transition{}, err // the BMC was not asked to power off yet
+	if err := ctx.Err(); err != nil && (at == stepPoweringOff || preflight.MayStart(n.machine) != nil) {
+		return transition{}, err // it is still on, or must not fall back to its disk when nobody serves its network boot
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), powerTimeout)
 	defer cancel()
@@ -135,7 +135,7 @@ func (n *node) disarm(ctx context.Context, refusal error) error {
 // then boots as usual (I6). A resumed machine counts as on before, because an earlier process
 // powered it off. The result contains err.
 func (n *node) powerBackOn(ctx context.Context, err error) error {
-	if !n.wasOn && !n.resumed {
+	if !n.wasOn && !n.resumed || preflight.MayStart(n.machine) != nil {
 		return err
 	}
 	if late := n.c.powerOns.Wait(ctx, n.powerGroups()...); late != nil {

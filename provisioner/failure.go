@@ -50,6 +50,7 @@ const (
 	CauseNotInstalled      Cause = "install never finished"        // the node accepted its machine config, but never ran from its disk. The message has the last status from Talos and its time
 	CauseInstalledDiffers  Cause = "installed differently"         // the node runs, but with another version, schematic, hostname or disk than in the inventory
 	CauseEtcd              Cause = "etcd"                          // the control plane was not touched, because etcd needs it: it is the only one, or another one is down or lagging. `--accept-data-loss` continues without this check
+	CauseStaleEtcd         Cause = "stale etcd data"               // the control plane missed an etcd restore, and could cause split brain. Keep it off, and name it with `--reinstall`
 	CauseBootstrap         Cause = "bootstrap"                     // etcd was not bootstrapped, because the cluster has had one, because a control plane of the inventory did not respond, or its etcd is waiting for something, such as its NTP server; or a bootstrap step has failed
 	CauseNotReady          Cause = "never ready"                   // the node is installed, but Talos or Kubernetes does not report it as ready
 	CauseBudget            Cause = "budget"                        // the node reached the run's power cycle limit
@@ -67,6 +68,7 @@ const (
 var hints = map[Cause]string{
 	CauseIdentity:          "fix the serials in the inventory or the cabling, then run `provision plan` again",
 	CauseConfigured:        "to wipe and reinstall it, pass it to --reinstall",
+	CauseStaleEtcd:         "keep it off, and pass it to --reinstall",
 	CauseArguments:         "fix kernelArgs, ip, netmask, gateway, interface and vlan of the node in the inventory",
 	CauseNoBMC:             "give the node a bmc.address in the inventory",
 	CauseNotSwitchedOn:     "retry, power the machine on, and select network boot in its boot menu; if it did boot from the network, `provision status --unknown` shows the values that it reported",

@@ -76,10 +76,7 @@ func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Requ
 // work that was interrupted (I8), and last what runs on the machine already (I2).
 func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
 	interrupted := m.Record.Run == unfinished && touched(m.Record)
-	if m.BMCErr != nil && !p.Manual && !interrupted && m.Known.Hold == nil {
-		return p.refuse(classify(m.BMCErr))
-	}
-	if p = p.permitted(m, preflight.Adopt, preflight.Consent{}); p.failure != nil {
+	if p = p.admitted(m, interrupted); p.failure != nil {
 		return p
 	}
 	if p.Facts, p.IdentifiedBy = m.Facts, c.identifiedBy(p.node, m.Facts, m.Known); p.Manual {
@@ -104,6 +101,19 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		return p
 	}
 	return c.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
+}
+
+// admitted returns the node held or failed if no run may work with its machine. A silent BMC hides neither a hold nor stale
+// etcd data.
+func (p PlanNode) admitted(m *observation.Machine, interrupted bool) PlanNode {
+	action := preflight.Adopt | preflight.Start
+	if p.Reinstall {
+		action = preflight.Adopt
+	}
+	if m.BMCErr != nil && !p.Manual && !interrupted && m.Known.Hold == nil && (p.Reinstall || m.Stale() == nil) {
+		return p.refuse(classify(m.BMCErr))
+	}
+	return p.permitted(m, action, preflight.Consent{})
 }
 
 // judgeSystem decides by what runs on a machine that has no interrupted work.

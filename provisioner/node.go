@@ -171,6 +171,11 @@ func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
 // storePlanned stores the plan's decision for the node, before any node is touched.
 func (n *node) storePlanned(p PlanNode) error {
 	n.notePlan(p)
+	if n.machineRecord.ID != "" && p.Reinstall {
+		if err := n.machine.AdoptStale(n.c.opts.Store); err != nil {
+			return err
+		}
+	}
 	switch p.Action {
 	case ActionDone, ActionConfigure, ActionFollow:
 		return n.update(func(r *store.Node) {
@@ -316,6 +321,9 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 		record.ConfiguredBy = ""
 	case state.Rank() >= Configured.Rank() && record.ConfiguredBy == "":
 		record.ConfiguredBy = record.Run
+	}
+	if err := n.endStale(record); err != nil {
+		return &lifecycle.StoreError{Err: err}
 	}
 	event := store.Event{
 		Time: now.UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name,

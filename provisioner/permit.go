@@ -21,6 +21,7 @@ var refusalCauses = map[preflight.Code]Cause{
 	preflight.CodeHeld: CauseHeld, preflight.CodeWrongMachine: CauseIdentity, preflight.CodeBMC: CauseBMC,
 	preflight.CodeInstalled: CauseConfigured, preflight.CodeInUse: CauseInUse, preflight.CodeVolumes: CauseVolumes,
 	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd, preflight.CodeWrongCluster: CauseWrongPKI,
+	preflight.CodeStaleEtcd: CauseStaleEtcd,
 }
 
 // failureOf returns the failure that holds a node for a refusal.

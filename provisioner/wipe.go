@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -204,4 +205,18 @@ func (c *Controller) BegunReinstalls(run store.Run) (map[string]bool, error) {
 		}
 	}
 	return begun, err
+}
+
+// endStale ends the machine's stale etcd data once a record shows it wiped. That comes before the record is stored, because
+// a run that continues may not see it in maintenance mode again (I8).
+func (n *node) endStale(r store.Node) error {
+	emptied := State(r.State).Rank() >= Maintenance.Rank() && (n.foundEmpty || !r.ToldToWipe.IsZero())
+	if n.machine.Stale == nil || !emptied || observation.KeepsEtcdData(n.volumes) {
+		return nil
+	}
+	if err := n.machine.EndStale(n.c.opts.Store); err != nil {
+		return err
+	}
+	n.machine.Stale = nil
+	return nil
 }

@@ -39,7 +39,7 @@ one control plane from the snapshot, and waits for the others to join. Everythin
 stored after the snapshot is lost. Workers are not touched.
 
 An unreachable control plane must be powered off, or named with --lost. If the restore
-is interrupted, run it again to continue. The daemon never starts or continues one.
+is interrupted after its first wipe, run it again to continue. The daemon never starts or continues one.
 
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted.`,
@@ -93,7 +93,7 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 		}
 		info, err := r.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
-			say(s.errOut, "the restore %s of %s is abandoned; its control planes are left unchanged\n", info.ID, info.Cluster)
+			s.tellAbandoned(info, f.identity)
 		}
 		return err
 	})
@@ -175,6 +175,12 @@ func (s *session) tellRestore(plan web.RestorePlan) error {
 		}
 		say(out, "%s\n", line)
 	}
+	if len(plan.Accepted) > 0 {
+		say(out, "\nAccepted risks:\n")
+	}
+	for _, risk := range plan.Accepted {
+		say(out, "  %s%s: %s\n", risk.Flag, map[bool]string{true: " (from the unfinished restore)"}[risk.Remembered], risk.Text)
+	}
 	if len(plan.Steps) > 0 {
 		say(out, "\nSteps:\n")
 	}
@@ -204,12 +210,31 @@ func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) erro
 	return s.askYes(ctx)
 }
 
+func (s *session) tellAbandoned(info web.RestoreInfo, identity string) {
+	again := []string{"provision", "cluster", "restore", info.Cluster}
+	if info.Snapshot != "" { // an older daemon does not report it
+		again = append(again, "--snapshot", info.Snapshot)
+	}
+	if identity != "" {
+		again = append(again, "--identity", identity)
+	}
+	say(s.errOut, "The restore %s of %s is abandoned.\n", info.ID, info.Cluster)
+	switch empty := strings.Join(info.Empty, ", "); {
+	case info.Recovering != "":
+		say(s.errOut, "The old etcd data is gone from %s, and %s was told to recover the snapshot. Check the result:\n  provision cluster health %s\nIf etcd does not start:\n",
+			empty, info.Recovering, info.Cluster)
+	case empty != "":
+		say(s.errOut, "These control planes are EMPTY, and nothing was recovered: %s. To get the cluster's data back:\n", empty)
+	}
+	say(s.errOut, "  %s\n", quotedWords(again))
+}
+
 func (s *session) tellRestored(plan web.RestorePlan) {
 	say(s.errOut, "%s is restored. Next:\n", plan.Cluster)
 	for _, p := range plan.ControlPlanes {
 		switch p.State {
 		case "powered-off", "lost":
-			say(s.errOut, "  provision release %[1]s --cluster %[2]s && provision install --cluster %[2]s --node %[1]s --reinstall %[1]s\n", p.Node, plan.Cluster)
+			say(s.errOut, "  provision install --cluster %[2]s --node %[1]s --reinstall %[1]s   # keep it off until then\n", p.Node, plan.Cluster)
 		case "maintenance":
 			say(s.errOut, "  provision install --cluster %s --node %s\n", plan.Cluster, p.Node)
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -191,16 +192,62 @@ func TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster(t *testi
 	s.refuses("alive", "--lost", "node-02,node-03")
 	s.restore("--yes", "--lost", "node-04").says(t, exitUsage)
 
-	s.restore("--yes", "--lost", "node-02").says(t, exitDone)
+	const reinstall = "provision install --cluster prod --node node-01 --reinstall node-01"
+	s.restore("--yes", "--lost", "node-02").says(t, exitDone, reinstall, "--lost node-02: ")
 	s.isRestored("backed up", 1, "node-03")
-	s.provision("bmc", "power", "on", "node-01", "--cluster", "prod", "--yes")
-	if s.machine("node-01").Powered() {
-		t.Fatal("a machine with the old data must be held")
+	staysOff := func() {
+		t.Helper()
+		s.provision("release", "node-01", "--cluster", "prod").says(t, exitUsage)
+		for _, order := range []string{"on", "cycle"} {
+			s.provision("bmc", "power", order, "--node", "node-01", "--cluster", "prod", "--yes").says(t, exitRefused, reinstall)
+		}
+		s.provision("install", "--cluster", "prod", "--node", "node-01", "--yes").says(t, exitRefused, reinstall)
+		s.provision("plan", "--cluster", "prod").says(t, exitRefused, reinstall)
+		s.provision("status").says(t, exitDone, reinstall)
+		s.provision("describe", "node-01").says(t, exitDone, reinstall)
+		if s.machine("node-01").Powered() {
+			t.Fatal("a machine with the old data was powered on")
+		}
 	}
+	staysOff()
+	s.provision("reboot", "--cluster", "prod", "--no-drain", "--dry-run").says(t, exitRefused, reinstall)
+	s.provision("bmc", "power", "off", "--node", "node-02", "--cluster", "prod", "--yes").says(t, exitDone)
+	d := startDaemon(t, s.Fleet)
+	staysOff()
+	d.stop()
 
-	s.provision("release", "node-01", "--cluster", "prod").says(t, exitDone)
-	s.provision("install", "--cluster", "prod", "--node", "node-01", "--reinstall", "node-01", "--yes").says(t, exitDone)
+	s.runPrinted(s.provision("status"), "provision install", "--yes").says(t, exitDone)
 	s.isRestored("backed up", 1, "node-01", "node-03")
+	if r := s.provision("status"); strings.Contains(r.out, reinstall) || !strings.Contains(r.out, "--reinstall node-02") {
+		t.Errorf("only node-02 must be stale now:\n%s", r.out)
+	}
+	s.provision("bmc", "power", "on", "--node", "node-01", "--cluster", "prod", "--yes").says(t, exitDone)
+}
+
+// runPrinted runs the first command line of an output that begins with some words.
+func (s restoreSite) runPrinted(r result, words string, more ...string) result {
+	s.t.Helper()
+	line := regexp.MustCompile(words + "[^`#\n]*").FindString(r.out + r.err)
+	if line == "" {
+		s.t.Fatalf("%q was not printed: %+v", words, r)
+	}
+	return s.provision(append(strings.Fields(line)[1:], more...)...)
+}
+
+func TestWipedControlPlanesAreInstalledWithoutAnEtcdAndThenRestored(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+	s.powerOff(threePlanes...)
+	for _, m := range s.Machines() {
+		if err := m.Disk.Wipe(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	refused := s.restore("--yes")
+	refused.says(t, exitRefused, "refused (unreachable)")
+	s.runPrinted(refused, "provision install", "--yes").says(t, exitDone)
+	s.runPrinted(refused, "provision cluster restore", "--yes", "--identity", s.key).says(t, exitDone)
+	s.isRestored("backed up", 1, threePlanes...)
 }
 
 func TestI16ARestoreWipesOnlyThePartitionWithEtcdAndNamesWhatElseIsOnIt(t *testing.T) {
@@ -253,8 +300,20 @@ func TestI8ARestoreSurvivesAKill(t *testing.T) {
 	p.end()
 	resume()
 	s.awaitEmpty("node-01", "node-02")
-	s.restore("--yes").says(t, exitDone)
+	nodes := filepath.Join(filepath.Dir(s.ConfigFile()), "nodes")
+	if err := os.Rename(filepath.Join(nodes, "prod"), filepath.Join(nodes, "weir")); err != nil {
+		t.Fatal(err)
+	}
+	status, plan := s.provision("status", "--cluster", "weir"), s.provision("plan", "--cluster", "weir", "--node", "node-01", "--until", "installed")
+	for _, r := range []result{status, plan} {
+		if first, _, _ := strings.Cut(r.out, "\n\n"); !strings.Contains(first, "provision cluster restore weir") || strings.Contains(r.out, "provision resume") {
+			t.Errorf("the restore must come first, and no resume be advised:\n%s", r.out)
+		}
+	}
+	plan.says(t, exitRefused)
+	s.runPrinted(status, "provision cluster restore", "--yes", "--identity", s.key).says(t, exitDone, "--accept-data-loss (from the unfinished restore)")
 	s.isRestored("backed up", 1, "node-01", "node-02")
+	s.provision("status", "--cluster", "weir").says(t, exitDone, "provision resume", "--cluster weir --node node-03 --reinstall node-03")
 }
 
 func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *testing.T) {
@@ -268,13 +327,15 @@ func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *tes
 
 	s.restore("--yes", "--snapshot", older).says(t, exitRefused, "refused (restore-unfinished)")
 	s.provision("cluster", "backup", "take", "--cluster", "prod").says(t, exitFailed, "cluster restore prod")
-	s.restore("--abandon").says(t, exitDone)
+	abandoned := s.restore("--abandon")
+	abandoned.says(t, exitDone, "EMPTY", "node-01")
 	s.restore("--abandon").says(t, exitUsage)
 	for s.plan().ControlPlanes[0].State != "empty" {
 		if t.Context().Err() != nil {
 			t.Fatal("the control plane does not come back")
 		}
 	}
+	s.runPrinted(abandoned, "provision cluster restore", "--dry-run").says(t, exitDone)
 	s.restore("--yes", "--snapshot", filepath.Base(older)).says(t, exitDone)
 	s.isRestored("backed up", 1, "node-01")
 }

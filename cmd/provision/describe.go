@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -145,8 +146,14 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 			say(w, "  %s\n", line)
 		}
 	}
-	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") {
+	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") && r.Cause != string(provisioner.CauseStaleEtcd) {
+		if d.StaleEtcd != nil {
+			r.Hint = "" // that of an earlier job may advise a power-on
+		}
 		printEnding(w, alike[ending]{key: endingOf(*r), names: []string{d.Node}})
+	}
+	if stale := d.StaleEtcd; stale != nil {
+		printTroubles(w, []trouble{{[]string{d.Node}, stale.Text(), stale.Remedy()}})
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ It powers no machine on or off, and writes nothing. With -o markdown, it prints 
 for a merge request (docs/gitops.md).
 
 Exit status: 0 no node is blocked; 1 a node is blocked; 2 usage, configuration or
-inventory error; 3 a node is held for safety. Rollouts do not change the status.`,
+inventory error; 3 a node is held for safety, or an etcd restore is unfinished.
+Rollouts do not change the status.`,
 		Example: `  provision plan --cluster k8s-prod
   provision plan --cluster k8s-prod --node node-01 -o json
   provision plan --cluster k8s-prod -o markdown > plan.md`,
@@ -49,6 +50,19 @@ inventory error; 3 a node is held for safety. Rollouts do not change the status.
 	return c
 }
 
+// reportPlan prints a plan with the unfinished restore of its cluster, and returns an error with the exit status.
+func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
+	pending, err := d.pendingRestores(ctx)
+	if err != nil {
+		return err
+	}
+	p.Restore = unfinishedOf(pending.Unfinished, p.Cluster)
+	if err := cmp.Or(s.printPlan(p), planStatus(p.Plan)); err != nil || p.Restore == nil {
+		return err
+	}
+	return &statusError{status: exitRefused}
+}
+
 // printPlan prints a plan: as a table, in Markdown, or as one JSON document.
 func (s *session) printPlan(p wholePlan) error {
 	switch {
@@ -56,6 +70,8 @@ func (s *session) printPlan(p wholePlan) error {
 		return s.printJSON(p)
 	case s.printsMarkdown():
 		return planMarkdown(s.out, p)
+	case p.Restore != nil:
+		printRestores(s.out, *p.Restore)
 	}
 	err := s.planTable(p.Plan)
 	printRollouts(s.out, p)
@@ -115,13 +131,15 @@ func printNetworks(w io.Writer, p provisioner.Plan) {
 
 // troublesOf returns what prevents nodes from being installed.
 func troublesOf(nodes []provisioner.PlanNode) []trouble {
-	var all []trouble
+	var all, stale []trouble // each stale node keeps its own command
 	for _, n := range nodes {
-		if n.Hint != "" {
+		if n.Cause == provisioner.CauseStaleEtcd {
+			stale = append(stale, trouble{[]string{n.Node}, n.Reason, n.Hint})
+		} else if n.Hint != "" {
 			all = append(all, trouble{[]string{n.Node}, n.Reason, n.Hint})
 		}
 	}
-	return gather(all)
+	return append(stale, gather(all)...)
 }
 
 // why returns the reason for a node's action, short enough for the table. The full text of a problem is

@@ -38,6 +38,10 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 	p := whole.Plan
 	var text strings.Builder
 	say(&text, "### Plan of `%s`\n\n%s\n", strings.ReplaceAll(p.Cluster, "`", ""), markdownCounts(p))
+	if whole.Restore != nil {
+		state, next := restoreText(*whole.Restore)
+		say(&text, "\n**%s**: %s\n", escapeMarkdown(state), escapeMarkdown(next))
+	}
 	if read := whole.Inventory.public(); read != "" {
 		say(&text, "\nInventory: %s.\n", escapeMarkdown(read))
 	}

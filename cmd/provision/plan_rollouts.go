@@ -17,8 +17,10 @@ import (
 // wholePlan is what `provision plan` shows: the installations, and how the running nodes differ.
 type wholePlan struct {
 	provisioner.Plan
-	Rollouts   []web.Rollout `json:"rollouts,omitempty"`
-	Uncompared []string      `json:"uncompared,omitempty"`
+	// Restore blocks the cluster.
+	Restore    *web.UnfinishedRestore `json:"restore,omitempty"`
+	Rollouts   []web.Rollout          `json:"rollouts,omitempty"`
+	Uncompared []string               `json:"uncompared,omitempty"`
 	// Pending are the nodes that have config keys without an effect yet.
 	Pending []web.PendingNode `json:"pending,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.

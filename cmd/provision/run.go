@@ -87,9 +87,9 @@ func (a *app) provision(ctx context.Context) error {
 				return err
 			}
 			whole.Inventory, whole.diffs = read, s.diffsForComment(ctx, d, whole)
-			return cmp.Or(s.printPlan(whole), planStatus(answer.Plan))
+			return s.reportPlan(ctx, d, whole)
 		case f.dryRun:
-			return cmp.Or(s.printPlan(wholePlan{Plan: answer.Plan}), planStatus(answer.Plan))
+			return s.reportPlan(ctx, d, wholePlan{Plan: answer.Plan})
 		}
 		return s.runPlan(ctx, d, request, answer)
 	})

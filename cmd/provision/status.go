@@ -30,7 +30,7 @@ func statusCommand(a *app) *cobra.Command {
 		Long: `status shows three things for every node: its health at the daemon's last probe, whether it
 is in sync with the inventory, and the state in which its last job left it. Without a
 daemon, health and sync are Unknown. Below the table, it says what to do about each
-failure, and why a cluster is suspended. It contacts no machine. With -o wide, it also shows
+failure, and why a cluster is suspended. An unfinished etcd restore comes first. It contacts no machine. With -o wide, it also shows
 the machine, and how long machines of that model usually stay in the state. -o json omits
 nodes that have had no job; describe -o json has their health. With --unknown, it shows the
 machines that requested a boot script and are not in the inventory.` + exitOfState,
@@ -98,13 +98,14 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if err != nil {
 		return err
 	}
-	nodes, suspensions, err := s.statusNodes(ctx, picked)
-	if err == nil && s.readTreeForDeparted(nodes) {
-		nodes, suspensions, err = s.statusNodes(ctx, picked)
+	now, err := s.readStatus(ctx, picked)
+	if err == nil && s.readTreeFor(now) {
+		now, err = s.readStatus(ctx, picked)
 	}
 	if err != nil {
 		return err
 	}
+	nodes := now.nodes
 	if len(nodes) == 0 && a.flags.cluster != "" {
 		if err := a.knownCluster(a.flags.cluster); err != nil {
 			return err
@@ -118,33 +119,37 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	}
 	forPeople := format.heading != nil
 	if forPeople {
-		nodes = s.withNodesNotRun(ctx, nodes, picked)
+		nodes = now.withRestores(s.withNodesNotRun(ctx, nodes, picked))
+	}
+	if forPeople && !f.noHeaders {
+		printRestores(a.out, now.restores.Unfinished...)
 	}
 	if err := format.print(a.out, format.shows(nodes), forPeople && !f.noHeaders); err != nil {
 		return err
 	}
 	if f.watch {
-		a.printSuspensions(a.errOut, suspensions)
+		a.printSuspensions(a.errOut, now.suspensions)
 		return s.watchStatus(ctx, format, picked, nodes)
 	}
 	if forPeople && !f.noHeaders {
 		printUnprobed(a.out, nodes)
 		printRemedies(a.out, nodes)
-		say(a.out, "%s", strings.Repeat("\n", min(len(suspensions), 1)))
-		a.printSuspensions(a.out, suspensions)
+		say(a.out, "%s", strings.Repeat("\n", min(len(now.suspensions), 1)))
+		a.printSuspensions(a.out, now.suspensions)
 	}
 	return nil
 }
 
-// readTreeForDeparted reads the inventory if a node may have left it in the middle of a run, and reports whether it did.
-// Without a daemon, only that tells a deleted node from a renamed one.
-func (s *session) readTreeForDeparted(nodes []heldNode) bool {
+// readTreeFor reads the inventory if a node may have left it in the middle of a run, or a stale machine has no name, and reports
+// whether it did. Without a daemon, only that tells a deleted node from a renamed one.
+func (s *session) readTreeFor(now fleetStatus) bool {
 	names, err := inventory.Names(s.config.Inventory)
 	listed := make(map[inventory.Name]bool, len(names))
 	for _, name := range names {
 		listed[name] = true
 	}
-	if err != nil || !slices.ContainsFunc(nodes, func(n heldNode) bool { return !listed[inventory.Name{Cluster: n.Cluster, Node: n.Name}] }) {
+	departed := slices.ContainsFunc(now.nodes, func(n heldNode) bool { return !listed[inventory.Name{Cluster: n.Cluster, Node: n.Name}] })
+	if err != nil || !departed && now.restores.StaleOf("", "") == nil && !now.restoring {
 		return false
 	}
 	tree, findings, err := inventory.Load(s.config.Inventory)
@@ -175,15 +180,34 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 	return nodes
 }
 
-// statusNodes returns the picked nodes with their holds, and the suspensions of the selected cluster or of all.
-func (s *session) statusNodes(ctx context.Context, picked func(cluster, node string) bool) (all []heldNode, suspensions []web.Suspension, err error) {
-	all, err = askDaemon(ctx, s, func(d client) ([]heldNode, error) {
+// fleetStatus has the picked nodes, and what blocks the selected cluster or any.
+type fleetStatus struct {
+	nodes       []heldNode
+	suspensions []web.Suspension
+	restores    web.PendingRestores
+	// restoring is true if any cluster has an unfinished restore. It may be the selected one, under a former name.
+	restoring bool
+}
+
+// withRestores gives each node what restores have left on its machine and its cluster.
+func (f fleetStatus) withRestores(nodes []heldNode) []heldNode {
+	for i, n := range nodes {
+		nodes[i].StaleEtcd, nodes[i].Restore = f.restores.StaleOf(n.Cluster, n.Name), unfinishedOf(f.restores.Unfinished, n.Cluster)
+	}
+	return nodes
+}
+
+func (s *session) readStatus(ctx context.Context, picked func(cluster, node string) bool) (now fleetStatus, err error) {
+	now.nodes, err = askDaemon(ctx, s, func(d client) ([]heldNode, error) {
 		if !d.own() {
 			s.tellWarnings(ctx, d.remote)
 		}
 		nodes, err := s.labelsOf(d).nodes(ctx)
 		if err == nil {
-			suspensions, err = d.suspensions(ctx, s.flags.cluster)
+			now.suspensions, err = d.suspensions(ctx, s.flags.cluster)
+		}
+		if err == nil {
+			now.restores, err = d.pendingRestores(ctx)
 		}
 		if err != nil {
 			return nil, err
@@ -195,10 +219,12 @@ func (s *session) statusNodes(ctx context.Context, picked func(cluster, node str
 		statuses, err := d.statuses(ctx, s.flags.cluster)
 		return slices.DeleteFunc(withStatuses(withHolds(nodes, holds), statuses), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
 	})
-	for i := range all {
-		all[i].Suspensions = suspensionsOf(suspensions, all[i].Cluster)
+	for i, n := range now.withRestores(now.nodes) {
+		now.nodes[i].Suspensions = suspensionsOf(now.suspensions, n.Cluster)
 	}
-	return all, suspensions, err
+	now.restoring = len(now.restores.Unfinished) > 0
+	now.restores.Unfinished = slices.DeleteFunc(now.restores.Unfinished, func(r web.UnfinishedRestore) bool { return !s.inCluster(r.Cluster) })
+	return now, err
 }
 
 // tellWarnings prints the warnings of the daemon, each only once.
@@ -220,11 +246,13 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 // heldNode is a node of the state with its current status, and the hold of its machine.
 type heldNode struct {
 	store.Node
-	Health web.NodeHealth `json:"health"`
-	Sync   web.NodeSync   `json:"sync"`
-	Hold   *store.Hold    `json:"hold,omitempty"`
-	// Suspensions are those of its cluster.
-	Suspensions []web.Suspension `json:"suspensions,omitempty"`
+	Health    web.NodeHealth    `json:"health"`
+	Sync      web.NodeSync      `json:"sync"`
+	Hold      *store.Hold       `json:"hold,omitempty"`
+	StaleEtcd *web.StaleMachine `json:"staleEtcd,omitempty"`
+	// Restore and Suspensions are those of its cluster.
+	Restore     *web.UnfinishedRestore `json:"restore,omitempty"`
+	Suspensions []web.Suspension       `json:"suspensions,omitempty"`
 }
 
 // withHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.

@@ -59,6 +59,8 @@ func (n heldNode) unprobed() heldNode {
 // summary returns the most urgent of what the probe, the last job and the comparison say.
 func (n heldNode) summary() string {
 	switch {
+	case n.StaleEtcd != nil && n.Hold == nil:
+		return n.StaleEtcd.Text()
 	case n.Health.Hint != "" && n.Hold != nil:
 		return n.Health.Message + "; " + n.Hold.Text(n.Cluster, n.Name)
 	case n.Health.Status.Failing(), n.Health.Hint != "" && n.Error == "":

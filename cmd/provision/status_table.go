@@ -102,11 +102,15 @@ func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) err
 // printRemedies prints each remedy once, with its cause and the nodes that need it.
 func printRemedies(w io.Writer, nodes []heldNode) {
 	severalClusters := slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Cluster != nodes[0].Cluster })
-	var all []trouble
+	var all, stale []trouble // each stale node keeps its own command
 	for _, n := range nodes {
 		name := n.Name
 		if severalClusters {
 			name = n.Cluster + "/" + n.Name
+		}
+		if n.StaleEtcd != nil { // it replaces the hints of earlier jobs, such as a power-on
+			stale = append(stale, trouble{[]string{name}, n.StaleEtcd.Text(), n.StaleEtcd.Remedy()})
+			continue
 		}
 		if n.Health.Hint != "" && n.Hold == nil {
 			all = append(all, trouble{[]string{name}, n.Health.Message, n.Health.Hint})
@@ -115,7 +119,7 @@ func printRemedies(w io.Writer, nodes []heldNode) {
 			all = append(all, trouble{[]string{name}, cmp.Or(n.Cause, strings.ToLower(n.State)), n.Hint})
 		}
 	}
-	printTroubles(w, gather(all))
+	printTroubles(w, append(stale, gather(all)...))
 }
 
 // statusPoll is how often `status --watch` looks for changes.
@@ -131,17 +135,17 @@ func (s *session) watchStatus(ctx context.Context, format statusFormat, picked f
 			return nil // Ctrl-C ends the watching
 		case <-ticker.C:
 		}
-		nodes, _, err := s.statusNodes(ctx, picked)
+		now, err := s.readStatus(ctx, picked)
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return err
 		}
-		if err := format.print(s.out, format.shows(changedNodes(shown, nodes)), false); err != nil {
+		if err := format.print(s.out, format.shows(changedNodes(shown, now.nodes)), false); err != nil {
 			return err
 		}
-		shown = nodes
+		shown = now.nodes
 	}
 }
 

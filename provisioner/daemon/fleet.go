@@ -66,6 +66,11 @@ func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDeta
 	if err != nil {
 		return detail, err
 	}
+	pending, err := d.PendingRestores(ctx)
+	if err != nil {
+		return detail, err
+	}
+	detail.StaleEtcd = pending.StaleOf(cluster, node)
 	statuses, err := d.Statuses(ctx, cluster)
 	if i := slices.IndexFunc(statuses, func(s web.NodeStatus) bool { return s.Node == node }); i >= 0 {
 		detail.Health, detail.Sync = &statuses[i].Health, &statuses[i].Sync

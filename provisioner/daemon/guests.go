@@ -86,6 +86,11 @@ func (g guests) StartRestore(context.Context, web.RestoreRequest) (web.RestoreIn
 	return web.RestoreInfo{}, g.busy()
 }
 
+// AbandonRestore implements web.Restorer.
+func (g guests) AbandonRestore(context.Context, string) (web.RestoreInfo, error) {
+	return web.RestoreInfo{}, g.busy()
+}
+
 // AbandonUpgrade implements web.Controller.
 func (g guests) AbandonUpgrade(context.Context, string) (web.UpgradeInfo, error) {
 	return web.UpgradeInfo{}, g.busy()

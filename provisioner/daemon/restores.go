@@ -68,23 +68,41 @@ func (o *restoreOp) Plan(ctx context.Context) (p planned, err error) {
 	return p, nil
 }
 
-// Run implements operation. It first suspends the cluster, and waits until its automatic jobs have ended. They must not continue
-// by themselves afterwards, because the restore takes back their cordons and Leases (I19).
+// Run implements operation. The daemon starts no other job of the cluster while this one is active.
 func (o *restoreOp) Run(ctx context.Context) error {
-	d := o.d
-	_, err := d.suspend(store.Suspension{Cluster: o.plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: o.by}, stopped{})
-	d.mu.Lock()
-	others := d.activeJobs(o.plan.Cluster)
-	d.mu.Unlock()
+	if err := o.interruptAutomatic(ctx); err != nil {
+		return err
+	}
+	o.restore.SuspendWith(o.suspend)
+	return o.restore.Execute(ctx)
+}
+
+func (o *restoreOp) interruptAutomatic(ctx context.Context) (err error) {
+	o.d.mu.Lock()
+	others := o.d.activeJobs(o.plan.Cluster)
+	o.d.mu.Unlock()
 	for _, other := range others {
 		if other.automatic {
 			err = errors.Join(err, other.interrupt(ctx))
 		}
 	}
-	if err != nil {
-		return err
+	return err
+}
+
+// suspend keeps automatic jobs from continuing by themselves, because the restore takes back their cordons and Leases (I19). It
+// keeps an operator's suspension, which a new one would replace.
+func (o *restoreOp) suspend(context.Context) (undo func() error, err error) {
+	d := o.d
+	found, err := d.readSuspensions(d.newestGeneration())
+	if err != nil || slices.ContainsFunc(found.of(o.plan.Cluster), func(s store.Suspension) bool { return s.Cause == store.SuspendedByRequest }) {
+		return func() error { return nil }, err
 	}
-	return o.restore.Execute(ctx)
+	own, err := d.suspend(store.Suspension{Cluster: o.plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: o.by}, stopped{})
+	return func() error {
+		defer d.lookAgain()
+		_, err := d.opts.Store.ReplaceSuspension(&own)
+		return err
+	}, err
 }
 
 // PlanRestore implements web.Restorer.
@@ -159,7 +177,8 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 		return web.RestoreInfo{}, web.NotFound("%s has no unfinished restore", name)
 	}
 	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + web.Caller(ctx)}
-	return web.RestoreInfo{ID: record.Run, Cluster: name}, errors.Join(restore.End(registry, name), d.opts.Store.Tell(event))
+	info := web.RestoreInfo{ID: record.Run, Cluster: name, Snapshot: record.Snapshot, Empty: record.Emptied(), Recovering: record.First}
+	return info, errors.Join(restore.End(registry, name), d.opts.Store.Tell(event))
 }
 
 // StartRestore implements web.Restorer.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -31,7 +32,9 @@ func (d *Daemon) suspensions() ([]web.Suspension, error) {
 	var all []web.Suspension
 	for _, s := range found.stored {
 		for _, name := range found.clustersOf(s) {
-			all = append(all, shownSuspension(s, name))
+			shown := shownSuspension(s, name)
+			shown.Restoring = errors.Is(restore.Refuse(d.registry(g), name), restore.ErrUnfinished)
+			all = append(all, shown)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b web.Suspension) int { return cmp.Compare(a.Cluster, b.Cluster) })

@@ -39,17 +39,21 @@ func (f Found) Held(s *store.Store) (*store.Hold, error) {
 
 // Hold puts the machine behind a node and its BMC on hold.
 func Hold(s *store.Store, n inventory.Node, h store.Hold) error {
-	f, err := At(s, n)
+	f, err := remember(s, n)
 	if err != nil {
 		return err
 	}
-	if f.New || f.Facts.Empty() || f.BMC == "" && f.IP != n.IP { // without values, the hold would stay behind at a rename
-		f.IP, f.Facts = n.IP, shown(n, f.Facts)
-		if err := s.SaveMachines(f.Machine); err != nil {
-			return err
-		}
-	}
 	return f.setHold(s, h)
+}
+
+// remember is At, and stores the values of the machine. Without them, its protection would stay behind at a rename.
+func remember(s *store.Store, n inventory.Node) (Found, error) {
+	f, err := At(s, n)
+	if err == nil && (f.New || f.Facts.Empty() || f.BMC == "" && f.IP != n.IP) {
+		f.IP, f.Facts = n.IP, shown(n, f.Facts)
+		err = s.SaveMachines(f.Machine)
+	}
+	return f, err
 }
 
 // setHold sets a hold with the current name of the machine.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -22,6 +23,7 @@ type Known struct {
 	// byTrace has the machines by their last name and their last address, for nodes without a BMC.
 	byTrace map[string][]int
 	holds   []store.Hold
+	stale   []record.StaleMember
 }
 
 // Load reads the machines of a state. Without a state, there are none.
@@ -37,7 +39,11 @@ func Load(s *store.Store) (*Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	return know(all, holds), nil
+	clusters, err := s.Clusters()
+	if err != nil {
+		return nil, err
+	}
+	return know(all, holds).WithStale(record.AllStale(clusters)), nil
 }
 
 func know(all []store.Machine, holds []store.Hold) *Known {
@@ -70,6 +76,8 @@ type Found struct {
 	Maybe []store.Machine
 	// Hold is the hold that applies to the machine, or nil.
 	Hold *store.Hold
+	// Stale is nil unless the machine may have etcd data from before a restore.
+	Stale *record.StaleMember
 
 	node       inventory.Node
 	lookalikes []store.Machine // only of a new machine
@@ -109,7 +117,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 		f.Machine = k.all[it[0]]
 	}
 	k.setCandidates(&f, maybe, lookalikes)
-	f.Hold = f.heldBy(k.holds)
+	f.Hold, f.Stale = f.heldBy(k.holds), f.staleAmong(k.stale)
 	return f
 }
 

@@ -38,6 +38,9 @@ func Removed(s *store.Store, n inventory.Node, e store.Event, wiped bool) error 
 	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
 	if wiped {
 		m.ConfiguredBy, m.Address, m.Role = "", "", ""
+		if err := f.EndStale(s); err != nil {
+			return err
+		}
 	}
 	if err := s.Forget(m.Cluster, m.Node, e, m); err != nil {
 		return err

@@ -32,7 +32,7 @@ func (b *Batch) admit(ctx context.Context) error {
 		// If the state is broken, a person can still confirm a machine. If only rights are missing, the
 		// person can find out instead.
 		m.consent.Held = b.opts.Confirm != nil && (m.Hold != nil || m.HoldUnknown != nil && !errors.Is(m.HoldUnknown, fs.ErrPermission))
-		if refusal, refused := errors.AsType[preflight.Refusal](power.MaySwitchOff(m.node())); m.check() && refused && b.Job.switchesOff {
+		if refusal, refused := errors.AsType[preflight.Refusal](power.MaySwitchOff(m.node())); m.check(b.Job) && refused && b.Job.switchesOff {
 			m.refuse(refusal.Text, refusal.Hint)
 		}
 	}
@@ -45,8 +45,12 @@ func (b *Batch) admit(ctx context.Context) error {
 var roleNotes = map[observation.Role]string{observation.ControlPlane: "as a CONTROL PLANE", observation.Worker: "as a worker"}
 
 // check runs the preflight, and reports whether the machine may be changed.
-func (m *Machine) check() bool {
-	permit, refusals := preflight.Check(m.observed, preflight.Manual, m.consent)
+func (m *Machine) check(job Job) bool {
+	action := preflight.Manual
+	if job.powersOn != nil {
+		action |= preflight.Start
+	}
+	permit, refusals := preflight.Check(m.observed, action, m.consent)
 	switch m.permit = permit; {
 	case refusals == nil:
 	case errors.Is(m.observed.StateErr, fs.ErrPermission):
@@ -68,7 +72,7 @@ func (b *Batch) recheck(ctx context.Context, m *Machine) (allowed bool, err erro
 	if err := b.observe(ctx, m); err != nil {
 		return false, err
 	}
-	return m.check(), nil
+	return m.check(b.Job), nil
 }
 
 // observe observes machines whose BMC has answered. It fails only if ctx ends.

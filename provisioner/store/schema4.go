@@ -102,6 +102,9 @@ func convertMarks(tx reader) (changes, error) {
 // assignIDs stores the clusters, and the suspensions that refer to them.
 func (c *conversion) assignIDs() (err error) {
 	for name, cluster := range c.clusters {
+		if r := cluster.Restore; r != nil && len(r.Wiped) == 0 && r.First == "" { // schema 5 stores none before its first wipe
+			cluster.DiscardRestore()
+		}
 		cluster.ID = record.Fingerprint(append(c.seeds[name], name, cluster.Bootstrap.Run)...)
 		err = errors.Join(err, c.put(bucketClusters, cluster.ID, cluster))
 	}

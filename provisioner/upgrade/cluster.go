@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/talos-provision/provision/inventory/schematic"
@@ -40,6 +41,15 @@ type Member struct {
 	Access *talos.Access
 	// Held says who holds the machine, since when, and why. It is empty if nobody does.
 	Held string
+	// HeldHint replaces the advice to release it, if a release would not help.
+	HeldHint string
+}
+
+// HeldFinding says why a member with Held is left alone.
+func (m Member) HeldFinding() Finding {
+	f := Find(CodeHeld, m.Name, "%s", m.Held)
+	f.Hint = cmp.Or(m.HeldHint, f.Hint)
+	return f
 }
 
 // Machine is a node, and what a survey found out about it.

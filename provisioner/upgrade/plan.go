@@ -204,13 +204,13 @@ func (p planner) planNode(m Machine) PlanNode {
 	case m.InFlight:
 		n.Action, n.Findings = ActionResume, append(n.Findings, p.resumeFindings(m)...)
 		if m.Held != "" {
-			f := Find(CodeHeld, m.Name, "%s", m.Held)
+			f := m.HeldFinding()
 			f.Blocks = ScopeRun // it would come first, but must not be touched
 			n.Findings = append(n.Findings, f)
 		}
 		return n
 	case m.Held != "": // no other finding matters: the holder may have switched the machine off
-		n.Action, n.Findings = ActionHold, append(n.Findings, Find(CodeHeld, m.Name, "%s", m.Held))
+		n.Action, n.Findings = ActionHold, append(n.Findings, m.HeldFinding())
 		return n
 	}
 	n.Action = ActionUpgrade

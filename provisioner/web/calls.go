@@ -122,8 +122,12 @@ func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	if err != nil {
 		return nil, err
 	}
+	pending, err := c.PendingRestores(ctx)
+	if err != nil {
+		return nil, err
+	}
 	records, err := c.Nodes(ctx, "")
-	return machines.Told(records, holds), err
+	return machines.Told(records, holds).WithStale(pending.staleMembers()), err
 }
 
 // Hold puts a node on hold. The daemon records who did it.

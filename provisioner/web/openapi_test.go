@@ -118,6 +118,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"GET /api/v1/comparisons":                          {nil, []web.Comparison{}},
 	"GET /api/v1/pending-keys":                         {nil, pending.Book{}},
 	"GET /api/v1/restores":                             {nil, []web.RestoreInfo{}},
+	"GET /api/v1/restores/pending":                     {nil, web.PendingRestores{}},
 	"POST /api/v1/restores/plans":                      {web.RestoreRequest{}, web.RestorePlan{}},
 	"POST /api/v1/restores":                            {web.RestoreRequest{}, web.RestoreInfo{}},
 	"POST /api/v1/restores/{cluster}/abandon":          {nil, web.RestoreInfo{}},

@@ -54,12 +54,22 @@ type RestorePlan struct {
 	// Continues is the run of the unfinished restore, if there is one.
 	Continues     string         `json:"continues,omitempty"`
 	ControlPlanes []RestorePlane `json:"controlPlanes"`
+	Accepted      []RestoreRisk  `json:"accepted,omitempty"`
 	Steps         []string       `json:"steps"`
 	// Refusals forbid the restore. Notes do not.
 	Refusals []Obstacle `json:"refusals"`
 	Notes    []string   `json:"notes,omitempty"`
 	// Digest changes if the restore would use another snapshot or destroy anything else.
 	Digest string `json:"digest,omitempty"`
+}
+
+// RestoreRisk is a risk that a flag accepts.
+type RestoreRisk struct {
+	// Flag is as on the command line, with its value.
+	Flag string `json:"flag"`
+	Text string `json:"text"`
+	// Remembered means that the flag is from the unfinished restore, and not from this request.
+	Remembered bool `json:"remembered,omitempty"`
 }
 
 // RestoreSnapshot is the snapshot of a plan.
@@ -92,6 +102,11 @@ type RestoreInfo struct {
 	// Outcome is how it ended: done, failed or refused. It is empty if it was stopped.
 	Outcome string `json:"outcome,omitempty"`
 	Error   string `json:"error,omitempty"`
+	// Snapshot, Empty and Recovering are only set for an abandoned restore. Empty has the control planes that it wiped or found
+	// without data, and Recovering is the one that was then told to recover etcd, if any.
+	Snapshot   string   `json:"snapshot,omitempty"`
+	Empty      []string `json:"empty,omitempty"`
+	Recovering string   `json:"recovering,omitempty"`
 }
 
 // restoring returns the controller as a Restorer.

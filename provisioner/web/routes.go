@@ -198,6 +198,9 @@ func upgradeRoutes() []route {
 		method: "GET", path: Prefix + "/restores", role: roleRead, handler: reads(restores),
 		id: "restores", summary: "The latest etcd restore that this daemon started in each cluster.", result: "The restores by cluster.",
 	}, {
+		method: "GET", path: Prefix + "/restores/pending", role: roleRead, handler: returns((*Server).pendingRestores),
+		id: "pendingRestores", summary: "The unfinished etcd restores, and the machines with etcd data from before a restore.", result: "Both lists.",
+	}, {
 		method: "POST", path: Prefix + "/restores/plans", role: roleAdmin, handler: accepts((*Server).planRestore), slow: true,
 		id: "planRestore", summary: "Verify a snapshot, and show what an etcd restore would do. This changes nothing.", result: "The plan.",
 	}, {

@@ -21,6 +21,8 @@ type Suspension struct {
 	Since  time.Time `json:"since"`
 	// Kind is talos, kubernetes or config if a commit that changes this target ends the suspension.
 	Kind string `json:"kind,omitempty"`
+	// Restoring means that the cluster has an unfinished etcd restore, which comes before a resume.
+	Restoring bool `json:"restoring,omitempty"`
 }
 
 // suspensionCauses has the words for each cause.
@@ -47,6 +49,9 @@ func (s Suspension) Text() string {
 
 // Remedy says what ends the suspension. resume is the command line that does.
 func (s Suspension) Remedy(resume string) string {
+	if s.Restoring {
+		return "finish its etcd restore first: `provision cluster restore " + s.Cluster + "`"
+	}
 	text := "the daemon installs, upgrades and configures nothing there until `" + resume + "`"
 	if s.Kind != "" {
 		text += ", or until a commit gives all nodes of the stopped rollout another " + cmp.Or(rollout.Of(s.Kind).Version, "machine config")

@@ -201,6 +201,8 @@ type NodeDetail struct {
 	Boot *store.Boot `json:"boot,omitempty"`
 	// Hold is nil unless the node is on hold.
 	Hold *store.Hold `json:"hold,omitempty"`
+	// StaleEtcd is nil unless its machine may have etcd data from before a restore.
+	StaleEtcd *StaleMachine `json:"staleEtcd,omitempty"`
 	// Conflict says why the node cannot be distinguished from others. It is empty if it can.
 	Conflict string `json:"conflict,omitempty"`
 	// Events are the newest 200 events of the node, the oldest first.

@@ -114,6 +114,8 @@ type Machine struct {
 	// Refusing are the other control planes that refuse the cluster's talosconfig, if none accepts it and neither does
 	// the machine. It is only read with Target.Loss.
 	Refusing []string
+	// Rejoined means that the state has stale etcd data for it, and somebody has wiped and configured it since.
+	Rejoined bool
 }
 
 // Manual reports whether the machine has no BMC, so that only a person can switch it.
@@ -200,8 +202,13 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 			continue
 		}
 		found := known.Find(m.Node, facts)
-		if found.New && found.Hold != nil && found.Doubt() != "" {
-			continue // a record would end the doubt, and with it the hold that the plan has shown (I16)
+		if m.Rejoined {
+			if err := found.EndStale(s); err != nil {
+				return err
+			}
+		}
+		if found.New && (found.Hold != nil || m.Stale() != nil) && found.Doubt() != "" {
+			continue // a record would end the doubt, and with it the protection that the plan has shown (I16)
 		}
 		stored, next := found.Machine, found.Machine
 		if next.ConfiguredBy == "" {

@@ -112,6 +112,7 @@ func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, 
 		err = each(ctx, targets, func(i int, t Target) error {
 			m := observed[i]
 			o.conclude(m, seen[i])
+			m.Rejoined = o.hasRejoined(ctx, m)
 			if t.Loss && m.System != Maintenance {
 				o.readVolumes(ctx, m)
 				return o.readEtcd(ctx, m)

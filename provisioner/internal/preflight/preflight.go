@@ -38,6 +38,8 @@ const (
 	Reset
 	// Restore wipes the partition with etcd's data, and keeps the node's config.
 	Restore
+	// Start lets a machine run what is on its disk. It is combined with the action that leads to that.
+	Start
 )
 
 // Consent is what the person has allowed.
@@ -78,6 +80,7 @@ const (
 	CodeUnreachable  Code = "unreachable"
 	CodeAlive        Code = "alive"
 	CodeWrongCluster Code = "wrong-cluster"
+	CodeStaleEtcd    Code = "stale-etcd"
 )
 
 // Refusal is a reason against an action, with its remedy.

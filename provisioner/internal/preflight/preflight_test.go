@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -69,6 +70,7 @@ var (
 	histories = dimension{
 		unchanged,
 		func(m *machine, _ *Consent) { m.Known.ConfiguredBy = "run" },
+		func(m *machine, _ *Consent) { m.Known.Stale = &record.StaleMember{} },
 		func(m *machine, _ *Consent) { m.Listed = observation.Yes },
 		func(m *machine, _ *Consent) { m.Listed, m.Record.Reinstall = observation.Yes, true },
 		func(m *machine, _ *Consent) { m.Record.Attempts = 1 },
@@ -156,6 +158,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (!removal || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
 		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
 		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
+		{"I11: it would start with stale etcd data", m.Known.Stale != nil && m.System != observation.Maintenance && is(Install|Configure|Reboot)},
 		{"I2: it is a member", a == Install && silent && !off && m.Listed == observation.Yes && (!c.Begun || !m.Record.Reinstall)},
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},

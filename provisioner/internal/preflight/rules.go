@@ -24,6 +24,7 @@ var rules = []struct {
 }{
 	{everything, CodeHeld, held},
 	{everything, CodeWrongMachine, conflict},
+	{Start | Install | Configure | Reboot, CodeStaleEtcd, staleEtcd},
 	{powers, CodeBMC, silentBMC},
 	{Install | wipes, CodeWrongMachine, anonymous},
 
@@ -63,7 +64,7 @@ const reinstallHint = "to wipe and reinstall it, pass it to --reinstall"
 func held(r request) (text, hint string) {
 	n, hold := r.Node, r.Known.Hold
 	switch {
-	case r.action == Manual && r.consent.Held:
+	case r.action&Manual != 0 && r.consent.Held:
 	case r.StateErr != nil:
 		return "cannot determine whether it is on hold: " + r.StateErr.Error(), "to continue without the state, run this command at a terminal without --yes, and confirm it"
 	case hold != nil && (r.action&removes == 0 || !hold.Removed): // a removal holds the machine itself
@@ -80,7 +81,7 @@ func begunAsReset(r request) (text, hint string) {
 
 func conflict(r request) (text, hint string) {
 	hint = "fix the serials, ip or bmc.address in the inventory, or the cabling"
-	if r.action == Manual {
+	if r.action&Manual != 0 {
 		hint += "; --address reaches a BMC without the inventory"
 	}
 	return r.Conflict, cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), hint)

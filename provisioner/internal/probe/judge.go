@@ -20,6 +20,7 @@ const (
 	reasonNoAnswer     = "NoAnswer"
 	reasonMaintenance  = "MaintenanceMode"
 	reasonWrongMachine = "WrongMachine"
+	reasonStaleEtcd    = "StaleEtcdData"
 	reasonStage        = "NotRunning"
 	reasonEtcd         = "EtcdUnhealthy"
 	reasonAPIServer    = "APIServerNotReady"
@@ -46,6 +47,7 @@ var verdicts = map[string]struct {
 	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
 	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE --dead`"},
 	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", "check its ip and its identity in the inventory"},
+	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", ""}, // its remedy names the node
 	reasonStage:        {lifecycle.Degraded, "Talos is not in the running stage", "check `talosctl dashboard` on it"},
 	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", "check `talosctl etcd status` and `talosctl logs etcd` on it"},
 	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", "check `talosctl get staticpodstatus` on it"},
@@ -75,6 +77,9 @@ func Working(h web.NodeHealth) web.NodeHealth {
 	h.Detail, h.Restoring = "", false
 	return h
 }
+
+// MayPowerOn reports whether a power-on is the remedy for a node that is off.
+func MayPowerOn(h web.NodeHealth) bool { return h.Reason != reasonStaleEtcd }
 
 // Summary returns what all nodes with a reason have in common, or "".
 func Summary(reason string) string { return verdicts[reason].summary }
@@ -114,6 +119,9 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 				h = verdict(reasonJob, "")
 			case !n.member():
 				h = verdict(n.whyNoMember(h.Reason))
+			case n.known.Stale != nil:
+				h = verdict(reasonStaleEtcd, "")
+				h.Hint = n.known.Stale.Remedy(n.Cluster, n.Name)
 			case disturbed && expected:
 				h = verdict(reasonJob, "during work on a control plane, "+h.Message)
 			}
@@ -137,7 +145,7 @@ func (p *Prober) blind() bool {
 		switch {
 		case n.cluster.objects != nil, n.vitals.State != talos.Unreachable && n.member():
 			return false
-		case n.silent() && n.member() && !n.working && n.known.Hold == nil:
+		case n.silent() && n.member() && !n.working && n.known.Hold == nil && n.known.Stale == nil:
 			silent++
 		}
 	}

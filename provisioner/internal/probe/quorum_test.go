@@ -3,9 +3,12 @@ package probe
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/clusters"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -54,6 +57,20 @@ func TestI22AnEtcdIsReportedOnceItHasALeader(t *testing.T) {
 		s.change(0, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Running", 1 })
 		if s.sweeps(2); !slices.Equal(seen, []string{"prod"}) {
 			s.t.Errorf("reported %v, want prod once", seen)
+		}
+	})
+}
+
+func TestAStaleMachineIsDownEvenIfItsOldEtcdIsHealthy(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		n := s.nodes[0]
+		member, err := machines.NewStale(s.state, n, "r1", time.Now())
+		s.must(err)
+		_, err = s.state.UpdateCluster("c1", func(c *record.Cluster) { c.AddStale(member) })
+		s.must(err)
+		s.sweeps(1)
+		if h := s.health[n.ID()]; !h.Status.Failing() || MayPowerOn(h) || h.Hint != member.Remedy(n.Cluster, n.Name) {
+			s.t.Errorf("%+v", h)
 		}
 	})
 }

@@ -52,6 +52,8 @@ type controlPlane struct {
 	wipes    int
 	uploaded []byte
 	hostData []string
+	// refuses is "copy" or "wipe" if that call fails.
+	refuses string
 }
 
 func (c *controlPlane) shutsDown() bool { return time.Since(c.wipedAt) < shutdownTime }
@@ -77,6 +79,7 @@ type site struct {
 	recovered   string
 	recoveredAt time.Time
 	recoveries  int
+	suspended   bool
 	// atStep is called at each event, and after each order. It may be nil.
 	atStep func()
 }
@@ -172,6 +175,10 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 	})
 	r, err := New(cluster, Options{Request: request, By: "ada", Backups: s.backups, RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, Grace: 90 * time.Second})
 	must(s.t, err)
+	r.SuspendWith(func(context.Context) (func() error, error) {
+		s.suspended = true
+		return func() error { s.suspended = false; return nil }, nil
+	})
 	r.Follow(func() source.Generation { return source.Generation{Tree: s.tree} })
 	return r
 }

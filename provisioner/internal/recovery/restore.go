@@ -44,8 +44,14 @@ type Restore struct {
 	Options
 	id      string
 	cluster *live.Cluster
-	// record has the flags and the progress. Its Run is empty until the restore has begun.
+	// record has the flags and the progress. begun is true once this process has stored it.
 	record restore.Record
+	begun  bool
+	// continuesRecovery is true if an earlier process has ordered the recovery.
+	continuesRecovery bool
+	// suspend may be nil.
+	suspend   Suspend
+	unsuspend func() error
 	// planes are the control planes as the plan has observed them.
 	planes []plane
 	// planned is true if that plan had no refusal.
@@ -75,7 +81,7 @@ func (r *Restore) client(n inventory.Node) restoreClient {
 
 // New checks the request against the inventory. It contacts nothing.
 func New(cluster *live.Cluster, o Options) (*Restore, error) {
-	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster}
+	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster, unsuspend: func() error { return nil }}
 	nodes := cluster.Nodes()
 	if len(nodes) == 0 {
 		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
@@ -110,13 +116,14 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		return plan, err
 	}
 	r.mergeFlags()
+	r.continuesRecovery = r.record.First != ""
 	if err := r.cluster.Identify(ctx, nil); err != nil {
 		return plan, err
 	}
 	if r.planes, err = r.survey(ctx); err != nil {
 		return plan, err
 	}
-	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Steps: []string{}}
+	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Accepted: r.acceptedRisks(), Steps: []string{}}
 	refusals, err := r.refusals(ctx, r.planes)
 	if err != nil {
 		return plan, err
@@ -190,8 +197,11 @@ func (r *Restore) recovered() bool {
 func (r *Restore) taking() []plane { return planesThat(r.planes, plane.takesPart) }
 
 func (r *Restore) notes() (notes []string) {
-	if off := planesThat(r.planes, func(p plane) bool { return p.state == planeOff }); len(off) > 0 && len(r.record.Wiped) == 0 {
+	if off := planesThat(r.planes, func(p plane) bool { return p.state == planeOff && p.Stale() == nil }); len(off) > 0 && r.record.Run == "" {
 		notes = append(notes, "Powered off: "+planeNames(off)+". If the disks are intact, power on instead: etcd may regain its quorum without any loss.")
+	}
+	if missed := r.missed(); len(missed) > 0 {
+		notes = append(notes, "Stale after the restore: "+planeNames(missed)+". Each must stay powered off until it is reinstalled.")
 	}
 	if slices.ContainsFunc(r.planes, func(p plane) bool { return r.wipes(p) && preflight.EtcdVolume(p.Machine)[0].Name != "ETCD" }) {
 		notes = append(notes, "Without an ETCD partition, Talos can only wipe all of EPHEMERAL, with its images and logs.")
@@ -213,8 +223,12 @@ func (r *Restore) Execute(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = release(context.WithoutCancel(ctx)) }() // a claim also ends by itself
+	continues := r.record.Run != ""
 	r.record.Run = r.id
-	if err := errors.Join(r.cluster.NoteInstalled(r.id), r.save()); err != nil {
+	if err = r.cluster.NoteInstalled(r.id); err == nil && continues {
+		err = r.commit(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	for _, step := range r.steps() {
@@ -231,14 +245,15 @@ func (r *Restore) Execute(ctx context.Context) error {
 	return r.tell(lifecycle.Ready, "etcd is restored from "+r.record.Snapshot)
 }
 
-func (r *Restore) save() error { return r.record.Save(r.cluster.Registry(), r.Request.Cluster) }
-
 func (r *Restore) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	event := r.event(lifecycle.Failed, "the etcd restore failed")
 	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.Request.Cluster)
+	if !r.begun {
+		event.Hint = "nothing was changed, and the restore has ended: fix that, and run the same command again"
+	}
 	return errors.Join(err, r.cluster.Announce(event))
 }
 

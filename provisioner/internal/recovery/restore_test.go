@@ -120,8 +120,13 @@ func killAndContinue(t *testing.T, step int, downtime time.Duration) (killed boo
 	s := newSite(t)
 	s.controlPlanes[2].off = true
 	killed = s.killAt(step, web.RestoreRequest{AcceptDataLoss: true})
+	if slices.Max(s.wipes()) > 0 && s.stale() == nil {
+		t.Errorf("after a kill at step %d, the machine with the old data may be powered on", step)
+	}
 	if time.Sleep(downtime); s.unfinished() {
 		must(t, s.restore(t.Context(), web.RestoreRequest{})) // the flag is stored
+	} else if s.recoveries == 0 {
+		must(t, s.restore(t.Context(), web.RestoreRequest{AcceptDataLoss: true}))
 	}
 	if diff := cmp.Diff([]string{"backed up", "backed up", "newer"}, s.allData()); diff != "" || s.recoveries != 1 || s.unfinished() {
 		t.Errorf("after a kill at step %d: %d recoveries, unfinished %t, data (-want +got):\n%s", step, s.recoveries, s.unfinished(), diff)
@@ -129,8 +134,8 @@ func killAndContinue(t *testing.T, step int, downtime time.Duration) (killed boo
 	if !slices.Equal(s.wipes(), []int{1, 1, 0}) || len(s.remains("cp-1")) == 0 || len(s.remains("cp-2")) == 0 {
 		t.Errorf("after a kill at step %d: wipes %v, saved %q", step, s.wipes(), s.remains(""))
 	}
-	if absent, err := machines.At(s.state, s.controlPlanes[2].Node); err != nil || absent.Hold == nil {
-		t.Errorf("after a kill at step %d, the machine with the old data is not held: %v", step, err)
+	if !slices.Equal(s.stale(), []string{"cp-3"}) || !s.suspended {
+		t.Errorf("after a kill at step %d: stale %q, suspended %t", step, s.stale(), s.suspended)
 	}
 	return killed
 }
@@ -139,7 +144,7 @@ func TestAnUnfinishedRestoreKeepsItsSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.killAt(0, web.RestoreRequest{AcceptDataLoss: true})
+		s.killAfterWipe(web.RestoreRequest{AcceptDataLoss: true})
 		later := s.backUp("a later backup")
 		plan, err := s.newRestore(t.Context(), web.RestoreRequest{Snapshot: later}).Plan(t.Context())
 		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "restore-unfinished" {

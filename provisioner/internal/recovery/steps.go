@@ -7,9 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
@@ -19,8 +18,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -33,7 +30,7 @@ type restoreStep struct {
 
 // steps returns the steps that are left.
 func (r *Restore) steps() (steps []restoreStep) {
-	absent, old := planesThat(r.planes, plane.absent), planesThat(r.planes, r.wipes)
+	old := planesThat(r.planes, r.wipes)
 	unsaved := planesThat(old, func(p plane) bool { return r.record.Saved[p.Node.Name] == "" })
 	to := "the backups"
 	if repository, err := r.remains(); err == nil {
@@ -44,7 +41,6 @@ func (r *Restore) steps() (steps []restoreStep) {
 		due bool
 		restoreStep
 	}{
-		{len(absent) > 0, restoreStep{lifecycle.Pending, "hold " + planeNames(absent) + ", which must be reinstalled before it runs again", r.holdAbsent}},
 		{len(unsaved) > 0 && !r.record.NoSave, restoreStep{lifecycle.Pending, "save the old database of " + planeNames(unsaved) + " to " + to, r.saveRemains}},
 		{len(old) > 0, restoreStep{lifecycle.Rebooting, "wipe etcd's data on " + planeNames(old) + ", with a reboot", r.wipe}},
 		{r.record.First == "", restoreStep{lifecycle.Rebooting, "wait until etcd has no data on " + planeNames(all), r.awaitEmpty}},
@@ -57,17 +53,6 @@ func (r *Restore) steps() (steps []restoreStep) {
 		}
 	}
 	return steps
-}
-
-// holdAbsent keeps this program from powering on a machine that could form the old cluster again.
-func (r *Restore) holdAbsent(context.Context) error {
-	for _, p := range planesThat(r.planes, func(p plane) bool { return p.absent() && p.Known.Hold == nil }) {
-		reason := fmt.Sprintf("it may have etcd data from before the restore %s: keep it off until `provision install --cluster %s --node %[3]s --reinstall %[3]s`", r.id, p.Node.Cluster, p.Node.Name)
-		if err := machines.Hold(r.cluster.State, p.Node, store.Hold{By: r.By, Since: time.Now().UTC(), Reason: reason}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // saveRemains stores each database in the format of a snapshot, so that another restore can go back to it.
@@ -121,20 +106,45 @@ func (r *Restore) wipe(ctx context.Context) error {
 		}
 		permits, r.record.Wiped[p.Node.Name] = append(permits, permit), p.Running.BootID
 	}
-	if err := r.save(); err != nil {
+	if len(permits) == 0 {
+		return nil
+	}
+	first := !r.begun
+	if err := r.commit(ctx); err != nil {
 		return err
 	}
-	var orders errgroup.Group
-	for _, permit := range permits {
+	refused, err := r.orderWipes(ctx, permits)
+	if err == nil || !first {
+		return err
+	}
+	for _, name := range refused {
+		delete(r.record.Wiped, name)
+	}
+	if len(r.record.Wiped) == 0 {
+		return errors.Join(err, r.discard())
+	}
+	return errors.Join(err, r.save())
+}
+
+// orderWipes returns the control planes that have certainly not accepted their order.
+func (r *Restore) orderWipes(ctx context.Context, permits []preflight.Permit) (refused []string, _ error) {
+	errs := make([]error, len(permits))
+	var orders sync.WaitGroup
+	for i, permit := range permits {
 		client := r.client(permit.Machine().Node)
-		orders.Go(func() error {
+		orders.Go(func() {
 			if err := permit.WipeEtcd(ctx, client); !errors.Is(err, talos.ErrOutcomeUnknown) {
-				return err
+				errs[i] = err
 			}
-			return nil
 		})
 	}
-	return orders.Wait()
+	orders.Wait()
+	for i, err := range errs {
+		if err != nil {
+			refused = append(refused, permits[i].Machine().Node.Name)
+		}
+	}
+	return refused, errors.Join(errs...)
 }
 
 // permit asks the preflight, the approved plan and the newest inventory (I15, I18).
@@ -203,8 +213,11 @@ const wipeRounds = 3
 func (r *Restore) awaitEmpty(ctx context.Context) error {
 	for round := 1; ; round++ {
 		filled, err := r.awaitReboots(ctx)
-		if err != nil || len(filled) == 0 {
+		switch {
+		case err != nil:
 			return err
+		case len(filled) == 0:
+			return r.endStale()
 		}
 		text := "etcd has data again on " + planeNames(filled)
 		if round == wipeRounds {
@@ -261,7 +274,7 @@ func (r *Restore) recoverFirst(ctx context.Context) error {
 		return err
 	}
 	r.record.First, r.record.Recovered = first.Node.Name, time.Now().UTC()
-	if err := r.save(); err != nil {
+	if err := r.commit(ctx); err != nil {
 		return err
 	}
 	if err := permit.EtcdRecover(ctx, client); !errors.Is(err, talos.ErrOutcomeUnknown) {

@@ -154,9 +154,9 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 	}
 	if !slices.ContainsFunc(planes, plane.takesPart) {
 		all = append(all, obstacle(preflight.CodeUnreachable, "", "no configured control plane responds",
-			fmt.Sprintf("bring one back; or install them with `provision install --cluster %s`, and then restore with --accept-data-loss --snapshot NAME", r.Request.Cluster)))
+			fmt.Sprintf("bring one back; or, on new or wiped hardware, run `provision install --cluster %[1]s --until installed`, and then `provision cluster restore %[1]s`", r.Request.Cluster)))
 	}
-	leaders := planesThat(planes, func(p plane) bool { return p.quorum && r.wipes(p) })
+	leaders := planesThat(planes, r.losesQuorum)
 	if len(leaders) > 0 && !slices.Contains(r.record.Approved.Accepted, approval.DataLoss) {
 		all = append(all, obstacle(codeQuorum, "", "etcd has a quorum, as reported by "+planeNames(leaders),
 			"replace a broken control plane with `provision remove`; to discard everything written since the snapshot, use --accept-data-loss"))
@@ -185,6 +185,8 @@ func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
 		return []web.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API responds at "+p.Host, "remove it from --lost")}
 	case r.wipes(p):
 		action = preflight.Restore
+	case p.state == planeHasData: // it keeps that data
+		action |= preflight.Start
 	}
 	_, refusals := preflight.Check(p.Machine, action, r.consent(p))
 	for _, refusal := range refusals {

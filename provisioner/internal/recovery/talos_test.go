@@ -93,7 +93,12 @@ func (a talosAPI) EtcdMembers(ctx context.Context, host string) ([]talos.Member,
 }
 
 func (a talosAPI) EtcdSnapshot(ctx context.Context, host string, to io.Writer) error {
-	_, err := call(ctx, a.site, host, func(c *controlPlane) (int, error) { return to.Write(snapshotOf(c.Cluster, c.data)) })
+	_, err := call(ctx, a.site, host, func(c *controlPlane) (int, error) {
+		if c.refuses == "copy" {
+			return 0, errors.New("input/output error")
+		}
+		return to.Write(snapshotOf(c.Cluster, c.data))
+	})
 	return err
 }
 
@@ -103,6 +108,9 @@ func (a talosAPI) EtcdDatabase(ctx context.Context, host string, to io.Writer) e
 
 func (a talosAPI) ResetVolumes(ctx context.Context, host string, _ []string) error {
 	return order(ctx, a.site, host, func(c *controlPlane) error {
+		if c.refuses == "wipe" {
+			return errors.New("not authorized")
+		}
 		if !c.rejoins {
 			c.data = ""
 		}

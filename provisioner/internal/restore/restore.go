@@ -32,9 +32,10 @@ func Load(registry clusters.Registry, cluster string) (Record, error) {
 	return r, err
 }
 
-// Save stores the record. A restore proves that the cluster has had an etcd, and ends any earlier approval to replace that.
-func (r Record) Save(registry clusters.Registry, cluster string) error {
+// Save stores the record together with the machines that miss the restore. A restore proves that the cluster has had an etcd, and ends any earlier approval to replace that.
+func (r Record) Save(registry clusters.Registry, cluster string, stale ...record.StaleMember) error {
 	_, err := registry.Update(cluster, func(c *record.Cluster) {
+		c.AddStale(stale...)
 		if c.Restore == nil {
 			c.EtcdSince, c.Bootstrapping = time.Now().UTC(), false
 		}
@@ -47,6 +48,22 @@ func (r Record) Save(registry clusters.Registry, cluster string) error {
 func End(registry clusters.Registry, cluster string) error {
 	_, err := registry.Update(cluster, func(c *record.Cluster) { c.Restore = nil })
 	return err
+}
+
+// Discard is End for a restore that has changed nothing.
+func Discard(registry clusters.Registry, cluster string) error {
+	_, err := registry.Update(cluster, (*record.Cluster).DiscardRestore)
+	return err
+}
+
+// Emptied returns the control planes that were told to wipe their etcd data, or had none.
+func (r Record) Emptied() (names []string) {
+	for _, m := range r.Approved.Machines {
+		if _, wiped := r.Wiped[m.Node]; wiped || len(m.Losses) == 0 {
+			names = append(names, m.Node)
+		}
+	}
+	return names
 }
 
 // ErrUnfinished is wrapped by the error of Refuse.

@@ -17,7 +17,7 @@ import (
 func (u *Upgrade) noteNew(ctx context.Context) {
 	var met []*observation.Machine
 	for _, n := range u.live.Nodes() {
-		if m := u.live.Machine(n); m != nil && m.RunsConfig() && m.Known.Installed() == "" {
+		if m := u.live.Machine(n); m != nil && m.RunsConfig() && (m.Known.Installed() == "" || m.Rejoined) {
 			met = append(met, m)
 		}
 	}

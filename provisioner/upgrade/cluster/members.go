@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -105,19 +106,22 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
 		if n.IP == "" || !u.isSelected(n) {
 			continue
 		}
-		held, machine := "", known.Find(n, u.live.Fleet.Reported(n.ID()))
-		if m := cmp.Or(u.live.Machine(n), &observation.Machine{Node: n, Known: machine}); !m.Member() {
+		held, hint, machine := "", "", known.Find(n, u.live.Fleet.Reported(n.ID()))
+		m := cmp.Or(u.live.Machine(n), &observation.Machine{Node: n, Known: machine})
+		if !m.Member() {
 			continue
 		}
 		if machine.Hold != nil {
 			held = machine.Hold.Text(n.Cluster, n.Name)
+		} else if _, refusals := preflight.Check(m, preflight.Start, preflight.Consent{}); refusals != nil {
+			held, hint = refusals[0].Text, refusals[0].Hint
 		}
 		access, _ := u.Access(n) // without a talosconfig, the node is reported as unreachable
 		members = append(members, upgrade.Member{
 			Access: access,
 			Name:   n.Name, Host: n.IP, Schematic: n.SchematicID, SchematicContent: n.Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
 			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
-			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held,
+			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held, HeldHint: hint,
 		})
 	}
 	return members, nil

@@ -41,7 +41,7 @@ func (r *Runner) plan(s survey) plan {
 		n := r.planNode(s, m, stop, stops)
 		n.Action = upgrade.ActionExclude
 		if m.Held != "" && !r.o.Excludes(m.Machine) {
-			held := upgrade.Find(upgrade.CodeHeld, m.Name, "%s", m.Held)
+			held := m.HeldFinding()
 			if m.InFlight {
 				held.Blocks = upgrade.ScopeRun // it would come first, but must not be touched
 			}

@@ -105,7 +105,7 @@ func (n nodeRow) healthNeed() need {
 	switch {
 	case h.Restoring: // the remedy is a command for one cluster
 		wanted.alike = n.Cluster
-	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off"):
+	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") && probe.MayPowerOn(h):
 		wanted.Places = n.with(action{verb: verbPowerOn})
 	}
 	return wanted

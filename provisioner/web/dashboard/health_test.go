@@ -46,6 +46,18 @@ func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
 	serve(t, data, nil).says("/", "provision cluster restore prod", "provision bmc power on --cluster prod --node n1 Copy")
 }
 
+func TestNeitherAPowerOnNorAResumeIsAdvisedAgainstARestore(t *testing.T) {
+	t.Parallel()
+	data, stale := prod(), poweredOff
+	stale.Reason, stale.Hint = "StaleEtcdData", web.StaleMachine{Cluster: "prod", Node: "n1"}.Remedy()
+	data.Statuses = []web.NodeStatus{statusOf("n1", stale)}
+	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: "suspend", Since: moment, Restoring: true}}
+	said := serve(t, data, nil).says("/", "--reinstall n1", "provision cluster restore prod Copy")
+	if strings.Contains(said, "power on") || strings.Contains(said, "provision resume") {
+		t.Errorf("the first page says: %s", said)
+	}
+}
+
 func TestNoNodeOfAStoppedRolloutIsInProgress(t *testing.T) {
 	t.Parallel()
 	if said := serve(t, dashboardtest.FailedRollout(moment), nil).says("/", "1 healthy with a failed job", "11 healthy"); strings.Contains(said, "in progress") {
