@@ -113,8 +113,9 @@ var ownershipCases = map[string]func(*testing.T, keyed){
 			prod.saveQuietly(uint64(1+i), text)
 		}
 		renamed.holds("three", "two", "old 2", "old 1")
-		var got []Ownership
-		for _, s := range must(renamed.List(t.Context())) {
+		listed := must(renamed.List(t.Context()))
+		got := make([]Ownership, 0, len(listed))
+		for _, s := range listed {
 			got = append(got, s.Ownership)
 		}
 		if want := []Ownership{Own, Own, Unknown, Unknown}; !slices.Equal(got, want) {
