@@ -3,6 +3,7 @@ package talos
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"sync"
 	"time"
@@ -28,7 +29,8 @@ func IssueAccess(cluster string, certificate, key []byte, hosts []string) (*Acce
 	}
 	var mu sync.Mutex
 	roles := client.Leaf.Subject.Organization
-	return &Access{Context: cluster, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter, clientAuth: true, hosts: hosts, secret: func() (*tls.Certificate, *x509.CertPool) {
+	encoded := base64.StdEncoding.EncodeToString(certificate)
+	return &Access{Context: cluster, Authority: encoded, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter, clientAuth: true, hosts: hosts, secret: func() (*tls.Certificate, *x509.CertPool) {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Until(client.Leaf.NotAfter) < issuedFor/2 {

@@ -188,7 +188,9 @@ func ReadIdentity(source machineconfig.Source, nodes []inventory.Node, configOf 
 	}
 	for _, n := range nodes[:min(len(nodes), maxAttempts)] {
 		if access, err := source.Access(n); err == nil && access != nil {
-			return record.Identity{CA: record.Fingerprint(access.Authority), Endpoint: record.Fingerprint(n.ClusterEndpoint)}
+			// Clusters may share a talosconfig, but not an address.
+			lowest := slices.MinFunc(nodes, func(a, b inventory.Node) int { return cmp.Compare(a.IP, b.IP) })
+			return record.Identity{CA: record.Fingerprint(access.Authority), Endpoint: record.Fingerprint(cmp.Or(n.ClusterEndpoint, lowest.IP))}
 		}
 	}
 	return record.Identity{}
