@@ -67,6 +67,8 @@ var rules = []rule{
 
 	// Installing.
 	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
+	{page: "docs/howto/restore-etcd.md", match: re(`provision install .* --until installed`), way: elsewhere, by: "TestWipedControlPlanesAreInstalledWithoutAnEtcdAndThenRestored"},
+	{page: "docs/howto/restore-etcd.md", match: re(`provision install .* --reinstall node-03`), way: elsewhere, by: "TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster"},
 	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
 	{match: re(`sudo (?:-E )?provision install --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
 	{match: re(`provision plan --cluster k8s-prod --node node-03 --reinstall node-03`), way: executed, says: `will be wiped`},
