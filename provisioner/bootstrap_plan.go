@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 )
 
@@ -158,12 +159,15 @@ func restoreHint(cluster string, installFirst bool) string {
 	return "to get its data back, run " + restore + "; to start without it, run `provision install --cluster " + cluster + " --accept-data-loss`"
 }
 
-// noteEarlierEtcd stores an etcd that the plan has found and the record lacks. An approval to replace it needs its time, or a probe
-// that finds it later would revoke the approval.
-func (c *Controller) noteEarlierEtcd(plan *Plan) (err error) {
+// recordCluster stores the record that the run follows through a rename, with an etcd that the plan has found. An approval to
+// replace that needs its time, or a probe that finds it later would revoke the approval.
+func (c *Controller) recordCluster(plan *Plan) (err error) {
 	replaces := plan.Etcd != nil && plan.Etcd.DataLoss && plan.cluster.EtcdSince.IsZero()
-	if replaces || plan.Etcd == nil && slices.ContainsFunc(plan.Nodes, PlanNode.showsEtcd) {
+	switch {
+	case replaces, plan.Etcd == nil && slices.ContainsFunc(plan.Nodes, PlanNode.showsEtcd):
 		plan.cluster, err = c.registry().NoteEtcd(plan.Cluster)
+	case slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane): // without a config, the ID could not be derived
+		_, err = c.registry().Update(plan.Cluster, func(*record.Cluster) {})
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func Departed(s *store.Store, r store.Run, nodes []inventory.Node) (departed []s
 	if !r.Finished.IsZero() || !slices.ContainsFunc(r.Nodes, func(id string) bool { return !listed[id] }) {
 		return nil, false, nil
 	}
-	records, err := s.Nodes(r.Cluster)
+	records, err := s.Nodes("") // after a rename of its cluster, they have the former name
 	if err != nil {
 		return nil, false, err
 	}

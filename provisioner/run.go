@@ -12,8 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -124,7 +126,7 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 		return Summary{}, err
 	}
 	defer c.unregister(nodes)
-	if err := c.noteEarlierEtcd(&plan); err != nil {
+	if err := c.recordCluster(&plan); err != nil {
 		return Summary{}, err
 	}
 	if err := c.approve(r, plan, nodes); err != nil {
@@ -232,13 +234,17 @@ func (c *Controller) abandoned(r *run, plan Plan) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	ours, open := map[string]bool{}, map[string]bool{}
+	known, err := machines.Load(c.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+	ours, open := map[string]bool{}, map[string]*store.Node{}
 	for _, id := range r.Nodes {
 		ours[id] = true
 	}
 	for _, record := range records {
 		if record.Run == r.ID && ours[recordID(record)] && touched(record) {
-			open[recordID(record)] = true
+			open[recordID(record)] = &record
 		}
 	}
 	for _, p := range plan.Nodes { // also one that is skipped because it turned out to be installed
@@ -246,7 +252,11 @@ func (c *Controller) abandoned(r *run, plan Plan) ([]string, error) {
 	}
 	var left []string
 	for _, n := range c.current().of(r.Cluster) {
-		if open[n.ID()] && n.Install && !c.ofOtherSite(n) {
+		if open[n.ID()] == nil || !n.Install || c.ofOtherSite(n) {
+			continue
+		}
+		// The name may be that of a machine from another cluster by now, which no process of this run would work on.
+		if m := known.Find(n, identity.Facts{}); m.New || m.Cluster == n.Cluster || m.ID == open[n.ID()].Machine {
 			left = append(left, n.Name)
 		}
 	}

@@ -197,7 +197,7 @@ func isWipe(arg string) bool {
 // and began to power cycle. A run that continues must name them too. The permissions of a backup have
 // ended: a restore marks their machines as ones that may be in use (I15).
 func (c *Controller) BegunReinstalls(run store.Run) (map[string]bool, error) {
-	records, err := c.opts.Store.Nodes(run.Cluster)
+	records, err := c.opts.Store.Nodes("") // after a rename of its cluster, they have the former name
 	begun := map[string]bool{}
 	for _, r := range records {
 		if r.Run == run.ID && r.Reinstall && !r.MayBeInUse && touched(r) {

@@ -216,9 +216,9 @@ func (d *Daemon) setUp(ctx context.Context) (*leading, error) {
 // work looks for runs to continue and nodes to install or upgrade. It looks at regular intervals, and
 // when something may have changed.
 func (d *Daemon) work(l *leading) error {
+	d.syncClusters(l)
 	d.resumeFirst(l)
 	d.loadRequested()
-	d.syncClusters(l)
 	d.settleHistory(l.ctx)
 	close(l.resumed)
 	for {

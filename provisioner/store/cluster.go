@@ -2,7 +2,9 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -52,11 +54,11 @@ func updateCluster(tx writer, id string, change func(*record.Cluster)) (record.C
 	return c, putJSON(tx, bucketClusters, []byte(id), c)
 }
 
-// RenameCluster changes the name in a record, and moves the rollout and the history that are stored under that name. No other
+// RenameCluster changes the name in a record, and moves the runs, the rollout and the history that are stored under that name. No other
 // record may have the new one. The record changes last, so another call completes an interrupted one.
 func (s *Store) RenameCluster(id, from, to string) error {
-	err := s.moveUpgradeRecords(from, to)
-	if err == nil {
+	runs, err := s.Runs()
+	if err = cmp.Or(err, s.moveUpgradeRecords(from, to)); err == nil {
 		err = s.db.update(func(tx writer) error {
 			renamed := false
 			_, err := updateCluster(tx, id, func(c *record.Cluster) {
@@ -70,7 +72,7 @@ func (s *Store) RenameCluster(id, from, to string) error {
 			if err := moveValue(tx, bucketUpgradeRuns, []byte(from), []byte(to), to); err != nil {
 				return err
 			}
-			return moveHistory(tx, from, to)
+			return errors.Join(moveRuns(tx, runs, from, to), moveHistory(tx, from, to))
 		})
 	}
 	if err != nil {
@@ -118,6 +120,20 @@ func moveValue(tx writer, bucket string, from, to []byte, cluster string) error 
 		return err
 	}
 	return tx.del(bucket, from)
+}
+
+// moveRuns leaves the names of a run's nodes, by which it finds their machines. It replaces no unfinished run: that is one of a
+// cluster without a record.
+func moveRuns(tx writer, all []Run, from, to string) error {
+	for _, r := range all {
+		taken := slices.ContainsFunc(all, func(other Run) bool { return other.Cluster == to && other.Site == r.Site && other.Finished.IsZero() })
+		if r.Cluster == from && !taken {
+			if err := moveValue(tx, bucketRuns, runKey(from, r.Site), runKey(to, r.Site), to); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func moveHistory(tx writer, from, to string) error {

@@ -105,7 +105,7 @@ func (r Registry) NoteEtcd(name string) (record.Cluster, error) {
 	})
 }
 
-// Sync stores the inventory's names and machines in the records, and moves the rollouts and histories of renamed clusters. It
+// Sync stores the inventory's names and machines in the records, and moves the jobs and histories of renamed clusters. It
 // renames none while a job works under one of the names, and done is false then. It only reads the files of the
 // clusters in read.
 func (r Registry) Sync(read ...string) (done bool, err error) {

@@ -17,7 +17,7 @@ import (
 type Cluster struct {
 	// ID never changes. It has 16 hex digits.
 	ID string `json:"id"`
-	// Name is the name under which the state has its rollout and its history.
+	// Name is the name under which the state has its runs, its rollout and its history.
 	Name        string   `json:"name"`
 	FormerNames []string `json:"formerNames,omitempty"`
 	// Machines are the IDs of its machines, without the known workers. A renamed cluster is recognised by them.
