@@ -118,20 +118,21 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
 	}
 	forPeople := format.heading != nil
+	explains := forPeople && !f.noHeaders
 	if forPeople {
 		nodes = now.withRestores(s.withNodesNotRun(ctx, nodes, picked))
 	}
-	if forPeople && !f.noHeaders {
+	if explains {
 		printRestores(a.out, now.restores.Unfinished...)
 	}
-	if err := format.print(a.out, format.shows(nodes), forPeople && !f.noHeaders); err != nil {
+	if err := format.print(a.out, format.shows(nodes), explains); err != nil {
 		return err
 	}
 	if f.watch {
 		a.printSuspensions(a.errOut, now.suspensions)
 		return s.watchStatus(ctx, format, picked, nodes)
 	}
-	if forPeople && !f.noHeaders {
+	if explains {
 		printUnprobed(a.out, nodes)
 		printRemedies(a.out, nodes)
 		say(a.out, "%s", strings.Repeat("\n", min(len(now.suspensions), 1)))
