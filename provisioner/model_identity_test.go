@@ -354,9 +354,19 @@ func (h *history) runInstall(c *trueCluster, request web.RunRequest, delay time.
 		h.must(err)
 		request.Digest = answer.Digest
 		due := h.beginInstall(c, request)
-		if !h.follow(c, d, delay, func() error { _, err := d.Start(ctx, request); return err }) {
-			h.judgeInstallEnd(c, answer.Plan, due)
+		begin := func() error { _, err := d.Start(ctx, request); return err }
+		if h.follow(c, d, delay, begin) {
+			return
 		}
+		// A run that is resumed sends no config twice (I8), so it reports a node that was reset since. The next one installs it.
+		if due && !h.world.HasQuorum(c.label) && slices.ContainsFunc(answer.Plan.Nodes, func(n provisioner.PlanNode) bool { return n.Action == provisioner.ActionResume }) {
+			h.note(c, "the same install again")
+			answer, err = d.Plan(ctx, request)
+			h.must(err)
+			request.Digest = answer.Digest
+			h.follow(c, d, 0, begin)
+		}
+		h.judgeInstallEnd(c, answer.Plan, due)
 	})
 }
 
