@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
@@ -202,6 +203,8 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 // askEtcd reports whether etcd runs on a control plane. If this is not known, doubt says why.
 func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
 	name, fresh := inventoried.Name, false
+	// A restore has given up the data of a stale machine, which is kept off. It only counts if it responds.
+	stale := observer.Known.Find(inventoried, identity.Facts{}).Stale != nil
 	if n := c.lookup(inventoried.ID()); n != nil {
 		record := n.snapshot()
 		state := State(record.State)
@@ -212,10 +215,10 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 			// It may have bootstrapped, and only the node itself can tell.
 		case state.GivenUp() && record.SeenInMaintenance:
 			return false, "" // it was in maintenance in this run, so it is no etcd member
-		case state.GivenUp():
+		case state.GivenUp() && !stale:
 			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and retry, or remove it from the inventory", name, state)
 		}
-		fresh = record.SeenInMaintenance
+		fresh, stale = record.SeenInMaintenance, stale && !record.SeenInMaintenance // this run has wiped it, and it may have a new etcd
 	}
 	for _, host := range c.hostsOf(ctx, observer, inventoried) {
 		running := c.adminOf(inventoried).Inspect(ctx, host)
@@ -230,6 +233,9 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 			return true, ""
 		}
 		return false, notWaiting(inventoried, running)
+	}
+	if stale {
+		return false, ""
 	}
 	return false, fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
 }

@@ -158,3 +158,20 @@ func TestI15AnApprovedBootstrapOutlastsAnInterruptionButNotAStopOrItsUse(t *test
 		})
 	}
 }
+
+func TestAStaleControlPlaneThatIsOffDelaysNeitherTheRefusalNorTheBootstrap(t *testing.T) {
+	withCluster(t, func(s *stepsSim) {
+		nodes := s.options.Inventory.Nodes
+		s.wantEtcd(Request{}, firstEtcd)
+		s.loseEtcd()
+		markStale(s.t, s.options.Store, nodes[2])
+		if err := s.byHost[nodes[2].IP].PowerOff(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+		began := time.Now()
+		if s.wantEtcd(Request{}, refusedEtcd); time.Since(began) > time.Minute {
+			s.t.Errorf("the refusal took %s", time.Since(began))
+		}
+		s.wantEtcd(Request{AcceptDataLoss: true}, etcdOutcome{planned: true, dataLoss: true, bootstrapped: true, held: 1})
+	})
+}

@@ -135,7 +135,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if explains {
 		printUnprobed(a.out, nodes)
 		printRemedies(a.out, nodes)
-		say(a.out, "%s", strings.Repeat("\n", min(len(now.suspensions), 1)))
+		say(a.out, "%s", lines(strings.Repeat("\n", min(len(now.suspensions), 1))))
 		a.printSuspensions(a.out, now.suspensions)
 	}
 	return nil
