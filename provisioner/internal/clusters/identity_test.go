@@ -31,7 +31,7 @@ func TestTheIdentityOfAClusterIsTheSameInEveryFormOfItsFiles(t *testing.T) {
 	read := func(n inventory.Node) record.Identity {
 		return clusters.ReadIdentity(source, []inventory.Node{n}, source.Read)
 	}
-	var identities []record.Identity
+	identities := make([]record.Identity, 0, 4)
 	var talosconfig string
 	for _, contract := range []*config.VersionContract{config.TalosVersion1_13, config.TalosVersion1_14} {
 		input := must[*generate.Input](t)(generate.NewInput("prod", "https://10.0.0.1:6443", "1.34.0", generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract)))
