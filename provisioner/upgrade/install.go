@@ -138,8 +138,8 @@ var refusals = []struct {
 
 // installOnce gives the order at most once. After an error that is not a Failure, the node may or may not have accepted
 // the order.
-func (n *node) installOnce(ctx context.Context) (transition, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Install)
+func (n *node) installOnce(run context.Context) (transition, error) {
+	ctx, cancel := context.WithTimeout(run, n.r.o.Timeouts.Install)
 	defer cancel()
 	n.record.Lines = nil
 	order := installOrder{n: n}
@@ -168,7 +168,7 @@ func (n *node) installOnce(ctx context.Context) (transition, error) {
 		return transition{}, err
 	case errors.Is(err, talos.ErrNotSupported) && !legacy:
 		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = Legacy }}, nil
-	case legacy && (err == nil || errors.Is(err, talos.ErrOutcomeUnknown)):
+	case legacy && countsAsOrdered(run, err):
 		return legacyOrdered(), nil
 	case err != nil:
 		return transition{}, fmt.Errorf("install %s on %s: %w", n.record.Image, n.record.Host, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -95,6 +96,71 @@ func TestAnInterruptedRunGoesOn(t *testing.T) {
 			t.Error(got.orders, got.installs)
 		}
 	})
+}
+
+// interruptedOrder interrupts the run during the call that takes a node down. Like talos.Admin, it cannot tell whether
+// the request was delivered.
+type interruptedOrder struct {
+	*world
+	interrupt func()
+	delivered bool
+}
+
+func (i interruptedOrder) send(request func() error) error {
+	if i.delivered {
+		if err := request(); err != nil {
+			return err
+		}
+	}
+	i.interrupt()
+	return talos.ErrOutcomeUnknown
+}
+
+func (i interruptedOrder) Reboot(ctx context.Context, host string, mode talos.RebootMode) error {
+	return i.send(func() error { return i.world.Reboot(ctx, host, mode) })
+}
+
+func (i interruptedOrder) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
+	upgradeNode := func() error { return i.world.Upgrade(ctx, host, request) }
+	if request.API != upgrade.Legacy {
+		return upgradeNode()
+	}
+	return i.send(upgradeNode)
+}
+
+func TestARunInterruptedDuringARebootRequestContinuesWithOneReboot(t *testing.T) {
+	t.Parallel()
+	for api, f := range map[string]fault{"lifecycle API": noFault, "legacy API": refusesLifecycle} {
+		for _, delivered := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/delivered %t", api, delivered), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorld(t, 3, 1, "v1.13.4")
+					b, o := w.boxes["w-1"], w.options("v1.13.9")
+					b.fault = f
+					ctx, cancel := context.WithCancel(t.Context())
+					defer cancel()
+					interrupted := o
+					interrupted.Talos = interruptedOrder{world: w, interrupt: cancel, delivered: delivered}
+					runner, err := upgrade.New(interrupted)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if _, err := runner.Run(ctx); !errors.Is(err, context.Canceled) {
+						t.Fatal(err)
+					}
+					o.Continue = true
+					if _, err := w.upgrade(o); err != nil {
+						t.Fatal(err)
+					}
+					if w.upgradedTo("v1.13.9"); b.installs != 1 || b.orders != 1 {
+						t.Errorf("%d installations and %d reboots, want one of each", b.installs, b.orders)
+					}
+					w.sound()
+				})
+			})
+		}
+	}
 }
 
 // halfOpen simulates a node that leaves calls unanswered for a while after its reboot.

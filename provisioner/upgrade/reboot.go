@@ -126,7 +126,7 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 			return ordered, nil
 		}
 		err := n.rebootOnce(ctx, mode)
-		if err == nil || errors.Is(err, talos.ErrOutcomeUnknown) {
+		if countsAsOrdered(ctx, err) {
 			return ordered, nil
 		}
 		if seen := n.r.inspect(ctx, n.record.Host); !seen.Reached || booted(n.record, seen) {
@@ -142,6 +142,12 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 			return transition{}, err
 		}
 	}
+}
+
+// countsAsOrdered says whether the run waits for the effect of a call that takes a node down. Such a node often cuts off
+// its response. But an interrupted run may not have sent the request, so its step stays for the next process to check.
+func countsAsOrdered(run context.Context, err error) bool {
+	return err == nil || errors.Is(err, talos.ErrOutcomeUnknown) && run.Err() == nil
 }
 
 func (n *node) rebootOnce(ctx context.Context, mode talos.RebootMode) error {
