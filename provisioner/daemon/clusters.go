@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/clusters"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 )
 
 // registry returns the cluster records for a generation. Without an inventory, the stored names count.
@@ -34,22 +35,22 @@ func (d *Daemon) syncClusters(l *leading) {
 	}
 }
 
-// clusterNames returns the name of each cluster by the ID of its record.
-func (d *Daemon) clusterNames(g source.Generation) (map[string]string, error) {
-	all, err := d.registry(g).All()
-	names := make(map[string]string, len(all))
-	for name, c := range all {
+// namesByID returns the name of each cluster by the ID of its record.
+func namesByID(records map[string]record.Cluster) map[string]string {
+	names := make(map[string]string, len(records))
+	for name, c := range records {
 		names[c.ID] = name
 	}
-	return names, err
+	return names
 }
 
 // renameRequested keeps each waiting rollout with its cluster.
 func (d *Daemon) renameRequested(g source.Generation) error {
-	names, err := d.clusterNames(g)
+	records, err := d.registry(g).All()
 	if err != nil {
 		return err
 	}
+	names := namesByID(records)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	moved := map[string]*requestedUpgrade{}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -33,7 +32,7 @@ func (d *Daemon) suspensions() ([]web.Suspension, error) {
 	for _, s := range found.stored {
 		for _, name := range found.clustersOf(s) {
 			shown := shownSuspension(s, name)
-			shown.Restoring = errors.Is(restore.Refuse(d.registry(g), name), restore.ErrUnfinished)
+			shown.Restoring = found.records[name].Restore != nil
 			all = append(all, shown)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -16,24 +17,26 @@ type suspensions struct {
 	// nodes has the node of each known machine by its ID, and members the IDs of each cluster of the inventory.
 	nodes   map[string]inventory.Node
 	members map[string][]string
-	// names has the name of each cluster by the ID of its record.
-	names map[string]string
+	// records has the record of each cluster by its name, and names the name by the record's ID.
+	records map[string]record.Cluster
+	names   map[string]string
 }
 
 // readSuspensions only reads the machines if there is a suspension. Without an inventory, the stored names count.
 func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
 	stored, err := d.opts.Store.Suspensions()
 	found := suspensions{stored: stored, nodes: map[string]inventory.Node{}, members: map[string][]string{}}
-	if err != nil || len(stored) == 0 || g.Tree == nil {
+	if err != nil || len(stored) == 0 {
+		return found, err
+	}
+	if found.records, err = d.registry(g).All(); err != nil || g.Tree == nil {
 		return found, err
 	}
 	known, err := machines.Load(d.opts.Store)
 	if err != nil {
 		return found, err
 	}
-	if found.names, err = d.clusterNames(g); err != nil {
-		return found, err
-	}
+	found.names = namesByID(found.records)
 	certain := map[string]bool{}
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
@@ -119,11 +122,7 @@ func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except st
 		}
 		one := all
 		one.ID, one.Cluster, one.Machines = all.ID+" of "+name, name, map[string]store.StoppedTarget{}
-		for id, named := range f.names {
-			if named == name {
-				one.ClusterID = id
-			}
-		}
+		one.ClusterID = f.records[name].ID
 		for _, id := range ids {
 			one.Machines[id] = store.StoppedTarget{}
 		}
