@@ -39,7 +39,8 @@ one control plane from the snapshot, and waits for the others to join. Everythin
 stored after the snapshot is lost. Workers are not touched.
 
 An unreachable control plane must be powered off, or named with --lost. If the restore
-is interrupted after its first wipe, run it again to continue. The daemon never starts or continues one.
+is interrupted after its first wipe, run it again to continue. The daemon never starts or
+continues one.
 
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted.`,
@@ -179,7 +180,11 @@ func (s *session) tellRestore(plan web.RestorePlan) error {
 		say(out, "\nAccepted risks:\n")
 	}
 	for _, risk := range plan.Accepted {
-		say(out, "  %s%s: %s\n", risk.Flag, map[bool]string{true: " (from the unfinished restore)"}[risk.Remembered], risk.Text)
+		flag := risk.Flag
+		if risk.Remembered {
+			flag += " (from the unfinished restore)"
+		}
+		say(out, "  %s: %s\n", flag, risk.Text)
 	}
 	if len(plan.Steps) > 0 {
 		say(out, "\nSteps:\n")

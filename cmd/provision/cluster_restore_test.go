@@ -205,6 +205,7 @@ func TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster(t *testi
 		s.provision("plan", "--cluster", "prod").says(t, exitRefused, reinstall)
 		s.provision("status").says(t, exitDone, reinstall)
 		s.provision("describe", "node-01").says(t, exitDone, reinstall)
+		s.provision("cluster", "health", "prod", "--timeout", "1s").says(t, exitFailed, reinstall)
 		if s.machine("node-01").Powered() {
 			t.Fatal("a machine with the old data was powered on")
 		}
@@ -327,6 +328,9 @@ func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *tes
 
 	s.restore("--yes", "--snapshot", older).says(t, exitRefused, "refused (restore-unfinished)")
 	s.provision("cluster", "backup", "take", "--cluster", "prod").says(t, exitFailed, "cluster restore prod")
+	backup, moved := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "moved")
+	s.provision("state", "backup", backup).says(t, exitDone)
+	stateRestored := s.provision("state", "restore", backup, "--state", moved)
 	abandoned := s.restore("--abandon")
 	abandoned.says(t, exitDone, "EMPTY", "node-01")
 	s.restore("--abandon").says(t, exitUsage)
@@ -336,6 +340,11 @@ func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *tes
 		}
 	}
 	s.runPrinted(abandoned, "provision cluster restore", "--dry-run").says(t, exitDone)
+	var left web.RestorePlan
+	r := s.runPrinted(stateRestored, "provision cluster restore", "--identity", s.key, "-o", "json")
+	if err := json.Unmarshal([]byte(r.out), &left); err != nil || r.status != exitDone || left.Continues == "" {
+		t.Errorf("the restored state must still have the unfinished restore: %+v, %v", r, err)
+	}
 	s.restore("--yes", "--snapshot", filepath.Base(older)).says(t, exitDone)
 	s.isRestored("backed up", 1, "node-01")
 }

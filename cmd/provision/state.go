@@ -190,22 +190,22 @@ func (a *app) restore(ctx context.Context, file string) error {
 		if len(w.Wipes) > 0 {
 			say(a.out, ", which was to wipe %s", foldNames(w.Wipes))
 		}
-		say(a.out, "\n    -> %s shows what is left to do\n", looksAt(w))
+		say(a.out, "\n    -> `%s` shows what is left to do\n", looksAt(a.flags, w))
 	}
 	return nil
 }
 
 // looksAt returns the command that shows what is left of some work, and changes nothing.
-func looksAt(w store.Work) string {
-	switch w.Kind {
+func looksAt(f flags, w store.Work) string {
+	switch f.cluster = w.Cluster; w.Kind {
 	case "upgrade":
-		return "provision upgrade --continue --dry-run --cluster " + w.Cluster
+		return f.propose("upgrade", "--continue", "--dry-run")
 	case "restore":
-		return "provision cluster restore " + w.Cluster + " --dry-run"
+		return f.propose("cluster restore", "--dry-run")
 	case "removal":
-		return "provision remove " + w.Wipes[0] + " --dry-run --cluster " + w.Cluster
+		return f.propose("remove", w.Wipes[0], "--dry-run")
 	}
-	return "provision plan --cluster " + w.Cluster
+	return f.propose("plan")
 }
 
 // unfinishedIn returns the unfinished work of a backup.

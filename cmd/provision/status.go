@@ -29,11 +29,12 @@ func statusCommand(a *app) *cobra.Command {
 		Short: "Show the health, the sync status and the last job of every node",
 		Long: `status shows three things for every node: its health at the daemon's last probe, whether it
 is in sync with the inventory, and the state in which its last job left it. Without a
-daemon, health and sync are Unknown. Below the table, it says what to do about each
-failure, and why a cluster is suspended. An unfinished etcd restore comes first. It contacts no machine. With -o wide, it also shows
-the machine, and how long machines of that model usually stay in the state. -o json omits
-nodes that have had no job; describe -o json has their health. With --unknown, it shows the
-machines that requested a boot script and are not in the inventory.` + exitOfState,
+daemon, health and sync are Unknown. Above the table, it names an unfinished etcd restore.
+Below, it says what to do about each failure, and why a cluster is suspended. It contacts
+no machine. With -o wide, it also shows the machine, and how long machines of that model
+usually stay in the state. -o json omits nodes that have had no job; describe -o json has
+their health. With --unknown, it shows the machines that requested a boot script and are
+not in the inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,

@@ -32,7 +32,9 @@ func (h *Node) compareMachine(n member) {
 		seen = talos.Running{State: m.Probe.State, Err: m.Probe.Err}
 	}
 	h.compare(n, seen)
-	switch {
+	switch stale := m.Stale(); {
+	case stale != nil: // the other problems would suggest a power-on
+		h.Problems = []string{stale.Text() + ": " + stale.Remedy(n.Cluster, n.Name)}
 	case m.Conflict != "" && len(h.Problems) == 0:
 		h.add("%s", m.Conflict)
 	case m.RunsConfig() && n.IP != "":

@@ -32,7 +32,8 @@ func Load(registry clusters.Registry, cluster string) (Record, error) {
 	return r, err
 }
 
-// Save stores the record together with the machines that miss the restore. A restore proves that the cluster has had an etcd, and ends any earlier approval to replace that.
+// Save stores the record together with the machines that miss the restore. A restore proves that the cluster has had an
+// etcd, and ends any earlier approval to replace that.
 func (r Record) Save(registry clusters.Registry, cluster string, stale ...record.StaleMember) error {
 	_, err := registry.Update(cluster, func(c *record.Cluster) {
 		c.AddStale(stale...)
