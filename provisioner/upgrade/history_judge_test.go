@@ -90,6 +90,9 @@ var reasons = []struct {
 	{"downgrade)", func(h *history, d difference) bool {
 		return d.software != upgrade.SoftwareConfig && version(h.t, d.runs).Compare(version(h.t, d.named)) > 0
 	}},
+	{string(upgrade.CodeUnbooted), func(h *history, d difference) bool {
+		return d.software == upgrade.SoftwareTalos && h.boxes[d.node].staged != ""
+	}},
 	{string(upgrade.CodeTalosUnsupported), func(h *history, d difference) bool {
 		return d.software == upgrade.SoftwareKubernetes && upgrade.RunsKubernetes(version(h.t, h.boxes[d.node].version), d.named) != nil
 	}},

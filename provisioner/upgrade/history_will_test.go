@@ -30,6 +30,8 @@ type will struct {
 	since map[objection]time.Time
 	// died has the boot in which a node died by itself.
 	died map[*box]int
+	// failedConfig has the nodes that have failed in a config rollout, and have not completed a turn since.
+	failedConfig map[string]bool
 	// reboots are those of automatic work, and savedReboots those before the backup.
 	reboots, savedReboots []reboot
 }
@@ -37,7 +39,7 @@ type will struct {
 func newWill() will {
 	return will{
 		orders: map[string]*order{}, shown: map[string]*shownPlan{}, turns: map[string]turn{},
-		since: map[objection]time.Time{}, died: map[*box]int{},
+		since: map[objection]time.Time{}, died: map[*box]int{}, failedConfig: map[string]bool{},
 	}
 }
 
@@ -180,6 +182,9 @@ func (h *history) noteTurn(r upgrade.Record) {
 	if r.Disruption == upgrade.DisruptionRemoval && r.State == upgrade.Failed {
 		h.will.mayBeSuspended = true
 	}
+	if r.State == upgrade.Failed || r.State == upgrade.Upgraded {
+		h.will.failedConfig[r.Node] = r.State == upgrade.Failed && r.Config != ""
+	}
 	switch t := h.will.turns[r.Node]; {
 	case startsTurn(h.lastEvent()):
 		h.will.turns[r.Node] = turn{began: time.Now()}
@@ -244,7 +249,8 @@ func (h *history) objections(b *box, t turn) []objection {
 		case isExcluded:
 			return o.node != b.Name
 		case checkFails:
-			return !since.Before(t.began) && !since.Before(h.will.began)
+			repairs := h.records[b.Name].Repair && h.will.failedConfig[b.Name] // the check may fail because of that config
+			return repairs || !since.Before(t.began) && !since.Before(h.will.began)
 		case isRevoked:
 			return b.role != upgrade.ControlPlane || len(h.controlPlanes()) > 1 || h.records[b.Name].Disruption != upgrade.DisruptionReboot
 		case isDead:

@@ -59,6 +59,7 @@ func (k kube) Cordon(ctx context.Context, node, _, why string) (ours bool, err e
 			return nil
 		}
 		ours, b.k.Unschedulable, b.k.Ours, b.why = true, true, true, why
+		b.leaving = k.locked == removalHolder
 		k.checkCordons(b)
 		return nil
 	})
@@ -69,7 +70,9 @@ func (k kube) Cordon(ctx context.Context, node, _, why string) (ours bool, err e
 func (k kube) checkCordons(b *box) {
 	workers := 0
 	for _, o := range k.boxes {
-		if !o.k.Ours || o.role != b.role || o.leftCordoned && o.role == upgrade.Worker {
+		// A rollout skips a held node, so it cannot take back the cordon of an interrupted removal there.
+		givenUp := o.leftCordoned || o.leaving && o.Held != ""
+		if !o.k.Ours || o.role != b.role || givenUp && o.role == upgrade.Worker {
 			continue
 		}
 		workers++

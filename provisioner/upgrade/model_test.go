@@ -74,6 +74,7 @@ type box struct {
 	args                  []string
 	fault                 fault
 	uuid, ownUUID         string
+	leaving               bool // its last cordon is that of a removal
 	leftCordoned          bool // a person has told a rollout to go on without it, in the middle of its turn
 	k                     upgrade.KubernetesNode
 	why                   string
