@@ -36,6 +36,8 @@ type Spec struct {
 	// Containers are nodes as `talosctl cluster create` makes them: without the proxy, a BMC or a VIP,
 	// and with hostname and address from outside. Otherwise the nodes are the machines of the lab's rack.
 	Containers bool
+	// TwoNetworks gives each machine a second address, which etcd advertises. The controller cannot reach it.
+	TwoNetworks bool
 	// Patch is a further config patch for all nodes.
 	Patch string
 }
@@ -88,7 +90,14 @@ func (c *Cluster) startMachines() {
 		if role == "controlplane" {
 			vip = fmt.Sprintf("vip: {ip: %s}", c.Endpoint)
 		}
-		c.lab.WriteFile(c.Name+"/"+n.Name+".patch.yaml", fmt.Sprintf(machinePatch, NIC, n.Address, router, vip, n.Name))
+		addresses, etcd := n.Address.String()+"/24", ""
+		if c.TwoNetworks {
+			addresses += fmt.Sprintf(", 10.41.0.%d/24", n.Address.As4()[3])
+		}
+		if c.TwoNetworks && role == "controlplane" {
+			etcd = "cluster: {etcd: {advertisedSubnets: [10.41.0.0/24]}}"
+		}
+		c.lab.WriteFile(c.Name+"/"+n.Name+".patch.yaml", fmt.Sprintf(machinePatch, NIC, addresses, router, vip, etcd, n.Name))
 		c.retry(fmt.Sprintf("talosctl apply-config --insecure -n %s -f %s.yaml -p @%s.patch.yaml", n.Address, role, n.Name))
 	}
 }
@@ -97,9 +106,10 @@ const machinePatch = `machine:
   network:
     interfaces:
     - interface: %s
-      addresses: [%s/24]
+      addresses: [%s]
       routes: [{network: 0.0.0.0/0, gateway: %s}]
       %s
+%s
 ---
 apiVersion: v1alpha1
 kind: HostnameConfig
