@@ -48,7 +48,7 @@ type MemberStatus struct {
 // Alarm is an alarm that an etcd member raised.
 type Alarm struct {
 	MemberID uint64
-	// Type is "NOSPACE" or "CORRUPT".
+	// Type is AlarmNoSpace or AlarmCorrupt.
 	Type string
 }
 
