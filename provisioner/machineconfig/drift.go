@@ -41,6 +41,12 @@ type Drift struct {
 	// Live has only those changes of Whole that need no reboot. It is empty if there are none, or if they
 	// make no valid config without the others.
 	Live Config
+	// Observers has the paths of the keys by what shows that they work. A key that the node ignores has none.
+	Observers map[Observer][]string
+	// Quick is true if there are keys, and none of them restarts anything, touches the network or needs a reboot.
+	Quick bool
+	// RaisesEtcdQuota is true if etcd's quota-backend-bytes grows.
+	RaisesEtcdQuota bool
 
 	compared *compared
 }
@@ -116,6 +122,9 @@ func Compare(running, wanted Config) (Drift, error) {
 		verdicts[i] = c.verdictOf(d)
 		drift.Keys = append(drift.Keys, d.key(wanted, verdicts[i]))
 	}
+	drift.Observers = pathsByObserver(drift.Keys, verdicts)
+	drift.Quick = len(verdicts) > 0 && !slices.ContainsFunc(verdicts, func(v verdict) bool { return v.slow })
+	drift.RaisesEtcdQuota = etcdQuota(c.after) > etcdQuota(c.before)
 	drift.Refusal = c.refusal(found, verdicts)
 	drift.Live, err = livePart(drift.Whole, before, after, found, verdicts)
 	return drift, err

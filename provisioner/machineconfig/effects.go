@@ -15,6 +15,12 @@ type rule struct {
 	// when limits the row to a kind of change. Of the rows for the same key, the first one that holds wins.
 	when   *condition
 	effect Effect
+	// observer is what shows a rollout that the change has worked.
+	observer Observer
+	// quick is true if the change restarts nothing, and leaves the network alone.
+	quick bool
+	// controlPlaneOnly is true if a worker ignores the keys.
+	controlPlaneOnly bool
 	// reboot is for a key that needs a reboot besides its effect.
 	reboot bool
 	// needs is what a person must do first.
@@ -72,6 +78,9 @@ type verdict struct {
 	effect Effect
 	breaks []*breakage
 	needs  string
+	// observers are those of all rows that decide, and slow is true if one of these rows is not quick.
+	observers []Observer
+	slow      bool
 	// staged is the part of the config that must wait for a reboot, or nil.
 	staged *place
 }
@@ -85,17 +94,17 @@ func (c comparison) verdictOf(d difference) verdict {
 		case above && found && r.breaks == nil, !above && !d.sets(r.place), r.when != nil && !r.when.holds(c, d):
 		case r.breaks != nil:
 			v.effect, v.breaks = EffectBreaking, append(v.breaks, r.breaks)
+			v.slow = true
 		case above:
-			found, v.needs = true, cmp.Or(v.needs, r.needs)
-			v.add(c.effectOf(r.rule), r.reboot, r.place)
+			found = true
+			v.add(c.forRole(*r.rule), r.place)
 		default:
-			v.needs = cmp.Or(v.needs, r.needs)
-			v.add(c.effectOf(r.rule), r.reboot, d.place)
+			v.add(c.forRole(*r.rule), d.place)
 		}
 	}
 	if !found {
 		// Only a reboot is certain to bring a key of a newer Talos into effect (I14).
-		v.add(EffectReboot, true, place{d.kind, d.path[:min(len(d.path), unknownDepth(d.place))]})
+		v.add(rule{effect: EffectReboot, observer: ObserveBoot}, place{d.kind, d.path[:min(len(d.path), unknownDepth(d.place))]})
 	}
 	return v
 }
@@ -111,20 +120,25 @@ func unknownDepth(p place) int {
 	return 2
 }
 
-func (c comparison) effectOf(r *rule) Effect {
-	if r.effect == EffectManifests && !c.after.ControlPlane() { // only control planes render manifests
-		return EffectNow
+// forRole returns a row as it holds for the node. Talos 1.13 and older demand a reboot even for a key that they ignore.
+func (c comparison) forRole(r rule) rule {
+	if r.controlPlaneOnly && !c.after.ControlPlane() && r.effect != EffectReboot {
+		return rule{effect: EffectNow, quick: true}
 	}
-	return r.effect
+	return r
 }
 
-func (v *verdict) add(effect Effect, reboot bool, p place) {
-	if slices.Index(byWeight, effect) > slices.Index(byWeight, v.effect) {
-		v.effect = effect
+func (v *verdict) add(r rule, p place) {
+	if slices.Index(byWeight, r.effect) > slices.Index(byWeight, v.effect) {
+		v.effect = r.effect
 	}
-	if reboot || effect == EffectReboot {
+	if r.reboot || r.effect == EffectReboot {
 		v.staged = &p
 	}
+	if r.observer != "" && !slices.Contains(v.observers, r.observer) {
+		v.observers = append(v.observers, r.observer)
+	}
+	v.needs, v.slow = cmp.Or(v.needs, r.needs), v.slow || !r.quick
 }
 
 // sets reports whether a place lies below a difference, and has a value on one of its sides.

@@ -17,6 +17,8 @@ type condition struct {
 const anotherValue = "the value changes"
 
 var (
+	anyChange    = &condition{"any change", func(comparison, difference) bool { return true }}
+	noDevice     = &condition{"all below `kernel`, `fs` or `devices.system`", func(_ comparison, d difference) bool { return !d.reachesDevice() }}
 	onlyAdded    = &condition{"only added", func(_ comparison, d difference) bool { return d.onlyAdds() }}
 	notOnlyAdded = &condition{"an item changes or is removed", func(_ comparison, d difference) bool { return !d.onlyAdds() }}
 	installMoved = &condition{"the same disk moves to the other form", func(c comparison, _ difference) bool { return c.movesInstall() }}
@@ -45,6 +47,11 @@ var (
 	nodeRenamed         = &condition{"the Node name may change", func(c comparison, _ difference) bool { return c.renames() }}
 	otherEtcdEncryption = &condition{anotherValue, func(c comparison, _ difference) bool { return c.changesEtcdEncryption() }}
 )
+
+// onControlPlane limits a condition to control planes.
+func onControlPlane(inner *condition) *condition {
+	return &condition{inner.text + " on a control plane", func(c comparison, d difference) bool { return c.after.ControlPlane() && inner.holds(c, d) }}
+}
 
 // otherValue holds if a setting has another value, wherever it stands.
 func otherValue(of func(side) string) *condition {
@@ -83,6 +90,18 @@ func (d difference) onlyAdds() bool {
 	}
 	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool {
 		return !slices.ContainsFunc(items(d.after), func(item *yaml.Node) bool { return canonical(item) == canonical(old) })
+	})
+}
+
+// reachesDevice reports whether a difference in sysfs may write to a device or its driver.
+func (d difference) reachesDevice() bool {
+	names := keysOf(find(d.before, "params"), find(d.after, "params"))
+	if len(d.path) > 0 {
+		names = []string{d.last()}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		name = strings.TrimPrefix(strings.ReplaceAll(name, "/", "."), ".")
+		return !slices.ContainsFunc([]string{"kernel.", "fs.", "devices.system."}, func(safe string) bool { return strings.HasPrefix(name, safe) })
 	})
 }
 

@@ -11,6 +11,10 @@ import (
 // EffectTables returns the table of effects as Markdown, with a section for each effect.
 func EffectTables() string {
 	var page strings.Builder
+	page.WriteString("\n## Observers\n\n| observer | what a rollout checks |\n| --- | --- |\n")
+	for _, o := range observerChecks {
+		fmt.Fprintf(&page, "| %s | %s |\n", o.observer, o.checks)
+	}
 	for _, effect := range byWeight[:len(byWeight)-1] {
 		fmt.Fprintf(&page, "\n## Effect `%s`\n\n", effect)
 		writeRules(&page, func(r rule) bool { return r.effect == effect })
@@ -31,8 +35,14 @@ func EffectTables() string {
 }
 
 func writeRules(page *strings.Builder, belongs func(rule) bool) {
-	page.WriteString("| keys | when | note | source |\n| --- | --- | --- | --- |\n")
-	for _, r := range slices.DeleteFunc(slices.Clone(effectTable), func(r rule) bool { return !belongs(r) }) {
+	rules := slices.DeleteFunc(slices.Clone(effectTable), func(r rule) bool { return !belongs(r) })
+	columns := []string{"keys", "when", "note", "source"}
+	if rules[0].breaks == nil {
+		columns = slices.Insert(columns, 2, "observer", "quick")
+	}
+	writeCells(page, columns)
+	writeCells(page, slices.Repeat([]string{"---"}, len(columns)))
+	for _, r := range rules {
 		var links []string
 		for file := range strings.FieldsSeq(r.source) {
 			if !path.IsAbs(file) {
@@ -40,6 +50,17 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 			}
 			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.14.1%s)", path.Base(file), file))
 		}
-		fmt.Fprintf(page, "| `%s` | %s | %s | %s |\n", strings.ReplaceAll(r.keys, " ", "`, `"), cmp.Or(r.when, &condition{}).text, r.note, strings.Join(links, ", "))
+		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", cmp.Or(r.when, &condition{}).text, r.note, strings.Join(links, ", ")}
+		if r.controlPlaneOnly {
+			cells[2] = strings.TrimSpace(r.note + " Workers ignore it.")
+		}
+		if r.breaks == nil {
+			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes"}[r.quick])
+		}
+		writeCells(page, cells)
 	}
+}
+
+func writeCells(page *strings.Builder, cells []string) {
+	page.WriteString("| " + strings.Join(cells, " | ") + " |\n")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -72,6 +73,17 @@ func nodeMaskSizes(s side) string {
 }
 
 func taints(s side) string { return canonical(s.first("KubeNodeConfig.taints", "machine.nodeTaints")) }
+
+// etcdQuota returns the size limit of etcd's database. For etcd, zero is the default and a negative number is no limit.
+func etcdQuota(s side) int64 {
+	const standard = 2 << 30
+	values := append([]string{""}, texts(s.first("cluster.etcd.extraArgs.quota-backend-bytes"))...)
+	quota, _ := strconv.ParseInt(values[len(values)-1], 0, 64) // etcd does not start with anything else
+	if quota < 0 {
+		return math.MaxInt64
+	}
+	return cmp.Or(quota, standard)
+}
 
 // movesInstall reports whether the same disk is named in the other form.
 func (c comparison) movesInstall() bool {

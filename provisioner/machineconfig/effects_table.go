@@ -15,75 +15,106 @@ const (
 var effectTable = slices.Concat(machineRules, networkRules, kubernetesRules, volumeRules, breakingRules)
 
 var machineRules = []rule{
-	{keys: "debug", effect: EffectNow, source: "../runtime/v1alpha2/v1alpha2_controller.go", note: "Services see it when they restart."},
-	{keys: "machine.ca machine.acceptedCAs machine.certSANs", effect: EffectNow, source: "secrets/root.go"},
-	{keys: "machine.sysctls machine.sysfs SysctlConfig SysfsConfig", effect: EffectNow, source: "runtime/kernel_param_config.go"},
-	{keys: "machine.logging", effect: EffectNow, source: "../runtime/v1alpha2/v1alpha2_controller.go"},
-	{keys: "KmsgLogConfig EventSinkConfig", effect: EffectNow, source: "runtime/kmsg_log_config.go runtime/events_sink_config.go"},
-	{keys: "OOMConfig WatchdogTimerConfig", effect: EffectNow, source: "runtime/oom.go runtime/watchdog_timer_config.go"},
-	{keys: "EtcFileConfig UdevRulesConfig", effect: EffectNow, source: "files/etc_file_config.go files/udev.go"},
-	{keys: "ExtensionServiceConfig", effect: EffectNow, source: "runtime/extension_service.go", note: "The service restarts."},
-	{keys: "ContainerConfig", effect: EffectNow, source: "containers/config.go"},
-	{keys: "PCIDriverRebindConfig", effect: EffectNow, source: "hardware/pci_driver_rebind_config.go"},
-	{keys: "TrustedRootsConfig ImageVerificationConfig", effect: EffectNow, source: "secrets/trusted_roots.go security/image_verification_config.go"},
-	{keys: "SideroLinkConfig", effect: EffectNow, source: "siderolink/config.go"},
-	{keys: "machine.registries RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, source: "cri/registries_config.go"},
-	{keys: "machine.features.imageCache ImageCacheConfig", effect: EffectNow, source: "cri/image_cache_config.go"},
-	{keys: "machine.seccompProfiles", effect: EffectNow, source: "cri/seccomp_profile.go"},
-	{keys: "CRICustomizationConfig CRIBaseRuntimeSpecConfig", effect: EffectNow, source: "cri/service.go", note: "The container runtime restarts."},
-	{keys: "machine.kernel.modules KernelModuleConfig", when: onlyAdded, effect: EffectNow, source: "runtime/kernel_module_spec.go"},
-
-	{keys: "machine.kernel.modules KernelModuleConfig", effect: EffectReboot, source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module."},
-	{keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, source: "cri/registries_config.go", note: "containerd reads credentials only when it starts."},
-	{keys: "machine.files machine.env", effect: EffectReboot, source: bootTasks},
-	{keys: "EnvironmentConfig", effect: EffectReboot, source: "runtime/environment.go", note: "A running service keeps its environment."},
+	{keys: "debug", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go", note: "Services see it when they restart."},
+	{keys: "machine.ca machine.acceptedCAs machine.certSANs", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
+	{keys: "machine.sysctls SysctlConfig", effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
+	{keys: "machine.sysfs SysfsConfig", when: noDevice, effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
 	{
-		keys: "SecurityProfileConfig", effect: EffectReboot, source: "../sandboxd/enabled.go " + bootTasks,
+		keys: "machine.sysfs SysfsConfig", effect: EffectNow, observer: ObserveKernelParams,
+		source: "runtime/kernel_param_config.go", note: "It can reset a network card or a disk.",
+	},
+	{keys: "machine.logging", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go"},
+	{keys: "KmsgLogConfig EventSinkConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "runtime/kmsg_log_config.go runtime/events_sink_config.go"},
+	{keys: "OOMConfig WatchdogTimerConfig", effect: EffectNow, observer: NotVerified, source: "runtime/oom.go runtime/watchdog_timer_config.go"},
+	{keys: "EtcFileConfig UdevRulesConfig", effect: EffectNow, observer: NotVerified, source: "files/etc_file_config.go files/udev.go"},
+	{keys: "ExtensionServiceConfig", effect: EffectNow, observer: ObserveServices, source: "runtime/extension_service.go", note: "The service restarts."},
+	{keys: "ContainerConfig", effect: EffectNow, observer: NotVerified, source: "containers/config.go"},
+	{keys: "PCIDriverRebindConfig", effect: EffectNow, observer: NotVerified, source: "hardware/pci_driver_rebind_config.go"},
+	{keys: "TrustedRootsConfig", effect: EffectNow, observer: ObservePull, source: "secrets/trusted_roots.go"},
+	{keys: "ImageVerificationConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "security/image_verification_config.go"},
+	{keys: "SideroLinkConfig", effect: EffectNow, observer: NotVerified, source: "siderolink/config.go"},
+	{keys: "machine.registries RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "cri/registries_config.go"},
+	{keys: "machine.features.imageCache ImageCacheConfig", effect: EffectNow, observer: ObservePull, source: "cri/image_cache_config.go"},
+	{keys: "machine.seccompProfiles", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
+	{
+		keys: "CRICustomizationConfig CRIBaseRuntimeSpecConfig", effect: EffectNow, observer: ObserveServices,
+		source: "cri/service.go", note: "The container runtime restarts.",
+	},
+	{keys: "machine.kernel.modules KernelModuleConfig", when: onlyAdded, effect: EffectNow, observer: NotVerified, source: "runtime/kernel_module_spec.go"},
+
+	{
+		keys: "machine.kernel.modules KernelModuleConfig", effect: EffectReboot, observer: NotVerified,
+		source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module.",
+	},
+	{
+		keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, observer: ObservePull,
+		source: "cri/registries_config.go", note: "containerd reads credentials only when it starts.",
+	},
+	{keys: "machine.files machine.env", effect: EffectReboot, observer: ObserveBoot, source: bootTasks},
+	{keys: "EnvironmentConfig", effect: EffectReboot, observer: ObserveBoot, source: "runtime/environment.go", note: "A running service keeps its environment."},
+	{
+		keys: "SecurityProfileConfig", effect: EffectReboot, observer: ObserveBoot, source: "../sandboxd/enabled.go " + bootTasks,
 		note: "Only a boot starts `sandboxd`, and a restart of the container runtime would wait for it.",
 	},
-	{keys: "machine.type machine.token", effect: EffectReboot, source: "secrets/root.go", note: refusedLive},
-	{keys: "machine.udev machine.baseRuntimeSpecOverrides", effect: EffectReboot, source: "files/udev.go cri/runtime_spec_config.go", note: refusedLive},
+	{keys: "machine.type machine.token", effect: EffectReboot, observer: ObserveBoot, source: "secrets/root.go", note: refusedLive},
 	{
-		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectReboot,
+		keys: "machine.udev machine.baseRuntimeSpecOverrides", effect: EffectReboot, observer: ObserveBoot,
+		source: "files/udev.go cri/runtime_spec_config.go", note: refusedLive,
+	},
+	{
+		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectReboot, observer: ObserveBoot,
 		source: "/pkg/machinery/config/types/v1alpha1/v1alpha1_types.go", note: refusedLive,
 	},
 
 	{
-		keys: "machine.install.extraKernelArgs", effect: EffectUpgrade, source: "/internal/pkg/install/install.go",
+		keys: "machine.install.extraKernelArgs", effect: EffectUpgrade, observer: ObservePending, quick: true, source: "/internal/pkg/install/install.go",
 		note: "Only with GRUB and the legacy upgrade API. Otherwise kernel arguments come from the schematic.",
 	},
-	{keys: "machine.install.grubUseUKICmdline machine.install.legacyBIOSSupport", effect: EffectUpgrade, source: "/cmd/installer/cmd/installer/install.go"},
 	{
-		keys: "machine.install.image UnattendedInstallConfig.installer.image", effect: EffectUpgrade, source: bootTasks + " runtime/unattended_install.go",
+		keys: "machine.install.grubUseUKICmdline machine.install.legacyBIOSSupport", effect: EffectUpgrade, observer: ObservePending, quick: true,
+		source: "/cmd/installer/cmd/installer/install.go",
+	},
+	{
+		keys:   "machine.install.image UnattendedInstallConfig.installer.image",
+		effect: EffectUpgrade, observer: ObservePending, quick: true, source: bootTasks + " runtime/unattended_install.go",
 		note: "Never counts as drift: an upgrade takes its image from the inventory.",
 	},
-	{keys: "machine.install UnattendedInstallConfig", when: installMoved, effect: EffectNow, source: "runtime/unattended_install.go"},
-	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, source: bootTasks + " runtime/unattended_install.go"},
+	{keys: "machine.install UnattendedInstallConfig", when: installMoved, effect: EffectNow, observer: NotVerified, quick: true, source: "runtime/unattended_install.go"},
+	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, observer: ObservePending, quick: true, source: bootTasks + " runtime/unattended_install.go"},
 }
 
 var networkRules = []rule{
 	{
-		keys: "machine.network LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig", effect: EffectNow,
+		keys:   "machine.network LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig",
+		effect: EffectNow, observer: ObserveAddresses,
 		source: "network/link_config.go network/address_config.go network/route_config.go",
 	},
-	{keys: "LinkAliasConfig EthernetConfig", effect: EffectNow, source: "network/link_alias_config.go network/ethernet_config.go"},
-	{keys: "DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig", effect: EffectNow, source: "network/operator_config.go network/operator_vip_config.go"},
+	{keys: "LinkAliasConfig EthernetConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/link_alias_config.go network/ethernet_config.go"},
 	{
-		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow,
+		keys: "DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig", effect: EffectNow, observer: ObserveAddresses,
+		source: "network/operator_config.go network/operator_vip_config.go",
+	},
+	{
+		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow, observer: NotVerified,
 		source: "network/route_config.go network/routing_rule_config.go network/bgp_instance_config.go",
 	},
-	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, source: "network/nftables_chain_config.go"},
-	{keys: "HostnameConfig", effect: EffectNow, source: "network/hostname_config.go"},
+	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, source: "network/nftables_chain_config.go"},
+	{keys: "HostnameConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/hostname_config.go"},
 	{
-		keys: "machine.features.hostDNS ResolverConfig StaticHostConfig", effect: EffectNow,
+		keys: "machine.network.nameservers machine.network.searchDomains machine.network.disableSearchDomain machine.network.extraHostEntries " +
+			"machine.features.hostDNS ResolverConfig StaticHostConfig",
+		effect: EffectNow, observer: ObserveResolver,
 		source: "network/hostdns_config.go network/resolver_config.go network/static_host.go",
 	},
-	{keys: "machine.features.nodeAddressSortAlgorithm", effect: EffectNow, source: "network/node_address_sort_algorithm.go"},
-	{keys: "machine.time TimeSyncConfig", effect: EffectNow, source: "network/timeserver_config.go time/sync.go"},
-	{keys: "TCPProbeConfig HTTPProbeConfig", effect: EffectNow, source: "network/probe_config.go"},
-	{keys: "KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, source: "kubespan/config.go"},
-	{keys: "cluster.id cluster.secret cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, source: "cluster/config.go"},
-	{keys: "machine.features.stableHostname", effect: EffectReboot, source: "network/hostname_config.go", note: refusedLive},
+	{keys: "machine.features.nodeAddressSortAlgorithm", effect: EffectNow, observer: ObserveAddresses, source: "network/node_address_sort_algorithm.go"},
+	{keys: "machine.time TimeSyncConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "network/timeserver_config.go time/sync.go"},
+	{keys: "TCPProbeConfig HTTPProbeConfig", effect: EffectNow, observer: NotVerified, source: "network/probe_config.go"},
+	{keys: "machine.network.kubespan KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, source: "kubespan/config.go"},
+	{
+		keys: "cluster.id cluster.secret cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, observer: NotVerified,
+		source: "cluster/config.go",
+	},
+	{keys: "machine.features.stableHostname", effect: EffectReboot, observer: ObserveBoot, source: "network/hostname_config.go", note: refusedLive},
 }
 
 const (
@@ -93,44 +124,82 @@ const (
 )
 
 var kubernetesRules = []rule{
-	{keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, source: "k8s/kubelet_config.go", note: "The kubelet restarts."},
-	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, source: "k8s/static_pod_config.go"},
 	{
-		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints, effect: EffectNow, needs: "kubectl taint", source: "k8s/kubelet_spec.go k8s/node_apply.go",
+		keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, observer: ObserveKubelet,
+		source: "k8s/kubelet_config.go", note: "The kubelet restarts.",
+	},
+	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, observer: ObserveStaticPods, source: "k8s/static_pod_config.go"},
+	{
+		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints,
+		effect: EffectNow, observer: ObserveNodeObject, quick: true, needs: "kubectl taint", source: "k8s/kubelet_spec.go k8s/node_apply.go",
 		note: "A worker may not change its taints (NodeRestriction), so try mode fails unless `kubectl taint` has made the change.",
 	},
 	{
-		keys: "machine.nodeLabels machine.nodeAnnotations machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig", effect: EffectNow,
+		keys:   "machine.nodeLabels machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig",
+		effect: EffectNow, observer: ObserveNodeObject, quick: true,
 		source: "k8s/node_apply.go",
 	},
+	{keys: "machine.nodeAnnotations KubeNodeConfig.annotations", effect: EffectNow, observer: NotVerified, quick: true, source: "k8s/node_apply.go"},
 	{
-		keys: "machine.controlPlane cluster.apiServer cluster.controllerManager cluster.scheduler cluster.externalCloudProvider KubeAPIServerConfig KubeControllerManagerConfig " +
+		keys:   "KubeNodeConfig.nodeIP KubeNodeConfig.registerWithFQDN KubeNodeConfig.skipNodeRegistration cluster.externalCloudProvider",
+		effect: EffectNow, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts.",
+	},
+	{
+		keys: "machine.controlPlane cluster.apiServer cluster.controllerManager cluster.scheduler KubeAPIServerConfig KubeControllerManagerConfig " +
 			"KubeSchedulerConfig KubeAdmissionControlConfig KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig",
-		effect: EffectNow, source: "k8s/control_plane.go", note: "The static pod restarts.",
+		effect: EffectNow, observer: ObserveStaticPods, controlPlaneOnly: true, source: "k8s/control_plane.go", note: "The static pod restarts.",
 	},
 	{
-		keys: "cluster.controlPlane cluster.clusterName cluster.network cluster.token cluster.ca cluster.acceptedCAs cluster.aggregatorCA cluster.serviceAccount " +
-			"cluster.aescbcEncryptionSecret cluster.secretboxEncryptionSecret KubeClusterConfig KubeNetworkConfig KubeAPIServerCAConfig KubeAggregatorCAConfig " +
-			"KubeServiceAccountConfig KubeEtcdEncryptionConfig",
-		effect: EffectNow, source: "secrets/root.go",
+		keys:   "cluster.controlPlane cluster.network cluster.token cluster.ca cluster.acceptedCAs KubeClusterConfig KubeNetworkConfig KubeAPIServerCAConfig",
+		effect: EffectNow, observer: ObserveKubelet, source: "secrets/root.go secrets/kubelet.go",
 	},
-	{keys: "cluster.adminKubeconfig", effect: EffectNow, source: "/pkg/kubeconfig/generate.go"},
-	{keys: "machine.features.kubernetesTalosAPIAccess KubeTalosAPIAccessConfig", effect: EffectNow, source: "kubeaccess/config.go"},
-	{keys: "cluster.etcd", effect: EffectReboot, source: "etcd/config.go ../system/services/etcd.go", note: "Talos does not restart etcd."},
+	{
+		keys: "cluster.aggregatorCA cluster.serviceAccount cluster.aescbcEncryptionSecret cluster.secretboxEncryptionSecret " +
+			"KubeAggregatorCAConfig KubeServiceAccountConfig KubeEtcdEncryptionConfig",
+		effect: EffectNow, observer: ObserveStaticPods, controlPlaneOnly: true, source: "secrets/root.go",
+	},
+	{keys: "cluster.clusterName KubeClusterConfig.clusterName", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
+	{
+		keys: "cluster.apiServer.certSANs KubeAPIServerConfig.certExtraSANs", effect: EffectNow, observer: NotVerified, controlPlaneOnly: true,
+		source: "secrets/kubernetes_cert_sans.go",
+	},
+	{keys: "cluster.adminKubeconfig", effect: EffectNow, observer: NotVerified, quick: true, controlPlaneOnly: true, source: "/pkg/kubeconfig/generate.go"},
+	{
+		keys: "machine.features.kubernetesTalosAPIAccess KubeTalosAPIAccessConfig", effect: EffectNow, observer: NotVerified, controlPlaneOnly: true,
+		source: "kubeaccess/config.go",
+	},
+	{
+		keys: "cluster.etcd", effect: EffectReboot, observer: ObserveBoot, controlPlaneOnly: true,
+		source: "etcd/config.go ../system/services/etcd.go", note: "Talos does not restart etcd.",
+	},
 
 	{
-		keys: "cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig", effect: EffectManifests,
+		keys:   "cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig",
+		effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
 		source: renderedManifests,
 	},
-	{keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, source: renderedManifests},
 	{
-		keys: "machine.features.kubePrism KubePrismConfig", effect: EffectManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
+		keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
+		source: renderedManifests,
+	},
+	{
+		keys: "machine.features.kubePrism KubePrismConfig", when: onControlPlane(anyChange),
+		effect: EffectManifests, observer: ObserveManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
 		note: "KubePrism changes immediately, but the kube-proxy and Flannel manifests contain its port.",
 	},
-	{keys: podSubnetKeys, when: appended(podSubnets), effect: EffectManifests, source: renderedManifests, note: "An existing Node keeps its pod CIDRs."},
-	{keys: serviceSubnetKeys, when: appended(serviceSubnets), effect: EffectManifests, source: renderedManifests},
 	{
-		keys: "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeNetworkConfig.nodeCIDRMaskSizeIPv6", when: otherValue(nodeMaskSizes), effect: EffectReinstall,
+		keys: "machine.features.kubePrism KubePrismConfig", effect: EffectNow, observer: ObserveKubelet,
+		source: "k8s/kubeprism_config.go secrets/kubelet.go", note: "The kubelet restarts.",
+	},
+	{
+		keys: podSubnetKeys, when: onControlPlane(appended(podSubnets)), effect: EffectManifests, observer: ObserveManifests,
+		source: renderedManifests, note: "An existing Node keeps its pod CIDRs.",
+	},
+	{keys: serviceSubnetKeys, when: onControlPlane(appended(serviceSubnets)), effect: EffectManifests, observer: ObserveManifests, source: renderedManifests},
+	{
+		keys: "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeNetworkConfig.nodeCIDRMaskSizeIPv6", when: otherValue(nodeMaskSizes),
+		effect: EffectReinstall, observer: ObservePending,
 		source: "k8s/control_plane.go", note: "An existing Node keeps its pod CIDRs.",
 	},
 }
@@ -144,49 +213,60 @@ const (
 )
 
 var volumeRules = []rule{
-	{keys: "UserVolumeConfig RawVolumeConfig SwapVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", effect: EffectNow, source: userVolumes + " block/mount.go"},
-	{keys: "VolumeConfig FilesystemTrimConfig FilesystemScrubConfig", effect: EffectNow, source: "block/volume_config.go block/volume_manager.go"},
-	{keys: "ZswapConfig", effect: EffectNow, source: "block/zswap_config.go"},
 	{
-		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", when: documentRemoved, effect: EffectReinstall,
+		keys: "UserVolumeConfig RawVolumeConfig SwapVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", effect: EffectNow, observer: ObserveVolumes,
+		source: userVolumes + " block/mount.go",
+	},
+	{keys: "VolumeConfig FilesystemTrimConfig FilesystemScrubConfig", effect: EffectNow, observer: ObserveVolumes, source: "block/volume_config.go block/volume_manager.go"},
+	{keys: "ZswapConfig", effect: EffectNow, observer: NotVerified, source: "block/zswap_config.go"},
+	{
+		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", when: documentRemoved, effect: EffectReinstall, observer: ObservePending, quick: true,
 		source: "storage/lvm_volume_group_reconcile.go storage/md_array_reconcile.go", note: "It stays until it is wiped.",
 	},
 	{
-		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", effect: EffectNow,
+		keys: "LVMVolumeGroupConfig LVMLogicalVolumeConfig RAIDArrayConfig", effect: EffectNow, observer: NotVerified,
 		source: "storage/lvm_logical_volume_reconcile.go storage/md_array_reconcile.go", note: "Talos creates and grows them, and never shrinks one.",
 	},
 	{
 		keys: "LVMLogicalVolumeConfig.type LVMLogicalVolumeConfig.mirrors LVMLogicalVolumeConfig.stripes RAIDArrayConfig.level RAIDArrayConfig.metadata", when: volumeExists,
-		effect: EffectReinstall, source: "storage/lvm_logical_volume_reconcile.go storage/md_array_reconcile.go",
+		effect: EffectReinstall, observer: ObservePending, quick: true, source: "storage/lvm_logical_volume_reconcile.go storage/md_array_reconcile.go",
 	},
 
-	{keys: "machine.disks machine.features.diskQuotaSupport", effect: EffectReboot, source: "block/user_disk_config.go block/mount.go", note: refusedLive},
-	{keys: "machine.systemDiskEncryption", effect: EffectReboot, source: encryptVolume, note: "Talos syncs the keys when it opens the volume."},
 	{
-		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: volumeExists, effect: EffectReboot,
+		keys: "machine.disks machine.features.diskQuotaSupport", effect: EffectReboot, observer: ObserveBoot,
+		source: "block/user_disk_config.go block/mount.go", note: refusedLive,
+	},
+	{keys: "machine.systemDiskEncryption", effect: EffectReboot, observer: ObserveBoot, source: encryptVolume, note: "Talos syncs the keys when it opens the volume."},
+	{
+		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: volumeExists,
+		effect: EffectReboot, observer: ObserveBoot,
 		source: encryptVolume, note: "Talos syncs the keys when it opens the volume.",
 	},
 	{
 		keys: "VolumeConfig.mount UserVolumeConfig.filesystem.projectQuotaSupport ExistingVolumeConfig.discovery ExternalVolumeConfig.filesystemType ExternalVolumeConfig.mount.virtiofs",
-		when: volumeExists, effect: EffectReboot, source: locateVolume, note: "Talos reads it when it locates the volume.",
+		when: volumeExists, effect: EffectReboot, observer: ObserveBoot, source: locateVolume, note: "Talos reads it when it locates the volume.",
 	},
 
 	{
-		keys: "VolumeConfig.provisioning UserVolumeConfig.provisioning RawVolumeConfig.provisioning SwapVolumeConfig.provisioning", when: volumeExists, effect: EffectReinstall,
+		keys: "VolumeConfig.provisioning UserVolumeConfig.provisioning RawVolumeConfig.provisioning SwapVolumeConfig.provisioning", when: volumeExists,
+		effect: EffectReinstall, observer: ObservePending, quick: true,
 		source: locateVolume + " block/internal/volumes/grow.go", note: sizeNote,
 	},
-	{keys: "VolumeConfig.filesystem UserVolumeConfig.filesystem.xfs", when: volumeExists, effect: EffectReinstall, source: formatVolume},
+	{
+		keys: "VolumeConfig.filesystem UserVolumeConfig.filesystem.xfs", when: volumeExists, effect: EffectReinstall, observer: ObservePending, quick: true,
+		source: formatVolume,
+	},
 	{
 		keys: "VolumeConfig.encryption.cipher VolumeConfig.encryption.keySize VolumeConfig.encryption.blockSize " +
 			"UserVolumeConfig.encryption.cipher UserVolumeConfig.encryption.keySize UserVolumeConfig.encryption.blockSize " +
 			"RawVolumeConfig.encryption.cipher RawVolumeConfig.encryption.keySize RawVolumeConfig.encryption.blockSize " +
 			"SwapVolumeConfig.encryption.cipher SwapVolumeConfig.encryption.keySize SwapVolumeConfig.encryption.blockSize",
-		when: volumeExists, effect: EffectReinstall, source: encryptVolume,
+		when: volumeExists, effect: EffectReinstall, observer: ObservePending, quick: true, source: encryptVolume,
 	},
 	{
 		keys: "machine.systemDiskEncryption.state.cipher machine.systemDiskEncryption.state.keySize machine.systemDiskEncryption.state.blockSize " +
 			"machine.systemDiskEncryption.ephemeral.cipher machine.systemDiskEncryption.ephemeral.keySize machine.systemDiskEncryption.ephemeral.blockSize",
-		effect: EffectReinstall, reboot: true, source: encryptVolume, note: refusedLive,
+		effect: EffectReinstall, observer: ObservePending, reboot: true, source: encryptVolume, note: refusedLive,
 	},
 }
 

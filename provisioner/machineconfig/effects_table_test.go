@@ -116,6 +116,22 @@ func TestEveryRowOfEffectsNamesFieldsAndASource(t *testing.T) {
 	}
 }
 
+func TestEveryRowOfEffectsHasAnObserver(t *testing.T) {
+	t.Parallel()
+	for _, r := range effectTable {
+		known := slices.ContainsFunc(observerChecks, func(o observerCheck) bool { return o.observer == r.observer })
+		if known != (r.breaks == nil) {
+			t.Errorf("the row of %s has the observer %q: name what a rollout checks for it, or NotVerified", r.keys, r.observer)
+		}
+		if r.quick && (r.reboot || r.effect == EffectReboot) {
+			t.Errorf("the row of %s is quick, but needs a reboot", r.keys)
+		}
+		if r.effect == EffectManifests && !r.controlPlaneOnly && (r.when == nil || !strings.HasSuffix(r.when.text, "on a control plane")) {
+			t.Errorf("the row of %s holds for workers, which render no manifests", r.keys)
+		}
+	}
+}
+
 // isPEMPart is true for the keys of a certificate in v1alpha1, whose type has its own encoding.
 func isPEMPart(p place) bool {
 	return p.kind == mainKind && slices.Contains([]string{"crt", "key"}, p.path[len(p.path)-1])

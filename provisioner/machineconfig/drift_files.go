@@ -1,0 +1,32 @@
+package machineconfig
+
+import (
+	"slices"
+
+	"gopkg.in/yaml.v3"
+)
+
+// RequiredFiles returns the files that must exist on the node, or its next boot fails: those that a new entry of
+// machine.files overwrites or appends to, and that no earlier entry creates. The key is the entry's number, from 1.
+// A path may come from a confidential source.
+func (d Drift) RequiredFiles() map[int]string {
+	if d.compared == nil {
+		return nil
+	}
+	i := slices.IndexFunc(d.compared.found, func(found difference) bool { return at(mainKind, "machine.files").contains(found.place) })
+	if i < 0 {
+		return nil
+	}
+	files, required := d.compared.found[i], map[int]string{}
+	created := map[string]bool{}
+	for n, entry := range items(files.after) {
+		name, op := scalar(entry, "path"), scalar(entry, "op")
+		running := slices.ContainsFunc(items(files.before), func(old *yaml.Node) bool { return canonical(old) == canonical(entry) })
+		if op == "create" {
+			created[name] = true
+		} else if !running && !created[name] {
+			required[n+1] = name
+		}
+	}
+	return required
+}
