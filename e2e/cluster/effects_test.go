@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 	"github.com/talos-provision/provision/provisioner/health"
@@ -37,7 +38,8 @@ func runSteps(t *testing.T, spec taloslab.Spec, steps ...step) {
 func TestI21KeysTakeEffectOnRealTalosWhenTheTableSays(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, effectNow, effectAfterReboot, effectWithManifests, effectPending, effectBreaking)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, effectNow, effectAfterReboot, effectWithManifests, effectPending,
+		effectAtRegistration, effectBreaking)
 }
 
 // shell returns the standard output of a line that must succeed.
@@ -150,6 +152,52 @@ func effectPending(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		if len(diff.Keys) > 0 || worker.Boots() != boots || !slices.ContainsFunc(diff.Pending, func(k machineconfig.Pending) bool { return k.Effect == effect }) {
 			t.Errorf("the config must be stored without a reboot, with a key that is pending for %q: %+v", effect, diff)
 		}
+	}
+}
+
+func effectAtRegistration(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+	t.Helper()
+	worker := c.Nodes[1]
+	l.WriteFile("configs/prod/worker/54-registration.yaml", "machine: {kubelet: {extraArgs: {node-labels: example.com/tier=gold}, "+
+		"extraConfig: {registerWithTaints: [{key: example.com/dedicated, value: storage, effect: PreferNoSchedule}]}}}\n")
+	wantEffect(t, l, worker, "machine.kubelet.extraArgs.node-labels", machineconfig.EffectRegistration)
+	wantEffect(t, l, worker, "machine.kubelet.extraConfig.registerWithTaints", machineconfig.EffectRegistration)
+	commands := func() (all []string) {
+		for _, k := range diffOf(t, l, worker).Pending {
+			if k.Effect == machineconfig.EffectRegistration {
+				all = append(all, strings.Trim(k.Needs, "`"))
+			}
+		}
+		return all
+	}
+	enter(l, applyConfigs)
+	printed := commands()
+	if len(printed) != 2 {
+		t.Fatalf("the restarted kubelet must leave its Node alone, so both keys must be pending: %q", printed)
+	}
+	for _, command := range printed {
+		runKubectl(t, l, c, command)
+	}
+	if left := commands(); len(left) > 0 {
+		t.Errorf("still pending after %q: %q", printed, left)
+	}
+}
+
+// runKubectl does through the API what `kubectl label` or `kubectl taint` does with one argument, because the lab has no kubectl.
+func runKubectl(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster, command string) {
+	t.Helper()
+	var verb, node, mark string
+	if _, err := fmt.Sscanf(command, "kubectl %s node %s --overwrite %s", &verb, &node, &mark); err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+	mark, effect, _ := strings.Cut(mark, ":")
+	key, value, _ := strings.Cut(mark, "=")
+	patch := map[string]string{
+		"label": fmt.Sprintf(`{"metadata": {"labels": {%q: %q}}}`, key, value),
+		"taint": fmt.Sprintf(`{"spec": {"taints": [{"key": %q, "value": %q, "effect": %q}]}}`, key, value, effect),
+	}[verb]
+	if err := l.Kubernetes(c.Kubeconfig).Patch(types.MergePatchType).Resource("nodes").Name(node).Body([]byte(patch)).Do(t.Context()).Error(); err != nil {
+		t.Fatalf("%s: %v", command, err)
 	}
 }
 

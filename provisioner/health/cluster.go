@@ -74,13 +74,6 @@ func (r *Cluster) SetMachines(known *machines.Known) { r.observer.Known = known 
 func (r *Cluster) SetPending(book pending.Book) { r.pending = book }
 
 // pendingOf returns the pending keys of a node that runs a config.
-func (r *Cluster) pendingOf(n member, active machineconfig.Config) []machineconfig.Pending {
-	if active.Data() == nil {
-		return nil
-	}
-	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: active})
-}
-
 // observe finds the nodes, and leaves out those that are no members.
 func (r *Cluster) observe(ctx context.Context) error {
 	targets := make([]observation.Target, 0, len(r.nodes))

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -64,7 +65,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			found, err := r.drift(ctx, n)
 			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending = r.pendingOf(n, found.Active)
+			d.Pending = r.pendingOf(n, found)
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}
@@ -90,4 +91,11 @@ func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
 		return drift.Node{}, errors.New(m.Conflict)
 	}
 	return drift.Of(ctx, reader, n.address(), n.Node, n.config)
+}
+
+func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending {
+	if found.Active.Data() == nil {
+		return nil
+	}
+	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Drift: found.Drift})
 }

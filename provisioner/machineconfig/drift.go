@@ -78,6 +78,7 @@ func Describe(keys []Key) []string {
 }
 
 var effectRemarks = map[Effect]string{
+	EffectPods: "only for new pods", EffectRegistration: "only when the Node registers",
 	EffectManifests: "applied with the manifests", EffectUpgrade: "takes effect at the next upgrade", EffectReinstall: "needs a reinstall", EffectBreaking: "breaking: ",
 }
 

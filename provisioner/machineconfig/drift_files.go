@@ -1,10 +1,6 @@
 package machineconfig
 
-import (
-	"slices"
-
-	"gopkg.in/yaml.v3"
-)
+import "slices"
 
 // RequiredFiles returns the files that must exist on the node, or its next boot fails: those that a new entry of
 // machine.files overwrites or appends to, and that no earlier entry creates. The key is the entry's number, from 1.
@@ -21,10 +17,9 @@ func (d Drift) RequiredFiles() map[int]string {
 	created := map[string]bool{}
 	for n, entry := range items(files.after) {
 		name, op := scalar(entry, "path"), scalar(entry, "op")
-		running := slices.ContainsFunc(items(files.before), func(old *yaml.Node) bool { return canonical(old) == canonical(entry) })
 		if op == "create" {
 			created[name] = true
-		} else if !running && !created[name] {
+		} else if !hasItem(files.before, entry) && !created[name] {
 			required[n+1] = name
 		}
 	}

@@ -62,7 +62,7 @@ func placeOf(key string) place {
 }
 
 // byWeight orders the effects. A document that comes or goes as a whole has the heaviest one of its keys.
-var byWeight = []Effect{EffectNow, EffectReboot, EffectManifests, EffectUpgrade, EffectReinstall, EffectBreaking}
+var byWeight = []Effect{EffectNow, EffectPods, EffectReboot, EffectRegistration, EffectManifests, EffectUpgrade, EffectReinstall, EffectBreaking}
 
 // comparison is the two configs that conditions look at.
 type comparison struct{ before, after side }

@@ -28,11 +28,16 @@ var (
 	breaksDomain     = &breakage{name: "dns-domain", harm: "running pods and their certificates keep the old cluster domain", rendered: true}
 	breaksHostname   = &breakage{name: BreaksHostname, harm: "the kubelet registers a new Node, and pods and local volumes stay bound to the old one"}
 	breaksVolumes    = &breakage{name: "volumes", harm: "a volume is unmounted or fails, and workloads lose access to its data"}
+	breaksKubePrism  = &breakage{name: "kubeprism", harm: "kube-proxy, the CNI and other pods that use KubePrism lose the Kubernetes API at its old port", rendered: true}
+	breaksHostDNS    = &breakage{name: "host-dns", harm: "running CoreDNS pods lose their upstream, and resolve no external names until they are recreated"}
 	breaksRole       = &breakage{name: "role", harm: "a control plane cannot become a worker in place, nor the reverse", forbidden: true}
 	breaksSecrets    = &breakage{name: "secrets", harm: "the node would leave its cluster, or lose access to the cluster's data", forbidden: true}
 	breaksEncryption = &breakage{name: "encryption", harm: "Talos could not open the system volume", forbidden: true}
 
-	breakages = []*breakage{breaksEndpoint, breaksIssuer, breaksSubnets, breaksDomain, breaksHostname, breaksVolumes, breaksRole, breaksSecrets, breaksEncryption}
+	breakages = []*breakage{
+		breaksEndpoint, breaksIssuer, breaksSubnets, breaksDomain, breaksHostname, breaksVolumes, breaksKubePrism, breaksHostDNS,
+		breaksRole, breaksSecrets, breaksEncryption,
+	}
 )
 
 // breakageNames returns the names of the breakages that match, in a fixed order.

@@ -19,10 +19,18 @@ const anotherValue = "the value changes"
 var (
 	anyChange    = &condition{"any change", func(comparison, difference) bool { return true }}
 	noDevice     = &condition{"all below `kernel`, `fs` or `devices.system`", func(_ comparison, d difference) bool { return !d.reachesDevice() }}
-	onlyAdded    = &condition{"only added", func(_ comparison, d difference) bool { return d.onlyAdds() }}
 	notOnlyAdded = &condition{"an item changes or is removed", func(_ comparison, d difference) bool { return !d.onlyAdds() }}
 	installMoved = &condition{"the same disk moves to the other form", func(c comparison, _ difference) bool { return c.movesInstall() }}
 	otherRole    = &condition{anotherValue, func(c comparison, _ difference) bool { return c.before.ControlPlane() != c.after.ControlPlane() }}
+
+	addedWithoutParameters = &condition{"only added, without parameters", func(_ comparison, d difference) bool {
+		return d.onlyAdds() && !slices.ContainsFunc(d.addedItems(), func(module *yaml.Node) bool { return len(items(find(module, "parameters"))) > 0 })
+	}}
+	otherPodResolver = &condition{"the `resolv.conf` of pods changes", otherValue(podResolver).holds}
+	hostDNSClosed    = &condition{"it is disabled", func(c comparison, _ difference) bool { return c.before.forwardsDNS() && !c.after.forwardsDNS() }}
+	kubePrismClosed  = &condition{"it is disabled, or its port changes", func(c comparison, _ difference) bool {
+		return kubePrismPort(c.before) != "" && kubePrismPort(c.before) != kubePrismPort(c.after)
+	}}
 
 	otherWorkerTaints = &condition{"the value changes on a worker", func(c comparison, _ difference) bool {
 		return !c.after.ControlPlane() && taints(c.before) != taints(c.after)
@@ -58,6 +66,11 @@ func otherValue(of func(side) string) *condition {
 	return &condition{anotherValue, func(c comparison, _ difference) bool { return of(c.before) != of(c.after) }}
 }
 
+// otherMarks holds if the kubelet would register with other labels or taints.
+func otherMarks(of func(tree) []Mark) *condition {
+	return &condition{anotherValue, func(c comparison, _ difference) bool { return !slices.Equal(of(c.before.tree), of(c.after.tree)) }}
+}
+
 // otherInVolume holds if a key of an existing volume has another value.
 func otherInVolume(standard string, path ...string) *condition {
 	return &condition{anotherValue, func(c comparison, d difference) bool {
@@ -88,9 +101,19 @@ func (d difference) onlyAdds() bool {
 	if d.kind != mainKind {
 		return len(d.path) == 0 && d.before == nil
 	}
-	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool {
-		return !slices.ContainsFunc(items(d.after), func(item *yaml.Node) bool { return canonical(item) == canonical(old) })
-	})
+	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool { return !hasItem(d.after, old) })
+}
+
+// addedItems returns the new items of a list, or the new document.
+func (d difference) addedItems() []*yaml.Node {
+	if d.kind != mainKind {
+		return []*yaml.Node{d.after}
+	}
+	return slices.DeleteFunc(slices.Clone(items(d.after)), func(item *yaml.Node) bool { return hasItem(d.before, item) })
+}
+
+func hasItem(list, item *yaml.Node) bool {
+	return slices.ContainsFunc(items(list), func(other *yaml.Node) bool { return canonical(other) == canonical(item) })
 }
 
 // reachesDevice reports whether a difference in sysfs may write to a device or its driver.

@@ -74,6 +74,52 @@ func nodeMaskSizes(s side) string {
 
 func taints(s side) string { return canonical(s.first("KubeNodeConfig.taints", "machine.nodeTaints")) }
 
+func clusterDNS(s side) string { return canonical(s.first(strings.Fields(clusterDNSKeys)...)) }
+
+func seccompDefault(s side) string {
+	return strconv.FormatBool(slices.ContainsFunc(strings.Fields(seccompDefaultKeys), func(key string) bool { return isTrue(scalar(s.first(key))) }))
+}
+
+// forwardsDNS reports whether pods get the node's DNS cache as their upstream.
+func (t tree) forwardsDNS() bool {
+	return isTrue(scalar(t.first(strings.Fields(hostDNSForwardKeys)...)))
+}
+
+// podResolver describes what the config puts into the resolv.conf from which the kubelet makes that of a pod.
+func podResolver(s side) string {
+	servers := []string{"host"}
+	if !s.forwardsDNS() {
+		servers = nil
+		for _, server := range items(s.first("ResolverConfig.nameservers", "machine.network.nameservers")) {
+			servers = append(servers, cmp.Or(scalar(server, "address"), scalar(server)))
+		}
+	}
+	return fmt.Sprint(servers, texts(s.first("ResolverConfig.searchDomains.domains", "machine.network.searchDomains")))
+}
+
+// kubePrismPort is empty if KubePrism is disabled.
+func kubePrismPort(s side) string {
+	if s.first("KubePrismConfig") == nil && !isTrue(scalar(s.first("machine.features.kubePrism.enabled"))) {
+		return ""
+	}
+	return numberOr(s.first("KubePrismConfig.port", "machine.features.kubePrism.port"), constants.DefaultKubePrismPort)
+}
+
+// kubeSpanMTU is empty if KubeSpan is disabled.
+func kubeSpanMTU(s side) string {
+	kubeSpan := s.first("KubeSpanConfig", "machine.network.kubespan")
+	if !isTrue(scalar(kubeSpan, "enabled")) {
+		return ""
+	}
+	return numberOr(find(kubeSpan, "mtu"), constants.KubeSpanLinkMTU)
+}
+
+// numberOr returns a number, or its default if it is absent or zero.
+func numberOr(node *yaml.Node, standard int64) string {
+	number, _ := strconv.ParseInt(scalar(node), 0, 64) // Talos refuses anything else
+	return strconv.FormatInt(cmp.Or(number, standard), 10)
+}
+
 // etcdQuota returns the size limit of etcd's database. For etcd, zero is the default and a negative number is no limit.
 func etcdQuota(s side) int64 {
 	const standard = 2 << 30

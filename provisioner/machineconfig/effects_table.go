@@ -30,25 +30,38 @@ var machineRules = []rule{
 	{keys: "ExtensionServiceConfig", effect: EffectNow, observer: ObserveServices, source: "runtime/extension_service.go", note: "The service restarts."},
 	{keys: "ContainerConfig", effect: EffectNow, observer: NotVerified, source: "containers/config.go"},
 	{keys: "PCIDriverRebindConfig", effect: EffectNow, observer: NotVerified, source: "hardware/pci_driver_rebind_config.go"},
-	{keys: "TrustedRootsConfig", effect: EffectNow, observer: ObservePull, source: "secrets/trusted_roots.go"},
 	{keys: "ImageVerificationConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "security/image_verification_config.go"},
 	{keys: "SideroLinkConfig", effect: EffectNow, observer: NotVerified, source: "siderolink/config.go"},
 	{keys: "machine.registries RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "cri/registries_config.go"},
 	{keys: "machine.features.imageCache ImageCacheConfig", effect: EffectNow, observer: ObservePull, source: "cri/image_cache_config.go"},
-	{keys: "machine.seccompProfiles", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
 	{
-		keys: "CRICustomizationConfig CRIBaseRuntimeSpecConfig", effect: EffectNow, observer: ObserveServices,
-		source: "cri/service.go", note: "The container runtime restarts.",
+		keys: "machine.seccompProfiles",
+		when: notOnlyAdded, effect: EffectPods, observer: NotVerified, quick: true,
+		source: "cri/seccomp_profile.go", note: "A running container keeps its filter.",
 	},
-	{keys: "machine.kernel.modules KernelModuleConfig", when: onlyAdded, effect: EffectNow, observer: NotVerified, source: "runtime/kernel_module_spec.go"},
+	{keys: "machine.seccompProfiles", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
+	{keys: "CRICustomizationConfig", effect: EffectNow, observer: ObserveServices, source: "cri/service.go", note: "The container runtime restarts."},
+	{
+		keys:   "CRIBaseRuntimeSpecConfig",
+		effect: EffectPods, observer: ObserveServices,
+		source: "cri/service.go",
+		note:   "The container runtime restarts, but running containers keep their spec.",
+	},
+	{keys: "machine.kernel.modules KernelModuleConfig", when: addedWithoutParameters, effect: EffectNow, observer: NotVerified, source: "runtime/kernel_module_spec.go"},
 
 	{
 		keys: "machine.kernel.modules KernelModuleConfig", effect: EffectReboot, observer: NotVerified,
-		source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module.",
+		source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module, and ignores the parameters of one that is already loaded.",
 	},
 	{
 		keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, observer: ObservePull,
 		source: "cri/registries_config.go", note: "containerd reads credentials only when it starts.",
+	},
+	{
+		keys:   "TrustedRootsConfig",
+		effect: EffectReboot, observer: ObservePull,
+		source: "secrets/trusted_roots.go cri/service.go",
+		note:   "containerd reads the roots only when it starts. Apply them before a registry mirror that needs them.",
 	},
 	{keys: "machine.files machine.env", effect: EffectReboot, observer: ObserveBoot, source: bootTasks},
 	{keys: "EnvironmentConfig", effect: EffectReboot, observer: ObserveBoot, source: "runtime/environment.go", note: "A running service keeps its environment."},
@@ -101,6 +114,13 @@ var networkRules = []rule{
 	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, source: "network/nftables_chain_config.go"},
 	{keys: "HostnameConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/hostname_config.go"},
 	{
+		keys: "machine.network.nameservers machine.network.searchDomains machine.features.hostDNS.forwardKubeDNSToHost " +
+			"ResolverConfig.nameservers ResolverConfig.searchDomains.domains ResolverConfig.hostDNS.forwardKubeDNSToHost",
+		when: otherPodResolver, effect: EffectPods, observer: ObserveResolver,
+		source: "network/etcfile.go k8s/kubelet_spec.go",
+		note:   "The node uses it at once. Running pods, such as CoreDNS, keep their `resolv.conf`.",
+	},
+	{
 		keys: "machine.network.nameservers machine.network.searchDomains machine.network.disableSearchDomain machine.network.extraHostEntries " +
 			"machine.features.hostDNS ResolverConfig StaticHostConfig",
 		effect: EffectNow, observer: ObserveResolver,
@@ -109,6 +129,12 @@ var networkRules = []rule{
 	{keys: "machine.features.nodeAddressSortAlgorithm", effect: EffectNow, observer: ObserveAddresses, source: "network/node_address_sort_algorithm.go"},
 	{keys: "machine.time TimeSyncConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "network/timeserver_config.go time/sync.go"},
 	{keys: "TCPProbeConfig HTTPProbeConfig", effect: EffectNow, observer: NotVerified, source: "network/probe_config.go"},
+	{
+		keys: "machine.network.kubespan.enabled machine.network.kubespan.mtu KubeSpanConfig.enabled KubeSpanConfig.mtu",
+		when: onControlPlane(otherValue(kubeSpanMTU)), effect: EffectManifests, observer: ObserveManifests,
+		source: "kubespan/config.go k8s/control_plane.go",
+		note:   "KubeSpan changes immediately, but since Talos 1.14 the Flannel manifest contains its MTU.",
+	},
 	{keys: "machine.network.kubespan KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, source: "kubespan/config.go"},
 	{
 		keys: "cluster.id cluster.secret cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, observer: NotVerified,
@@ -118,15 +144,43 @@ var networkRules = []rule{
 }
 
 const (
-	podSubnetKeys     = "cluster.network.podSubnets KubeNetworkConfig.podSubnets"
-	serviceSubnetKeys = "cluster.network.serviceSubnets KubeNetworkConfig.serviceSubnets"
-	renderedManifests = "k8s/control_plane.go k8s/manifest_apply.go"
+	podSubnetKeys      = "cluster.network.podSubnets KubeNetworkConfig.podSubnets"
+	serviceSubnetKeys  = "cluster.network.serviceSubnets KubeNetworkConfig.serviceSubnets"
+	clusterDNSKeys     = "KubeletConfig.config.clusterDNS KubeletConfig.clusterDNS machine.kubelet.extraConfig.clusterDNS machine.kubelet.clusterDNS"
+	seccompDefaultKeys = "KubeletConfig.defaultRuntimeSeccompProfileEnabled KubeletConfig.config.seccompDefault " +
+		"machine.kubelet.defaultRuntimeSeccompProfileEnabled machine.kubelet.extraConfig.seccompDefault"
+	taintFlagKeys      = "KubeletConfig.extraArgs.register-with-taints machine.kubelet.extraArgs.register-with-taints"
+	taintListKeys      = "KubeletConfig.config.registerWithTaints machine.kubelet.extraConfig.registerWithTaints"
+	labelFlagKeys      = "KubeletConfig.extraArgs.node-labels machine.kubelet.extraArgs.node-labels"
+	hostDNSForwardKeys = "ResolverConfig.hostDNS.forwardKubeDNSToHost machine.features.hostDNS.forwardKubeDNSToHost"
+	manifestsNote      = "New objects appear at once. Only changes to existing ones wait for the manifest step."
+	renderedManifests  = "k8s/control_plane.go k8s/manifest_apply.go"
 )
 
 var kubernetesRules = []rule{
 	{
 		keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, observer: ObserveKubelet,
 		source: "k8s/kubelet_config.go", note: "The kubelet restarts.",
+	},
+	{
+		keys: clusterDNSKeys,
+		when: otherValue(clusterDNS), effect: EffectPods, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts, but running pods keep their `resolv.conf`.",
+	},
+	{
+		keys: seccompDefaultKeys,
+		when: otherValue(seccompDefault), effect: EffectPods, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts, but running containers keep their profile.",
+	},
+	{
+		keys: taintFlagKeys + " " + taintListKeys,
+		when: otherMarks(registeredTaints), effect: EffectRegistration, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts. An existing Node needs `kubectl taint`.",
+	},
+	{
+		keys: labelFlagKeys,
+		when: otherMarks(registeredLabels), effect: EffectRegistration, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts. An existing Node needs `kubectl label`.",
 	},
 	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, observer: ObserveStaticPods, source: "k8s/static_pod_config.go"},
 	{
@@ -177,11 +231,11 @@ var kubernetesRules = []rule{
 	{
 		keys:   "cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig",
 		effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
-		source: renderedManifests,
+		source: renderedManifests, note: manifestsNote,
 	},
 	{
 		keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
-		source: renderedManifests,
+		source: renderedManifests, note: manifestsNote,
 	},
 	{
 		keys: "machine.features.kubePrism KubePrismConfig", when: onControlPlane(anyChange),
@@ -283,6 +337,17 @@ var breakingRules = []rule{
 	{keys: podSubnetKeys, when: replaced(podSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
 	{keys: serviceSubnetKeys, when: replaced(serviceSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
 	{keys: "cluster.network.dnsDomain KubeNetworkConfig.dnsDomain", when: otherValue(dnsDomain), breaks: breaksDomain, source: "k8s/kubelet_config.go"},
+	{
+		keys: "machine.features.kubePrism KubePrismConfig",
+		when: kubePrismClosed, breaks: breaksKubePrism,
+		source: "k8s/kubeprism.go k8s/control_plane.go", note: "A CNI that Talos does not manage needs the new address too.",
+	},
+	{
+		keys: hostDNSForwardKeys,
+		when: hostDNSClosed, breaks: breaksHostDNS,
+		source: "network/hostdns_config.go network/etcfile.go",
+		note:   "Afterwards, run `kubectl -n kube-system rollout restart deployment coredns`.",
+	},
 	{
 		keys: "machine.network.hostname machine.features.stableHostname machine.kubelet.registerWithFQDN HostnameConfig KubeNodeConfig.registerWithFQDN",
 		when: nodeRenamed, breaks: breaksHostname, source: "network/hostname_config.go k8s/nodename.go",

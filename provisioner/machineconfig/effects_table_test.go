@@ -106,7 +106,7 @@ func TestEveryRowOfEffectsNamesFieldsAndASource(t *testing.T) {
 		}
 		for key := range strings.FieldsSeq(r.keys) {
 			p := placeOf(key)
-			if i := slices.Index(p.path, "extraArgs"); i >= 0 {
+			if i := slices.IndexFunc(p.path, func(name string) bool { return name == "extraArgs" || name == "extraConfig" || name == "config" }); i >= 0 {
 				p.path = p.path[:i+1]
 			}
 			if !slices.ContainsFunc(fields, func(f place) bool { return p.contains(f) || isPEMPart(p) && f.contains(p) }) {

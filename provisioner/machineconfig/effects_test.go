@@ -102,6 +102,53 @@ func TestI21AKeySaysWhenItTakesEffect(t *testing.T) {
 	})
 }
 
+func TestI21AKeyIsFollowedToItsLastConsumer(t *testing.T) {
+	t.Parallel()
+	const (
+		forwarded = "machine: features: {hostDNS: {enabled: true, forwardKubeDNSToHost: true}}"
+		taint     = "registerWithTaints: [{key: a, value: b, effect: NoSchedule}]"
+		module    = "machine: kernel: {modules: [{name: a, parameters: [b]}"
+	)
+	checkEffects(t, []effectCase{
+		{"", "TrustedRootsConfig name: a, certificates: b", "reboot"},
+		{"", "KernelModuleConfig name: a, parameters: [b]", "reboot"},
+		{"", module + "]}", "reboot"},
+		{module + "]}", module + ", {name: c}]}", "now"},
+		{"", "KubeSpanConfig enabled: true", "manifests"},
+		{"machine: network: {kubespan: {enabled: true}}", "machine: network: {kubespan: {enabled: true, mtu: 1300}}", "manifests"},
+		{"machine: network: {kubespan: {enabled: true}}", "KubeSpanConfig enabled: true, mtu: 1420", "now"},
+		{"worker", "worker + KubeSpanConfig enabled: true", "now"},
+		{"", "CRIBaseRuntimeSpecConfig overrides: {process: {cwd: /a}}", "pods"},
+		{"", "machine: kubelet: {clusterDNS: [10.0.0.1]}", "pods"},
+		{"", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "pods"},
+		{"machine: kubelet: {defaultRuntimeSeccompProfileEnabled: true}", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "now"},
+		{"", "machine: seccompProfiles: [{name: a, value: {b: c}}]", "now"},
+		{"machine: seccompProfiles: [{name: a, value: {b: c}}]", "machine: seccompProfiles: [{name: a, value: {b: d}}]", "pods"},
+		{"", forwarded, "now pods"},
+		{"", "ResolverConfig nameservers: [{address: 10.0.0.1}]", "pods"},
+		{forwarded, forwarded + " + machine: network: {nameservers: [10.0.0.1]}", "now"},
+		{"", "machine: kubelet: {extraConfig: {" + taint + "}}", "registration"},
+		{"", "machine: kubelet: {extraArgs: {node-labels: a=b, register-with-taints: 'a:NoSchedule'}}", "registration"},
+		{"", "KubeletConfig config: {" + taint + "}", "registration"},
+		{"KubeletConfig extraArgs: {node-labels: a=b}", "KubeletConfig extraArgs: {node-labels: a=c}", "registration"},
+		{"machine: kubelet: {extraConfig: {" + taint + "}}", "KubeletConfig extraArgs: {register-with-taints: 'a=b:NoSchedule'}", "now"},
+	})
+}
+
+func TestTakingAwayWhatRunningPodsUseIsBreaking(t *testing.T) {
+	t.Parallel()
+	const prism, forwarded = "machine: features: {kubePrism: {enabled: true}}", "machine: features: {hostDNS: {forwardKubeDNSToHost: true}}"
+	checkEffects(t, []effectCase{
+		{prism, "", "breaking:kubeprism"},
+		{"worker + " + prism, "worker + KubePrismConfig port: 7446", "breaking:kubeprism"},
+		{"worker + KubePrismConfig port: 7445", "worker", "breaking:kubeprism"},
+		{"worker + " + prism, "worker + KubePrismConfig port: 7445", "now"},
+		{"", prism, "manifests"},
+		{forwarded, "", "breaking:host-dns"},
+		{forwarded, "ResolverConfig hostDNS: {forwardKubeDNSToHost: true}", "now"},
+	})
+}
+
 func TestI14WhatTheTableDoesNotKnowNeedsAReboot(t *testing.T) {
 	t.Parallel()
 	checkEffects(t, []effectCase{

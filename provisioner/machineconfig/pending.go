@@ -24,13 +24,19 @@ func (p Pending) String() string { return p.Path + " needs " + p.Needs }
 // is keyed with the machine's token, so that not even a short value can be guessed from it (I9).
 func (c Config) Fingerprint(path string) string {
 	documents, _ := documentsOf(c.Data()) // Parse has read it
-	sum := hmac.New(sha256.New, []byte(scalar(tree(documents).root(documentID{kind: mainKind}), "machine", "token")))
+	var values strings.Builder
 	for _, d := range documents {
 		if rest, inside := d.below(path); inside {
 			d, _ = d.normalized()
-			_, _ = sum.Write([]byte(valuesAt(d.root, rest))) // a hash never returns an error
+			values.WriteString(valuesAt(d.root, rest))
 		}
 	}
+	return fingerprint(scalar(tree(documents).first("machine.token")), values.String())
+}
+
+func fingerprint(token, value string) string {
+	sum := hmac.New(sha256.New, []byte(token))
+	_, _ = sum.Write([]byte(value)) // a hash never returns an error
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 

@@ -11,14 +11,17 @@ const effectsPage = `# Effects of config changes
 | effect | the change takes effect |
 | --- | --- |
 | ` + "`now`" + ` | as soon as the config is applied |
+| ` + "`pods`" + ` | in pods that start afterwards; the key is pending until the node reboots |
 | ` + "`reboot`" + ` | after the rollout reboots the node |
-| ` + "`manifests`" + ` | with the manifest step, which needs all control planes and no ` + "`--no-drain`" + `; a worker only stores the key |
+| ` + "`registration`" + ` | when the kubelet creates its Node; on an existing Node, the key is pending until you run the printed ` + "`kubectl`" + ` command |
+| ` + "`manifests`" + ` | at once for new objects; existing ones change with the manifest step, which needs all control planes and no ` + "`--no-drain`" + `; a worker only stores the key |
 | ` + "`upgrade`" + ` | at the next Talos upgrade, so apply the config first |
 | ` + "`reinstall`" + ` | when the node is reinstalled, or the volume is wiped; only a new STATE partition clears the pending key |
 | ` + "`breaking`" + ` | as listed in the key's other row, but disrupts the running cluster |
 
 - A row covers all keys nested under it, and the most specific row wins.
 - Adding or removing a document has the effect of whichever of its keys comes last in the table above.
+- The observer is what a rollout checks. A quick change restarts nothing and leaves the network alone.
 - Breaking changes are detected by value. Moving a setting to another document, or setting its default explicitly, is not breaking.
 - A document or section known only to a newer Talos version is staged and applied with a reboot.
 `

@@ -12,15 +12,18 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // needs has the effects that a stored config alone does not have. A reboot is part of the rollout.
 var needs = map[machineconfig.Effect]string{
-	machineconfig.EffectManifests: "the manifests to be applied (provision config apply)",
-	machineconfig.EffectUpgrade:   "the next Talos upgrade",
-	machineconfig.EffectReinstall: "a reinstallation",
+	machineconfig.EffectPods:         "new pods",
+	machineconfig.EffectRegistration: "its old labels or taints to be removed from the Node, which cannot be read",
+	machineconfig.EffectManifests:    "the manifests to be applied (provision config apply)",
+	machineconfig.EffectUpgrade:      "the next Talos upgrade",
+	machineconfig.EffectReinstall:    "a reinstallation",
 }
 
 // Entry is a key that a rollout has sent to a node. Its JSON is that of the API.
@@ -33,12 +36,22 @@ type Entry struct {
 	Talos string `json:"talos"`
 	// Run is the last rollout that has changed the key.
 	Run string `json:"run"`
+	// Boot is the ID of the boot whose pods lack the value.
+	Boot string `json:"boot,omitempty"`
+	// Marks are the fingerprints of the labels and taints that the key has had, separated by spaces.
+	Marks string `json:"marks,omitempty"`
 }
 
 // Node is what a node runs now.
 type Node struct {
 	Running talos.Running
 	Active  machineconfig.Config
+	// Cluster is the name of its cluster.
+	Cluster string
+	// Drift is how Active differs from the inventory. It knows which values are confidential.
+	Drift machineconfig.Drift
+	// Object returns a Node object by its name, or nil if it cannot be read. Only keys of the registration call it.
+	Object func(name string) *machineconfig.NodeObject
 }
 
 // Installation identifies what runs on a machine under any name (I11), until it is installed anew. A container has no
@@ -62,8 +75,25 @@ func (n Node) fingerprint(path string) string {
 
 // awaits reports whether the effect of an entry is still to come.
 func (n Node) awaits(e Entry) bool {
-	upgraded := e.Effect == machineconfig.EffectUpgrade && n.Running.Err == nil && e.Talos != n.talos()
-	return !upgraded && e.Was != n.fingerprint(e.Path)
+	switch r := n.Running; {
+	case e.Effect == machineconfig.EffectRegistration:
+		return n.registrationNeeds(e) != ""
+	case e.Effect == machineconfig.EffectUpgrade && r.Err == nil && e.Talos != n.talos(),
+		e.Effect == machineconfig.EffectPods && r.BootID != "" && e.Boot != r.BootID:
+		return false
+	}
+	return e.Was != n.fingerprint(e.Path)
+}
+
+// remedy says what brings about the effect of an entry.
+func (n Node) remedy(e Entry) string {
+	if e.Effect == machineconfig.EffectRegistration {
+		return n.registrationNeeds(e)
+	}
+	if e.Effect == machineconfig.EffectPods {
+		return needs[e.Effect] + " (" + wording.Command("provision", "reboot", "--cluster", n.Cluster) + ")"
+	}
+	return needs[e.Effect]
 }
 
 // Deferred returns the keys of a change that will be pending. Only control planes make manifests.
@@ -86,7 +116,7 @@ type Book map[string][]Entry
 func (b Book) Of(n Node) (keys []machineconfig.Pending) {
 	for _, e := range b[Installation(n.Running)] {
 		if n.awaits(e) {
-			keys = append(keys, machineconfig.Pending{Path: e.Path, Effect: e.Effect, Needs: needs[e.Effect]})
+			keys = append(keys, machineconfig.Pending{Path: e.Path, Effect: e.Effect, Needs: n.remedy(e)})
 		}
 	}
 	return keys
@@ -105,11 +135,24 @@ func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool { return e.Run != run && !n.awaits(e) })
 	for _, k := range keys {
 		i := slices.IndexFunc(entries, func(e Entry) bool { return e.Effect == k.Effect && strings.HasPrefix(k.Path+".", e.Path+".") })
-		if i >= 0 {
-			entries[i].Run = run
-			continue
+		if i < 0 {
+			i, entries = len(entries), append(entries, n.newEntry(k))
 		}
-		entries = append(entries, Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprint(k.Path), Talos: n.talos(), Run: run})
+		if entries[i].Run = run; k.Effect == machineconfig.EffectRegistration {
+			entries[i].Marks = n.addMarks(entries[i])
+		}
 	}
 	return entries
+}
+
+// newEntry notes what is in effect before a key changes.
+func (n Node) newEntry(k machineconfig.Key) Entry {
+	e := Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprint(k.Path), Talos: n.talos()}
+	if k.Effect == machineconfig.EffectRegistration {
+		e.Was = n.registration(k.Path).Fingerprint()
+	}
+	if k.Effect == machineconfig.EffectPods {
+		e.Boot = n.Running.BootID
+	}
+	return e
 }

@@ -165,6 +165,10 @@ type PendingKey struct {
 	Talos string `json:"talos"`
 	// Run is the last rollout that has changed the key.
 	Run string `json:"run"`
+	// Boot is the ID of the boot whose pods lack the value.
+	Boot string `json:"boot,omitempty"`
+	// Marks are the fingerprints of the labels and taints that the key has had, separated by spaces.
+	Marks string `json:"marks,omitempty"`
 }
 
 // InstallOrder is the last order to run the installer on a host. Image is empty if it has installed nothing.

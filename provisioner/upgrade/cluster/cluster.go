@@ -187,6 +187,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 		return upgrade.Plan{}, err
 	}
 	u.runID = cmp.Or(unfinished, u.runner.RunID())
+	u.planEffects(ctx)
 	plan, err := u.runner.Plan(ctx)
 	if err != nil {
 		return plan, err

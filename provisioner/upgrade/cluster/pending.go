@@ -26,12 +26,18 @@ type effects struct {
 	// running is what last identified its installation at each address, and open are the last pending keys of each node.
 	running map[string]talos.Running
 	open    map[string][]machineconfig.Pending
+	// coming are the keys of each node that a person must finish with kubectl once they are applied.
+	coming map[string][]machineconfig.Pending
+	// cluster and objects are set for each plan.
+	cluster string
+	objects func() map[string]*machineconfig.NodeObject
 }
 
 func newEffects(state *store.Store) *effects {
 	return &effects{
 		ledger:  sync.OnceValues(func() (*pending.Ledger, error) { return pending.Open(state) }),
-		running: map[string]talos.Running{}, open: map[string][]machineconfig.Pending{},
+		running: map[string]talos.Running{}, open: map[string][]machineconfig.Pending{}, coming: map[string][]machineconfig.Pending{},
+		objects: func() map[string]*machineconfig.NodeObject { return nil },
 	}
 }
 
@@ -43,10 +49,33 @@ func (e *effects) saw(host string, r talos.Running) {
 	}
 }
 
-func (e *effects) node(host string, active machineconfig.Config) pending.Node {
+// planEffects prepares a plan. It reads the Node objects when a key first needs them, and none if Kubernetes does not answer.
+func (u *Upgrade) planEffects(ctx context.Context) {
+	u.effects.mu.Lock()
+	defer u.effects.mu.Unlock()
+	u.effects.cluster = u.live.Name
+	u.effects.objects = sync.OnceValue(func() map[string]*machineconfig.NodeObject {
+		cluster, err := u.connect(ctx)
+		if err != nil {
+			return nil
+		}
+		nodes, _ := cluster.Nodes(ctx) // the keys stay pending
+		objects := make(map[string]*machineconfig.NodeObject, len(nodes))
+		for _, n := range nodes {
+			objects[n.Name] = &machineconfig.NodeObject{Labels: n.Labels, Taints: n.Taints}
+		}
+		return objects
+	})
+}
+
+func (e *effects) node(host string, found drift.Node) pending.Node {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return pending.Node{Running: e.running[host], Active: active}
+	objects := e.objects
+	return pending.Node{
+		Running: e.running[host], Active: found.Active, Cluster: e.cluster, Drift: found.Drift,
+		Object: func(name string) *machineconfig.NodeObject { return objects()[name] },
+	}
 }
 
 // of returns the pending keys of a node, and whether a run must apply the manifests because of it.
@@ -55,11 +84,11 @@ func (e *effects) of(name, host, run string, found drift.Node) (keys []machineco
 	if err != nil {
 		return nil, false, err
 	}
-	n, book := e.node(host, found.Active), ledger.Book()
-	keys = book.Of(n)
+	n, book := e.node(host, found), ledger.Book()
+	keys, coming := book.Of(n), book.ComingRegistrations(n)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.open[name] = keys
+	e.open[name], e.coming[name] = keys, coming
 	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(found.Keys))) > 0, nil
 }
 
@@ -69,7 +98,7 @@ func (e *effects) add(host, run string, found drift.Node) error {
 	if err != nil {
 		return err
 	}
-	return ledger.Add(e.node(host, found.Active), found.Keys, run)
+	return ledger.Add(e.node(host, found), found.Keys, run)
 }
 
 // upgraded ends what has waited for the installer.
@@ -78,7 +107,7 @@ func (e *effects) upgraded(host string) error {
 	if err != nil {
 		return err
 	}
-	return ledger.End(machineconfig.EffectUpgrade, pending.Installation(e.node(host, machineconfig.Config{}).Running))
+	return ledger.End(machineconfig.EffectUpgrade, pending.Installation(e.node(host, drift.Node{}).Running))
 }
 
 // manifests returns a function that changes the entries of all nodes, because the cluster has one set of objects.
@@ -107,26 +136,31 @@ func pathsWith(effect machineconfig.Effect, keys []machineconfig.Key) (paths []s
 	return paths
 }
 
-// findings has one finding for each key that was pending at the last look.
+// findings returns what a plan says about keys that are pending, or will be.
 func (e *effects) findings() []upgrade.Finding {
+	return append(e.findingsOf(e.open, ""), e.findingsOf(e.coming, "once applied, ")...)
+}
+
+// findingsOf has one finding for each key of the last look.
+func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, prefix string) []upgrade.Finding {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	nodes := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(e.open)) {
-		for _, key := range e.open[name] {
+	for _, name := range slices.Sorted(maps.Keys(keysOfNode)) {
+		for _, key := range keysOfNode[name] {
 			nodes[key.String()] = append(nodes[key.String()], name)
 		}
 	}
 	found := make([]upgrade.Finding, 0, len(nodes))
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
-		found = append(found, upgrade.Find(upgrade.CodePending, "", "%s: %s", shorten(nodes[key]), key))
+		found = append(found, upgrade.Find(upgrade.CodePending, "", "%s: %s%s", shorten(nodes[key]), prefix, key))
 	}
 	return found
 }
 
 // tellPending adds what is pending to the result of a rollout that has come to its end, and to its events.
 func (u *Upgrade) tellPending(result *upgrade.Result) error {
-	for _, f := range u.effects.findings() {
+	for _, f := range u.effects.findingsOf(u.effects.open, "") {
 		result.Findings = append(result.Findings, f)
 		if len(result.Nodes) == 0 { // a run that never began leaves no events
 			continue

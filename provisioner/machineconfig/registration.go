@@ -1,0 +1,172 @@
+package machineconfig
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/wording"
+)
+
+// Mark is a label of a Node, or a taint if it has an Effect. Its key and value may be confidential.
+type Mark struct{ Key, Value, Effect string }
+
+// parseMark reads key=value, or key[=value]:effect, as the kubelet's flags have them.
+func parseMark(text string) Mark {
+	rest, effect, _ := strings.Cut(text, ":")
+	key, value, _ := strings.Cut(rest, "=")
+	return Mark{strings.TrimSpace(key), strings.TrimSpace(value), strings.TrimSpace(effect)}
+}
+
+func (m Mark) isTaint() bool { return m.Effect != "" }
+
+// spelled returns the mark as kubectl takes it.
+func (m Mark) spelled() string {
+	switch {
+	case !m.isTaint():
+		return m.Key + "=" + m.Value
+	case m.Value == "":
+		return m.Key + ":" + m.Effect
+	}
+	return m.Key + "=" + m.Value + ":" + m.Effect
+}
+
+// replaces reports whether setting the mark overwrites another one.
+func (m Mark) replaces(other Mark) bool { return m.Key == other.Key && m.Effect == other.Effect }
+
+func sortMarks(marks []Mark) []Mark {
+	slices.SortFunc(marks, func(a, b Mark) int { return cmp.Compare(a.spelled(), b.spelled()) })
+	return slices.Compact(marks)
+}
+
+// NodeObject has the labels and taints of a Node. Taints have the form "value:effect", by their keys.
+type NodeObject struct{ Labels, Taints map[string]string }
+
+func (n NodeObject) marks() (all []Mark) {
+	for key, value := range n.Labels {
+		all = append(all, Mark{Key: key, Value: value})
+	}
+	for key, taint := range n.Taints {
+		all = append(all, parseMark(key+"="+taint))
+	}
+	return sortMarks(all)
+}
+
+// marksOfFlag reads a flag of the kubelet, which may be repeated.
+func (t tree) marksOfFlag(keys string) (marks []Mark) {
+	for text := range strings.SplitSeq(strings.Join(texts(t.first(strings.Fields(keys)...)), ","), ",") {
+		if m := parseMark(text); m.Key != "" {
+			marks = append(marks, m)
+		}
+	}
+	return sortMarks(marks)
+}
+
+func registeredLabels(t tree) []Mark { return t.marksOfFlag(labelFlagKeys) }
+
+// registeredTaints prefers the flag to the config file, as the kubelet does.
+func registeredTaints(t tree) []Mark {
+	marks := t.marksOfFlag(taintFlagKeys)
+	if len(marks) > 0 {
+		return marks
+	}
+	for _, taint := range items(t.first(strings.Fields(taintListKeys)...)) {
+		marks = append(marks, Mark{scalar(taint, "key"), scalar(taint, "value"), scalar(taint, "effect")})
+	}
+	return sortMarks(marks)
+}
+
+// managedMarks returns the labels and taints that Talos keeps on the Node.
+func (t tree) managedMarks() (marks []Mark) {
+	for _, key := range keysOf(t.first("KubeNodeConfig.labels"), t.first("machine.nodeLabels")) {
+		marks = append(marks, Mark{Key: key})
+	}
+	taints := t.first("KubeNodeConfig.taints", "machine.nodeTaints")
+	for _, key := range keysOf(taints) {
+		taint := scalar(taints, key)
+		marks = append(marks, Mark{Key: key, Effect: taint[strings.LastIndex(taint, ":")+1:]})
+	}
+	return marks
+}
+
+// Registration has labels and taints with which a kubelet would create its Node.
+type Registration struct {
+	marks, managed []Mark
+	// fingerprint is a function, so that formatting a Registration never prints the machine's token.
+	fingerprint func(value string) string
+}
+
+// Registration returns what a key with EffectRegistration stands for, in either form of the config. A whole document or a
+// hidden name stands for both labels and taints.
+func (c Config) Registration(path string) Registration {
+	documents, _ := documentsOf(c.Data()) // Parse has read it
+	t := tree(documents)
+	token := scalar(t.first("machine.token"))
+	r := Registration{managed: t.managedMarks(), fingerprint: func(value string) string { return fingerprint(token, value) }}
+	if !slices.Contains(strings.Fields(taintFlagKeys+" "+taintListKeys), path) {
+		r.marks = registeredLabels(t)
+	}
+	if !slices.Contains(strings.Fields(labelFlagKeys), path) {
+		r.marks = append(r.marks, registeredTaints(t)...)
+	}
+	return r
+}
+
+// Fingerprint is the same for the same marks. It may be stored, like Config.Fingerprint.
+func (r Registration) Fingerprint() string { return r.fingerprint(strings.Join(r.Fingerprints(), " ")) }
+
+// Fingerprints has one for each mark.
+func (r Registration) Fingerprints() []string {
+	all := make([]string, 0, len(r.marks))
+	for _, m := range r.marks {
+		all = append(all, r.fingerprint(m.spelled()))
+	}
+	return all
+}
+
+// Missing returns the marks that a Node lacks. A NodeObject has one taint for each key, so that one stands for its siblings.
+func (r Registration) Missing(node NodeObject) []Mark {
+	present := slices.DeleteFunc(node.marks(), func(m Mark) bool { return !slices.Contains(r.marks, m) })
+	return slices.DeleteFunc(slices.Clone(r.marks), func(m Mark) bool {
+		return slices.ContainsFunc(present, func(p Mark) bool { return p.Key == m.Key && p.isTaint() == m.isTaint() })
+	})
+}
+
+// Obsolete returns the marks of a Node that have one of some earlier Fingerprints, and that the config no longer sets.
+func (r Registration) Obsolete(node NodeObject, earlier []string) []Mark {
+	return slices.DeleteFunc(node.marks(), func(m Mark) bool {
+		return !slices.Contains(earlier, r.fingerprint(m.spelled())) || slices.ContainsFunc(r.marks, m.replaces) || slices.ContainsFunc(r.managed, m.replaces)
+	})
+}
+
+// MarkCommand returns the command line that sets and removes marks of a Node, or "" if there are none. It hides what comes
+// from a confidential source, and the values that the inventory no longer has, because their source is unknown (I9).
+func (d Drift) MarkCommand(node string, set, remove []Mark) string {
+	wanted := d.Whole
+	if d.compared != nil {
+		wanted = d.compared.wanted
+	}
+	show := func(text string, known bool) string {
+		if text != "" && (!known || wanted.hidesName(text)) {
+			return hiddenName
+		}
+		return text
+	}
+	current, arguments := wanted.Registration("").marks, map[string][]string{}
+	add := func(m Mark, argument string) {
+		verb := map[bool]string{false: "label", true: "taint"}[m.isTaint()]
+		arguments[verb] = append(arguments[verb], argument)
+	}
+	for _, m := range set {
+		add(m, Mark{show(m.Key, true), show(m.Value, slices.Contains(current, m)), m.Effect}.spelled())
+	}
+	for _, m := range remove {
+		add(m, strings.TrimSuffix(show(m.Key, true)+":"+m.Effect, ":")+"-")
+	}
+	commands := make([]string, 0, len(arguments))
+	for _, verb := range slices.Sorted(maps.Keys(arguments)) {
+		commands = append(commands, wording.Command(slices.Concat([]string{"kubectl", verb, "node", node, "--overwrite"}, arguments[verb])...))
+	}
+	return strings.Join(commands, " && ")
+}
