@@ -192,8 +192,21 @@ func (m *Machine) configureAddress(c *v1alpha1.Config) error {
 		vip := &v1alpha1.DeviceVIPConfig{SharedIP: m.fleet.kubernetesAddress(m.Cluster).String()}
 		c.MachineConfig.MachineNetwork.NetworkInterfaces[0].DeviceVIPConfig = vip //nolint:staticcheck // as above
 	}
+	if m.fleet.config.TwoNetworks {
+		second, device := m.fleet.SecondNetwork(), c.MachineConfig.MachineNetwork.NetworkInterfaces[0] //nolint:staticcheck // as above
+		device.DeviceAddresses = append(device.DeviceAddresses, netip.PrefixFrom(m.SecondIP(), second.Bits()).String())
+		if m.Role == RoleControlPlane {
+			c.ClusterConfig.EtcdConfig.EtcdAdvertisedSubnets = []string{second.String()}
+		}
+	}
 	return nil
 }
+
+// SecondNetwork returns the subnet of the addresses that Config.TwoNetworks adds.
+func (f *Fleet) SecondNetwork() netip.Prefix { return netip.PrefixFrom(f.address(secondOffset), 18) }
+
+// SecondIP returns the machine's address in the fleet's SecondNetwork.
+func (m *Machine) SecondIP() netip.Addr { return m.fleet.address(secondOffset + 1 + m.index) }
 
 // named sets the host name in a config. From 1.12 on, there is a separate document for it.
 func named(provider config.Provider, name string) (config.Provider, error) {

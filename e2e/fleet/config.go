@@ -95,6 +95,10 @@ type Config struct {
 	InstallTime, ReadyTime time.Duration
 	// VIP makes the control planes of each cluster share the address of its Endpoint.
 	VIP bool
+	// TwoNetworks gives each machine its SecondIP in MachineConfigs. etcd advertises that, and listens only there.
+	TwoNetworks bool
+	// CSRApprover means that the clusters approve the serving certificates of their kubelets.
+	CSRApprover bool
 	// Lags are the delays of the running clusters.
 	Lags talosnode.Lags
 	// TimeScale multiplies the waits of the firmware, such as EDK2's 4 s for offers. The default is

@@ -12,21 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
-
-func threeControlPlanes(t *testing.T, lags talosnode.Lags) *Fleet {
-	t.Helper()
-	f := startFleet(t, Config{
-		Clusters: []Cluster{{Name: "a", ControlPlanes: 3}}, TalosVersion: "v1.13.9", MachineConfigs: true, Installed: true,
-		Network: loopback.Reserve(t, 100, 249), Lags: lags,
-	})
-	if err := f.AwaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return f
-}
 
 func (f *Fleet) applyNow(t *testing.T, m *Machine, config []byte) {
 	t.Helper()
@@ -68,7 +55,7 @@ ingress: [{subnet: 127.0.0.0/8}]
 
 func TestAFirewallAgainstEtcdShowsOnlyAfterAReboot(t *testing.T) {
 	t.Parallel()
-	f := threeControlPlanes(t, talosnode.Lags{})
+	f := startReady(t, Config{Lags: talosnode.Lags{}}, 3, 0)
 	m := f.Machines()[0]
 	good := m.StoredConfig()
 	for _, m := range f.Machines() {
@@ -90,7 +77,7 @@ func TestAMemberIsOutOfEtcdUntilItsNewAddressIsAdvertised(t *testing.T) {
 	for lag, advertised := range map[time.Duration]bool{time.Hour: false, time.Millisecond: true} {
 		t.Run(lag.String(), func(t *testing.T) {
 			t.Parallel()
-			f := threeControlPlanes(t, talosnode.Lags{EtcdPeer: lag})
+			f := startReady(t, Config{Lags: talosnode.Lags{EtcdPeer: lag}}, 3, 0)
 			m := f.Machines()[0]
 			address := m.IP.As4()
 			address[2] = 9
@@ -114,7 +101,7 @@ func TestAMemberIsOutOfEtcdUntilItsNewAddressIsAdvertised(t *testing.T) {
 
 func TestAMirrorPodLagsBehindItsStaticPod(t *testing.T) {
 	t.Parallel()
-	f := threeControlPlanes(t, talosnode.Lags{MirrorPod: time.Hour})
+	f := startReady(t, Config{Lags: talosnode.Lags{MirrorPod: time.Hour}}, 3, 0)
 	if n := f.Clusters()[0].Nodes[0]; !n.StaticPodsReady() || n.Runs.Pods[0].Image != "" {
 		t.Errorf("the static pods are %+v, and their mirror pods %+v", n.StaticPods, n.Runs.Pods)
 	}

@@ -26,6 +26,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/talosnode"
@@ -58,6 +60,7 @@ const (
 	leaseOffset      = 16384 // the DHCP pool
 	leaseEnd         = 32767
 	bmcOffset        = 32768 // one address per BMC
+	secondOffset     = 49152 // with Config.TwoNetworks, the second address of each node
 )
 
 // Fleet is a running emulated fleet.
@@ -80,6 +83,16 @@ func (f *Fleet) Clusters() []talosnode.ClusterReport { return f.clusters.Report(
 
 // StoreData replaces what the etcd of a cluster holds for its users. Clusters shows it.
 func (f *Fleet) StoreData(cluster, data string) { f.clusters.StoreData(cluster, data) }
+
+// SetEtcdSize sets the size of the database on every member of a cluster's etcd. One above its quota raises NOSPACE.
+func (f *Fleet) SetEtcdSize(cluster string, size, inUse int64) {
+	f.clusters.SetEtcdSize(cluster, size, inUse)
+}
+
+// RaiseAlarm makes a member of a cluster's etcd raise an alarm, and reports whether there is such a member.
+func (f *Fleet) RaiseAlarm(cluster, hostname string, kind machine.EtcdMemberAlarm_AlarmType) bool {
+	return f.clusters.RaiseAlarm(cluster, hostname, kind)
+}
 
 // Outages returns how often etcd of a cluster has lost its quorum.
 func (f *Fleet) Outages(cluster string) int { return f.clusters.Outages(cluster) }

@@ -207,7 +207,7 @@ func (k *kubernetes) tell(ctx context.Context, n talosnode.NodeReport) error {
 	}
 	k.api.StartKubelet(name)
 	err := k.api.AddNode(ctx, kubeapi.Node{
-		Name: name, Address: n.Address, NotReady: !n.Ready, Kubelet: tagOf(n.Runs.Kubelet), SystemUUID: uuid, MachineID: uuid, Labels: labels,
+		Name: name, Address: n.NodeIP, NotReady: !n.Ready, Kubelet: tagOf(n.Runs.Kubelet), SystemUUID: uuid, MachineID: uuid, Labels: labels,
 	})
 	if err != nil {
 		return err
@@ -222,7 +222,7 @@ func (k *kubernetes) tellPods(ctx context.Context, name string, n talosnode.Node
 			continue
 		}
 		err := k.api.SetStaticPod(ctx, kubeapi.StaticPod{
-			Node: name, Address: n.Address, Name: pod.Name, Image: pod.Image, NotReady: !pod.Ready(),
+			Node: name, Address: n.NodeIP, Name: pod.Name, Image: pod.Image, NotReady: !pod.Ready(),
 			Annotations: map[string]string{constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion},
 		})
 		if err != nil {

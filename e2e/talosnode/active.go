@@ -45,7 +45,10 @@ func (s *system) reconfigure(ctx context.Context, cfg config.Provider) {
 	s.configMu.Unlock()
 	s.mu.Unlock()
 	s.publishConfig(configres.ActiveID, cfg)
-	s.cluster.change(func() { s.self.hostname, s.self.config = name, cfg })
+	s.cluster.change(func() {
+		s.self.hostname, s.self.config = name, cfg
+		s.self.chooseAddresses()
+	})
 	s.publishObjects(cfg)
 	s.mountVolumes(cfg)
 	s.note(s.followNetwork(cfg))

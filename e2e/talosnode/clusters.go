@@ -2,6 +2,7 @@ package talosnode
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ type ClusterReport struct {
 	Recoveries, Splits int
 	// Data is what StoreData has stored, unless a bootstrap or a recovery has replaced it.
 	Data string
+	// Defragmented are the host names of the members that were defragmented, in that order.
+	Defragmented []string
 	// Members are the host names of the etcd members, sorted.
 	Members []string
 	// Nodes are the configured nodes, sorted by name.
@@ -42,6 +45,8 @@ type ClusterReport struct {
 type NodeReport struct {
 	Name, Address, Version string
 	ControlPlane           bool
+	// NodeIP is the address of its Node object.
+	NodeIP string
 	// Up means that the node runs, Registered that its Kubernetes node exists, and Ready that it is
 	// up and ready.
 	Up, Registered, Ready bool
@@ -111,6 +116,15 @@ type peer struct {
 	config  config.Provider // the active one
 	objects *Objects
 	network Network
+	// addresses are all that it has but the VIP, the main one first. Of these, etcd advertises etcdAddress,
+	// and the kubelet registers nodeIP.
+	addresses           []netip.Addr
+	etcdAddress, nodeIP string
+	// These are the subnets and the quota of etcd in the config that it has booted.
+	etcdAdvertises, etcdListens []string
+	etcdQuota                   int64
+	etcdSize                    etcdSize
+	csrApprover                 bool // see Config
 	// undiscovered means that cluster discovery does not list the node. One that is off stays there
 	// for half an hour, which is longer than any test.
 	undiscovered bool
@@ -137,6 +151,26 @@ type peer struct {
 	// stopping means that a sequence has begun to take the node down.
 	stopping bool
 	vipLease time.Duration
+	// changed has a value if the view has changed since its node took the last one. seen is the latest view.
+	changed chan struct{}
+	seen    peerView
+}
+
+// peerView is what a node's resources show of the cluster. A change only wakes the nodes whose view it alters.
+type peerView struct {
+	holdsVIP, registered, listed, ready, cordoned bool
+	pods                                          [3]StaticPod
+	etcd                                          uint64
+	etcdRuns, connecting, serves                  bool
+	etcdAddress, peerAddress                      string
+}
+
+func (p *peer) view(vipHolder *peer) peerView {
+	return peerView{
+		holdsVIP: p == vipHolder, registered: p.registered, listed: p.registered && !p.unlisted(), ready: p.kubernetesReady(),
+		cordoned: p.object != nil && p.object.Unschedulable, pods: p.pods,
+		etcd: p.etcd, etcdRuns: p.etcdRuns, connecting: p.connecting, serves: p.serves, etcdAddress: p.etcdAddress, peerAddress: p.peerAddress,
+	}
 }
 
 // cluster is the state that the nodes of one cluster share.
@@ -145,6 +179,7 @@ type cluster struct {
 
 	mu         sync.Mutex
 	peers      map[string]*peer
+	sorted     []*peer // the same, by host name
 	bootstraps int
 	leader     uint64
 	term       uint64
@@ -154,6 +189,7 @@ type cluster struct {
 	// These are as in ClusterReport.
 	recoveries, splits int
 	data               string
+	defragmented       []string
 	// etcdDowngrade is the minor version to which a downgrade is enabled, or 0.
 	etcdDowngrade int
 	// forming marks the change that shows a node to this process for the first time. If it is a
@@ -171,13 +207,25 @@ func (c *cluster) change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do()
+	slices.SortFunc(c.sorted, func(a, b *peer) int { return cmp.Or(cmp.Compare(a.hostname, b.hostname), cmp.Compare(a.key, b.key)) })
 	c.connect()
 	c.elect()
+	c.enforceQuotas()
 	c.migrateEtcd()
 	c.electVIP()
 	c.index++
 	close(c.changed)
 	c.changed = make(chan struct{})
+	holder := c.vipHolder()
+	for _, p := range c.sorted {
+		if view := p.view(holder); view != p.seen {
+			p.seen = view
+			select {
+			case p.changed <- struct{}{}:
+			default:
+			}
+		}
+	}
 }
 
 // watch returns a channel that is closed at the next change.
@@ -194,22 +242,12 @@ func (c *cluster) read(look func()) {
 	look()
 }
 
-// sorted returns the peers by host name. The caller holds the lock.
-func (c *cluster) sorted() []*peer {
-	all := make([]*peer, 0, len(c.peers))
-	for _, p := range c.peers {
-		all = append(all, p)
-	}
-	slices.SortFunc(all, func(a, b *peer) int { return cmp.Or(cmp.Compare(a.hostname, b.hostname), cmp.Compare(a.key, b.key)) })
-	return all
-}
-
 // authority returns the authority of a running control plane, which signs the certificates of
 // workers. It is nil while no control plane runs.
 func (c *cluster) authority() *x509.CertificateAuthority {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, p := range c.sorted() {
+	for _, p := range c.sorted {
 		if p.up && p.authority != nil {
 			return p.authority
 		}
@@ -221,15 +259,16 @@ func (c *cluster) report() ClusterReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := ClusterReport{ID: c.id, Name: c.name, Bootstraps: c.bootstraps, Recoveries: c.recoveries, Splits: c.splits, Data: c.data, VIPOutages: c.vipOutages}
+	r.Defragmented = slices.Clone(c.defragmented)
 	if holder := c.vipHolder(); holder != nil {
 		r.VIPHolder = holder.hostname
 	}
-	for _, p := range c.sorted() {
+	for _, p := range c.sorted {
 		if p.etcd != 0 {
 			r.Members = append(r.Members, p.hostname)
 		}
 		r.Nodes = append(r.Nodes, NodeReport{
-			Name: p.hostname, Address: p.address, Version: p.version, ControlPlane: p.controlPlane,
+			Name: p.hostname, Address: p.address, NodeIP: p.nodeIP, Version: p.version, ControlPlane: p.controlPlane,
 			Up: p.up, Registered: p.registered, Ready: p.ready && p.up,
 			InKubernetes: p.up && p.kubernetesReady(), Runs: p.runs, StaticPods: p.pods, Objects: p.objects,
 		})

@@ -37,7 +37,7 @@ func (c *Clusters) SetCNI(cluster string, deployed bool) {
 func (c *cluster) hasCNI() (has bool) {
 	c.read(func() {
 		has = c.cni
-		for _, p := range c.peers {
+		for _, p := range c.sorted {
 			has = has || p.controlPlane && installsCNI(p.config)
 		}
 	})

@@ -33,21 +33,23 @@ type StaticPod struct {
 
 // refreshComponents creates the resources for the parts of Kubernetes from the machine config, as
 // these controllers of Talos do: kubelet_spec.go, control_plane.go and control_plane_static_pod.go
-// (internal/app/machined/pkg/controllers/k8s). The caller holds the lock.
+// (internal/app/machined/pkg/controllers/k8s). One that fails leaves its old resources. The caller holds the lock.
 func (s *system) refreshComponents() {
-	kubelet := s.config.K8sKubeletConfig()
-	modify(s, k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID), func(r *k8s.KubeletSpec) {
-		r.TypedSpec().Image, r.TypedSpec().ExpectedNodename = kubelet.Image(), s.nodename()
-		r.TypedSpec().Args = arguments("", kubelet.ExtraArgs())
-		r.TypedSpec().Config = map[string]any{"kind": "KubeletConfiguration"}
-		maps.Copy(r.TypedSpec().Config, kubelet.ExtraConfig())
-	})
-	s.wants = Components{Kubelet: kubelet.Image()}
+	if kubeletSpecFailure(s.config) == "" {
+		kubelet := s.config.K8sKubeletConfig()
+		modify(s, k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID), func(r *k8s.KubeletSpec) {
+			r.TypedSpec().Image, r.TypedSpec().ExpectedNodename = kubelet.Image(), s.nodename()
+			r.TypedSpec().Args = arguments("", kubelet.ExtraArgs())
+			r.TypedSpec().Config = map[string]any{"kind": "KubeletConfiguration"}
+			maps.Copy(r.TypedSpec().Config, kubelet.ExtraConfig())
+		})
+		s.wants.Kubelet = kubelet.Image()
+	}
 	if !s.config.Machine().Type().IsControlPlane() {
 		return
 	}
 	server, manager, scheduler := s.config.K8sAPIServerConfig(), s.config.K8sControllerManagerConfig(), s.config.K8sSchedulerConfig()
-	s.wants.Pods = [3]StaticPod{
+	pods := [3]StaticPod{
 		staticPod(k8s.APIServerID, server, versionOf(s, k8s.NewAPIServerConfig(k8s.APIServerConfigID), func(r *k8s.APIServerConfig) {
 			r.TypedSpec().Image, r.TypedSpec().Args = server.Image(), arguments(k8s.APIServerID, server.ExtraArgs())
 		})),
@@ -58,6 +60,10 @@ func (s *system) refreshComponents() {
 			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = scheduler.Enabled(), scheduler.Image(), arguments(k8s.SchedulerID, scheduler.ExtraArgs())
 		})),
 	}
+	if s.progress.etcdWasHealthy && len(s.staticPodFailures()) > 0 {
+		return
+	}
+	s.wants.Pods = pods
 	// The files include the scheduler's config, so a change of it replaces the API server too (render_config_static_pods.go).
 	s.wants.Pods[0].ConfigFileVersion = s.wants.Pods[2].ConfigVersion
 	var defined []string

@@ -103,6 +103,8 @@ type Config struct {
 	// NodeObjects means that the node is registered and ready only if SetNodeObject of Clusters
 	// says so. It is for clusters with a real Kubernetes API.
 	NodeObjects bool
+	// CSRApprover means that something in the cluster approves the serving certificates of kubelets.
+	CSRApprover bool
 	// Releases are the versions whose installers are in the registry. If it is empty, all versions
 	// are.
 	Releases []string

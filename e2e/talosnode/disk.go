@@ -33,7 +33,7 @@ type DiskState struct {
 	MachineConfig []byte
 	// EtcdMember is the ID of the member whose data is in the partition ETCD or EPHEMERAL, or 0.
 	EtcdMember uint64
-	// HostFiles are the paths of files that workloads have written to EPHEMERAL.
+	// HostFiles are the paths of files that workloads or machine.files have written to EPHEMERAL.
 	HostFiles []string
 	// Meta holds the values of the partition META by tag.
 	Meta map[uint8]string

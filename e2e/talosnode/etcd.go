@@ -1,19 +1,37 @@
 package talosnode
 
 import (
+	"slices"
+
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
 
 // alarm is an etcd alarm of one member.
 type alarm struct {
-	member uint64
-	kind   machine.EtcdMemberAlarm_AlarmType
+	Member uint64
+	Kind   machine.EtcdMemberAlarm_AlarmType
+}
+
+// raise adds an alarm that is not there yet. The caller holds the lock.
+func (c *cluster) raise(a alarm) {
+	if !slices.Contains(c.alarms, a) {
+		c.alarms = append(c.alarms, a)
+	}
+}
+
+// listAlarms returns the alarms as the API has them. The caller holds the lock.
+func (c *cluster) listAlarms() []*machine.EtcdMemberAlarm {
+	all := make([]*machine.EtcdMemberAlarm, 0, len(c.alarms))
+	for _, a := range c.alarms {
+		all = append(all, &machine.EtcdMemberAlarm{MemberId: a.Member, Alarm: a.Kind})
+	}
+	return all
 }
 
 // members returns the peers with an etcd member. The caller holds the lock.
 func (c *cluster) members() []*peer {
 	var all []*peer
-	for _, p := range c.sorted() {
+	for _, p := range c.sorted {
 		if p.etcd != 0 {
 			all = append(all, p)
 		}
@@ -40,7 +58,7 @@ func (c *cluster) quorum() bool {
 			up++
 		}
 	}
-	for _, p := range c.peers {
+	for _, p := range c.sorted {
 		if p.lostMember != 0 {
 			voters = append(voters, p)
 		}
@@ -126,7 +144,8 @@ func (c *Clusters) RaiseAlarm(cluster, hostname string, kind machine.EtcdMemberA
 		one.change(func() {
 			for _, p := range one.members() {
 				if p.hostname == hostname {
-					one.alarms, found = append(one.alarms, alarm{p.etcd, kind}), true
+					one.raise(alarm{p.etcd, kind})
+					found = true
 				}
 			}
 		})

@@ -3,7 +3,6 @@ package talosnode
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -48,6 +47,20 @@ func (s *system) needEtcd(api string) error {
 	return nil
 }
 
+// needEndpoints also returns an error for calls that Talos sends to the endpoints of the control planes, if etcd does not
+// listen there (NewClientFromControlPlaneIPs in internal/pkg/etcd/etcd.go). With discovery, or on loopback,
+// it knows more addresses.
+func (s *system) needEndpoints(api string, knowsMore bool) error {
+	if err := s.needEtcd(api); err != nil || knowsMore {
+		return err
+	}
+	var found bool
+	if s.cluster.read(func() { found = s.cluster.etcdListensAtAPIServer() }); !found {
+		return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
+	}
+	return nil
+}
+
 // Bootstrap makes the node the first member of a new etcd. It works once.
 func (s *machineService) Bootstrap(_ context.Context, request *machine.BootstrapRequest) (*machine.BootstrapResponse, error) {
 	sys := s.system
@@ -70,9 +83,10 @@ func (s *machineService) Bootstrap(_ context.Context, request *machine.Bootstrap
 	return &machine.BootstrapResponse{Messages: []*machine.Bootstrap{{}}}, nil
 }
 
-// EtcdMemberList lists the members.
-func (s *machineService) EtcdMemberList(context.Context, *machine.EtcdMemberListRequest) (*machine.EtcdMemberListResponse, error) {
-	if err := s.system.needEtcd("member list"); err != nil {
+// EtcdMemberList lists the members. Without QueryLocal, the emulator takes the worse case, that the discovery service
+// does not answer.
+func (s *machineService) EtcdMemberList(_ context.Context, req *machine.EtcdMemberListRequest) (*machine.EtcdMemberListResponse, error) {
+	if err := s.system.needEndpoints("member list", req.GetQueryLocal()); err != nil {
 		return nil, err
 	}
 	list := &machine.EtcdMembers{}
@@ -82,7 +96,7 @@ func (s *machineService) EtcdMemberList(context.Context, *machine.EtcdMemberList
 			list.Members = append(list.Members, &machine.EtcdMember{
 				Id: p.etcd, Hostname: p.hostname, IsLearner: p.fault.Learner,
 				PeerUrls:   []string{"https://" + net.JoinHostPort(p.peerAddress, "2380")},
-				ClientUrls: []string{fmt.Sprintf("https://%s:2379", p.address)},
+				ClientUrls: []string{"https://" + net.JoinHostPort(p.etcdAddress, "2379")},
 			})
 		}
 	})
@@ -95,14 +109,7 @@ func (s *machineService) EtcdStatus(context.Context, *emptypb.Empty) (*machine.E
 		return nil, err
 	}
 	var member *machine.EtcdMemberStatus
-	s.system.cluster.read(func() {
-		member = s.system.cluster.status(s.system.self)
-		for _, a := range s.system.cluster.alarms {
-			if a.member == member.GetMemberId() {
-				member.Errors = append(member.Errors, fmt.Sprintf("memberID:%d alarm:%s ", a.member, a.kind))
-			}
-		}
-	})
+	s.system.cluster.read(func() { member = s.system.cluster.status(s.system.self) })
 	return &machine.EtcdStatusResponse{Messages: []*machine.EtcdStatus{{MemberStatus: member}}}, nil
 }
 
@@ -112,18 +119,14 @@ func (s *machineService) EtcdAlarmList(context.Context, *emptypb.Empty) (*machin
 		return nil, err
 	}
 	list := &machine.EtcdAlarm{}
-	s.system.cluster.read(func() {
-		for _, a := range s.system.cluster.alarms {
-			list.MemberAlarms = append(list.MemberAlarms, &machine.EtcdMemberAlarm{MemberId: a.member, Alarm: a.kind})
-		}
-	})
+	s.system.cluster.read(func() { list.MemberAlarms = s.system.cluster.listAlarms() })
 	return &machine.EtcdAlarmListResponse{Messages: []*machine.EtcdAlarm{list}}, nil
 }
 
 // EtcdForfeitLeadership makes another member the leader and returns its name. The name is empty if
 // the node was not the leader.
 func (s *machineService) EtcdForfeitLeadership(context.Context, *machine.EtcdForfeitLeadershipRequest) (*machine.EtcdForfeitLeadershipResponse, error) {
-	if err := s.system.needEtcd("etcd forfeit leadership"); err != nil {
+	if err := s.system.needEndpoints("etcd forfeit leadership", s.system.discovers()); err != nil {
 		return nil, err
 	}
 	var own uint64
@@ -137,7 +140,7 @@ func (s *machineService) EtcdForfeitLeadership(context.Context, *machine.EtcdFor
 
 // EtcdLeaveCluster removes the node's member from etcd.
 func (s *machineService) EtcdLeaveCluster(context.Context, *machine.EtcdLeaveClusterRequest) (*machine.EtcdLeaveClusterResponse, error) {
-	if err := s.system.needEtcd("etcd leave"); err != nil {
+	if err := s.system.needEndpoints("etcd leave", s.system.discovers()); err != nil {
 		return nil, err
 	}
 	var own uint64
@@ -152,7 +155,7 @@ func (s *machineService) EtcdLeaveCluster(context.Context, *machine.EtcdLeaveClu
 
 // EtcdRemoveMemberByID removes another member from etcd.
 func (s *machineService) EtcdRemoveMemberByID(_ context.Context, req *machine.EtcdRemoveMemberByIDRequest) (*machine.EtcdRemoveMemberByIDResponse, error) {
-	if err := s.system.needEtcd("etcd remove member"); err != nil {
+	if err := s.system.needEndpoints("etcd remove member", s.system.discovers()); err != nil {
 		return nil, err
 	}
 	if !s.system.cluster.remove(req.GetMemberId()) {

@@ -18,17 +18,17 @@ func (p *peer) serve(runs bool) {
 // that it shuts out works until it restarts (Talos: controllers/network/nftables_chain_config.go). The
 // caller holds the lock.
 func (c *cluster) connect() {
-	for _, p := range c.peers {
+	for _, p := range c.sorted {
 		if p.connecting {
 			p.connecting = c.shutsOut(p)
 		}
-		p.serves = p.etcdRuns && p.etcd != 0 && !p.cutOff && !p.connecting && p.peerAddress == p.address
+		p.serves = p.etcdRuns && p.etcd != 0 && !p.cutOff && !p.connecting && p.peerAddress == p.etcdAddress
 	}
 }
 
 // shutsOut reports whether there are other members, and no connection with any of them can be opened.
 func (c *cluster) shutsOut(p *peer) (others bool) {
-	for _, other := range c.peers {
+	for _, other := range c.sorted {
 		if other == p || other.etcd == 0 {
 			continue
 		}
@@ -40,7 +40,7 @@ func (c *cluster) shutsOut(p *peer) (others bool) {
 }
 
 func (p *peer) admitsEtcd(from *peer) bool {
-	address, err := netip.ParseAddr(from.address)
+	address, err := netip.ParseAddr(from.etcdAddress)
 	return err != nil || admits(p.config, address, constants.EtcdPeerPort)
 }
 
@@ -48,7 +48,7 @@ func (p *peer) admitsEtcd(from *peer) bool {
 // while, and again if it goes back after etcd has learnt the address (controllers/etcd/advertised_peer.go).
 // The caller holds the cluster's lock.
 func (s *system) advertise() {
-	address, lag := s.self.address, s.node.cfg.Lags.EtcdPeer
+	address, lag := s.self.etcdAddress, s.node.cfg.Lags.EtcdPeer
 	if lag == 0 || s.self.etcd == 0 {
 		s.self.peerAddress = address
 		return
@@ -61,7 +61,7 @@ func (s *system) advertise() {
 			return
 		}
 		s.cluster.change(func() {
-			if s.self.address == address {
+			if s.self.etcdAddress == address {
 				s.self.peerAddress = address
 			}
 		})

@@ -3,6 +3,7 @@ package talosnode
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -20,8 +21,16 @@ import (
 // etcdDatabase is where etcd keeps its bbolt file.
 const etcdDatabase = constants.EtcdDataPath + "/member/snap/db"
 
-// The buckets of the database. The second one stands for all that users have stored.
+// The buckets of the database. The second one has the etcdContent.
 const keyBucket, dataBucket = "key", "data"
+
+// etcdContent is what a snapshot carries into a recovery, which only drops the members (etcd: saveDB in etcdutl/snapshot).
+type etcdContent struct {
+	// Data stands for all that users have stored.
+	Data   string
+	Alarms []alarm
+	Size   etcdSize
+}
 
 // StoreData replaces what the etcd of the named cluster holds for its users. ClusterReport shows it.
 func (c *Clusters) StoreData(cluster, data string) {
@@ -38,12 +47,16 @@ func (s *system) database() ([]byte, error) {
 		record = protowire.AppendVarint(protowire.AppendTag(record, field, protowire.VarintType), 1)
 	}
 	record = protowire.AppendBytes(protowire.AppendTag(record, 5, protowire.BytesType), append([]byte("k8s\x00"), s.active().K8sAPIServerCAConfig().IssuingCA().Crt...))
-	var data string
-	s.cluster.read(func() { data = s.cluster.data })
+	var content etcdContent
+	s.cluster.read(func() { content = etcdContent{s.cluster.data, slices.Clone(s.cluster.alarms), s.self.etcdSize} })
+	data, err := json.Marshal(content)
+	if err != nil {
+		return nil, err
+	}
 	var file bytes.Buffer
-	err := withDatabase(nil, func(db *bbolt.DB) error {
+	err = withDatabase(nil, func(db *bbolt.DB) error {
 		err := db.Update(func(tx *bbolt.Tx) error {
-			for name, value := range map[string][]byte{keyBucket: record, dataBucket: []byte(data)} {
+			for name, value := range map[string][]byte{keyBucket: record, dataBucket: data} {
 				bucket, err := tx.CreateBucket([]byte(name))
 				if err == nil {
 					err = bucket.Put([]byte(name), value)
@@ -126,11 +139,11 @@ func (s *system) recoverEtcd() {
 	if sum := sha256.Sum256(pages); !slices.Equal(sum[:], uploaded[len(pages):]) {
 		return
 	}
-	var data string
+	content := etcdContent{Size: newEtcdSize}
 	err := withDatabase(pages, func(db *bbolt.DB) error {
 		return db.View(func(tx *bbolt.Tx) error {
 			if bucket := tx.Bucket([]byte(dataBucket)); bucket != nil {
-				data = string(bucket.Get([]byte(dataBucket)))
+				return json.Unmarshal(bucket.Get([]byte(dataBucket)), &content)
 			}
 			return nil
 		})
@@ -145,7 +158,7 @@ func (s *system) recoverEtcd() {
 			}
 			s.cluster.removed, p.etcd = append(s.cluster.removed, p.etcd), 0
 		}
-		s.cluster.data, s.cluster.alarms = data, nil
+		s.cluster.data, s.cluster.alarms, s.self.etcdSize = content.Data, content.Alarms, content.Size
 		s.cluster.recoveries++
 	})
 	s.becomeMember(true, true)

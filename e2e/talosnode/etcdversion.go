@@ -60,7 +60,7 @@ func (p *peer) startsEtcd(minor int) (crash string) {
 // ends when all run its target (etcd: server/etcdserver/version/monitor.go). The caller holds the lock.
 func (c *cluster) migrateEtcd() {
 	lowest, highest := 0, 0
-	for _, p := range c.peers {
+	for _, p := range c.sorted {
 		if p.etcd == 0 {
 			continue
 		}
@@ -69,7 +69,7 @@ func (c *cluster) migrateEtcd() {
 		}
 		lowest, highest = min(cmp.Or(lowest, p.etcdMinor), p.etcdMinor), max(highest, p.etcdMinor)
 	}
-	for _, p := range c.peers {
+	for _, p := range c.sorted {
 		if p.etcd != 0 {
 			p.etcdStorage = cmp.Or(c.etcdDowngrade, lowest)
 		}

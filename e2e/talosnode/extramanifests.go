@@ -5,13 +5,8 @@ import (
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // addExtraManifests publishes which manifests the config asks for (Talos: NewControlPlaneExtraManifestsController
@@ -28,18 +23,37 @@ func (s *system) addExtraManifests(cfg config.Provider, manifests map[string][]k
 		wanted = append(wanted, k8s.ExtraManifest{Name: m.Name(), Priority: "99", InlineManifest: m.Contents()})
 	}
 	modify(s, k8s.NewExtraManifestsConfig(), func(r *k8s.ExtraManifestsConfig) { r.TypedSpec().ExtraManifests = wanted })
+	var failures []string
 	for _, m := range wanted {
-		text, found := m.InlineManifest, true
-		if m.URL != "" {
-			text, found = s.node.cfg.Manifests[m.URL]
-			s.logDownload(m.URL, found)
-		}
-		if items, valid := parseManifest(text); found && valid {
+		if items, err := s.loadManifest(m); err == nil {
 			manifests[m.Priority+"-"+m.Name] = items
 		} else {
+			failures = append(failures, err.Error())
 			s.keepExtraManifests(manifests)
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.manifestFailure = joinFailures(failures)
+}
+
+// loadManifest has the messages of processURL and processInline in extra_manifest.go.
+func (s *system) loadManifest(m k8s.ExtraManifest) ([]k8s.SingleManifest, error) {
+	text := m.InlineManifest
+	if m.URL != "" {
+		var found bool
+		if text, found = s.node.cfg.Manifests[m.URL]; !found {
+			return nil, fmt.Errorf("error downloading %q: bad response code: 404", m.URL)
+		}
+		s.mu.Lock()
+		s.logController(levelInfo, extraManifestController, fmt.Sprintf("downloaded manifest %q", m.URL), "")
+		s.mu.Unlock()
+	}
+	items, err := parseManifest(text)
+	if err != nil {
+		return nil, fmt.Errorf("error updating manifests: %w", err)
+	}
+	return items, nil
 }
 
 // keepExtraManifests adds those of the previous config that have no successor so far.
@@ -51,28 +65,4 @@ func (s *system) keepExtraManifests(manifests map[string][]k8s.SingleManifest) {
 			manifests[id] = m.TypedSpec().Items
 		}
 	}
-}
-
-// logDownload writes the messages of processURL in extra_manifest.go. The runtime of COSI logs the error of a controller
-// as a field, which zap quotes.
-func (s *system) logDownload(url string, succeeded bool) {
-	const fields = `{"component": "controller-runtime", "controller": "k8s.ExtraManifestController"`
-	line := fmt.Sprintf("INFO downloaded manifest %q %s}\n", url, fields)
-	if !succeeded {
-		line = fmt.Sprintf("ERROR controller failed %s, \"error\": %q}\n", fields, fmt.Sprintf("1 error occurred:\n\t* error downloading %q: bad response code: 404\n\n", url))
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.controllerLog = append(s.controllerLog, line)
-}
-
-// Logs streams the log of the controllers. Those of services and containers are not emulated.
-func (s *machineService) Logs(req *machine.LogsRequest, stream grpc.ServerStreamingServer[common.Data]) error {
-	if req.GetNamespace() != "system" || req.GetId() != "controller-runtime" {
-		return status.Error(codes.Unimplemented, "only the log of controller-runtime is emulated")
-	}
-	s.system.mu.Lock()
-	log := strings.Join(s.system.controllerLog, "")
-	s.system.mu.Unlock()
-	return stream.Send(&common.Data{Bytes: []byte(log)})
 }

@@ -2,8 +2,8 @@ package talosnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +21,7 @@ type clusterService struct {
 type healthCheck struct {
 	condition string
 	// met returns why the condition is not met. The caller holds the cluster's lock.
-	met func(c *cluster, nodes []*peer) error
+	met func(c *cluster, nodes []nodeInfo) error
 }
 
 // HealthCheck waits for the conditions in order and streams the progress. It ends without an error
@@ -35,25 +35,19 @@ func (s *clusterService) HealthCheck(req *clusterapi.HealthCheckRequest, stream 
 	say := func(format string, a ...any) error {
 		return stream.Send(&clusterapi.HealthCheckProgress{Message: fmt.Sprintf(format, a...)})
 	}
-	info := req.GetClusterInfo()
-	wanted := append(slices.Clone(info.GetControlPlaneNodes()), info.GetWorkerNodes()...)
-	if len(wanted) == 0 {
-		s.system.cluster.read(func() {
-			for _, p := range s.system.cluster.sorted() {
-				wanted = append(wanted, p.address)
-			}
-		})
+	nodes, err := s.system.nodesToCheck(req.GetClusterInfo())
+	if err != nil {
+		return err
 	}
-	for _, address := range wanted {
-		if _, err := netip.ParseAddr(address); err != nil {
-			return fmt.Errorf("ParseAddr(%q): unable to parse IP", address)
-		}
+	addresses := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		addresses = append(addresses, n.ips[0])
 	}
-	if err := say("discovered nodes: %q", wanted); err != nil {
+	if err := say("discovered nodes: %q", addresses); err != nil {
 		return err
 	}
 	for _, check := range healthChecks {
-		if err := s.await(ctx, check, wanted, say); err != nil {
+		if err := s.await(ctx, check, nodes, say); err != nil {
 			return err
 		}
 	}
@@ -61,7 +55,7 @@ func (s *clusterService) HealthCheck(req *clusterapi.HealthCheckRequest, stream 
 }
 
 // await returns when the condition is met.
-func (s *clusterService) await(ctx context.Context, check healthCheck, wanted []string, say func(string, ...any) error) error {
+func (s *clusterService) await(ctx context.Context, check healthCheck, nodes []nodeInfo, say func(string, ...any) error) error {
 	if err := say("waiting for %s: ...", check.condition); err != nil {
 		return err
 	}
@@ -73,8 +67,7 @@ func (s *clusterService) await(ctx context.Context, check healthCheck, wanted []
 		changed := s.system.cluster.watch()
 		var unmet error
 		s.system.cluster.read(func() {
-			nodes, err := s.system.cluster.nodesAt(wanted)
-			if unmet = err; err == nil {
+			if unmet = s.system.cluster.findPeers(nodes); unmet == nil {
 				unmet = check.met(s.system.cluster, nodes)
 			}
 		})
@@ -99,26 +92,13 @@ func (s *clusterService) await(ctx context.Context, check healthCheck, wanted []
 // healthInterval is how often a condition is checked again when nothing changes.
 const healthInterval = 5 * time.Second
 
-// nodesAt returns the peers with these addresses. The caller holds the lock.
-func (c *cluster) nodesAt(addresses []string) ([]*peer, error) {
-	var nodes []*peer
-	for _, address := range addresses {
-		i := slices.IndexFunc(c.sorted(), func(p *peer) bool { return p.address == address })
-		if i < 0 {
-			return nil, fmt.Errorf("1 error occurred:\n\t* %s: rpc error: code = Unavailable desc = connection error", address)
-		}
-		nodes = append(nodes, c.sorted()[i])
-	}
-	return nodes, nil
-}
-
 // every returns a check that each node has the property.
-func every(what string, has func(*peer) bool) func(*cluster, []*peer) error {
-	return func(_ *cluster, nodes []*peer) error {
+func every(what string, has func(*peer) bool) func(*cluster, []nodeInfo) error {
+	return func(_ *cluster, nodes []nodeInfo) error {
 		var lacking []string
-		for _, p := range nodes {
-			if !has(p) {
-				lacking = append(lacking, p.address)
+		for _, n := range nodes {
+			if !has(n.peer) {
+				lacking = append(lacking, n.ips[0])
 			}
 		}
 		if len(lacking) > 0 {
@@ -129,18 +109,18 @@ func every(what string, has func(*peer) bool) func(*cluster, []*peer) error {
 }
 
 var healthChecks = []healthCheck{
-	{"etcd to be healthy", func(c *cluster, nodes []*peer) error {
+	{"etcd to be healthy", func(c *cluster, nodes []nodeInfo) error {
 		if !c.quorum() {
 			return fmt.Errorf("rpc error: code = Unknown desc = etcd has no leader")
 		}
 		return every("service \"etcd\" not in expected state \"Running\"", func(p *peer) bool { return !p.controlPlane || p.serves })(c, nodes)
 	}},
-	{"etcd members to be consistent across nodes", met},
+	{"etcd members to be consistent across nodes", etcdListsMembers},
 	{"etcd members to be control plane nodes", etcdMembersAreControlPlanes},
 	{"apid to be ready", every("service \"apid\" is not ready", func(p *peer) bool { return p.up })},
 	{"all nodes memory sizes", met},
 	{"all nodes disk sizes", met},
-	{"no diagnostics", met},
+	{"no diagnostics", noDiagnostics},
 	{"kubelet to be healthy", every("service \"kubelet\" not in expected state \"Running\"", func(p *peer) bool { return p.up && p.registered })},
 	{"all nodes to finish boot sequence", every("machine is not in the stage running", func(p *peer) bool { return p.up && p.registered })},
 	{"all k8s nodes to report", allNodesReport},
@@ -168,44 +148,27 @@ const (
 	dnsReady   = "coredns to report ready"
 )
 
-func met(*cluster, []*peer) error { return nil }
+func met(*cluster, []nodeInfo) error { return nil }
 
-// etcdMembersAreControlPlanes finds members that are not in the list of nodes, and nodes that are
-// not members.
-func etcdMembersAreControlPlanes(c *cluster, nodes []*peer) error {
-	members, controlPlanes := make([]string, 0, len(nodes)), make([]string, 0, len(nodes))
-	for _, p := range c.members() {
-		members = append(members, p.address)
+// etcdListsMembers fails where the check's own call of EtcdMemberList times out (Talos: EtcdConsistentAssertion in pkg/cluster/check).
+func etcdListsMembers(c *cluster, _ []nodeInfo) error {
+	if c.etcdListensAtAPIServer() || slices.ContainsFunc(c.members(), func(p *peer) bool { return !p.undiscovered }) {
+		return nil
 	}
-	for _, p := range nodes {
-		if p.controlPlane {
-			controlPlanes = append(controlPlanes, p.address)
-		}
-	}
-	slices.Sort(members)
-	slices.Sort(controlPlanes)
-	if !slices.Equal(members, controlPlanes) {
-		return fmt.Errorf("etcd member ips %q are not subset of control plane node ips %q", members, controlPlanes)
-	}
-	return nil
+	return errors.New("rpc error: code = DeadlineExceeded desc = context deadline exceeded")
 }
 
-// allNodesReport compares the nodes with the Node objects, which Talos lists (pkg/cluster/check,
-// K8sAllNodesReportedAssertion). A deleted object is not among them.
-func allNodesReport(c *cluster, nodes []*peer) error {
-	reported, expected := make([]string, 0, len(nodes)), make([]string, 0, len(nodes))
-	for _, p := range c.sorted() {
-		if p.registered && !p.unlisted() {
-			reported = append(reported, p.address)
+// noDiagnostics follows NoDiagnostics in Talos' pkg/cluster/check.
+func noDiagnostics(_ *cluster, nodes []nodeInfo) error {
+	var active []string
+	for _, n := range nodes {
+		if n.peer.up && n.peer.awaitsCSR() {
+			active = append(active, n.ips[0]+": "+csrNotApproved)
 		}
 	}
-	for _, p := range nodes {
-		expected = append(expected, p.address)
+	if active == nil {
+		return nil
 	}
-	slices.Sort(expected)
-	slices.Sort(reported)
-	if !slices.Equal(reported, expected) {
-		return fmt.Errorf("expected nodes %q but got nodes %q", expected, reported)
-	}
-	return nil
+	slices.Sort(active)
+	return fmt.Errorf("active diagnostics: %s", strings.Join(active, "; "))
 }

@@ -1,6 +1,7 @@
 package talosnode
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -93,10 +94,11 @@ func (s *system) extraArgs() []string {
 // registryHas returns the error of a registry that does not have the image, for example because the
 // tag is not a published version.
 func (s *system) registryHas(image string) error {
-	if err := s.node.currentNetwork().PullError; err != nil {
+	if err := cmp.Or(s.node.currentNetwork().PullError, mirrorError(s.active(), image)); err != nil {
 		return fmt.Errorf("failed to pull image %q: %w", image, err)
 	}
-	_, tag, tagged := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
+	name, _, _ := strings.Cut(image, "@")
+	_, tag, tagged := strings.Cut(name[strings.LastIndex(name, "/")+1:], ":")
 	_, err := minorOf(tag)
 	all := len(s.node.cfg.Releases) == 0 || !strings.Contains(image, "installer") // Kubernetes has versions of its own
 	published := !tagged || err == nil && (all || slices.Contains(s.node.cfg.Releases, tag))

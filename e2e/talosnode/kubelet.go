@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
-// wanted returns the parts of Kubernetes that the active config names.
+// wanted returns the parts of Kubernetes that Talos has made of its configs.
 func (s *system) wanted() Components {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,7 @@ func (s *system) superviseKubelet() {
 
 func (s *system) startKubelet() {
 	image := s.wanted().Kubelet
-	s.advance(func(p *progress) { p.kubelet = true })
+	s.advance(func(p *progress) { p.kubelet, s.images[storedImage{name: image}] = true, true })
 	s.cluster.change(func() { s.self.runs.Kubelet = image })
 }
 

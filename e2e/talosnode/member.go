@@ -60,13 +60,14 @@ func (s *system) join() {
 	s.cluster.change(func() {
 		p := s.cluster.peers[s.key()]
 		if p == nil {
-			p = &peer{key: s.key()}
+			p = &peer{key: s.key(), etcdSize: newEtcdSize, changed: make(chan struct{}, 1)}
+			s.cluster.sorted = append(s.cluster.sorted, p)
 			s.cluster.peers[s.key()], s.cluster.forming = p, true
 		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
 		p.up, p.authority, p.ready, p.etcdRuns = true, authority, false, false
 		p.cutOff, p.network = false, s.node.network
-		p.config, p.peerAddress = s.config, host
+		p.config, p.csrApprover = s.config, s.node.cfg.CSRApprover
 		p.pods, p.stopping, p.vipLease = [3]StaticPod{}, false, s.node.cfg.Lags.VIPLease
 		if p.etcd != 0 && disk.EtcdMember == 0 {
 			p.lostMember = p.etcd
@@ -78,15 +79,25 @@ func (s *system) join() {
 			p.etcd, s.etcdCrash = 0, removedMember
 		}
 		if controlPlane {
+			etcd := s.config.Cluster().Etcd()
+			p.etcdAdvertises, p.etcdListens, p.etcdQuota = etcd.AdvertisedSubnets(), etcd.ListenSubnets(), quotaOf(etcd.ExtraArgs())
 			crash := p.startsEtcd(s.etcdMinor())
-			s.etcdCrash = cmp.Or(s.etcdCrash, crash, flagError(s.config.Cluster().Etcd().ExtraArgs()))
+			s.etcdCrash = cmp.Or(s.etcdCrash, crash, flagError(etcd.ExtraArgs()))
 		}
+		p.chooseAddresses()
+		p.peerAddress = p.etcdAddress
 		if p.object == nil && s.node.cfg.NodeObjects {
 			p.object = new(NodeObject)
 		}
 		s.self = p
 	})
-	s.progress.etcdWaits = s.node.cfg.ReadyTime <= 0 && !s.installs && !s.node.cfg.Faults.NoTime
+	s.progress.etcdWaits = s.node.cfg.ReadyTime <= 0 && !s.installs && !s.node.cfg.Faults.NoTime && s.hasEtcdSpec()
+}
+
+// hasEtcdSpec reports whether etcd has an address to advertise, without which it waits (Talos: controllers/etcd/spec.go).
+func (s *system) hasEtcdSpec() (has bool) {
+	s.cluster.read(func() { has = len(s.self.etcdAdvertises) == 0 || s.self.etcdAddress != "" })
+	return has
 }
 
 // memberID returns the ID of the node's etcd member.
@@ -98,13 +109,14 @@ func (s *system) memberID() uint64 {
 // bootSequence runs after the port has opened, until the machine is running and ready. On a control
 // plane, etcd waits for a bootstrap or joins. The kubelet registers when there is a control plane.
 func (s *system) bootSequence() {
-	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime || !s.writesFiles() {
+	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime || !s.writeUserFiles() {
 		return
 	}
 	if s.self.controlPlane && !s.startEtcd() {
 		return
 	}
-	if s.node.cfg.Faults.KubeletCrash != "" || !s.waitUntil(s.cluster.healthy) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
+	canStart := func() bool { return s.wanted().Kubelet != "" && s.cluster.healthy() }
+	if s.node.cfg.Faults.KubeletCrash != "" || !s.waitUntil(canStart) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 		return
 	}
 	s.startKubelet()
@@ -119,7 +131,7 @@ func (s *system) bootSequence() {
 	}
 	s.work.Go(s.superviseKubelet)
 	s.becomeReady()
-	s.waitUntil(func() bool { return false }) // keeps the resources up to date until the boot ends
+	s.followCluster()
 }
 
 // startEtcd returns when the node's member runs. A member with data starts at once. Otherwise it
@@ -129,7 +141,7 @@ func (s *system) startEtcd() bool {
 		s.cluster.read(func() { is = s.self.etcd != 0 })
 		return is
 	}
-	if clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
+	if clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil || !s.waitUntil(s.hasEtcdSpec) {
 		return false
 	}
 	s.advance(func(p *progress) { p.etcdWaits = true })
@@ -163,6 +175,11 @@ func (s *system) becomeMember(bootstraps, recovers bool) (done bool) {
 			return
 		}
 		done = true
+		for _, p := range s.cluster.members() { // a new member gets the leader's database
+			if p.etcd == s.cluster.leader {
+				s.self.etcdSize = p.etcdSize
+			}
+		}
 		s.self.etcd, s.self.lostMember = id, 0 // Talos replaces the old member of its name (addMember in services/etcd.go)
 		s.self.serve(true)
 		if bootstraps {
@@ -171,7 +188,7 @@ func (s *system) becomeMember(bootstraps, recovers bool) (done bool) {
 			}
 			if !recovers {
 				s.cluster.bootstraps++
-				s.cluster.data = ""
+				s.cluster.data, s.cluster.alarms, s.self.etcdSize = "", nil, newEtcdSize
 			}
 			if s.cluster.leader == 0 {
 				s.cluster.leader = id
@@ -205,6 +222,18 @@ func (s *system) waitUntil(condition func() bool) bool {
 		case <-changed:
 		case <-s.life.Done():
 			return false
+		}
+	}
+}
+
+// followCluster keeps the resources up to date until the boot ends.
+func (s *system) followCluster() {
+	for {
+		s.refresh()
+		select {
+		case <-s.self.changed:
+		case <-s.life.Done():
+			return
 		}
 	}
 }

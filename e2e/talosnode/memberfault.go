@@ -46,7 +46,7 @@ func (c *Clusters) ClearAlarms(cluster string) {
 func (c *cluster) status(p *peer) *machine.EtcdMemberStatus {
 	s := &machine.EtcdMemberStatus{
 		ProtocolVersion: fmt.Sprintf("3.%d.0", p.etcdMinor), StorageVersion: fmt.Sprintf("3.%d.0", cmp.Or(p.etcdStorage, p.etcdMinor)),
-		DbSize: 5 << 20, DbSizeInUse: 2 << 20,
+		DbSize: p.etcdSize.Total, DbSizeInUse: p.etcdSize.InUse,
 		MemberId: p.etcd, Leader: c.leader, RaftIndex: c.index, RaftAppliedIndex: c.index, RaftTerm: c.term,
 		IsLearner: p.fault.Learner, Errors: append([]string(nil), p.fault.Errors...),
 	}
@@ -62,6 +62,9 @@ func (c *cluster) status(p *peer) *machine.EtcdMemberStatus {
 	}
 	if s.Leader == 0 {
 		s.Errors = append(s.Errors, "etcdserver: no leader")
+	}
+	for _, a := range c.alarms { // of all members (etcd: Status in server/etcdserver/api/v3rpc/maintenance.go)
+		s.Errors = append(s.Errors, fmt.Sprintf("memberID:%d alarm:%s ", a.Member, a.Kind))
 	}
 	return s
 }

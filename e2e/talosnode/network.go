@@ -136,6 +136,7 @@ func (s *system) move(next Network) error {
 		s.self.cutOff, s.self.up = !next.Address.IsValid(), next.Address.IsValid()
 		if next.Address.IsValid() {
 			s.self.address, s.self.network = next.Address.String(), next
+			s.self.chooseAddresses()
 			s.advertise()
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -68,20 +69,23 @@ func (s *system) publishNodeSpecs(objects *Objects) {
 	s.keepOnly(k8s.NewNodeTaintSpec(""), slices.Collect(maps.Keys(objects.Taints)))
 }
 
-// parseManifest returns false for a text with a mistake. Like Talos (adapters/k8s/manifest.go), it takes
+// parseManifest returns the objects of a text. Like Talos (adapters/k8s/manifest.go), it takes
 // a document that begins with a brace for JSON.
-func parseManifest(text string) (items []k8s.SingleManifest, valid bool) {
+func parseManifest(text string) (items []k8s.SingleManifest, err error) {
 	for reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); ; {
 		document, err := reader.Read()
 		if errors.Is(err, io.EOF) {
-			return items, true
+			return items, nil
 		}
 		if err == nil {
 			document, err = yaml.ToJSON(document)
 		}
+		if err != nil {
+			return nil, fmt.Errorf("error converting manifest to JSON: %w", err)
+		}
 		var item k8s.SingleManifest
-		if err != nil || json.Unmarshal(document, &item.Object) != nil {
-			return nil, false
+		if err := json.Unmarshal(document, &item.Object); err != nil {
+			return nil, fmt.Errorf("error loading JSON manifest into unstructured: %w", err)
 		}
 		if len(item.Object) > 0 {
 			items = append(items, item)

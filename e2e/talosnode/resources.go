@@ -84,7 +84,7 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
 		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &clusterres.Identity{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.ExtraManifestsConfig{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},
-		&k8s.StaticPodStatus{}, &k8s.NodeLabelSpec{}, &k8s.NodeTaintSpec{}, &network.OperatorSpec{}, &block.VolumeConfig{},
+		&k8s.StaticPodStatus{}, &k8s.NodeLabelSpec{}, &k8s.NodeTaintSpec{}, &network.OperatorSpec{}, &block.VolumeConfig{}, &runtime.Diagnostic{},
 	}
 	if act.versionResource {
 		types = append(types, &runtime.Version{})
@@ -156,6 +156,8 @@ func (s *system) resourceRule() state.FilteringRule {
 			return errNotAuthorized
 		case !known[access.ResourceType] && !sensitiveTypes[access.ResourceType]:
 			return status.Errorf(codes.PermissionDenied, "resource type %q is not supported", access.ResourceType)
+		case access.ResourceType == clusterres.MemberType && s.cluster != nil:
+			s.serveMembers(ctx, access.Verb)
 		}
 		return nil
 	}

@@ -9,8 +9,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
-	"github.com/siderolabs/talos/pkg/machinery/config/machine"
-	clusterres "github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -152,7 +150,7 @@ func (s *system) refreshCluster() {
 	if kind.IsControlPlane() {
 		var advertised []netip.Addr // Talos: controllers/etcd/spec.go
 		s.cluster.read(func() {
-			if address, err := netip.ParseAddr(s.self.address); err == nil {
+			if address, err := netip.ParseAddr(s.self.etcdAddress); err == nil {
 				advertised = append(advertised, address)
 			}
 		})
@@ -164,35 +162,16 @@ func (s *system) refreshCluster() {
 	if s.refreshComponents(); s.wants != before {
 		s.wakeKubelet()
 	}
-	var peers []peer
-	var holder string
-	var pods [3]StaticPod
-	s.cluster.read(func() {
-		if p := s.cluster.vipHolder(); p != nil {
-			holder = p.key
-		}
-		pods = s.self.pods
-		for _, p := range s.cluster.sorted() {
-			peers = append(peers, *p)
-		}
-	})
-	s.refreshShared(holder == s.self.key)
-	s.refreshPodStatuses(pods)
-	var present []resource.ID
-	discovers := s.discovers()
-	for _, p := range peers {
-		if name := strings.ToLower(p.hostname); discovers && !p.undiscovered {
-			present = append(present, name)
-			modify(s, clusterres.NewMember(clusterres.NamespaceName, name), func(r *clusterres.Member) { *r.TypedSpec() = memberOf(p, holder == p.key) })
-		}
-		if p.key == s.self.key && p.registered && !p.unlisted() {
-			modify(s, k8s.NewNodeStatus(k8s.NamespaceName, s.nodename()), func(r *k8s.NodeStatus) {
-				r.TypedSpec().Nodename, r.TypedSpec().NodeReady = s.nodename(), p.kubernetesReady()
-				r.TypedSpec().Unschedulable = p.object != nil && p.object.Unschedulable
-			})
-		}
+	var view peerView
+	s.cluster.read(func() { view = s.self.view(s.cluster.vipHolder()) })
+	s.refreshShared(view.holdsVIP)
+	s.refreshPodStatuses(view.pods)
+	s.refreshDiagnostics()
+	if view.listed {
+		modify(s, k8s.NewNodeStatus(k8s.NamespaceName, s.nodename()), func(r *k8s.NodeStatus) {
+			r.TypedSpec().Nodename, r.TypedSpec().NodeReady, r.TypedSpec().Unschedulable = s.nodename(), view.ready, view.cordoned
+		})
 	}
-	s.keepOnly(clusterres.NewMember(clusterres.NamespaceName, ""), present) // others have left, or changed their names
 }
 
 // refreshEtcd notes how the node's member is. The static pods are defined from when it is healthy until it
@@ -201,15 +180,9 @@ func (s *system) refreshEtcd() {
 	p := &s.progress
 	s.cluster.read(func() {
 		p.etcdRemoved = p.etcd && s.self.etcd == 0
-		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.peerAddress != s.self.address)
+		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.peerAddress != s.self.etcdAddress)
 		p.etcdWasHealthy = p.etcd && s.self.etcdRuns && (p.etcdWasHealthy || s.self.serves)
 	})
-}
-
-// discovers reports whether the config has a discovery service. Without any registry, a node
-// knows no members, not even itself (Talos: controllers/cluster/local_affiliate.go).
-func (s *system) discovers() bool {
-	return len(s.config.DiscoveryServiceConfigs()) > 0
 }
 
 // keepOnly removes the resources of a kind that have none of these IDs.
@@ -221,27 +194,6 @@ func (s *system) keepOnly(kind resource.Resource, ids []resource.ID) {
 			s.note(s.resources.Destroy(s.life, r.Metadata()))
 		}
 	}
-}
-
-func memberOf(p peer, holdsVIP bool) clusterres.MemberSpec {
-	spec := clusterres.MemberSpec{
-		NodeID: p.key, Hostname: p.hostname, MachineType: machine.TypeWorker,
-		OperatingSystem: "Talos (" + p.version + ")",
-	}
-	if address, err := netip.ParseAddr(p.address); err == nil {
-		spec.Addresses = append([]netip.Addr{address}, p.network.Others...)
-	}
-	if holdsVIP { // a member has every routed address (Talos: controllers/cluster/local_affiliate.go)
-		for _, shared := range p.network.Shared {
-			spec.Addresses = append(spec.Addresses, shared.TypedSpec().Address.Addr())
-		}
-		slices.SortFunc(spec.Addresses, netip.Addr.Compare)
-	}
-	if p.controlPlane {
-		spec.MachineType = machine.TypeControlPlane
-		spec.ControlPlane = &clusterres.ControlPlane{APIServerPort: 6443}
-	}
-	return spec
 }
 
 // modify creates or changes one resource.

@@ -60,11 +60,17 @@ type system struct {
 	progress progress
 	running  string // the sequence in progress
 	writing  bool   // an upgrade is being written
-	images   map[string]bool
-	wants    Components // what the config names
+	images   map[storedImage]bool
+	wants    Components // what Talos has made of the config
 	log      []string   // what Talos writes to the kernel log about its installation
-	// controllerLog is what the controller of the extra manifests has logged about downloads.
-	controllerLog []string
+	// These are the logs that the API streams.
+	controllerLog, machinedLog ringLog
+	// loggedFailures are the errors of the controllers that had failed at the last read of their log, by name.
+	loggedFailures map[string]string
+	// manifestFailure is why some extra manifests of the active config are missing.
+	manifestFailure string
+	// membersIndex is the change of the cluster that the resources Member show.
+	membersIndex uint64
 	// unreadyPods are the static pods with a status that is not ready.
 	unreadyPods []string
 }
@@ -93,7 +99,7 @@ func (s *system) start(ctx context.Context) error {
 	s.life, s.end = context.WithCancel(ctx)
 	s.ended, s.kubeletWork = make(chan ending, 1), make(chan struct{}, 1)
 	s.bootID, s.since = newUUID(), time.Now()
-	s.images = map[string]bool{}
+	s.images = map[storedImage]bool{}
 	s.events = newEvents()
 	s.hostname = s.chooseHostname(s.config)
 	if s.config != nil {

@@ -11,36 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// imageService pulls images. Talos has it from 1.13 on.
-type imageService struct {
-	machine.UnimplementedImageServiceServer
-	system *system
-}
-
-// Pull fetches an image and returns its name with the digest.
-func (s *imageService) Pull(req *machine.ImageServicePullRequest, stream grpc.ServerStreamingServer[machine.ImageServicePullResponse]) error {
-	image := req.GetImageRef()
-	if image == "" {
-		return status.Error(codes.InvalidArgument, "image reference is required")
-	}
-	if err := s.system.registryHas(image); err != nil {
-		return status.Errorf(codes.Internal, "error pulling image: %v", err)
-	}
-	s.system.mu.Lock()
-	s.system.images[image] = true
-	s.system.mu.Unlock()
-	return stream.Send(&machine.ImageServicePullResponse{Response: &machine.ImageServicePullResponse_Name{Name: image}})
-}
-
-// ImagePull is the older pull. For an upgrade it only checks that the image exists, because
-// upgrades do not use the place where it stores the image.
-func (s *machineService) ImagePull(_ context.Context, req *machine.ImagePullRequest) (*machine.ImagePullResponse, error) {
-	if err := s.system.registryHas(req.GetReference()); err != nil {
-		return nil, status.Errorf(codes.NotFound, "error pulling image: %v", err)
-	}
-	return &machine.ImagePullResponse{Messages: []*machine.ImagePull{{}}}, nil
-}
-
 // lifecycleService upgrades a node. Talos has it from 1.13 on.
 type lifecycleService struct {
 	machine.UnimplementedLifecycleServiceServer
@@ -60,7 +30,7 @@ func (s *lifecycleService) Upgrade(req *machine.LifecycleServiceUpgradeRequest, 
 	if !sys.beginWriting() {
 		return status.Error(codes.FailedPrecondition, "another installation/upgrade is already in progress")
 	}
-	if err := sys.refuseInstaller(image); err != nil {
+	if err := sys.refuseInstaller(imageIn(req.GetContainerd().GetNamespace(), image)); err != nil {
 		sys.endWriting()
 		return err
 	}
@@ -99,17 +69,17 @@ func (s *lifecycleService) Upgrade(req *machine.LifecycleServiceUpgradeRequest, 
 }
 
 // refuseInstaller returns the reason why no installer starts for a caller that has the lock.
-func (s *system) refuseInstaller(image string) error {
+func (s *system) refuseInstaller(image storedImage) error {
 	s.mu.Lock()
 	pulled := s.images[image]
 	s.mu.Unlock()
 	switch {
 	case !s.disk().Installed():
 		return status.Error(codes.FailedPrecondition, "machine is not installed")
-	case image == "":
+	case image.name == "":
 		return status.Error(codes.InvalidArgument, "installer image name is required")
 	case !pulled:
-		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store: image %q: not found", image, image)
+		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store: image %q: not found", image.name, image.name)
 	}
 	return nil
 }
