@@ -147,3 +147,25 @@ func (s suite) etcdRemoval() {
 		return expect(client.StatusCode(stays.forfeit(new(string))(ctx)), codes.Unknown, nil)
 	})
 }
+
+func (s suite) etcdMaintenance() {
+	for _, n := range s.controlPlanes() {
+		before := n.member()
+		s.must("defragment", n.call(func(ctx context.Context, c *client.Client) error {
+			_, err := c.EtcdDefragment(ctx)
+			return err
+		}))
+		after := n.member()
+		// A few pages are always free, and Kubernetes goes on writing.
+		if free := after.GetDbSize() - after.GetDbSizeInUse(); free > 512<<10 || after.GetDbSizeInUse() == 0 || after.GetMemberId() != before.GetMemberId() {
+			s.Errorf("the member was %v, and is %v", before, after)
+		}
+	}
+	s.must("a disarm without alarms returns none", s.controlPlanes()[0].call(func(ctx context.Context, c *client.Client) error {
+		answer, err := c.EtcdAlarmDisarm(ctx)
+		if err != nil {
+			return err
+		}
+		return expect(len(answer.GetMessages()[0].GetMemberAlarms()), 0, nil)
+	}))
+}
