@@ -25,13 +25,12 @@ import (
 )
 
 const (
-	// The emulator's work on discovery grows with the square of a cluster's size, and would starve the prober.
-	sweptClusters, nodesPerCluster = 10, 100
+	sweptNodes = 1000
 	// fleetFolder is set in the process that emulates the fleet, which keeps its CPU out of the prober's figure.
 	fleetFolder = "SWEEP_FLEET"
 )
 
-// BenchmarkSweep probes 1,000 healthy nodes. The targets are 10 s and 5 CPU-seconds. With SWEEP_KUBERNETES=1, the nodes
+// BenchmarkSweep probes 1,000 healthy nodes of one cluster. The targets are 10 s and 5 CPU-seconds. With SWEEP_KUBERNETES=1, the nodes
 // are also listed by a real kube-apiserver.
 func BenchmarkSweep(b *testing.B) {
 	if dir := os.Getenv(fleetFolder); dir != "" {
@@ -104,13 +103,9 @@ func startEmulator(b *testing.B, dir string) {
 
 func emulate(b *testing.B, dir string) {
 	b.Helper()
-	clusters := make([]fleet.Cluster, sweptClusters)
-	for i := range clusters {
-		clusters[i] = fleet.Cluster{Name: fmt.Sprint("prod-", i), ControlPlanes: 3, Workers: nodesPerCluster - 3}
-	}
 	f, err := fleet.Start(b.Context(), fleet.Config{
 		Dir: dir, Installed: true, MachineConfigs: true, SharedBMCs: true, Kubernetes: os.Getenv("SWEEP_KUBERNETES") != "",
-		Clusters: clusters,
+		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: sweptNodes - 3}},
 	})
 	if err != nil {
 		b.Fatal(err)
