@@ -344,3 +344,11 @@ func (a etcdAdmin) EtcdSnapshot(ctx context.Context, host string, to io.Writer) 
 func (a etcdAdmin) EtcdDatabase(ctx context.Context, host string, to io.Writer) error {
 	return a.EtcdSnapshot(ctx, host, to)
 }
+
+func (a etcdAdmin) EtcdDefragment(ctx context.Context, host string) error {
+	return a.call(ctx, host, func(*machine, *cluster) error { return nil })
+}
+
+func (a etcdAdmin) EtcdDisarm(ctx context.Context, host string) error {
+	return a.call(ctx, host, func(*machine, *cluster) error { return nil })
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -29,7 +30,8 @@ func backupTakeCommand(a *app) *cobra.Command {
 		Use:   "take",
 		Short: "Take an etcd snapshot now",
 		Long: `take stores a snapshot from a control plane that is part of the etcd quorum, and then
-removes the cluster's own snapshots beyond backup.keep.
+removes the cluster's own snapshots beyond backup.keep. One taken under an etcd alarm is
+marked, and never displaces a clean one.
 
 Exit status: 0 stored; 1 failed, and nothing was removed; 2 usage, configuration or
 inventory error; 130 interrupted.`,
@@ -77,7 +79,7 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
 				case len(all) == 0:
 					return tell(a.errOut, "%s has no snapshots: `provision cluster backup take %[1]s` takes one\n", a.flags.cluster)
 				}
-				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED", "OWNERSHIP"}, all, snapshotRow)
+				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED", "OWNERSHIP", "ALARM"}, all, snapshotRow)
 			})
 		},
 	}
@@ -87,9 +89,9 @@ func sizeOfSnapshot(s web.Snapshot) string { return humanize.IBytes(uint64(max(s
 
 func snapshotRow(s web.Snapshot) []string {
 	if !s.Encrypted {
-		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no", s.Ownership}
+		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no", s.Ownership, cmp.Or(s.Alarm, "-")}
 	}
-	return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), strconv.Itoa(s.Generation), "yes", s.Ownership}
+	return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), strconv.Itoa(s.Generation), "yes", s.Ownership, cmp.Or(s.Alarm, "-")}
 }
 
 func backupVerifyCommand(a *app) *cobra.Command {
@@ -125,7 +127,7 @@ Exit status: 0 intact, and from this cluster (checked if a control plane respond
 			})
 		},
 	}
-	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the cluster's newest)")
+	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the one that a restore would use)")
 	addIdentity(c, &keyFile)
 	return c
 }

@@ -20,6 +20,8 @@ type Snapshot struct {
 	// Ownership is own if the name has the cluster's ID, foreign if it has that of another cluster in the state, and otherwise
 	// unknown. Retention only deletes own snapshots, and lists omit foreign ones.
 	Ownership string `json:"ownership,omitempty"`
+	// Alarm is NOSPACE or CORRUPT if etcd had that alarm. Such a snapshot never displaces a clean one, and a restore prefers a clean one.
+	Alarm string `json:"alarm,omitempty"`
 }
 
 // TakenSnapshot is a new snapshot.

@@ -41,33 +41,36 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 	if !c.AnyInstalled() {
 		return Saved{}, fmt.Errorf("%w, or none of its nodes responds", ErrNoCluster)
 	}
-	return e.saveSnapshot(ctx, func(n inventory.Node) (uint64, error) {
+	return e.saveSnapshot(ctx, func(n inventory.Node) (Source, error) {
 		if _, err := c.Access(n); err != nil {
-			return 0, err
+			return Source{}, err
 		}
 		status, err := c.Talos(n).EtcdStatus(ctx, n.IP)
-		if err == nil && (status.Leader == 0 || status.Learner) {
-			err = errors.New("its etcd member is not part of a quorum")
+		if err != nil {
+			return Source{}, err
 		}
-		return status.RaftIndex, err
+		if status.Leader == 0 || status.Learner {
+			return Source{}, errors.New("its etcd member is not part of a quorum")
+		}
+		return e.admitMember(ctx, n, status)
 	})
 }
 
 // TakeBeforeRollout accepts a member without a quorum, because the rollout may be the repair. The rollout has identified the
 // members already.
 func (e Etcd) TakeBeforeRollout(ctx context.Context) (Saved, error) {
-	return e.saveSnapshot(ctx, func(n inventory.Node) (uint64, error) {
+	return e.saveSnapshot(ctx, func(n inventory.Node) (Source, error) {
 		status, _ := e.Cluster.Talos(n).EtcdStatus(ctx, n.IP) // the snapshot gives the same error
 		if status.Leader == 0 {
-			return 0, nil // its index may be behind that of the last snapshot
+			status.RaftIndex = 0 // it may be behind that of the last snapshot
 		}
-		return status.RaftIndex, nil
+		return e.admitMember(ctx, n, status)
 	})
 }
 
-// saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the Raft index of a
+// saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the state of a
 // node's member, or why it must not be the source.
-func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (uint64, error)) (Saved, error) {
+func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (Source, error)) (Saved, error) {
 	if err := restore.Refuse(e.Cluster.Registry(), e.Cluster.Name); err != nil { // etcd may be empty or half recovered
 		return Saved{}, err
 	}
@@ -78,9 +81,9 @@ func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (uint
 			continue
 		}
 		var saved Saved
-		raftIndex, err := admit(n)
+		source, err := admit(n)
 		if err == nil {
-			saved, err = e.Repository.Save(ctx, raftIndex, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
+			saved, err = e.Repository.Save(ctx, source, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
 		}
 		if err == nil {
 			return e.recordCluster(saved), nil

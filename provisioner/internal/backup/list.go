@@ -35,7 +35,7 @@ func (r *Repository) Newest(ctx context.Context) (time.Time, error) {
 }
 
 // Find returns a snapshot by its name or location, whoever owns it. For "", it returns the newest own one, or else the newest
-// unknown one, which is all that a controller may have after it has lost its state.
+// unknown one, which is all that a controller may have after it has lost its state. Of either kind, it prefers a clean one.
 func (r *Repository) Find(ctx context.Context, name string) (Snapshot, error) {
 	found, err := r.search(ctx)
 	if err != nil {
@@ -50,19 +50,21 @@ func (r *Repository) Find(ctx context.Context, name string) (Snapshot, error) {
 	if err := found.inconclusive(); err != nil {
 		return Snapshot{}, err
 	}
-	if candidates := append(found.only(Own), found.only(Unknown)...); len(candidates) > 0 {
-		return candidates[0], nil
+	for _, ownership := range []Ownership{Own, Unknown} {
+		if candidates := found.only(ownership); len(candidates) > 0 {
+			return candidates[max(slices.IndexFunc(candidates, Snapshot.clean), 0)], nil
+		}
 	}
 	return Snapshot{}, fmt.Errorf("%w: %s has none of this cluster yet", ErrNotFound, r.Location())
 }
 
-// NewerUnknown returns the newest unknown snapshot of each ID, if it was taken after a time. Another state may know the
+// NewerUnknown returns the newest clean unknown snapshot of each ID, if it was taken after a time. Another state may know the
 // cluster by that ID.
 func (r *Repository) NewerUnknown(ctx context.Context, after time.Time) (newer []Snapshot, err error) {
 	found, err := r.search(ctx)
 	seen := map[string]bool{}
 	for _, s := range found.only(Unknown) {
-		if !seen[s.clusterID] && s.Taken.After(after) {
+		if s.clean() && !seen[s.clusterID] && s.Taken.After(after) {
 			newer, seen[s.clusterID] = append(newer, s), true
 		}
 	}

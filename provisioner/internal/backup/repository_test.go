@@ -56,7 +56,7 @@ func writing(text string) func(io.Writer) error {
 func (r keyed) save(raftIndex uint64, text string) Saved {
 	r.t.Helper()
 	time.Sleep(2 * time.Millisecond) // a name has milliseconds
-	saved, err := r.Save(r.t.Context(), raftIndex, writing(text))
+	saved, err := r.Save(r.t.Context(), Source{RaftIndex: raftIndex}, writing(text))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func storageContract(t *testing.T, c Config, rubbish func(keyed) int) {
 		r.save(1, "one")
 		r.save(2, "two")
 		for _, cause := range []error{io.ErrUnexpectedEOF, io.EOF} {
-			_, err := r.Save(t.Context(), 3, func(w io.Writer) error {
+			_, err := r.Save(t.Context(), Source{RaftIndex: 3}, func(w io.Writer) error {
 				must(w.Write(make([]byte, partSize+1<<20)))
 				return cause
 			})

@@ -64,7 +64,7 @@ func TestS3(t *testing.T) {
 		must(0, os.WriteFile(c.S3.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}), 0o600))
 		r := newKeyed(t, c, Plain{}, "outage")
 		r.save(1, "good")
-		_, err := r.Save(t.Context(), 2, func(w io.Writer) error {
+		_, err := r.Save(t.Context(), Source{RaftIndex: 2}, func(w io.Writer) error {
 			must(w.Write(make([]byte, partSize+1<<20)))
 			gone.Store(true)
 			_, _ = w.Write(make([]byte, 2*partSize))
@@ -104,7 +104,7 @@ func TestS3(t *testing.T) {
 			t.Setenv("AWS_SECRET_ACCESS_KEY", test.secret)
 			c := Config{Keep: 1, S3: s3Of(server)}
 			test.change(&c.S3)
-			_, err := newKeyed(t, c, Plain{}, "settings").Save(t.Context(), 1, writing("x"))
+			_, err := newKeyed(t, c, Plain{}, "settings").Save(t.Context(), Source{RaftIndex: 1}, writing("x"))
 			if (err == nil) != (test.want == "") || err != nil && (!strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), "canary")) {
 				t.Errorf("want %q: %v", test.want, err)
 			}
@@ -130,7 +130,7 @@ func BenchmarkASnapshotOf2GB(b *testing.B) {
 			must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // it resets VmHWM: proc(5)
 			b.SetBytes(size)
 			for b.Loop() {
-				saved := must(r.Save(b.Context(), 1, func(w io.Writer) (err error) {
+				saved := must(r.Save(b.Context(), Source{RaftIndex: 1}, func(w io.Writer) (err error) {
 					for i := 0; i < size/chunk && err == nil; i++ {
 						_, err = w.Write(data)
 					}

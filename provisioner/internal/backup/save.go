@@ -20,13 +20,20 @@ func (e storageError) Unwrap() []error { return []error{e.error, ErrStorage} }
 // Saved is the result of Save.
 type Saved struct {
 	Snapshot
-	// Warnings are about a good snapshot: old ones could not be removed, or a new generation has begun.
+	// Warnings are about a good snapshot: old ones could not be removed, a new generation has begun, or etcd has an alarm.
 	Warnings []string
 }
 
-// Save stores a snapshot, and only then removes the oldest of the cluster's own (I22). raftIndex is that of the etcd
-// member, or 0 if it is unknown.
-func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.Writer) error) (Saved, error) {
+// Source is the state of the etcd member that a snapshot is taken from.
+type Source struct {
+	// RaftIndex is 0 if it is unknown.
+	RaftIndex uint64
+	// Alarm is talos.AlarmCorrupt, talos.AlarmNoSpace or "".
+	Alarm string
+}
+
+// Save stores a snapshot, and only then removes the oldest of the cluster's own (I22).
+func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer) error) (Saved, error) {
 	owner, err := r.identify()
 	if err != nil {
 		return Saved{}, err
@@ -39,7 +46,11 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 	if len(older) > 0 {
 		last = slices.MinFunc(older, byProgress)
 	}
-	saved := Saved{Snapshot: r.next(owner, last, raftIndex)}
+	saved := Saved{Snapshot: r.next(owner, last, from)}
+	if !saved.clean() {
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
+			"%s was taken under the etcd alarm %s, so a restore prefers an older, clean snapshot: see `provision cluster health %s`", saved.Name, saved.Alarm, r.name))
+	}
 	if len(older) > 0 && saved.Generation > last.Generation {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
 			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", last.Name))
@@ -48,17 +59,20 @@ func (r *Repository) Save(ctx context.Context, raftIndex uint64, write func(io.W
 	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
 		return Saved{}, err
 	}
-	if err := errors.Join(found.unreadable, swept, r.prune(ctx, older, saved.Generation)); err != nil {
+	if err := errors.Join(found.unreadable, swept, r.prune(ctx, older, saved.Snapshot)); err != nil {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files of %s were not removed: %v", r.name, err))
 	}
 	return saved, nil
 }
 
 // next names the snapshot that follows last. A Raft index only falls when etcd starts anew.
-func (r *Repository) next(owner Owner, last Snapshot, raftIndex uint64) Snapshot {
-	s := Snapshot{Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts(), Ownership: Own, clusterID: owner.ID, storage: r.storage}
+func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
+	s := Snapshot{
+		Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts(), Ownership: Own, Alarm: from.Alarm,
+		clusterID: owner.ID, storage: r.storage,
+	}
 	if s.Encrypted {
-		s.Generation, s.raftIndex = last.Generation, cmp.Or(raftIndex, last.raftIndex)
+		s.Generation, s.raftIndex = last.Generation, cmp.Or(from.RaftIndex, last.raftIndex)
 	}
 	if s.raftIndex < last.raftIndex {
 		s.Generation++
@@ -69,20 +83,21 @@ func (r *Repository) next(owner Owner, last Snapshot, raftIndex uint64) Snapshot
 }
 
 // prune makes room for one new snapshot within its generation. So the snapshots of a cluster that was bootstrapped empty
-// never displace those with its data.
-func (r *Repository) prune(ctx context.Context, older []Snapshot, generation int) error {
+// never displace those with its data. Snapshots under an alarm are counted apart, so they never displace a clean one.
+func (r *Repository) prune(ctx context.Context, older []Snapshot, added Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	kept := 1
+	newer := map[bool]int{added.clean(): 1} // by whether they are clean
 	for _, s := range older {
-		if s.Generation != generation {
+		if s.Generation != added.Generation {
 			continue
 		}
-		if kept++; kept > r.keep {
+		if newer[true] >= r.keep || newer[s.clean()] >= r.keep {
 			if err := s.storage.remove(ctx, s.Name); err != nil {
 				return err
 			}
 		}
+		newer[s.clean()]++
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -19,6 +20,8 @@ type Snapshot struct {
 	// plain snapshot.
 	Generation int
 	Ownership  Ownership
+	// Alarm is the gravest alarm that etcd had, or "" for a clean snapshot. A restore brings it back.
+	Alarm string
 
 	// clusterID is "" in a name from before clusters had IDs.
 	clusterID string
@@ -30,7 +33,7 @@ type Snapshot struct {
 // A name has all that retention needs, so that it works without the private key and without the state. Plain snapshots
 // have neither a generation nor a Raft index.
 var (
-	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:\.snapshot|-g(\d{1,9})-i(\d{1,19})\.snapshot\.age)$`)
+	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:-g(\d{1,9})-i(\d{1,19}))?(?:-(nospace|corrupt))?\.snapshot(?:\.age)?$`)
 	// ownUpload matches the start of the names that this package writes, also with the dot of a temporary file.
 	ownUpload = regexp.MustCompile(`^\.?(?:etcd|remains)-(\d{8}T\d{6}\.\d{3}Z)`)
 )
@@ -42,15 +45,21 @@ func stamp(t time.Time) string { return t.UTC().Format(stampLayout) }
 // fromFuture reports whether a wrong clock has named the snapshot.
 func (s Snapshot) fromFuture() bool { return time.Until(s.Taken) >= time.Minute }
 
+func (s Snapshot) clean() bool { return s.Alarm == "" }
+
 func (s Snapshot) fileName() string {
 	name := "etcd-" + stamp(s.Taken)
 	if s.clusterID != "" {
 		name += "-" + s.clusterID
 	}
-	if !s.Encrypted {
-		return name + ".snapshot"
+	extension := ".snapshot"
+	if s.Encrypted {
+		name, extension = fmt.Sprintf("%s-g%d-i%d", name, s.Generation, s.raftIndex), ".snapshot.age"
 	}
-	return fmt.Sprintf("%s-g%d-i%d.snapshot.age", name, s.Generation, s.raftIndex)
+	if s.Alarm != "" {
+		name += "-" + strings.ToLower(s.Alarm)
+	}
+	return name + extension
 }
 
 // parseName returns false for a name that fileName cannot have made.
@@ -59,7 +68,7 @@ func parseName(name string) (Snapshot, bool) {
 	if parts == nil {
 		return Snapshot{}, false
 	}
-	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != ""}
+	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != "", Alarm: strings.ToUpper(parts[5])}
 	s.Taken, _ = time.Parse(stampLayout, parts[1]) // an error fails the comparison below
 	s.Generation, _ = strconv.Atoi(parts[3])
 	s.raftIndex, _ = strconv.ParseUint(parts[4], 10, 64)

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/pem"
@@ -48,10 +49,11 @@ type controlPlane struct {
 	data    string
 	rejoins bool
 	// wipedAt is when it was last told to wipe, and wipes how often.
-	wipedAt  time.Time
-	wipes    int
-	uploaded []byte
-	hostData []string
+	wipedAt      time.Time
+	wipes        int
+	uploaded     []byte
+	hostData     []string
+	defragmented bool
 	// refuses is "copy" or "wipe" if that call fails.
 	refuses string
 }
@@ -80,6 +82,20 @@ type site struct {
 	recoveredAt time.Time
 	recoveries  int
 	suspended   bool
+	// alarm is that of the running etcd, and alarmOf has those of the snapshots by their data.
+	alarm   string
+	alarmOf map[string]string
+	// relapse is the alarm that every write raises, as if the data exceeded the quota.
+	relapse string
+	// apiErr fails every request to Kubernetes, and writeErr the writes before writableAt. writes counts the others.
+	apiErr, writeErr error
+	writableAt       time.Time
+	writes           int
+	// apiServerWrites means that Kubernetes only gets ready after a write.
+	apiServerWrites bool
+	// withoutDiscovery means that a member only joins an etcd that serves reads.
+	withoutDiscovery bool
+	events           []store.Event
 	// atStep is called at each event, and after each order. It may be nil.
 	atStep func()
 }
@@ -95,7 +111,7 @@ func newSite(t *testing.T) *site {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
-	s := &site{t: t, folder: t.TempDir(), key: key.String(), tree: &inventory.Tree{}}
+	s := &site{t: t, folder: t.TempDir(), key: key.String(), tree: &inventory.Tree{}, alarmOf: map[string]string{}}
 	for i := range 3 {
 		n := inventory.Node{
 			Cluster: "prod", Name: fmt.Sprint("cp-", i+1), IP: fmt.Sprint("192.0.2.", i+1), Install: true,
@@ -120,9 +136,13 @@ func (s *site) openState() {
 	must(s.t, err)
 }
 
-func (s *site) backUp(data string) (name string) {
+func (s *site) backUp(data string) (name string) { return s.backUpUnder("", data) }
+
+// backUpUnder stores a snapshot that brings an alarm back.
+func (s *site) backUpUnder(alarm, data string) (name string) {
+	s.alarmOf[data] = alarm
 	time.Sleep(time.Second) // the name has the time
-	saved, err := s.backups.Save(s.t.Context(), 1, func(w io.Writer) error {
+	saved, err := s.backups.Save(s.t.Context(), backup.Source{RaftIndex: 1, Alarm: alarm}, func(w io.Writer) error {
 		_, err := w.Write(snapshotOf("prod", data))
 		return err
 	})
@@ -171,10 +191,11 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 		},
 	}), live.Options{
 		Name: "prod", Tree: s.tree, State: s.state, Poll: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
-		Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }, Publish: func(store.Event) { s.step() },
+		Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }, Publish: func(e store.Event) { s.events = append(s.events, e); s.step() },
 	})
 	r, err := New(cluster, Options{Request: request, By: "ada", Backups: s.backups, RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, Grace: 90 * time.Second})
 	must(s.t, err)
+	r.connect = func(context.Context) (kubernetesAPI, error) { return kubeAPI{s}, nil }
 	r.SuspendWith(func(context.Context) (func() error, error) {
 		s.suspended = true
 		return func() error { s.suspended = false; return nil }, nil
@@ -226,6 +247,9 @@ func (s *site) step() {
 
 // dataOn returns the content of a control plane's etcd. An empty one joins the recovered etcd.
 func (s *site) dataOn(c *controlPlane) string {
+	if s.withoutDiscovery && s.alarm == talos.AlarmCorrupt && c.uploaded == nil {
+		return c.data
+	}
 	if c.data == "" && s.recovered != "" && c.answers() && !c.shutsDown() && time.Since(s.recoveredAt) >= recoveryTime {
 		c.data = s.recovered
 	}
@@ -285,3 +309,32 @@ func (b bmcAPI) Identify(context.Context) (bmc.Identity, error) {
 }
 
 func (bmcAPI) Close(context.Context) error { return nil }
+
+// kubeAPI is the Kubernetes API of a site.
+type kubeAPI struct{ site *site }
+
+func (k kubeAPI) ServerVersion(ctx context.Context) (string, error) {
+	return "v1.36.3", errors.Join(k.site.apiErr, ctx.Err())
+}
+
+func (k kubeAPI) CheckWrite(ctx context.Context) error {
+	s := k.site
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Now().Before(s.writableAt) {
+		return s.writeErr
+	}
+	err := errors.Join(s.apiErr, ctx.Err(), s.write())
+	if err == nil {
+		s.writes++
+	}
+	return err
+}
+
+// write is a write to etcd.
+func (s *site) write() error {
+	if s.alarm = cmp.Or(s.alarm, s.relapse); s.alarm != "" {
+		return errors.New("etcd refuses the write")
+	}
+	return nil
+}

@@ -56,8 +56,12 @@ type Restore struct {
 	planes []plane
 	// planned is true if that plan had no refusal.
 	planned bool
-	// snapshotNotes name the newer snapshots that it could not check.
+	// snapshotNotes are about alarms, and about newer snapshots that it could not check.
 	snapshotNotes []string
+	// disarmed is true once this process has disarmed etcd's alarms.
+	disarmed bool
+	// connect returns a client of the Kubernetes API.
+	connect func(context.Context) (kubernetesAPI, error)
 }
 
 // restoreClient has the calls of a restore. talos.Admin implements it.
@@ -72,6 +76,8 @@ type restoreClient interface {
 	EtcdEmpty(ctx context.Context, host string) (bool, error)
 	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
 	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
+	EtcdDefragment(ctx context.Context, host string) error
+	EtcdDisarm(ctx context.Context, host string) error
 }
 
 func (r *Restore) client(n inventory.Node) restoreClient {
@@ -82,6 +88,7 @@ func (r *Restore) client(n inventory.Node) restoreClient {
 // New checks the request against the inventory. It contacts nothing.
 func New(cluster *live.Cluster, o Options) (*Restore, error) {
 	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster, unsuspend: func() error { return nil }}
+	r.connect = func(ctx context.Context) (kubernetesAPI, error) { return cluster.Kubernetes(ctx) }
 	nodes := cluster.Nodes()
 	if len(nodes) == 0 {
 		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
@@ -253,6 +260,13 @@ func (r *Restore) failed(ctx context.Context, err error) error {
 	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.Request.Cluster)
 	if !r.begun {
 		event.Hint = "nothing was changed, and the restore has ended: fix that, and run the same command again"
+	}
+	if alarm, returned := errors.AsType[*alarmError](err); returned { // the record would lock out the remedy
+		if ending := restore.End(r.cluster.Registry(), r.cluster.Name); ending != nil {
+			err = errors.Join(err, ending)
+		} else {
+			event.Hint = "the restore has ended: " + alarm.remedy()
+		}
 	}
 	return errors.Join(err, r.cluster.Announce(event))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/backup"
@@ -53,10 +54,31 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	case err != nil:
 		return refuse(codeSnapshotForeign, err, "bring a control plane back, so that the snapshot can be compared with it")
 	}
+	r.noteAlarms(ctx, snapshot)
 	if r.Request.Snapshot == "" && stored.Location == "" {
 		refusals, err = r.checkNewerSnapshots(ctx, snapshot)
 	}
 	return snapshot, refusals, err
+}
+
+// noteAlarms says if the chosen snapshot was taken under an alarm, or if the default passes over a newer one that was.
+func (r *Restore) noteAlarms(ctx context.Context, chosen web.RestoreSnapshot) {
+	if r.Backups == nil {
+		return
+	}
+	all, _ := r.Backups.List(ctx) // a file can be restored while the storage is down
+	i := slices.IndexFunc(all, func(s backup.Snapshot) bool { return s.Location == chosen.Location })
+	if i < 0 {
+		return
+	}
+	if s := all[i]; s.Alarm != "" {
+		r.snapshotNotes = append(r.snapshotNotes, fmt.Sprintf("%s was taken under the etcd alarm %s, which the restore disarms.", s.Name, s.Alarm))
+	}
+	newer := slices.IndexFunc(all[:i], func(s backup.Snapshot) bool { return s.Alarm != "" && s.Ownership == all[i].Ownership })
+	if newer >= 0 && r.Request.Snapshot == "" {
+		s := all[newer]
+		r.snapshotNotes = append(r.snapshotNotes, fmt.Sprintf("A newer snapshot was taken under the etcd alarm %s. To restore it instead, pass --snapshot %s", s.Alarm, s.Name))
+	}
 }
 
 // checkNewerSnapshots refuses a default that is stale, because another state backs the cluster up under another ID. Only the

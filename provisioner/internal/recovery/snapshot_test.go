@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -17,7 +18,7 @@ func (s *site) backUpAs(clusterID string, content []byte) (name string) {
 	defer func(own string) { s.clusterID = own }(s.clusterID)
 	s.clusterID = clusterID
 	time.Sleep(time.Second)
-	saved, err := s.backups.Save(s.t.Context(), 1, func(w io.Writer) error {
+	saved, err := s.backups.Save(s.t.Context(), backup.Source{RaftIndex: 1}, func(w io.Writer) error {
 		_, err := w.Write(content)
 		return err
 	})

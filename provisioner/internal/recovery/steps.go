@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +47,9 @@ func (r *Restore) steps() (steps []restoreStep) {
 		{r.record.First == "", restoreStep{lifecycle.Rebooting, "wait until etcd has no data on " + planeNames(all), r.awaitEmpty}},
 		{!r.recovered(), restoreStep{lifecycle.Upgrading, "recover etcd from the snapshot on " + first, r.recoverFirst}},
 		{true, restoreStep{lifecycle.Verifying, "wait until etcd has the members " + planeNames(all), r.awaitMembers}},
+		{true, restoreStep{lifecycle.Verifying, "disarm etcd's alarms, if it has any", r.awaitNoAlarm}},
 		{true, restoreStep{lifecycle.Verifying, "wait for the Kubernetes control plane", r.awaitKubernetes}},
+		{true, restoreStep{lifecycle.Verifying, "verify a write through the Kubernetes API", r.verifyWrite}},
 	} {
 		if step.due {
 			steps = append(steps, step.restoreStep)
@@ -315,6 +318,9 @@ func (r *Restore) awaitMembers(ctx context.Context) error {
 		if err != nil || own.Leader == 0 || own.Learner {
 			return "is not a voting member yet"
 		}
+		if p.Node.Name == first.Node.Name {
+			r.disarmCorruptEarly(ctx)
+		}
 		members, _ := r.client(first.Node).EtcdMembers(ctx, first.Host) // it is asked again
 		if !slices.ContainsFunc(members, func(m talos.Member) bool { return m.ID == own.MemberID && !m.Learner }) {
 			return "is not a voting member yet"
@@ -329,13 +335,21 @@ func (r *Restore) awaitMembers(ctx context.Context) error {
 
 // awaitKubernetes does not wait for Ready, which depends on the CNI and on what the snapshot has of it.
 func (r *Restore) awaitKubernetes(ctx context.Context) error {
-	return r.awaitEach(ctx, r.VerifyTimeout, lifecycle.Verifying, func(_ context.Context, _ plane, running talos.Running) string {
+	var alarm error
+	err := r.awaitEach(ctx, r.VerifyTimeout, lifecycle.Verifying, func(ctx context.Context, _ plane, running talos.Running) (waits string) {
 		switch {
 		case !running.KubeletUp, running.Err != nil, len(running.UnreadyPods) > 0:
-			return "has static pods that are not ready"
+			waits = "has static pods that are not ready"
 		case !running.Kubernetes.Registered && !running.Kubernetes.Unregistered:
-			return "has not reached the Kubernetes API yet"
+			waits = "has not reached the Kubernetes API yet"
 		}
-		return ""
+		if waits != "" && alarm == nil { // the first write of an API server may raise one, and it then never gets ready
+			alarm = onlyReturned(r.clearAlarms(ctx))
+		}
+		if alarm != nil {
+			return ""
+		}
+		return waits
 	})
+	return cmp.Or(alarm, err)
 }

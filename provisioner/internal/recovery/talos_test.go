@@ -33,7 +33,7 @@ func (a talosAPI) Inspect(ctx context.Context, host string) talos.Running {
 		if c.shutsDown() {
 			r.Stage, r.BootID = "resetting", fmt.Sprint("boot ", c.wipes-1)
 		} else if a.site.dataOn(c) != "" {
-			r.Etcd.State, r.Kubernetes.Registered = "Running", true
+			r.Etcd.State, r.Kubernetes.Registered = "Running", !a.site.apiServerWrites || a.site.write() == nil
 		}
 		return r, nil
 	})
@@ -136,6 +136,31 @@ func (a talosAPI) EtcdRecover(ctx context.Context, host string) error {
 			s.t.Errorf("split brain: etcd is recovered on %s beside %q", c.Name, s.allData())
 		}
 		s.recovered, s.recoveredAt, s.recoveries = dataOf(c.uploaded), time.Now(), s.recoveries+1
+		s.alarm = s.alarmOf[s.recovered]
+		return nil
+	})
+}
+
+func (a talosAPI) EtcdAlarms(ctx context.Context, host string) ([]talos.Alarm, error) {
+	return call(ctx, a.site, host, func(*controlPlane) ([]talos.Alarm, error) {
+		if a.site.alarm == "" {
+			return nil, nil
+		}
+		return []talos.Alarm{{MemberID: 99, Type: a.site.alarm}}, nil
+	})
+}
+
+func (a talosAPI) EtcdDefragment(ctx context.Context, host string) error {
+	return order(ctx, a.site, host, func(c *controlPlane) error { c.defragmented = true; return nil })
+}
+
+// EtcdDisarm does not last for NOSPACE while a member has its free pages.
+func (a talosAPI) EtcdDisarm(ctx context.Context, host string) error {
+	s := a.site
+	return order(ctx, s, host, func(*controlPlane) error {
+		if s.alarm != talos.AlarmNoSpace || !slices.ContainsFunc(s.controlPlanes, func(c *controlPlane) bool { return !c.defragmented }) {
+			s.alarm = ""
+		}
 		return nil
 	})
 }

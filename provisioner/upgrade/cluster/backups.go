@@ -28,6 +28,7 @@ func NewBackups(ctx context.Context, o Options) (*Backups, error) {
 func describeSnapshot(s backup.Snapshot) web.Snapshot {
 	return web.Snapshot{
 		Name: s.Name, Location: s.Location, Taken: s.Taken, Size: s.Size, Encrypted: s.Encrypted, Generation: s.Generation, Ownership: string(s.Ownership),
+		Alarm: s.Alarm,
 	}
 }
 
