@@ -106,6 +106,8 @@ const (
 	RuleConfigFirewall  Rule = "config-firewall"
 	RuleConfigTPM       Rule = "config-tpm"
 	RuleConfigExempt    Rule = "config-pod-security"
+	RuleConfigManifest  Rule = "config-inline-manifest"
+	RuleConfigEtcd      Rule = "config-etcd-args"
 
 	RuleConfigRestricted Rule = "config-node-restriction"
 	RuleConfigLacks      Rule = "config-unlike-role"
@@ -231,6 +233,8 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigLacks, Warning, "A node with install: true is missing links, documents or keys that most nodes of its role have."},
 	{RuleConfigRestricted, Warning, "A worker has labels or taints that NodeRestriction does not let it set."},
 	{RuleConfigExempt, Error, "A name appears twice in the PodSecurity exemptions, so the API server does not start."},
+	{RuleConfigManifest, Warning, "An inline manifest cannot be parsed, or has malformed labels or annotations. A config change that adds such a mistake is refused."},
+	{RuleConfigEtcd, Error, "cluster.etcd.extraArgs has a flag that Talos reserves, so etcd does not start."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster do not share the same CA, or have a CA that is not a valid certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not valid for client authentication."},
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not a Job manifest."},

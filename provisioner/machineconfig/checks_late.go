@@ -21,8 +21,10 @@ type late struct {
 	apiServerPort int // 0 for the default
 	node          nodeObject
 	filters       []addressFilter
-	checksBoot    bool   // a TPM key is only enrolled with Secure Boot
-	exemptTwice   string // the list of PodSecurity's exemptions that repeats a name
+	checksBoot    bool     // a TPM key is only enrolled with Secure Boot
+	exemptTwice   string   // the list of PodSecurity's exemptions that repeats a name
+	etcdFlags     []string // the keys of cluster.etcd.extraArgs
+	hasManifests  bool     // inline ones
 }
 
 func (l *late) read(kind string, d *yaml.Node) {
@@ -36,6 +38,8 @@ func (l *late) read(kind string, d *yaml.Node) {
 	}
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)
+	l.etcdFlags = append(l.etcdFlags, keysOf(at(mainKind, "cluster.etcd.extraArgs").in(kind, d)...)...)
+	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
 	for _, port := range slices.Concat(at(mainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), at("KubeAPIServerConfig", "apiPort").in(kind, d)) {
 		l.apiServerPort, _ = strconv.Atoi(scalar(port)) // Talos reports what is no number
 	}

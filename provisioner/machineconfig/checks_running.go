@@ -21,6 +21,7 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 	k, before := c.checked(n), running.checked(n).findings
 	k.changedTaints(running)
 	findings := slices.Concat(k.findings, slices.DeleteFunc(c.verdict(n, parts, k.findings), isWarning)) // Talos warns of each deprecated key
+	findings = append(findings, c.checkChangedManifests(n, parts, running)...)
 	if e := c.exposure(); e.filters() {
 		findings, before = append(findings, e.shutsOut(n, peers())...), append(before, running.exposure().shutsOut(n, peers())...)
 	}

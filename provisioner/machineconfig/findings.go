@@ -31,7 +31,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	}
 	if len(parts) > 0 {
 		own := c.Check(n)
-		ofWhole = slices.Concat(own, c.verdict(n, parts, own))
+		ofWhole = slices.Concat(own, c.verdict(n, parts, own), c.checkManifests(n, parts))
 	}
 	if lacks {
 		ofWhole = append(slices.DeleteFunc(ofWhole, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }), todo...)

@@ -20,7 +20,7 @@ func (s Source) Preview(n inventory.Node, files map[string][]byte) (Config, inve
 		return Config{}, nil, err
 	}
 	findings := c.Check(n)
-	return c, append(findings, c.verdict(n, parts, findings)...), nil
+	return c, slices.Concat(findings, c.verdict(n, parts, findings), c.checkManifests(n, parts)), nil
 }
 
 // readFrom is read with files that are in memory.

@@ -192,7 +192,7 @@ func TestMistakesThatShowOnlyAfterTheInstallationAreReported(t *testing.T) {
 		"an overwritten file":     {old, "", file("overwrite", "/etc/nfsmount.conf", "x"), "", ""},
 		"a script":                {old, "", file("create", "/var/s", "cp ${BIN_PATH}/x {{ .y }}"), "", ""},
 		"a secret in a file":      {old, "", file("create", "/var/s", "key=op://depot/a/b"), inventory.RuleConfigUnfilled, "machine.files.content"},
-		"a secret in a manifest":  {current, "", doc("KubeInlineManifestConfig", "name: a\nmanifest: 'token: ${API_TOKEN}'"), inventory.RuleConfigUnfilled, "manifest of KubeInlineManifestConfig"},
+		"a secret in a manifest":  {current, "", doc("KubeInlineManifestConfig", "name: a\nmanifest: '{\"kind\": \"Secret\", \"token\": \"${API_TOKEN}\"}'"), inventory.RuleConfigUnfilled, "manifest of KubeInlineManifestConfig"},
 		"a password with $":       {old, "", "machine: {token: '$2y$10$Ab{c'}", "", ""},
 		"only lo":                 {old, "", lo, inventory.RuleConfigAddress, "default DHCP"},
 		"only lo, with an ip":     {current, ip, lo, inventory.RuleConfigAddress, "default DHCP"},

@@ -1,13 +1,8 @@
 package talos
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"errors"
-	"io"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,8 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/talos-provision/provision/provisioner/internal/manifest"
 )
 
 // MissingManifestsError says that a control plane lacks manifests that its machine config names. Talos
@@ -27,6 +22,8 @@ type MissingManifestsError struct {
 	Host string
 	// Names are those of the config. A URL is without its credentials and its query.
 	Names []string
+	// Unparsable are the inline manifests among them that only another config can repair.
+	Unparsable []string
 }
 
 // Error implements error.
@@ -49,22 +46,26 @@ func (a Admin) Manifests(ctx context.Context, host string) ([]map[string]any, er
 			return callError(ctx, "reading the bootstrap manifests", host, err)
 		}
 		present := map[string]bool{}
-		for manifest := range list.All() {
-			present[manifest.Metadata().ID()] = true
-			for _, item := range manifest.TypedSpec().Items {
+		for m := range list.All() {
+			present[m.Metadata().ID()] = true
+			for _, item := range m.TypedSpec().Items {
 				objects = append(objects, item.Object)
 			}
 		}
-		var missing []string
+		missing := &MissingManifestsError{Host: host}
 		log := sync.OnceValue(func() string { return controllerLog(ctx, c) })
 		for _, m := range wanted.TypedSpec().ExtraManifests {
+			parses := manifest.Parses(m.InlineManifest)
+			if !parses {
+				missing.Unparsable = append(missing.Unparsable, manifestName(m))
+			}
 			// Talos keeps the previous objects of a manifest whose new text it cannot get or parse (ExtraManifestController.process).
-			if !present[m.Priority+"-"+m.Name] || !parses(m.InlineManifest) || m.URL != "" && downloadFailed(log(), m.URL) {
-				missing = append(missing, manifestName(m))
+			if !present[m.Priority+"-"+m.Name] || !parses || m.URL != "" && downloadFailed(log(), m.URL) {
+				missing.Names = append(missing.Names, manifestName(m))
 			}
 		}
-		if len(missing) > 0 {
-			return &MissingManifestsError{Host: host, Names: missing}
+		if len(missing.Names) > 0 {
+			return missing
 		}
 		return nil
 	})
@@ -88,22 +89,6 @@ func controllerLog(ctx context.Context, c *session) string {
 func downloadFailed(log, address string) bool {
 	quoted := strconv.Quote(address)
 	return strings.LastIndex(log, "error downloading "+strings.ReplaceAll(quoted, `"`, `\"`)) > strings.LastIndex(log, "downloaded manifest "+quoted)
-}
-
-// parses reports whether Talos can read the text of a manifest (adapters/k8s/manifest.go).
-func parses(text string) bool {
-	for reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text))); ; {
-		document, err := reader.Read()
-		if err != nil {
-			return errors.Is(err, io.EOF)
-		}
-		if document, err = yaml.ToJSON(bytes.TrimSpace(document)); err != nil {
-			return false
-		}
-		if empty := slices.Contains([]string{"", "null", "{}"}, string(document)); !empty && new(unstructured.Unstructured).UnmarshalJSON(document) != nil {
-			return false
-		}
-	}
 }
 
 // manifestName leaves out the parts of a URL that may have a token (I9).

@@ -3,11 +3,13 @@ package components
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -72,21 +74,9 @@ func (r *ConfigRunner) Run(ctx context.Context) (upgrade.Result, error) {
 // configStep is the manifest step, after a wait for the new manifests.
 type configStep struct{ change }
 
-// Apply waits until the control plane has all manifests of its config, and they have stopped changing. Talos renders and
-// downloads them after it has accepted the config, and keeps the old ones meanwhile (controllers/k8s/extra_manifest.go).
+// Apply changes the objects once the manifests are those of the new config.
 func (s configStep) Apply(ctx context.Context, w *upgrade.Work) error {
-	n, looks := node{s.r, w.Record()}, 0
-	var last []map[string]any
-	err := n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
-		objects, err := s.r.o.Nodes.Manifests(ctx, n.record.Host)
-		if looks++; err != nil || !reflect.DeepEqual(objects, last) {
-			looks = 0
-		}
-		if last = objects; err == nil && looks < s.r.o.Timeouts.Stable {
-			return errors.New("the control plane keeps changing them")
-		}
-		return err
-	})
+	err := node{s.r, w.Record()}.awaitManifests(ctx)
 	if err == nil {
 		err = w.Recheck(ctx)
 	}
@@ -94,4 +84,26 @@ func (s configStep) Apply(ctx context.Context, w *upgrade.Work) error {
 		return err
 	}
 	return s.change.Apply(ctx, w)
+}
+
+// awaitManifests waits until the control plane has all manifests of its config, and they have stopped changing. Talos renders and
+// downloads them after it has accepted the config, and keeps the old ones meanwhile (controllers/k8s/extra_manifest.go).
+func (n node) awaitManifests(ctx context.Context) error {
+	var last []map[string]any
+	looks, unparsable := 0, 0
+	return n.retry(ctx, upgrade.VerdictManifests, func(ctx context.Context) error {
+		objects, err := n.r.o.Nodes.Manifests(ctx, n.record.Host)
+		if missing, ok := errors.AsType[*talos.MissingManifestsError](err); ok && len(missing.Unparsable) > 0 {
+			if unparsable++; unparsable > n.r.o.Timeouts.Stable { // the first looks may be at the previous config
+				return permanent{fmt.Errorf("these inline manifests cannot be parsed: %s; `provision inventory validate` shows where", strings.Join(missing.Unparsable, ", "))}
+			}
+		}
+		if looks++; err != nil || !reflect.DeepEqual(objects, last) {
+			looks = 0
+		}
+		if last = objects; err == nil && looks < n.r.o.Timeouts.Stable {
+			return errors.New("the control plane keeps changing them")
+		}
+		return err
+	})
 }
