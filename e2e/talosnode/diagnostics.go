@@ -13,7 +13,7 @@ func (p *peer) awaitsCSR() bool {
 	return p.registered && !p.csrApprover && slices.Contains(p.config.K8sKubeletConfig().ExtraArgs()["rotate-server-certificates"], "true")
 }
 
-// refreshDiagnostics publishes the finding at once, for which Talos needs up to two minutes
+// refreshDiagnostics publishes the finding at once, for which Talos needs two to three minutes
 // (controllers/runtime/diagnostics.go, and kubelet_csr_not_approved.go below it). The caller holds the lock.
 func (s *system) refreshDiagnostics() {
 	var awaits bool
