@@ -63,6 +63,7 @@ func (a *app) configDiff(ctx context.Context) error {
 	}
 	s.tellFolder()
 	a.recallMachines(ctx, r)
+	r.SetPeers(s.tree.Nodes)
 	var done atomic.Int64
 	var diffs []health.ConfigDiff
 	a.meanwhile(func() string { return english.Plural(int(done.Load()), "node", "") + " compared" }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })

@@ -9,6 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/health"
@@ -85,6 +86,30 @@ func TestI21ChangedManifestsAreAppliedOrStayPending(t *testing.T) {
 	apply().says(t, exitDone)
 	s.wantValue("cni", "third")
 	s.wantPending()
+}
+
+func TestI21AKeyOfTheRegistrationIsPendingUntilTheNodeHasIt(t *testing.T) {
+	t.Parallel()
+	s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true})
+	const command = "kubectl taint node node-02 --overwrite gpu=true:NoSchedule"
+	apply := func(args ...string) result {
+		return s.provision(append([]string{"config", "apply", "--node", "node-02"}, args...)...)
+	}
+	put(t, s.Fleet, "p.yaml", "machine: {kubelet: {extraConfig: {registerWithTaints: [{key: gpu, value: 'true', effect: NoSchedule}]}}}")
+	apply("--dry-run").says(t, exitDone, command)
+	apply("--yes").says(t, exitDone, "1 changed")
+	apply("--dry-run").says(t, exitDone, "0 to change", command)
+	s.provision("config", "diff", "--node", "node-02").says(t, exitDone, command)
+
+	taint := []byte(`{"spec": {"taints": [{"key": "gpu", "value": "true", "effect": "NoSchedule"}]}}`)
+	if _, err := s.Kubernetes("prod").Client.CoreV1().Nodes().Patch(t.Context(), "node-02", types.MergePatchType, taint, metav1.PatchOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []result{apply("--dry-run"), s.provision("config", "diff", "--node", "node-02")} {
+		if r.status != exitDone || strings.Contains(r.out+r.err, "kubectl") {
+			t.Errorf("status %d, and nothing must be pending: %s%s", r.status, r.out, r.err)
+		}
+	}
 }
 
 const kernelArgs = "machine.install.extraKernelArgs"

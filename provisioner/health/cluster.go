@@ -65,6 +65,7 @@ type Cluster struct {
 	admin    Admin
 	observer *observation.Observer
 	pending  pending.Book
+	peers    []inventory.Node
 }
 
 // SetMachines tells the cluster what the state knows, such as the nodes that were removed.
@@ -73,7 +74,6 @@ func (r *Cluster) SetMachines(known *machines.Known) { r.observer.Known = known 
 // SetPending tells the cluster which config keys rollouts have left pending.
 func (r *Cluster) SetPending(book pending.Book) { r.pending = book }
 
-// pendingOf returns the pending keys of a node that runs a config.
 // observe finds the nodes, and leaves out those that are no members.
 func (r *Cluster) observe(ctx context.Context) error {
 	targets := make([]observation.Target, 0, len(r.nodes))
