@@ -41,7 +41,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		if !running.Reached || n.IP == "" && !n.c.fleet.IsNode(n.Node, running.Facts) {
 			continue
 		}
-		n.waiting.crashes = running.Crashes
+		n.waiting.crashes, n.waiting.failures = running.Crashes, running.PersistentFailures()
 		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
@@ -56,6 +56,9 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		message := "is Ready in Kubernetes as " + running.Kubernetes.Name
 		if running.Kubernetes.Unregistered {
 			message = "runs its services and registers no Kubernetes node, as set in its machine config"
+		}
+		if len(n.waiting.failures) > 0 { // such as a manifest that Talos cannot read
+			message += ", but " + n.waiting.failureText() + "; see `provision cluster health " + n.Cluster + "`"
 		}
 		return transition{State: Ready, Message: message}, nil
 	}
@@ -112,6 +115,8 @@ func (n *node) readyFailed() (transition, error) {
 	switch crashes := n.waiting.crashes; {
 	case len(crashes) > 0:
 		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
+	case len(n.waiting.failures) > 0:
+		failure.Hint = "fix the machine config for the error that Talos reports; `talosctl logs controller-runtime --nodes " + n.host() + "` has the whole log; retry to continue waiting"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):

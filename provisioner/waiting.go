@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +13,10 @@ const repeatInterval = time.Minute
 
 // waiting is what the run has told about a node that has its config and is not Ready.
 type waiting struct {
-	crashes []talos.Crash // at its last answer
-	last    string
-	told    map[string]time.Time
+	crashes  []talos.Crash // at its last answer
+	failures []talos.Failure
+	last     string
+	told     map[string]time.Time
 }
 
 // tellWaiting stores an event if the node waits for something else than before. Crashes come first,
@@ -24,6 +26,8 @@ func (n *node) tellWaiting(obstacle string) error {
 	key, message := obstacle, "not Ready yet: "+obstacle
 	if len(w.crashes) > 0 {
 		key, message = w.crashKey(), w.crashText()
+	} else if len(w.failures) > 0 {
+		key, message = w.failures[0].Source, message+"; "+w.failureText()
 	}
 	if key == w.last || time.Since(w.told[key]) < repeatInterval {
 		return nil
@@ -53,10 +57,15 @@ func (w *waiting) crashText() string {
 	return strings.Join(list, "; ")
 }
 
-// withCrashes adds the crashes to the reason of a failure.
-func (w *waiting) withCrashes(reason string) string {
-	if len(w.crashes) == 0 {
-		return reason
+func (w *waiting) failureText() string {
+	list := make([]string, 0, len(w.failures))
+	for _, f := range w.failures {
+		list = append(list, f.String())
 	}
-	return reason + "; " + w.crashText()
+	return strings.Join(list, "; ")
+}
+
+// withCrashes adds the crashes and the failing controllers to the reason of a failure.
+func (w *waiting) withCrashes(reason string) string {
+	return strings.Join(slices.DeleteFunc([]string{reason, w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
 }

@@ -16,7 +16,7 @@ func clusterCommand(a *app) *cobra.Command {
 		Long: `Nodes are installed with machine configs. init generates them, or you can bring
 your own (docs/clusters.md). adopt imports them from a running cluster.`,
 		Example: `  provision cluster init k8s-prod`,
-	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
+	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
 }
 
 // openCluster reads the inventory, and the talosconfig that it names for the cluster.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 )
@@ -21,12 +23,16 @@ func clusterHealthCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check the health of a cluster, and compare its nodes with the inventory",
-		Long: `health runs the cluster health check on a control plane node, and queries each node's
-version, schematic, hostname, role and machine config. A node that differs from the
-inventory has drifted. health prints what fails, and a summary. -o wide lists every node
-and every check.
+		Long: `health judges a cluster by the rules that gate a rollout: each node's stage, Node, static
+pods, controllers and diagnostics, etcd's members, alarms and size, and the expiry of the
+certificates. If those pass, it runs Talos' own health check. It also compares each node's
+version, schematic, hostname, role and machine config with the inventory.
 
-Exit status: 0 healthy and in sync; 1 unhealthy or drifted; 2 usage,
+health prints what fails with its remedy, and a summary. It ends as soon as the cluster is
+known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists every node,
+check and certificate.
+
+Exit status: 0 healthy and in sync; 1 unhealthy, unknown or drifted; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision cluster health k8s-prod
   provision cluster health k8s-prod -o wide
@@ -38,7 +44,7 @@ configuration or inventory error.`,
 				return err
 			}
 			a.recallMachines(cmd.Context(), r)
-			return a.clusterHealth(cmd.Context(), r, timeout, a.printsData())
+			return a.clusterHealth(cmd.Context(), r, timeout, cmd.Flags().Changed("timeout"))
 		},
 	}
 	const patience = time.Minute
@@ -68,14 +74,14 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 	}
 }
 
-func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, asJSON bool) error {
+func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, waits bool) error {
 	var (
 		nodes []health.Node
 		check health.Check
 		err   error
 		doing atomic.Value // the check that is waited for
 	)
-	wide := a.flags.output == "wide"
+	wide, asJSON, deadline := a.flags.output == "wide", a.printsData(), time.Now().Add(timeout)
 	doing.Store("querying the nodes")
 	progress := func(line string) {
 		if doing.Store(line); wide {
@@ -89,7 +95,16 @@ func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time
 		}
 		a.meanwhile(func() string { return fmt.Sprint(doing.Load()) }, do)
 	}
-	work(func() { nodes = r.Inspect(ctx) })
+	work(func() {
+		const pause = 3 * time.Second
+		for nodes = r.Inspect(ctx); waits && r.Status() == health.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
+			failed, _ := r.Check(ctx, timeout, progress) // it only repeats the first finding
+			if progress("waiting: " + failed.Error); clock.Sleep(ctx, pause) != nil {
+				return
+			}
+			timeout = max(time.Until(deadline), pause)
+		}
+	})
 	if !asJSON {
 		if err := printNodeHealth(a.out, nodes, wide); err != nil {
 			return err
@@ -113,13 +128,16 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
 	}
-	verdict := "healthy and in sync"
+	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
 	switch {
-	case !report.Check.Passed:
-		verdict = "unhealthy: " + report.Check.Error
-	case !report.Healthy:
-		verdict = "healthy, but out of sync"
+	case report.Drifted && report.Status == health.Healthy:
+		verdict += ", but out of sync"
+	case report.Drifted:
+		verdict += " and out of sync"
+	case report.Status == health.Healthy:
+		verdict += " and in sync"
 	}
+	printFindings(a.out, report, a.flags.output == "wide")
 	var diffs []health.ConfigDiff
 	for _, n := range report.Nodes {
 		if n.Config != nil {
@@ -133,6 +151,36 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += "; some config keys have not taken effect yet"
 	}
 	return tell(a.out, "%s is %s (nodes with problems: %d of %d)\n", report.Cluster, verdict, len(ailing(report.Nodes)), len(report.Nodes))
+}
+
+// printFindings prints what the list of nodes lacks: the findings about the whole cluster, the warnings, each remedy once,
+// and how close the cluster is to its limits.
+func printFindings(w io.Writer, report health.Report, wide bool) {
+	var hints []string
+	for _, f := range report.Findings {
+		switch {
+		case f.Status == health.Healthy:
+			say(w, "warning: %s\n", strings.TrimPrefix(f.Node+": "+f.Text, ": "))
+		case f.Node == "":
+			say(w, "%s\n", f.Text)
+		}
+		const most = 6
+		if f.Hint != "" && !slices.Contains(hints, f.Hint) && len(hints) < most {
+			hints = append(hints, f.Hint)
+		}
+	}
+	for _, hint := range hints {
+		say(w, "hint: %s\n", hint)
+	}
+	if len(report.Etcd) > 0 {
+		largest := slices.MaxFunc(report.Etcd, func(a, b health.Database) int { return cmp.Compare(a.Size, b.Size) })
+		say(w, "etcd: %s\n", largest)
+	}
+	for _, c := range report.Certificates {
+		if wide {
+			say(w, "certificate %s: valid until %s\n", c.Name, c.NotAfter.UTC().Format(time.DateOnly))
+		}
+	}
 }
 
 func ailing(nodes []health.Node) []health.Node {

@@ -109,7 +109,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd, f) },
 	}
-	f.registerRollout(c, a, "config change")
+	f.registerRollout(c, a, "config change", rebootFlags)
 	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "try mode timeout, after which a node rolls back its config (default from provision.yaml)")
 	c.Flags().StringVar(&f.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: apply updates them even if no key has changed, prune also deletes the obsolete objects listed in the plan, skip leaves them pending (default upgrade.manifests or apply, after a change)")
 	c.Flags().BoolVar(&f.Retry, "retry", false, "retry a config that a node has rolled back")

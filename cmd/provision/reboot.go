@@ -30,15 +30,15 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd, f) },
 	}
-	f.registerRollout(c, a, "reboot")
+	f.registerRollout(c, a, "reboot", rebootFlags)
 	return c
 }
 
-// registerRollout adds the flags of a rollout without a version. what names it.
-func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string) {
+// registerRollout adds the flags of a rollout without a version. what names it, and shared are its flags of `provision upgrade`.
+func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string, shared []string) {
 	all := &cobra.Command{}
 	f.register(all)
-	for _, name := range rebootFlags {
+	for _, name := range shared {
 		c.Flags().AddFlag(all.Flags().Lookup(name))
 	}
 	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished "+what)

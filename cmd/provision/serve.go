@@ -192,7 +192,7 @@ func (s *session) reload(d *daemon.Daemon, admin *web.Server) error {
 func fixedDiffers(before, after settings.File) string {
 	for _, c := range []*settings.File{&before, &after} {
 		c.Power, c.Budgets, c.Serve.AutoInstall, c.Serve.AutoUpgrade = settings.Power{}, settings.Budgets{}, false, false
-		c.Serve.AutoConfigure = false
+		c.Serve.AutoConfigure, c.Serve.AutoDefrag = false, false
 		c.Serve.InstallPoweredOn, c.Serve.ProbeInterval = false, 0
 	}
 	a, b := reflect.ValueOf(before), reflect.ValueOf(after)
@@ -213,7 +213,7 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 	return daemon.Settings{
 		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade, AutoConfigure: c.Serve.AutoConfigure,
 		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(), RebootsPerDay: c.Budgets.RebootsPerDay,
-		ProbeInterval: c.Serve.ProbeInterval,
+		ProbeInterval: c.Serve.ProbeInterval, AutoDefrag: c.Serve.AutoDefrag,
 	}, nil
 }
 

@@ -71,6 +71,10 @@ var Kinds = []Kind{{
 	Question: "REBOOTED, in this order", Cordon: "rebooting", Finished: "rebooted", Columns: []string{"TALOS"},
 	Upgrading: "Preparing", Upgraded: "Rebooted", Flags: rebootFlags,
 }, {
+	Stored: "defrag", Name: "defrag", Command: "cluster defrag", Software: "defragmentation", Noun: "defragmentation", Title: "etcd defragmentation of {cluster}",
+	Verb: "defragment", Done: "defragmented", Question: "DEFRAGMENTED, in this order", Finished: "etcd member defragmented",
+	Upgrading: "Defragmenting", Upgraded: "Defragmented",
+}, {
 	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
 	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: "has left the cluster",
 	Upgrading: "Removing", Upgraded: "Removed",

@@ -35,6 +35,8 @@ type Settings struct {
 	AutoUpgrade bool
 	// AutoConfigure does the same when they run other machine configs.
 	AutoConfigure bool
+	// AutoDefrag defragments etcd without a request when that frees a tenth of its quota, or ends NOSPACE.
+	AutoDefrag bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
 	Power       provisioner.Power
@@ -47,7 +49,10 @@ type Settings struct {
 
 // allows reports whether the daemon may begin a rollout without a request.
 func (s Settings) allows(r web.UpgradeRequest) bool {
-	if kind, _ := r.Kind(); rollout.Of(kind).Configures {
+	switch kind, _ := r.Kind(); {
+	case r.Defrag:
+		return s.AutoDefrag
+	case rollout.Of(kind).Configures:
 		return s.AutoConfigure
 	}
 	return s.AutoUpgrade

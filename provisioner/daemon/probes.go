@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -28,8 +27,9 @@ type probeHost interface {
 
 // sweep is the result of probing all nodes once. It belongs to one leadership.
 type sweep struct {
-	health map[string]web.NodeHealth // by the node's ID
-	at     time.Time
+	health   map[string]web.NodeHealth // by the node's ID
+	clusters []web.ClusterHealth
+	at       time.Time
 }
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
@@ -42,8 +42,10 @@ func (d *Daemon) probeNodes(l *leading) error {
 	case <-l.resumed: // the interrupted runs have their nodes again
 	case <-l.ctx.Done():
 	}
-	p := &probe.Prober{Store: d.opts.Store, Site: d.opts.Site, Working: d.working, Tell: d.tellHealth}
-	p.Publish = func(health map[string]web.NodeHealth) { l.swept.Store(&sweep{health, time.Now()}) }
+	p := &probe.Prober{Store: d.opts.Store, Site: d.opts.Site, Elsewhere: d.ofAnotherSite, Working: d.working, Tell: d.tellHealth}
+	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+		l.swept.Store(&sweep{health, clusters, time.Now()})
+	}
 	defer p.Wait()
 	var (
 		last       time.Time
@@ -69,7 +71,7 @@ func (d *Daemon) probeNodes(l *leading) error {
 				_, err := d.registry(g).NoteEtcd(name)
 				return err
 			}
-			p.Follow(slices.DeleteFunc(slices.Clone(g.Tree.Nodes), d.ofAnotherSite), func() probe.Sources { return host.ProbeSources(g) })
+			p.Follow(g.Tree.Nodes, func() probe.Sources { return host.ProbeSources(g) })
 		}
 		last, seen = time.Now(), now
 		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))

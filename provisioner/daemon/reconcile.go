@@ -95,7 +95,7 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	d.mu.Unlock()
 	err := d.settleSuspensions(g, name)
 	_, candidates := d.differences(ctx, g, name)
-	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure {
+	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure && !settings.AutoDefrag {
 		return err
 	}
 	if old != nil {
@@ -106,6 +106,11 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
 	if err := d.adoptDeclined(g, name, candidates); err != nil {
 		return err
+	}
+	if settings.AutoDefrag { // last, and no part of the comparison, because it is no drift
+		r := web.UpgradeRequest{Cluster: name, Defrag: true}
+		plan, err := d.difference(ctx, g, r)
+		candidates = append(candidates, candidate{r, plan, err})
 	}
 	return d.request(ctx, name, old, candidates)
 }

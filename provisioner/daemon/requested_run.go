@@ -173,6 +173,10 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 	switch {
 	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node rolled back its new machine config, so no further node gets it: commit a fix", err)
+	case err == nil && r.Defrag:
+		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every etcd member is defragmented", nil)
+	case errors.Is(err, upgrade.ErrFailed) && r.Defrag:
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the defragmentation has failed: check the node, then run `provision cluster defrag "+r.Cluster+"`", err)
 	case err == nil && r.Nodes == "":
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
 	case err == nil:

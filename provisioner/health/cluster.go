@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,6 +17,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -66,6 +69,13 @@ type Cluster struct {
 	observer *observation.Observer
 	pending  pending.Book
 	peers    []inventory.Node
+	// objects lists the Nodes at most once after each observation.
+	objects func() map[string]kubernetes.Node
+	// seen and verdict are the results of the last Inspect.
+	seen    verdict.Observation
+	verdict verdict.Verdict
+	// unchecked means that no control plane has run the last Check.
+	unchecked bool
 }
 
 // SetMachines tells the cluster what the state knows, such as the nodes that were removed.
@@ -85,6 +95,7 @@ func (r *Cluster) observe(ctx context.Context) error {
 		r.nodes[i].machine = m
 	}
 	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
+	r.objects = sync.OnceValue(func() map[string]kubernetes.Node { return r.listNodes(ctx) })
 	return err
 }
 

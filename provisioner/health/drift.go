@@ -3,17 +3,13 @@ package health
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/pending"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -59,7 +55,6 @@ func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, erro
 func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 	const parallel = 16
 	diffs := make([]*ConfigDiff, len(r.nodes))
-	objects := sync.OnceValues(func() ([]kubernetes.Node, error) { return r.listNodeObjects(ctx) })
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for i, n := range r.nodes {
@@ -71,7 +66,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			found, err := r.drift(ctx, n)
 			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending = r.pendingOf(n, found, objects)
+			d.Pending = r.pendingOf(n, found)
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}
@@ -88,7 +83,7 @@ func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
 	case n.missing != nil:
 		return drift.Node{}, n.missing
 	case !reads || m == nil || m.Host == "":
-		return drift.Node{}, errors.New("the inventory has no ip, and its cluster does not list it")
+		return drift.Node{}, errNoAddress
 	case m.Probe.State != talos.Configured:
 		return drift.Node{}, errors.New(unreachable(talos.Running{State: m.Probe.State, Err: m.Probe.Err}))
 	case !m.Running.Reached:
@@ -99,15 +94,14 @@ func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
 	return drift.Of(ctx, reader, n.address(), n.Node, n.config)
 }
 
-// pendingOf calls objects only for a key that waits for a change of the Node.
-func (r *Cluster) pendingOf(n member, found drift.Node, objects func() ([]kubernetes.Node, error)) []machineconfig.Pending {
+// pendingOf lists the Nodes only for a key that waits for a change of the Node.
+func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending {
 	if found.Active.Data() == nil {
 		return nil
 	}
 	object := func(name string) *machineconfig.NodeObject {
-		nodes, _ := objects() // without them, the key stays pending
-		if i := slices.IndexFunc(nodes, func(o kubernetes.Node) bool { return o.Name == name }); i >= 0 {
-			return &machineconfig.NodeObject{Labels: nodes[i].Labels, Taints: nodes[i].Taints}
+		if o, listed := r.objects()[name]; listed {
+			return &machineconfig.NodeObject{Labels: o.Labels, Taints: o.Taints}
 		}
 		return nil
 	}
@@ -116,25 +110,3 @@ func (r *Cluster) pendingOf(n member, found drift.Node, objects func() ([]kubern
 
 // SetPeers names the inventory's nodes, so that a Cluster that was opened with only some workers still finds Kubernetes.
 func (r *Cluster) SetPeers(nodes []inventory.Node) { r.peers = nodes }
-
-func (r *Cluster) listNodeObjects(ctx context.Context) ([]kubernetes.Node, error) {
-	const timeout = 10 * time.Second
-	hosts, _ := r.controlPlanes() // the peers may have one
-	for _, n := range r.peers {
-		if n.Cluster == r.Name && n.IP != "" && n.MachineType() != roleWorker && !slices.Contains(hosts, n.IP) {
-			hosts = append(hosts, n.IP)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for _, host := range hosts {
-		if kubeconfig, err := r.admin.Kubeconfig(ctx, host); err == nil {
-			cluster, err := kubernetes.Connect(kubeconfig, timeout)
-			if err != nil {
-				return nil, err
-			}
-			return cluster.Nodes(ctx)
-		}
-	}
-	return nil, ErrNoControlPlane
-}

@@ -44,34 +44,23 @@ func threeNodes(admin Admin) *Cluster {
 	return &Cluster{Name: "prod", admin: admin, nodes: []member{node("a", "10.0.0.1", true), node("b", "10.0.0.2", true), node("c", "10.0.0.3", false), node("d", "", false)}}
 }
 
-func TestHealthSaysOfEachNodeWhatIsWrongWithIt(t *testing.T) {
+func TestHealthSaysHowANodeDiffersFromTheInventory(t *testing.T) {
 	t.Parallel()
 	good := talos.Running{State: talos.Configured, Reached: true, Version: "v1.13.9", Stage: "running", Ready: true, Role: "controlplane", Kubernetes: talos.Node{Registered: true, Ready: true}}
 	for name, tc := range map[string]struct {
 		seen func(talos.Running) talos.Running
 		want string
 	}{
-		"good":        {func(r talos.Running) talos.Running { return r }, ""},
-		"cordoned":    {func(r talos.Running) talos.Running { r.Kubernetes.Unschedulable = true; return r }, ""},
-		"maintenance": {func(talos.Running) talos.Running { return talos.Running{State: talos.Maintenance} }, "in maintenance mode: it has no machine config"},
-		"other PKI":   {func(talos.Running) talos.Running { return talos.Running{State: talos.Configured, WrongPKI: true} }, "it belongs to another cluster: it does not accept the talosconfig"},
-		"silent":      {func(talos.Running) talos.Running { return talos.Running{Err: errors.New("port refused")} }, "port refused"},
-		"stage":       {func(r talos.Running) talos.Running { r.Stage = "booting"; return r }, "stage booting"},
-		"unmet": {func(r talos.Running) talos.Running {
-			r.Ready, r.Unmet = false, []string{"nodeReady: not ready"}
-			return r
-		}, "not ready: nodeReady: not ready"},
-		"role":      {func(r talos.Running) talos.Running { r.Role = "worker"; return r }, "role worker, not controlplane"},
-		"hostname":  {func(r talos.Running) talos.Running { r.Hostname = "talos-x"; return r }, "hostname talos-x, not a"},
-		"no node":   {func(r talos.Running) talos.Running { r.Kubernetes = talos.Node{}; return r }, "not in Kubernetes"},
-		"not Ready": {func(r talos.Running) talos.Running { r.Kubernetes.Ready = false; return r }, "not Ready in Kubernetes"},
-		"half read": {func(r talos.Running) talos.Running { r.Err = errors.New("no disks"); return r }, "not everything could be read: no disks"},
+		"good":     {func(r talos.Running) talos.Running { return r }, ""},
+		"cordoned": {func(r talos.Running) talos.Running { r.Kubernetes.Unschedulable = true; return r }, ""},
+		"role":     {func(r talos.Running) talos.Running { r.Role = "worker"; return r }, "role worker, not controlplane"},
+		"hostname": {func(r talos.Running) talos.Running { r.Hostname = "talos-x"; return r }, "hostname talos-x, not a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var h Node
 			h.compare(threeNodes(nil).nodes[0], tc.seen(good))
-			if got := strings.Join(h.Problems, "\n"); got != tc.want {
+			if got := strings.Join(h.Drift, "\n"); got != tc.want {
 				t.Errorf("problems %q, want %q", got, tc.want)
 			}
 		})

@@ -2,9 +2,9 @@ package health
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -21,42 +21,46 @@ type Node struct {
 	Ready           bool     `json:"ready"`
 	Kubernetes      string   `json:"kubernetes,omitempty"` // Ready, NotReady, or "" if Kubernetes does not know the node
 	Problems        []string `json:"problems,omitempty"`   // what is unhealthy, or differs from the inventory
+	// Drift has those of the Problems that are differences from the inventory.
+	Drift []string `json:"drift,omitempty"`
 	// Config is how its machine config differs. It is missing if the inventory has none.
 	Config *ConfigDiff `json:"config,omitempty"`
 }
 
-// compareMachine notes what was observed of a node.
-func (h *Node) compareMachine(n member) {
-	m, seen := n.machine, n.machine.Running
-	if m.Probe.State != talos.Configured {
-		seen = talos.Running{State: m.Probe.State, Err: m.Probe.Err}
+// describe notes what a node reports, and the findings about it.
+func (h *Node) describe(n verdict.Node, found []verdict.Finding) {
+	seen := n.Talos
+	h.Role, h.Version, h.Schematic, h.Stage, h.Ready = seen.Role, seen.Version, seen.Schematic, seen.Stage, seen.Ready
+	switch ready := n.Object != nil && n.Object.Ready || n.Object == nil && seen.Kubernetes.Ready; {
+	case ready && seen.Kubernetes.Unschedulable:
+		h.Kubernetes = "Ready,SchedulingDisabled"
+	case ready:
+		h.Kubernetes = "Ready"
+	case n.Object != nil, seen.Kubernetes.Registered:
+		h.Kubernetes = "NotReady"
 	}
-	h.compare(n, seen)
-	switch stale := m.Stale(); {
-	case stale != nil: // the other problems would suggest a power-on
-		h.Problems = []string{stale.Text() + ": " + stale.Remedy(n.Cluster, n.Name)}
-	case m.Conflict != "" && len(h.Problems) == 0:
-		h.add("%s", m.Conflict)
+	for _, f := range found {
+		if f.Node == n.Name && f.Status != verdict.Healthy {
+			h.Problems = append(h.Problems, f.Text)
+		}
+	}
+}
+
+// compareMachine notes how a node that has answered differs from the inventory.
+func (h *Node) compareMachine(n member) {
+	m := n.machine
+	h.compare(n, m.Running)
+	switch {
+	case m.Conflict != "" && len(h.Drift) == 0:
+		h.drift("%s", m.Conflict)
 	case m.RunsConfig() && n.IP != "":
 		h.differ("address", m.Host, n.IP)
 	}
 }
 
-// compare notes what a node reports, and how that differs from the inventory.
 func (h *Node) compare(n member, seen talos.Running) {
-	h.Role, h.Version, h.Schematic, h.Stage, h.Ready = seen.Role, seen.Version, seen.Schematic, seen.Stage, seen.Ready
-	if !seen.Reached {
-		h.Problems = []string{unreachable(seen)}
-		return
-	}
-	if seen.Kubernetes.Registered {
-		h.Kubernetes = "NotReady"
-		if seen.Kubernetes.Ready {
-			h.Kubernetes = "Ready"
-		}
-	}
 	if key, same, why := identity.Compare([]identity.Facts{n.Facts()}, seen.Facts); key != "" && !same {
-		h.add("another machine has this address: %s", why)
+		h.drift("another machine has this address: %s", why)
 	}
 	h.differ("Talos", seen.Version, n.TalosVersion)
 	if seen.Schematic != n.SchematicID {
@@ -64,34 +68,17 @@ func (h *Node) compare(n member, seen talos.Running) {
 	}
 	h.differ("hostname", seen.Hostname, n.Name)
 	h.differ("role", seen.Role, n.role)
-	switch {
-	case seen.Stage != "running":
-		h.add("stage %s", seen.Stage)
-	case !seen.Ready:
-		h.add("not ready: %s", strings.Join(seen.Unmet, ", "))
-	}
-	switch {
-	case seen.Kubernetes.Unregistered: // its machine config says so
-	case h.Kubernetes == "":
-		h.add("not in Kubernetes")
-	case h.Kubernetes != "Ready":
-		h.add("not Ready in Kubernetes")
-	case seen.Kubernetes.Unschedulable:
-		h.Kubernetes = "Ready,SchedulingDisabled"
-	}
-	if seen.Err != nil {
-		h.add("not everything could be read: %v", seen.Err)
-	}
 }
 
-func (h *Node) add(format string, args ...any) {
-	h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
+func (h *Node) drift(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	h.Problems, h.Drift = append(h.Problems, text), append(h.Drift, text)
 }
 
 // differ notes a difference if both values are known.
 func (h *Node) differ(what, is, wanted string) {
 	if is != "" && wanted != "" && is != wanted {
-		h.add("%s %s, not %s", what, is, wanted)
+		h.drift("%s %s, not %s", what, is, wanted)
 	}
 }
 

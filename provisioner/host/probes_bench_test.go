@@ -48,7 +48,7 @@ func BenchmarkSweep(b *testing.B) {
 	h := host.New(host.Options{Store: state, Log: slog.New(slog.DiscardHandler)})
 	p := &probe.Prober{
 		Store: state, Working: func([]store.Node) (map[string]bool, error) { return map[string]bool{}, nil }, Tell: state.Tell,
-		Publish: func(health map[string]web.NodeHealth) {
+		Publish: func(health map[string]web.NodeHealth, _ []web.ClusterHealth) {
 			for _, n := range tree.Nodes {
 				if got := health[n.ID()]; got.Status != lifecycle.Healthy {
 					b.Fatalf("%s is not healthy: %+v", n.Name, got)

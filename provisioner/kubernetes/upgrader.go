@@ -79,6 +79,15 @@ func (u Upgrader) DeleteNode(ctx context.Context, node string) error {
 	return u.Cluster.DeleteNode(ctx, node)
 }
 
+// ProbeKubelet returns an error unless the API server can call the kubelet of a node, as it does for `kubectl logs`.
+func (u Upgrader) ProbeKubelet(ctx context.Context, node string) error {
+	c := u.Cluster
+	if err := c.requests.Get().AbsPath("/api/v1/nodes", node, "proxy/healthz").MaxRetries(0).Do(ctx).Error(); err != nil {
+		return c.failure(ctx, "call the kubelet of "+node, err)
+	}
+	return nil
+}
+
 // Drain implements upgrade.Kubernetes.
 func (u Upgrader) Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
 	o := u.Options

@@ -38,6 +38,7 @@ type Access struct {
 	// NotAfter is when the client certificate expires.
 	NotAfter time.Time
 
+	issued     bool     // the client certificate is made from the secrets bundle
 	clientAuth bool     // the client certificate is valid for clients
 	hosts      []string // the context's endpoints and nodes
 

@@ -12,14 +12,17 @@ import (
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
 // Effects are what a node has made of its active config. Values that a version does not report are empty.
 type Effects struct {
-	// Pods are the static pods of a control plane, by "namespace/name". Talos has no statuses on a worker.
+	// Pods are the static pods, by "namespace/name". Talos has no statuses on a worker, so those follow from their containers.
 	Pods map[string]PodEffect
 	// Labels and Taints are what Talos tries to write to the Node object. A taint has the form "value:effect".
 	Labels, Taints map[string]string
@@ -29,6 +32,10 @@ type Effects struct {
 	Crashes map[string]int
 	// Unset are the sysctls and sysfs keys of the config that do not have their values in the kernel.
 	Unset []string
+	// Unassigned are the addresses of the config that no link has, such as "eth1/10.0.0.2/24".
+	Unassigned []string
+	// Unmounted has the phase of each volume that is not ready.
+	Unmounted map[string]string
 }
 
 // PodEffect is a static pod. Its status does not say of which definition it is: the kubelet polls the
@@ -48,10 +55,14 @@ type PodEffect struct {
 
 // Effects reads what the node has made of its active config. It needs the role os:admin.
 func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
-	found := Effects{Pods: map[string]PodEffect{}, Labels: map[string]string{}, Taints: map[string]string{}, Crashes: map[string]int{}}
+	found := Effects{Pods: map[string]PodEffect{}, Labels: map[string]string{}, Taints: map[string]string{}, Crashes: map[string]int{}, Unmounted: map[string]string{}}
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		if err := errors.Join(found.readPods(ctx, c), found.readNode(ctx, c), found.readEtcd(ctx, c), found.readCrashes(ctx, c), found.readKernelParams(ctx, c)); err != nil {
-			return callError(ctx, "reading the effects of the machine config", host, err)
+		for _, read := range []func(context.Context, *session) error{
+			found.readPods, found.readNode, found.readEtcd, found.readCrashes, found.readKernelParams, found.readAddresses, found.readVolumes,
+		} {
+			if err := read(ctx, c); err != nil {
+				return callError(ctx, "reading the effects of the machine config", host, err)
+			}
 		}
 		return nil
 	})
@@ -60,7 +71,7 @@ func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
 
 func (e *Effects) readPods(ctx context.Context, c *session) error {
 	var r Running
-	if err := errors.Join(r.readRole(ctx, c), r.readKubernetes(ctx, c)); err != nil || r.Role != "controlplane" {
+	if err := errors.Join(r.readRole(ctx, c), r.readKubernetes(ctx, c)); err != nil {
 		return err
 	}
 	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
@@ -71,10 +82,14 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 	if err != nil {
 		return unlessAbsent("the static pod statuses", err)
 	}
-	for p := range defined.All() {
-		var object struct {
-			Metadata struct{ Name, Namespace string }
+	var containers []*machine.ContainerInfo
+	if r.Role != "controlplane" && defined.Len() > 0 {
+		if containers, err = listContainers(ctx, c); err != nil {
+			return unlessAbsent("the containers", err)
 		}
+	}
+	for p := range defined.All() {
+		var object podDefinition
 		text, err := json.Marshal(p.TypedSpec().Pod)
 		if err != nil || json.Unmarshal(text, &object) != nil {
 			continue // the kubelet ignores it too
@@ -84,6 +99,8 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 			return strings.EqualFold(s.Metadata().ID(), name+"-"+r.Kubernetes.Name)
 		}); found {
 			pod = podOf(s)
+		} else if r.Role != "controlplane" {
+			pod = podOfContainers(name+"-"+r.Kubernetes.Name, object, containers)
 		}
 		pod.Definition = sha256.Sum256(text)
 		e.Pods[name] = pod
@@ -176,6 +193,42 @@ func (e *Effects) readKernelParams(ctx context.Context, c *session) error {
 	for s := range specs.All() {
 		if value, set := current[s.Metadata().ID()]; !s.TypedSpec().IgnoreErrors && (!set || value != s.TypedSpec().Value) {
 			e.Unset = append(e.Unset, s.Metadata().ID())
+		}
+	}
+	return nil
+}
+
+// readAddresses finds an address on a link that does not exist, which Talos skips without an error
+// (controllers/network/address_spec.go).
+func (e *Effects) readAddresses(ctx context.Context, c *session) error {
+	specs, err := safe.StateListAll[*network.AddressSpec](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the address specs", err)
+	}
+	statuses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the addresses", err)
+	}
+	for spec := range specs.All() {
+		_, assigned := statuses.Find(func(s *network.AddressStatus) bool {
+			return s.TypedSpec().Address.Addr() == spec.TypedSpec().Address.Addr()
+		})
+		if !assigned && spec.TypedSpec().ConfigLayer == network.ConfigMachineConfiguration {
+			e.Unassigned = append(e.Unassigned, spec.Metadata().ID())
+		}
+	}
+	return nil
+}
+
+// readVolumes skips a volume that is missing, because Talos allows that for those that it does not create.
+func (e *Effects) readVolumes(ctx context.Context, c *session) error {
+	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the volumes", err)
+	}
+	for v := range volumes.All() {
+		if phase := v.TypedSpec().Phase; !slices.Contains([]block.VolumePhase{block.VolumePhaseReady, block.VolumePhaseMissing, block.VolumePhaseClosed}, phase) {
+			e.Unmounted[v.Metadata().ID()] = phase.String()
 		}
 	}
 	return nil

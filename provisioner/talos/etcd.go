@@ -28,6 +28,11 @@ func (m Member) Of(name, address string) bool {
 	return m.Hostname == name || slices.Contains(m.addresses(), address)
 }
 
+// At reports whether all peer URLs of the member have one of these addresses.
+func (m Member) At(addresses []string) bool {
+	return !slices.ContainsFunc(m.addresses(), func(a string) bool { return !slices.Contains(addresses, a) })
+}
+
 // MemberStatus is the status that an etcd member reports about itself.
 type MemberStatus struct {
 	// MemberID is its own ID, and Leader that of the leader. 0 means that it knows no leader.
@@ -66,7 +71,8 @@ func (a Admin) EtcdMembers(ctx context.Context, host string) ([]Member, error) {
 }
 
 func readMembers(ctx context.Context, c *session) ([]Member, error) {
-	answer, err := c.EtcdMemberList(ctx, &machine.EtcdMemberListRequest{})
+	// Otherwise Talos dials the addresses of the API servers, at which an etcd on another network does not listen.
+	answer, err := c.EtcdMemberList(ctx, &machine.EtcdMemberListRequest{QueryLocal: true})
 	if err != nil {
 		return nil, err
 	}

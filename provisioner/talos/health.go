@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,15 @@ const healthGrace = 15 * time.Second
 // (siderolabs/talos, pkg/cluster/check/default.go, in the branches 1.9 to 1.14).
 const comparesNodes = "waiting for all k8s nodes to report:"
 
+// addressChecks begin the conditions that need etcd and the kubelet to use the address by which Talos knows a node.
+var addressChecks = []string{"waiting for etcd members to be consistent across nodes:", "waiting for etcd members to be control plane nodes:", comparesNodes}
+
+// unmet reports whether a line says why a condition does not hold yet (pkg/conditions/poll.go).
+func unmet(line string) bool {
+	_, result, _ := strings.Cut(line, ": ")
+	return strings.HasPrefix(line, "waiting for ") && !slices.Contains([]string{"", "...", "OK", "SKIP"}, result)
+}
+
 // HealthRequest describes the expected cluster.
 type HealthRequest struct {
 	// ControlPlanes and Workers are the IP addresses of the nodes. If both are empty, the node uses
@@ -32,6 +42,11 @@ type HealthRequest struct {
 	// OtherNodes means that Kubernetes has other nodes than these. The check then ends before the
 	// node compares them, because that would fail. Talos itself has been checked by then.
 	OtherNodes bool
+	// OtherAddresses means that etcd or a kubelet uses a second address of its node. Talos only knows these through
+	// cluster discovery, so the check ends without an error at a failing condition that depends on them.
+	OtherAddresses bool
+	// Once ends the check at the first condition that does not hold, instead of waiting for it.
+	Once bool
 	// Endpoint is host and port of the Kubernetes API to check. "" means the endpoint in the node's config.
 	Endpoint string
 	// Timeout is how long the node waits for a healthy cluster. 0 means 5 min.
@@ -69,11 +84,23 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 			if progress != nil && last != "" {
 				progress(last)
 			}
-			if request.OtherNodes && strings.HasPrefix(last, comparesNodes) {
-				return nil
+			if ends, err := request.endsAt(last, host); ends {
+				return err
 			}
 		}
 	})
+}
+
+// endsAt reports whether the caller needs no more of the check after a line, and with which result.
+func (r HealthRequest) endsAt(line, host string) (bool, error) {
+	needsAddresses := slices.ContainsFunc(addressChecks, func(check string) bool { return strings.HasPrefix(line, check) })
+	switch {
+	case r.OtherNodes && strings.HasPrefix(line, comparesNodes), r.OtherAddresses && needsAddresses && unmet(line):
+		return true, nil
+	case r.Once && unmet(line):
+		return true, fmt.Errorf("%w, as reported by %s: %s", ErrUnhealthy, host, line)
+	}
+	return false, nil
 }
 
 // healthError distinguishes an unhealthy cluster from a check that did not finish. It contains what

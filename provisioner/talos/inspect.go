@@ -28,7 +28,7 @@ const longestBootID = 128
 func (a Admin) Inspect(ctx context.Context, host string) Running {
 	r := Running{Host: host}
 	r.conclude(a.call(ctx, host, func(ctx context.Context, c *session) error {
-		r.State = Configured
+		r.State, r.Certificates = Configured, a.Access.certificates()
 		return r.read(ctx, c)
 	}))
 	return r
@@ -64,7 +64,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		},
 		r.readSystemVolume,
 		func(ctx context.Context, c *session) error { return readIdentity(ctx, c, &r.Facts) },
-		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods,
+		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods, r.readConvergence, r.readLimits,
 		func(ctx context.Context, c *session) error {
 			if err := r.readServices(ctx, c); err != nil {
 				return unlessAbsent("the services", err)
@@ -89,7 +89,7 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 		return err
 	}
 	spec := machine.TypedSpec()
-	r.Stage, r.Ready = spec.Stage.String(), spec.Status.Ready
+	r.Stage, r.Ready, r.StatusChanged = spec.Stage.String(), spec.Status.Ready, machine.Metadata().Updated()
 	for _, unmet := range spec.Status.UnmetConditions {
 		r.Unmet = append(r.Unmet, unmet.Name+": "+unmet.Reason)
 	}

@@ -30,7 +30,7 @@ func IssueAccess(cluster string, certificate, key []byte, hosts []string) (*Acce
 	var mu sync.Mutex
 	roles := client.Leaf.Subject.Organization
 	encoded := base64.StdEncoding.EncodeToString(certificate)
-	return &Access{Context: cluster, Authority: encoded, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter, clientAuth: true, hosts: hosts, secret: func() (*tls.Certificate, *x509.CertPool) {
+	return &Access{Context: cluster, Authority: encoded, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter, issued: true, clientAuth: true, hosts: hosts, secret: func() (*tls.Certificate, *x509.CertPool) {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Until(client.Leaf.NotAfter) < issuedFor/2 {

@@ -8,8 +8,6 @@ import (
 	"sync"
 
 	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
 	"github.com/talos-provision/provision/provisioner/internal/manifest"
@@ -34,54 +32,49 @@ func (e *MissingManifestsError) Error() string {
 // Manifests returns the Kubernetes objects that Talos creates when a cluster is bootstrapped, as
 // this control plane would create them. Each is an object of the Kubernetes API. With a
 // *MissingManifestsError, it returns the objects of the other manifests.
-func (a Admin) Manifests(ctx context.Context, host string) ([]map[string]any, error) {
-	var objects []map[string]any
-	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		wanted, err := safe.StateGetByID[*k8s.ExtraManifestsConfig](ctx, c.COSI, k8s.ExtraManifestsConfigID)
-		if err != nil {
-			return callError(ctx, "reading which manifests the machine config names", host, err)
-		}
-		list, err := safe.StateListAll[*k8s.Manifest](ctx, c.COSI)
-		if err != nil {
-			return callError(ctx, "reading the bootstrap manifests", host, err)
-		}
-		present := map[string]bool{}
-		for m := range list.All() {
-			present[m.Metadata().ID()] = true
-			for _, item := range m.TypedSpec().Items {
-				objects = append(objects, item.Object)
-			}
-		}
-		missing := &MissingManifestsError{Host: host}
-		log := sync.OnceValue(func() string { return controllerLog(ctx, c) })
-		for _, m := range wanted.TypedSpec().ExtraManifests {
-			parses := manifest.Parses(m.InlineManifest)
-			if !parses {
-				missing.Unparsable = append(missing.Unparsable, manifestName(m))
-			}
-			// Talos keeps the previous objects of a manifest whose new text it cannot get or parse (ExtraManifestController.process).
-			if !present[m.Priority+"-"+m.Name] || !parses || m.URL != "" && downloadFailed(log(), m.URL) {
-				missing.Names = append(missing.Names, manifestName(m))
-			}
-		}
-		if len(missing.Names) > 0 {
-			return missing
-		}
-		return nil
+func (a Admin) Manifests(ctx context.Context, host string) (objects []map[string]any, err error) {
+	err = a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
+		objects, err = readManifests(ctx, c, host)
+		return err
 	})
 	return objects, err
 }
 
-// controllerLog returns as much as can be read of the log of Talos' controllers. It may quote the config (I9).
-func controllerLog(ctx context.Context, c *session) string {
-	var text strings.Builder
-	log, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, "controller-runtime", false, -1)
-	for err == nil && text.Len() < longestLog {
-		var data *common.Data
-		data, err = log.Recv()
-		text.Write(data.GetBytes())
+func readManifests(ctx context.Context, c *session, host string) (objects []map[string]any, _ error) {
+	wanted, err := safe.StateGetByID[*k8s.ExtraManifestsConfig](ctx, c.COSI, k8s.ExtraManifestsConfigID)
+	if err != nil {
+		return nil, callError(ctx, "reading which manifests the machine config names", host, err)
 	}
-	return text.String()
+	list, err := safe.StateListAll[*k8s.Manifest](ctx, c.COSI)
+	if err != nil {
+		return nil, callError(ctx, "reading the bootstrap manifests", host, err)
+	}
+	present := map[string]bool{}
+	for m := range list.All() {
+		present[m.Metadata().ID()] = true
+		for _, item := range m.TypedSpec().Items {
+			objects = append(objects, item.Object)
+		}
+	}
+	missing := &MissingManifestsError{Host: host}
+	log := sync.OnceValue(func() string {
+		text, _ := readLog(ctx, c, "controller-runtime", -1) // a part is better than nothing
+		return text
+	})
+	for _, m := range wanted.TypedSpec().ExtraManifests {
+		parses := manifest.Parses(m.InlineManifest)
+		if !parses {
+			missing.Unparsable = append(missing.Unparsable, manifestName(m))
+		}
+		// Talos keeps the previous objects of a manifest whose new text it cannot get or parse (ExtraManifestController.process).
+		if !present[m.Priority+"-"+m.Name] || !parses || m.URL != "" && downloadFailed(log(), m.URL) {
+			missing.Names = append(missing.Names, manifestName(m))
+		}
+	}
+	if len(missing.Names) > 0 {
+		return objects, missing
+	}
+	return objects, nil
 }
 
 // downloadFailed reports whether the last attempt for a URL has failed. No resource shows that if the URL of a named

@@ -2,6 +2,7 @@ package talos
 
 import (
 	"github.com/talos-provision/provision/inventory/identity"
+	"time"
 )
 
 // Running is what a configured node reports to its administrator. Values that a version does not
@@ -59,6 +60,15 @@ type Running struct {
 	KubeletUp bool
 	// Crashes are the services that have crashed and not recovered.
 	Crashes []Crash
+	// Failures are the controllers and boot tasks that fail now, and Diagnostics the warnings of Talos' own checks.
+	Failures    []Failure
+	Diagnostics []Diagnostic
+	// EtcdQuota is the largest size of a control plane's etcd database in bytes, or 0 if it is unknown or unlimited.
+	EtcdQuota int64
+	// Certificates are that of the talosconfig, and on a control plane the cluster's CAs.
+	Certificates []Certificate
+	// StatusChanged is when Stage, Ready or Unmet last changed, by the node's clock.
+	StatusChanged time.Time
 }
 
 // Install is an installation by an UnattendedInstallConfig, since Talos 1.14.

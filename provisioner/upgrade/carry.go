@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -19,12 +20,15 @@ func (r *Runner) Fitness(s Survey) []Finding {
 			continue
 		}
 		found = append(append(found, checkPresence(p, m, nil)...), checkKubernetesNode(p, m, &PlanNode{})...)
+		found = append(found, checkConvergence(p, m, &PlanNode{Stops: []Version{r.o.Target}})...)
 	}
 	if s.KubernetesErr != nil {
 		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))
 	}
-	etcd := withoutTwoMembers(EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag))
-	return append(append(found, etcd...), p.strangerFindings()...)
+	if len(s.controlPlanes()) == 0 {
+		found = append(found, EtcdFindings(nil, s.Etcd, r.o.MaxRaftLag)...)
+	}
+	return slices.Concat(found, withoutTwoMembers(p.healthFindings()), p.strangerFindings())
 }
 
 // Begin stores that the run has begun, and runs the step "before" of each hook around the upgrade. It must be

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
@@ -38,6 +37,9 @@ type Task struct {
 	Dead bool
 	// Losses are what the task destroys on the machine.
 	Losses []approval.Loss
+
+	// wave is how many tasks of its group begin together, and are confirmed or rolled back together. 0 means no wave.
+	wave int
 }
 
 // Disruption is what a task means for the work of its node.
@@ -87,7 +89,7 @@ func (r Record) fill(text string) string {
 
 // checks returns what a plan checks of each node.
 func (s Software) checks() []nodeCheck {
-	if checks, special := map[Software][]nodeCheck{SoftwareReboot: rebootChecks, SoftwareConfig: configChecks}[s]; special {
+	if checks, special := map[Software][]nodeCheck{SoftwareReboot: rebootChecks, SoftwareConfig: configChecks, SoftwareDefrag: defragChecks}[s]; special {
 		return checks
 	}
 	return nodeChecks
@@ -103,8 +105,10 @@ func (r *Runner) change() (Change, error) {
 		return talosUpgrade{r}, nil
 	case r.o.Software == SoftwareReboot:
 		return rollingReboot{r}, nil
+	case r.o.Software == SoftwareDefrag:
+		return defragmentation{r}, nil
 	case r.o.Software == SoftwareConfig && r.o.Configs != nil:
-		return configChange{r, &sync.Map{}}, nil
+		return configChange{r, &survivors{counts: map[string]int{}}}, nil
 	}
 	return nil, fmt.Errorf("this version of provision does not support a rollout of kind %q: continue it with the version that started it, or end it with --abandon", string(r.o.Software))
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 )
 
 // nodeCheck finds reasons not to change a node. It also fills in the plan of the node, so a check can use what earlier
@@ -15,25 +15,21 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode,
+	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
 func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
 	r := m.Running
 	switch {
-	case r.State == talos.Maintenance:
-		return []Finding{Find(CodeMaintenance, m.Name, "it is in maintenance mode, so it is not a node of the cluster")}
-	case r.WrongPKI:
-		return []Finding{Find(CodeWrongCluster, m.Name, "it belongs to a different cluster than the talosconfig: %v", r.Err)}
 	case !r.Reached:
-		return []Finding{Find(CodeUnreachable, m.Name, "cannot log in: %v", r.Err)}
+		return fromVerdict(verdict.Absence(m.Name, r))
 	case r.Role != ControlPlane && r.Role != Worker:
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":
 		return []Finding{Find(CodeDetailsUnknown, m.Name, "it does not report its boot ID, which is needed to recognise a reboot: %v", r.Err)}
-	case unready(r) != "":
-		return []Finding{Find(CodeNotRunning, m.Name, "%s", unready(r))}
+	case verdict.Unready(r) != "":
+		return []Finding{Find(CodeNotRunning, m.Name, "%s", verdict.Unready(r))}
 	}
 	return nil
 }
@@ -194,18 +190,8 @@ func checkKubernetesNode(p planner, m Machine, n *PlanNode) []Finding {
 	if p.NoDrain || p.KubernetesErr != nil || !m.Running.Reached {
 		return nil
 	}
-	k := m.Kubernetes
-	if k == nil && m.Running.Kubernetes.Unregistered {
-		return nil // it is upgraded without cordon and drain
-	}
-	if k == nil {
-		return []Finding{Find(CodeNotRegistered, m.Name, "Kubernetes has no Node object for it")}
-	}
-	var found []Finding
-	if !k.Ready {
-		found = append(found, Find(CodeNotReady, m.Name, "its Node object %s is not Ready", k.Name))
-	}
-	if len(n.Stops) == 0 {
+	k, found := m.Kubernetes, fromVerdict(m.observed().Registration()...)
+	if k == nil || len(n.Stops) == 0 || m.relieves { // it is not drained
 		return found
 	}
 	if k.Unschedulable && !k.Ours {

@@ -73,6 +73,8 @@ type Machine struct {
 	ServesAPI bool
 
 	leftOut, holdsVIP, repair bool
+	relieves                  bool                // its task makes room in an etcd that has raised NOSPACE
+	inherited                 []string            // see Runner.inherited
 	orderNote                 record.InstallOrder // its note in the orderLog
 }
 
@@ -80,42 +82,6 @@ type Machine struct {
 func (m Machine) version() (Version, bool) {
 	v, err := ParseVersion(m.Running.Version)
 	return v, err == nil
-}
-
-// stageRunning is the stage in the MachineStatus of a node that has booted.
-const stageRunning = "running"
-
-// Etcd is the state of etcd, as the control planes report it.
-type Etcd struct {
-	Members []talos.Member
-	Alarms  []talos.Alarm
-	// Err says why Members and Alarms could not be read.
-	Err error
-	// Status is the view of each control plane, by the name of the node.
-	Status map[string]EtcdStatus
-}
-
-// EtcdStatus is the view of one control plane, or the error if it did not answer.
-type EtcdStatus struct {
-	talos.MemberStatus
-	Err error
-}
-
-// Leader names the node whose member is the leader. It is empty if the control planes do not agree.
-func (e Etcd) Leader() string {
-	var leader uint64
-	for _, s := range e.Status {
-		if s.Err != nil || s.Leader == 0 || leader != 0 && s.Leader != leader {
-			return ""
-		}
-		leader = s.Leader
-	}
-	for node, s := range e.Status {
-		if s.MemberID == leader {
-			return node
-		}
-	}
-	return ""
 }
 
 // Survey describes a cluster at one moment.

@@ -4,11 +4,8 @@ import "slices"
 
 // clusterFindings returns the reasons that concern the whole cluster, and not a single node.
 func (p planner) clusterFindings(plan Plan) []Finding {
-	found := p.addressFindings()
+	found := append(p.addressFindings(), p.healthFindings()...)
 	controlPlanes := p.controlPlanes()
-	if len(controlPlanes) > 0 {
-		found = append(found, EtcdFindings(controlPlanes, p.Etcd, p.MaxRaftLag)...)
-	}
 	if len(controlPlanes) == 1 && !p.SingleNode && !slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Last.Node != "" }) {
 		if n, planned := plan.node(controlPlanes[0]); planned && n.Action == ActionUpgrade && len(n.Stops) > 0 {
 			found = append(found, Find(CodeSingleNode, n.Node, "it is the only control plane: etcd and the Kubernetes API are unavailable while it reboots"))

@@ -69,8 +69,11 @@ func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 
 // action says what a task without a reboot is doing.
 func (n *node) action() string {
-	if n.r.o.Software.kind().Configures {
+	switch {
+	case n.r.o.Software.kind().Configures:
 		return "applying " + n.record.part()
+	case n.r.o.Software == SoftwareDefrag:
+		return "defragmenting its etcd member"
 	}
 	return "installing " + n.record.part()
 }
@@ -120,7 +123,7 @@ func (n *node) awaitFit(ctx context.Context) error {
 	if more, err := n.endRepair(ctx); more || err != nil {
 		return err
 	}
-	if err := n.r.awaitHealthy(ctx, n.record.Node); err != nil {
+	if err := n.r.awaitHealthy(ctx, n.record); err != nil {
 		return err
 	}
 	return n.checkAfter(ctx)

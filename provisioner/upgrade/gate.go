@@ -83,8 +83,8 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 }
 
 // awaitHealthy waits until the cluster is healthy after the upgrade of a node.
-func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
-	deadline := time.Now().Add(r.o.Timeouts.Gate)
+func (r *Runner) awaitHealthy(ctx context.Context, record Record) error {
+	node, deadline := record.Node, time.Now().Add(r.o.Timeouts.Gate)
 	for told := false; ; told = true {
 		found, err := r.unhealthy(ctx, node)
 		if err != nil {
@@ -93,7 +93,9 @@ func (r *Runner) awaitHealthy(ctx context.Context, node string) error {
 		if len(found) == 0 {
 			return r.tellSkips(ctx)
 		}
-		if time.Now().After(deadline) {
+		if late := time.Now().After(deadline); late && record.Repair {
+			return Failure(VerdictUnfit, "the repair was applied, but has not helped: %s", textOf(found))
+		} else if late {
 			return Failure(VerdictUnfit, "the change was applied, but the cluster is not healthy: %s", textOf(found))
 		}
 		if !told {
@@ -131,10 +133,12 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case r.o.NoDrain:
 		return r.skipHealth("skipping Talos' health check because of --no-drain")
 	}
-	request := talos.HealthRequest{OtherNodes: len(s.Strangers) > 0, Timeout: 4 * r.o.Timeouts.Call}
-	host := ""
+	request, host := s.observation().HealthRequest(), ""
+	request.OtherNodes, request.Once, request.Timeout = len(s.Strangers) > 0, true, min(4*r.o.Timeouts.Call, max(r.o.Timeouts.Gate, r.o.Timeouts.Call))
 	for _, m := range s.Machines {
 		switch k := m.Kubernetes; {
+		case len(m.Running.Diagnostics) > 0: // checkConvergence has judged it
+			return r.skipHealth("skipping Talos' health check, which cannot pass while " + m.Name + " has a diagnostic")
 		case k == nil && m.Running.Kubernetes.Unregistered:
 			request.OtherNodes = true // Kubernetes does not have the same nodes as Talos
 		case k != nil && k.Ready && !k.Unschedulable:
@@ -145,12 +149,9 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 		default:
 			return r.skipHealth("skipping Talos' health check, which cannot pass while " + m.Name + " is not Ready in Kubernetes")
 		}
-		if m.Running.Role != ControlPlane {
-			request.Workers = append(request.Workers, m.Host)
-			continue
+		if m.Running.Role == ControlPlane {
+			host = m.Host
 		}
-		request.ControlPlanes = append(request.ControlPlanes, m.Host)
-		host = m.Host
 	}
 	if host == "" {
 		return r.skipHealth("skipping Talos' health check, because the inventory has no control plane to run it")
@@ -159,7 +160,7 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case errors.Is(err, talos.ErrNotSupported):
 		return r.skipHealth("skipping Talos' health check, which " + host + " does not offer")
 	case err != nil:
-		return []Finding{Find(CodeHealth, "", "the cluster is not healthy: %v", err)}
+		return []Finding{Find(CodeHealth, "", "Talos' health check fails%s", strings.TrimPrefix(": "+err.Error(), ": "+talos.ErrUnhealthy.Error()))}
 	case request.OtherNodes:
 		return r.skipHealth("skipping the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,6 +21,10 @@ type Drift struct {
 	Live, Reboot bool
 	// RestartsAPI is true if they replace the pod of the API server.
 	RestartsAPI bool
+	// Quick is true if they restart nothing and leave the network alone. RaisesEtcdQuota is true if they give etcd more room.
+	Quick, RaisesEtcdQuota bool
+	// Observers has the paths of the keys by what verifies their effect.
+	Observers map[machineconfig.Observer][]string
 	// Digest names the wanted config.
 	Digest string
 	// NewHost is where the node will answer, if that changes.
@@ -56,11 +59,11 @@ const (
 // configChange gives each node the machine config that the inventory has for it.
 type configChange struct {
 	r *Runner
-	// proven has the changes that one node has survived. Others may then get them side by side.
-	proven *sync.Map
+	// proven has the changes that nodes have kept. Others may then get them side by side.
+	proven *survivors
 }
 
-var configChecks = []nodeCheck{checkPresence, checkDrift, noteUnbooted, checkKubernetesNode, checkEndpoint, checkRepair}
+var configChecks = []nodeCheck{checkPresence, checkDrift, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
 func checkDrift(p planner, m Machine, n *PlanNode) []Finding {
@@ -91,7 +94,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
 	}
-	plan.Findings = append(plan.Findings, breakingFindings(plan)...)
+	plan.Findings = slices.Concat(plan.Findings, breakingFindings(plan), observerFindings(plan))
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
 		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
@@ -99,9 +102,13 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 			r.Disruption, r.Component, r.More = DisruptionTrial, componentLive, d.Reboot
 		}
 	})
+	inWaves, workers := plan.inWaves(), plan.Workers()
 	for i, t := range tasks {
-		if _, proven := k.proven.Load(changeOf(t.Record)); !proven || t.Record.NewHost != "" {
+		switch kept := k.proven.add(changeOf(t.Record), 0); {
+		case kept == 0 || t.Record.NewHost != "":
 			tasks[i].Group = ""
+		case inWaves && t.Group != "":
+			tasks[i].Group, tasks[i].wave = t.Group+" "+changeOf(t.Record), k.r.o.waveSize(kept, workers)
 		}
 	}
 	tasks = k.withManifests(&plan, tasks)
@@ -118,6 +125,13 @@ func (k configChange) Apply(ctx context.Context, w *Work) error {
 	mode, verdict := talos.ApplyStaged, VerdictConfig
 	if w.Record().Disruption == DisruptionTrial {
 		mode, verdict = talos.ApplyTry, VerdictUndone
+	} else if r := w.Record(); !r.Repair {
+		if err := w.n.probeBefore(ctx, k.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())); err != nil {
+			return err
+		}
+		if err := w.Recheck(ctx); err != nil { // the probes take time
+			return err
+		}
 	}
 	switch err := k.r.o.Configs.Send(ctx, w.Record(), mode, w.tryTimeout()); {
 	case err == nil, mode == talos.ApplyTry && errors.Is(err, talos.ErrOutcomeUnknown): // a new network may have cut the answer off
@@ -141,7 +155,9 @@ func (k configChange) Verify(ctx context.Context, w *Work) error {
 		}
 	} else if d := k.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String()); d.Digest == r.Config && (d.Reboot || len(d.Findings) > 0) {
 		return Failure(VerdictConfig, "it has rebooted, but is not known to run the new config: %s%s", strings.Join(d.Keys, ", "), textOf(d.Findings))
+	} else if err := w.n.probeAfterReboot(ctx); err != nil {
+		return err
 	}
-	k.proven.Store(changeOf(r), true)
+	k.proven.add(changeOf(r), 1)
 	return nil
 }

@@ -6,7 +6,7 @@ import "context"
 type rollingReboot struct{ r *Runner }
 
 // rebootChecks are the nodeChecks of a reboot.
-var rebootChecks = []nodeCheck{checkPresence, checkRebooted, noteUnbooted, checkKubernetesNode}
+var rebootChecks = []nodeCheck{checkPresence, checkRebooted, noteUnbooted, checkKubernetesNode, checkConvergence}
 
 // checkRebooted gives a node that this run has not rebooted yet one stop, at the version that it runs.
 func checkRebooted(_ planner, m Machine, n *PlanNode) []Finding {

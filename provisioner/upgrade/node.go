@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -31,6 +33,10 @@ type node struct {
 	blindReboots int
 	// trial is nil until this process begins one.
 	trial *trial
+	// wave is nil unless its trial ends together with those of other nodes.
+	wave *wave
+	// probes is nil until this process has probed the node before its change.
+	probes *probes
 }
 
 type (
@@ -75,7 +81,10 @@ func (n *node) Fail(ctx context.Context, err error) error {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
 		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), cmp.Or(f.hint, remedies[f.verdict].hint)
-		r.Hint += r.repairHint()
+		if f.verdict == VerdictManifests && r.Config != "" && f.hint == "" { // that run has ended
+			r.Hint = strings.Replace(r.Hint, "upgrade --cluster NAME --continue", "config apply --cluster NAME", 1)
+		}
+		r.Hint = verdict.FillHint(r.Hint, r.Cluster, r.Host) + r.repairHint()
 	})
 	if failed != nil || !n.record.Cordoned || n.r.o.Kubernetes == nil {
 		return failed

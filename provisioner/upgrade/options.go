@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -43,7 +44,8 @@ type Options struct {
 	// KubernetesVersion is used if the Kubernetes API cannot be asked.
 	KubernetesVersion string
 
-	// MaxUnavailable is how many workers may be unavailable at the same time. The zero Share means one.
+	// MaxUnavailable is how many workers may be unavailable at the same time. The zero Share means one, and a quarter of them
+	// for a config change that restarts nothing.
 	MaxUnavailable lifecycle.Share
 	// Canary names the nodes that are upgraded first, one after the other.
 	Canary []string
@@ -58,7 +60,7 @@ type Options struct {
 	NoDrain bool
 	// SingleNode accepts that the cluster is unavailable while its only control plane reboots.
 	SingleNode bool
-	// NoHealth skips the health check that Talos makes on a control plane.
+	// NoHealth skips the health check that Talos makes on a control plane, and ignores failing controllers and diagnostics.
 	NoHealth bool
 	// PowerCycle reboots nodes through their firmware and not by kexec.
 	PowerCycle bool
@@ -141,10 +143,7 @@ type Timeouts struct {
 	Stable int
 }
 
-const (
-	defaultRaftLag  = 1000
-	defaultParallel = 16
-)
+const defaultParallel = 16
 
 func (t Timeouts) orDefaults() Timeouts {
 	t.Gate = cmp.Or(t.Gate, 10*time.Minute)
@@ -183,7 +182,7 @@ func (o Options) complete() (Options, error) {
 
 func (o Options) orDefaults() Options {
 	o.Registry = cmp.Or(o.Registry, DefaultRegistry)
-	o.MaxRaftLag = cmp.Or(o.MaxRaftLag, defaultRaftLag)
+	o.MaxRaftLag = cmp.Or(o.MaxRaftLag, verdict.MaxRaftLag)
 	o.Parallel = cmp.Or(o.Parallel, defaultParallel)
 	o.Timeouts = o.Timeouts.orDefaults()
 	if o.Custom == nil {

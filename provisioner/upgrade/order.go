@@ -29,6 +29,11 @@ type Turn struct {
 //     is left to do when the API is unavailable. The leader of etcd comes last, so that the leadership moves as
 //     seldom as possible. Only the holder of the VIP comes after it.
 func Order(turns []Turn, canaries []string, maxUnavailable int) [][]string {
+	return order(turns, canaries, func(int) int { return maxUnavailable })
+}
+
+// order is Order with a size that depends on how many workers come before a batch.
+func order(turns []Turn, canaries []string, size func(before int) int) [][]string {
 	rank := func(t Turn) int {
 		switch i := slices.Index(canaries, t.Node); {
 		case i >= 0:
@@ -49,17 +54,20 @@ func Order(turns []Turn, canaries []string, maxUnavailable int) [][]string {
 	})
 	var batches [][]string
 	var workers []Turn // the workers with the current label that have no batch yet
+	placed := 0
 	flush := func() {
 		for len(workers) > 0 {
 			var batch []string
-			batch, workers = nextBatch(workers, max(maxUnavailable, 1))
-			batches = append(batches, batch)
+			batch, workers = nextBatch(workers, max(size(placed), 1))
+			batches, placed = append(batches, batch), placed+len(batch)
 		}
 	}
 	for _, t := range sorted {
 		if rank(t) != 0 {
 			flush()
-			batches = append(batches, []string{t.Node})
+			if batches = append(batches, []string{t.Node}); !t.ControlPlane {
+				placed++
+			}
 			continue
 		}
 		if len(workers) > 0 && workers[0].Label != t.Label {

@@ -119,6 +119,8 @@ func (p Plan) Differing() []string {
 		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic
 		if p.Software.kind().Configures {
 			differs = len(n.Keys) > 0
+		} else if p.Software == SoftwareDefrag {
+			differs = p.survey.needsDefrag(n.Node)
 		}
 		if n.Action != ActionExclude && n.Version != (Version{}) && differs {
 			names = append(names, n.Node)
@@ -222,7 +224,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.Findings = append(blocking(n.Findings, ScopeRun), p.containerFinding(m)) // the others are about a reboot that will not come
 	case len(blocking(n.Findings, ScopeNode)) > 0:
 		n.Action = ActionHold
-	case len(n.Stops) == 0 && len(n.Keys) == 0 && !slices.ContainsFunc(n.Findings, mayHideDrift):
+	case len(n.Stops) == 0 && len(n.Keys) == 0 && len(n.Components) == 0 && !slices.ContainsFunc(n.Findings, mayHideDrift):
 		n.Action = ActionDone
 	}
 	return n
@@ -231,7 +233,7 @@ func (p planner) planNode(m Machine) PlanNode {
 // mayHideDrift reports whether a finding leaves open that the node runs what is asked for. A node that is only not
 // ready has been compared. It still blocks the run.
 func mayHideDrift(f Finding) bool {
-	return f.Blocks == ScopeRun && !slices.Contains([]Code{CodeNotRunning, CodeNotReady, CodeNotRegistered}, f.Code)
+	return f.Blocks == ScopeRun && !slices.Contains([]Code{CodeNotRunning, CodeNotReady, CodeNotRegistered, CodeFailing, CodeRetrying, CodeDiagnostic}, f.Code)
 }
 
 // minutesPerReboot is what an estimate assumes for a drain, a reboot and the gates of one node.
@@ -243,7 +245,7 @@ func (p planner) schedule(plan *Plan) {
 	byStop := map[Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
 		stops := n.Stops
-		if plan.Reboots += len(stops); len(stops) == 0 && len(n.Keys) > 0 {
+		if plan.Reboots += len(stops); len(stops) == 0 && len(n.Keys)+len(n.Components) > 0 {
 			stops = []Version{n.Version}
 		}
 		for _, stop := range stops {
@@ -254,7 +256,7 @@ func (p planner) schedule(plan *Plan) {
 		}
 	}
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
-		batches := Order(byStop[stop], append(plan.repaired(), p.Canary...), p.MaxUnavailable.Of(plan.Workers()))
+		batches := order(byStop[stop], append(plan.repaired(), p.Canary...), p.batchSize(*plan))
 		if i == 0 {
 			plan.SetBatches(batches)
 		}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 )
 
 // Code names a reason not to upgrade. Codes are stable, so that programs can read them.
@@ -104,6 +106,13 @@ const (
 	CodeAccessExpires    Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the message has the command that generates a new one
 	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig is missing the key usage that the target or an intermediate version (1.12.4 or newer) requires; the message has the command that generates a new one
 	CodeHealth           Code = "health"                     // the Talos health check fails
+	CodeFailing          Code = "controller-failing"         // a Talos controller keeps failing on the node, or a boot task has failed. The node is not rebooted or upgraded. It is only a note for a config change without a reboot, and blocks the run if the rollout has caused it
+	CodeRetrying         Code = "controller-retrying"        // a Talos controller has failed, and has not retried with the node's current config yet. It blocks the run before a reboot of the node
+	CodeDiagnostic       Code = "diagnostic"                 // Talos reports a diagnostic on the node. A config change treats it like `controller-failing`, and it blocks every other run
+	CodeEtcdSize         Code = "etcd-size"                  // an etcd database has more than 80% of its quota; in a defragmentation, the size of each
+	CodeEtcdFull         Code = "etcd-full"                  // etcd has raised NOSPACE, and a defragmentation would not free enough
+	CodeExpires          Code = "certificate-expires"        // a CA of the cluster expires within 30 days
+	CodeExpired          Code = "certificate-expired"        // a CA of the cluster has expired
 	CodeCheckPassed      Code = "check-passed"               // a custom check passes
 	CodeCheckFailed      Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
 	CodeHookFailed       Code = "hook-failed"                // a custom hook failed
@@ -146,6 +155,8 @@ const (
 
 	// These codes say what a change of machine configs has left without an effect.
 	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
+	CodeNotVerified      Code = "not-verified"      // try mode has no check for these keys, and only notices a controller that fails on them
+	CodeTwoCommits       Code = "manifests-last"    // the rollout changes both the kubelet and the manifests, which reach the cluster after the workers
 	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
 )
 
@@ -161,6 +172,7 @@ var transient = map[Code]bool{
 	CodeEtcdUnreachable: true, CodeEtcdMembers: true, CodeEtcdLearner: true, CodeEtcdErrors: true,
 	CodeEtcdNoLeader: true, CodeEtcdLeaders: true, CodeEtcdLag: true, CodeQuorum: true,
 	CodeConfigUnknown: true, CodeComponentsUnknown: true, CodeNotRegistered: true, CodeNotReady: true, CodeBudget: true, CodeCanaryHeld: true, CodeHealth: true,
+	CodeFailing: true, CodeRetrying: true, CodeDiagnostic: true,
 }
 
 // reasons explains every code, in the same order.
@@ -197,14 +209,14 @@ var reasons = map[Code]reason{
 	CodeEtcdImage:        {ScopeRun, "before the upgrade, remove cluster.etcd.image from the machine config or set an etcd 3.6 image there, and wait until etcd runs it; to downgrade from 3.7, first run `talosctl etcd downgrade enable 3.6`"},
 	CodeEtcdDowngrade:    {ScopeRun, "lower the storage version first with `talosctl etcd downgrade enable`; on the way to Talos 1.10, you can pin cluster.etcd.image instead"},
 	CodeEtcdUnreachable:  {ScopeRun, "wait until `talosctl etcd members` succeeds on a control plane"},
-	CodeEtcdMembers:      {ScopeRun, "only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
+	CodeEtcdMembers:      {ScopeRun, verdict.EtcdMembers.Hint()},
 	CodeEtcdTwo:          {ScopeRun, "two members cannot lose one: add a third control plane, or remove one with `talosctl etcd leave`"},
-	CodeEtcdLearner:      {ScopeRun, "wait until the member is promoted; it does not vote yet"},
-	CodeEtcdAlarm:        {ScopeRun, "check `talosctl etcd alarm list`; for NOSPACE, run `talosctl etcd defrag`; for CORRUPT, remove the member and add it again"},
-	CodeEtcdErrors:       {ScopeRun, "check `talosctl etcd status` and the etcd logs"},
-	CodeEtcdNoLeader:     {ScopeRun, "etcd has no quorum: check the etcd logs of the control planes before anything else"},
-	CodeEtcdLeaders:      {ScopeRun, "wait until the election ends; if the leaders still differ, check the network between the control planes"},
-	CodeEtcdLag:          {ScopeRun, "wait until the member has caught up; if it does not, check its disk and its network"},
+	CodeEtcdLearner:      {ScopeRun, verdict.EtcdLearner.Hint()},
+	CodeEtcdAlarm:        {ScopeRun, verdict.EtcdAlarm.Hint()},
+	CodeEtcdErrors:       {ScopeRun, verdict.EtcdErrors.Hint()},
+	CodeEtcdNoLeader:     {ScopeRun, verdict.EtcdNoLeader.Hint()},
+	CodeEtcdLeaders:      {ScopeRun, verdict.EtcdLeaders.Hint()},
+	CodeEtcdLag:          {ScopeRun, verdict.EtcdLag.Hint()},
 	CodeNotRegistered:    {ScopeRun, "check the node's kubelet with `talosctl service kubelet`, or skip the node with --exclude"},
 	CodeNotReady:         {ScopeRun, "check `kubectl describe node`, or skip the node with --exclude"},
 	CodeNodeDoubled:      {ScopeNote, "delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)"},
@@ -220,7 +232,14 @@ var reasons = map[Code]reason{
 	CodeInstallUnapplied: {ScopeNote, "first run `provision config apply --cluster NAME`; otherwise the key only takes effect in the following upgrade"},
 	CodeAccessExpires:    {ScopeNote, "set the new talosconfig in the inventory"},
 	CodeNoClientAuth:     {ScopeRun, "set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable"},
-	CodeHealth:           {ScopeRun, "run `talosctl health` to see more"},
+	CodeHealth:           {ScopeRun, "run `talosctl health` to see more; --no-health skips it"},
+	CodeFailing:          {ScopeNode, verdict.Failing.Hint() + "; --no-health ignores it"},
+	CodeRetrying:         {ScopeNode, verdict.Retrying.Hint()},
+	CodeDiagnostic:       {ScopeNode, verdict.Diagnostic.Hint() + "; --no-health ignores it"},
+	CodeEtcdSize:         {ScopeNote, verdict.EtcdSize.Hint()},
+	CodeEtcdFull:         {ScopeRun, verdict.QuotaHint},
+	CodeExpires:          {ScopeNote, verdict.Expires.Hint()},
+	CodeExpired:          {ScopeNote, verdict.Expired.Hint()},
 	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
 	CodeCheckFailed:      {ScopeRun, "fix what the check reports, then retry; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then use --continue"},
@@ -257,6 +276,8 @@ var reasons = map[Code]reason{
 	CodeEndpointDead:   {ScopeRun, "fix the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own"},
 
 	CodePending:          {ScopeNote, "`provision config diff` shows it until then"},
+	CodeNotVerified:      {ScopeNote, "check their effect yourself, or add a check to upgrade.checks"},
+	CodeTwoCommits:       {ScopeNote, "if the kubelet needs one of the manifests, such as an approver for its certificates, apply that in a commit of its own first"},
 	CodeManifestsSkipped: {ScopeNote, "apply them later with `provision config apply --cluster NAME --manifests apply`, on all control planes"},
 }
 
@@ -268,7 +289,7 @@ func Find(code Code, node, format string, args ...any) Finding {
 
 // in puts the names into the commands of a hint, so that they can be run as they stand.
 func (f Finding) in(cluster string) Finding {
-	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster).Replace(f.Hint)
+	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster, "defrag NAME", "defrag "+cluster).Replace(f.Hint)
 	return f
 }
 

@@ -2,12 +2,14 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -35,8 +37,11 @@ func (p Plan) repaired() []string {
 
 // ails reports whether a node that answers is not at work.
 func (s Survey) ails(m Machine) bool {
-	return m.Running.Reached && (unready(m.Running) != "" || m.Kubernetes != nil && !m.Kubernetes.Ready || s.Etcd.Status[m.Name].Err != nil)
+	return m.Running.Reached && (verdict.Unready(m.Running) != "" || m.Kubernetes != nil && !m.Kubernetes.Ready || s.Etcd.Status[m.Name].Err != nil)
 }
+
+// unconverged reports whether Talos has not carried out the node's config.
+func (m Machine) unconverged() bool { return len(verdict.Convergence(m.Name, m.Running)) > 0 }
 
 // mayRunConfig reports whether a turn that has not ended well may have left its config on the node.
 func (r Record) mayRunConfig() bool {
@@ -67,6 +72,7 @@ func (r *Runner) findRepairs(s Survey) {
 		}
 	}
 	approved := r.currentRun().Approved
+	selected := len(slices.DeleteFunc(slices.Clone(s.Machines), r.o.Excludes))
 	for _, m := range differing {
 		if approved != nil {
 			if entry, _ := approved.Find(m.Name, m.Running.Facts.UUID); !slices.Contains(entry.Changes, approval.Repair) {
@@ -74,7 +80,10 @@ func (r *Runner) findRepairs(s Survey) {
 			}
 		}
 		// Without a record, only a person can know that the config is the cause, and says so by changing no other node.
-		if r.hasBroken(s, *m) || !r.o.Automatic && !m.InFlight && len(differing) == 1 && s.ails(*m) {
+		// A node that is at work may not come back from a reboot with a failing controller, so it must be named.
+		ails := s.ails(*m) || selected == 1 && len(s.Machines) > 1 && !m.Drift.Live && m.unconverged()
+		m.relieves = s.Etcd.NoSpace() && m.Running.Role == ControlPlane && m.Drift.RaisesEtcdQuota && !m.InFlight
+		if m.relieves || r.hasBroken(s, *m) || !r.o.Automatic && !m.InFlight && len(differing) == 1 && ails {
 			m.repair, m.InFlight = true, false
 		}
 	}
@@ -90,7 +99,7 @@ func (r *Runner) hasBroken(s Survey, m Machine) bool {
 	if last.Repair && last.State != Upgraded && !m.InFlight {
 		return true
 	}
-	failed := last.State == Failed || last.Repair || !r.o.Automatic && s.ails(m)
+	failed := last.State == Failed || last.Repair || !r.o.Automatic && (s.ails(m) || m.unconverged())
 	return failed && last.mayRunConfig() && last.Config != m.Drift.Digest
 }
 
@@ -98,6 +107,9 @@ func (r *Runner) hasBroken(s Survey, m Machine) bool {
 func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 	if !m.repair {
 		return nil
+	}
+	if m.relieves {
+		return []Finding{Find(CodeRepair, m.Name, "etcd takes no writes, so the node is not drained, and only the quorum is checked; NOSPACE is disarmed when every member has room")}
 	}
 	text := "this is a repair: it gets its config first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
 	if p.NoDrain && m.Last.Cordoned {
@@ -149,7 +161,7 @@ func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, max
 			continue
 		}
 		voters++
-		if node := s.Etcd.nodeOf(m.ID); node != "" && node != name && s.Etcd.Status[node].Leader != 0 {
+		if node := s.Etcd.NodeOf(m.ID); node != "" && node != name && s.Etcd.Status[node].Leader != 0 {
 			others++
 		}
 	}
@@ -166,6 +178,8 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 	}
 	record.Message = "repair: " + record.Message
 	switch k := m.Kubernetes; {
+	case m.relieves: // a cordon is a write
+		record.Relieves, record.KubernetesName = true, ""
 	case r.o.NoDrain:
 	case k != nil && k.Ours:
 		record.KubernetesName, record.Cordoned = k.Name, true
@@ -206,10 +220,15 @@ func (n *node) endRepair(ctx context.Context) (more bool, err error) {
 	}
 	if n.record.Cordoned {
 		if err := n.uncordon(ctx); err != nil {
-			return false, err
+			return false, Failure(VerdictUnfit, "the repair was applied, but has not brought the Kubernetes API back, so the node is still cordoned: %w", errors.Unwrap(err))
 		}
 		if err := n.enterStep(ctx, stepNone, "it is schedulable again", func(r *Record) { r.Cordoned = false }); err != nil {
 			return false, err
+		}
+	}
+	if n.record.Relieves {
+		if full, err := n.disarm(ctx); full || err != nil {
+			return full, err
 		}
 	}
 	plan, err := n.r.plan(ctx, n.record.Node)

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (e *rollout) rollOut(ctx context.Context) ([]Finding, error) {
 			return e.conclude(ctx, plan)
 		}
 		err = e.admit(ctx, plan, e.choose(plan))
-		if err := e.keepFilled(ctx, plan.tasks[0].Group != "", err); err != nil {
+		if err := e.keepFilled(ctx, plan.tasks[0].Group != "" && plan.tasks[0].wave == 0, err); err != nil {
 			return nil, err
 		}
 	}
@@ -98,7 +99,7 @@ func (e *rollout) choose(plan Plan) []Task {
 	taken := slices.Collect(maps.Values(e.running))
 	before := len(taken)
 	for _, t := range plan.tasks {
-		if len(taken) >= max(e.o.MaxUnavailable.Of(plan.Workers()), 1) {
+		if len(taken) >= cmp.Or(plan.tasks[0].wave, max(e.o.MaxUnavailable.Of(plan.Workers()), 1)) {
 			break
 		}
 		if len(taken) > 0 && (t.Group == "" || t.Group != taken[0].Group) {
@@ -153,7 +154,7 @@ func (e *rollout) fill(ctx context.Context) (waits bool, err error) {
 		return false, err
 	}
 	tasks := e.choose(plan)
-	if len(tasks) == 0 {
+	if len(tasks) == 0 || tasks[0].wave > 0 { // a wave begins when no task runs
 		return false, nil
 	}
 	if len(plan.Blocked()) > 0 || len(e.health(ctx, plan.survey)) > 0 || len(e.failedChecks(ctx, recordsOf(tasks))) > 0 {
@@ -189,9 +190,10 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 	if err := e.snapshotEtcd(ctx, tasks[0]); err != nil {
 		return err
 	}
-	batch := make([]*node, 0, len(tasks))
+	e.inherit(plan.survey, tasks)
+	batch, together := make([]*node, 0, len(tasks)), newWave(tasks)
 	for _, t := range tasks {
-		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now()}
+		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now(), wave: together}
 		if err := n.enter(ctx, transition{State: Gated, Message: "starting: " + t.Record.Message}); err != nil {
 			return err
 		}
@@ -210,6 +212,7 @@ func (e *rollout) start(ctx context.Context, batch []*node) error {
 		go func() {
 			err := lifecycle.Drive(ctx, n, courses[n.record.Disruption])
 			e.rest(n.record.Node)
+			n.wave.leave(n.record.Node, n.record.State == Failed)
 			if err == nil {
 				err = errors.Join(e.Ended(ctx, []Record{n.record}), n.stopped)
 			}

@@ -120,7 +120,8 @@ func (r *Runner) end(ctx context.Context, err error) error {
 	// A node that has undone a config is as it was, so the next commit can correct the mistake.
 	undone := errors.Is(err, ErrFailed) && slices.ContainsFunc(r.records(), Record.released)
 	inTurn := slices.ContainsFunc(r.records(), func(n Record) bool { return n.touched() && !slices.Contains(r.o.Exclude, n.Node) })
-	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !inTurn
+	// An unfinished defragmentation leaves nothing half done, and would block the change that raises the quota.
+	withdrawn := (undone || errors.Is(err, ErrWithdrawn)) && !inTurn || r.o.Software == SoftwareDefrag && !errors.Is(err, ErrClosed)
 	switch {
 	case err == nil, errors.Is(err, ErrHeld) && !errors.Is(err, ErrHook):
 		run.Finished = time.Now().UTC()

@@ -69,6 +69,8 @@ const (
 	SoftwareRemoval Software = "removal"
 	// SoftwareConfig changes machine configs. Each node has its own target.
 	SoftwareConfig Software = "config"
+	// SoftwareDefrag defragments the members of etcd.
+	SoftwareDefrag Software = "defrag"
 )
 
 // String returns the name for people.
@@ -127,6 +129,8 @@ type Record struct {
 	Previous string    `json:"previous,omitempty"`
 	// Repair is true if the turn corrects a config that has broken the node, and so does not wait for a healthy cluster.
 	Repair bool `json:"repair,omitempty"`
+	// Relieves is true for a repair that makes room in an etcd which has raised NOSPACE.
+	Relieves bool `json:"relieves,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // A trial is a change that the node undoes by itself when a timer ends. The loop only lets it be kept if the node stays
@@ -83,6 +84,8 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case err == nil && objection == nil:
 		return transition{State: Uncordoned, Message: "the change is confirmed", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
 	}
+	n.wave.leave(n.record.Node, err != nil)
+	left := n.leftovers(ctx, host)
 	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waiting for the rollback: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
 		return transition{}, err
 	}
@@ -92,41 +95,18 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 		return transition{}, errUndo
 	case objection != nil:
 		return n.giveBack(ctx, objection)
+	case errors.Is(err, errWave):
+		t, errGive := n.giveBack(ctx, fmt.Errorf("cluster %s: %w: %s was rolled back, because %w", n.r.o.Cluster, ErrParked, n.record.Node, err))
+		t.Message, t.Change = "rolled back, because "+err.Error(), func(r *Record) { r.Tried, r.TryEnds = time.Time{}, time.Time{} }
+		return t, errGive
 	case errors.Is(err, errUnhealthy):
-		return transition{}, Failure(VerdictUndone, "%w; it has rolled back to its previous config, and responds at %s", err, back)
+		f := &failure{verdict: VerdictUndone, err: fmt.Errorf("%w; it has rolled back to its previous config, and responds at %s%s", err, back, left)}
+		if left != "" {
+			f.hint = remedies[VerdictUndone].hint + leftoversHint
+		}
+		return transition{}, f
 	}
 	return transition{}, Failure(VerdictConfig, "confirm its new config: %w", err)
-}
-
-var errUnhealthy = errors.New("it was not healthy with the new config")
-
-// probation returns nil when the node has been healthy for a while, and its cluster is too. Kubernetes needs almost a
-// minute to notice a kubelet that it has lost.
-func (n *node) probation(ctx context.Context, host string) error {
-	limits := n.r.o.Timeouts
-	needed, deadline := min(12*limits.Poll, limits.Try/3), n.record.Tried.Add(n.trial.length)
-	for since, last := time.Now(), "try mode timed out"; ; {
-		d := n.ailment(ctx, host)
-		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
-		if problem != "" {
-			since = time.Now()
-		} else if time.Since(since) >= needed {
-			found, err := n.unhealthy(ctx, n.record.Node)
-			if problem = textOf(found); err == nil && problem == "" {
-				problem, final = n.brokenChecks(ctx)
-			}
-			if err != nil || problem == "" && time.Now().Before(deadline) {
-				return err
-			}
-		}
-		last = cmp.Or(problem, last) // the timer may have cured it just now
-		if final || time.Now().After(deadline) || problem != "" && since.Add(needed).After(deadline) {
-			return fmt.Errorf("%w: %s", errUnhealthy, last)
-		}
-		if err := clock.Sleep(ctx, limits.Poll); err != nil {
-			return err
-		}
-	}
 }
 
 // undone returns when the timer of the trial has certainly run out. The records of released versions lack its end.
@@ -206,6 +186,9 @@ func (n *node) locate(ctx context.Context) (host, problem string) {
 		if err := n.restore(ctx, host); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return host, err.Error()
 		}
+	}
+	if i := slices.IndexFunc(d.failures, func(f talos.Failure) bool { return f.Outdated && f.Persistent() }); i >= 0 && d.problem == "" {
+		return host, "its controller " + d.failures[i].Source + " has not retried with that config"
 	}
 	return host, d.problem
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -23,6 +25,12 @@ type effectsReader interface {
 type trial struct {
 	length time.Duration
 	before talos.Effects
+	seen   talos.Running
+	// failures has the controllers that have failed since the node last had a problem.
+	failures map[string]failureCount
+	// objects are those of its manifests, if the config changes them.
+	changesManifests bool
+	objects          []string
 	// broken is true if the node of a repair was not healthy. What heals it may only come with the reboot.
 	broken bool
 	// checks has the user's checks that passed, each with the time since when it fails.
@@ -38,7 +46,7 @@ const (
 	// minutes, until Talos has changed its peer address (controllers/etcd/advertised_peer.go).
 	movingMember = 3
 	// restartingAPI multiplies the trial of a config that restarts the API server. The scheduler and the controller
-	// manager exit meanwhile, and come back after the kubelet's backoff.
+	// manager exit meanwhile, and come back after the kubelet's backoff. A trial that waits for diagnostics is as long.
 	restartingAPI = 2
 	// A service restarts after five seconds, and a pod at once and then after ten.
 	serviceCrashLoop, podCrashLoop = 4, 2
@@ -50,15 +58,22 @@ const (
 // left to the end of the turn.
 func watching(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
-		limits, began := n.r.o.Timeouts, time.Now()
-		t := &trial{length: limits.Try, checks: map[string]time.Time{}, excused: map[string]int{}}
+		limits := n.r.o.Timeouts
+		t := &trial{length: limits.Try, checks: map[string]time.Time{}, excused: map[string]int{}, failures: map[string]failureCount{}}
+		drift := n.r.o.Configs.Drift(ctx, n.record.Node, n.record.Host, n.record.Target.String())
+		if err := n.probeBefore(ctx, drift); err != nil {
+			return transition{}, err
+		}
 		switch r := n.record; {
-		case r.Role != ControlPlane:
-		case r.NewHost != "":
+		case r.Role == ControlPlane && r.NewHost != "":
 			t.length *= movingMember
-		case n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String()).RestartsAPI:
+		case r.Role == ControlPlane && drift.RestartsAPI, n.probes.awaitsDiagnostics():
 			t.length *= restartingAPI
 		}
+		if n.probes.uses(machineconfig.ObserveManifests) {
+			t.objects, t.changesManifests = n.manifestObjects(ctx, n.record.Host)
+		}
+		began := time.Now()
 		for _, c := range n.r.o.Custom.Look(ctx, []string{n.record.Node}) {
 			if c.Err == nil {
 				t.checks[c.Check] = time.Time{}
@@ -69,6 +84,9 @@ func watching(step handler) handler {
 			t.broken = n.examine(ctx, n.record.Host).problem != ""
 		}
 		err := guard.Retry(ctx, time.Now().Add(limits.Gate), limits.Poll, func() (err error) {
+			if t.seen = n.r.inspect(ctx, n.record.Host); t.seen.Err != nil && !n.record.Repair {
+				return t.seen.Err
+			}
 			if t.before, err = n.r.effects(ctx, n.record.Host); err != nil {
 				return err
 			}
@@ -102,6 +120,7 @@ type diagnosis struct {
 	// problem may pass by itself, and crash does not. crash is only redacted for the config that is active, so it must
 	// not be shown after a rollback (I9).
 	problem, crash string
+	failures       []talos.Failure
 }
 
 // ailment is examine, except that a node which was broken before only has to answer.
@@ -122,17 +141,22 @@ func (n *node) examine(ctx context.Context, host string) diagnosis {
 	case n.record.UUID != "" && seen.Facts.UUID != "" && !sameUUID(n.record.UUID, seen.Facts.UUID):
 		return diagnosis{problem: "another machine responds at " + host}
 	}
-	d := diagnosis{answers: true, problem: unready(seen)}
+	d := diagnosis{answers: true, problem: verdict.Unready(seen), failures: seen.Failures}
 	if d.problem == "" && seen.Kubernetes.Registered && !seen.Kubernetes.Ready {
 		d.problem = "it is not Ready in Kubernetes"
 	}
+	if d.problem != "" {
+		d.problem += verdict.Causes(seen)
+	}
 	now, err := n.r.effects(ctx, host)
-	if err != nil {
+	if err = cmp.Or(err, seen.Err); err != nil {
 		d.problem = cmp.Or(d.problem, err.Error())
 		return d
 	}
 	if t := n.trial; t != nil {
-		d.crash, d.problem = cmp.Or(t.crashingService(seen, now), t.crashingPod(seen, now)), cmp.Or(d.problem, t.pendingPod(now), t.unsetParams(now))
+		n.addMirrorPods(ctx, seen, now)
+		d.crash = cmp.Or(t.crashingService(seen, now), t.crashingPod(seen, now), t.newDiagnostic(seen))
+		d.problem = cmp.Or(d.problem, t.pendingPod(now), t.unsetParams(now), t.unassignedAddresses(now), t.unmountedVolume(now))
 	}
 	if d.problem == "" {
 		d.problem = cmp.Or(n.memberProblem(ctx, host, now), n.objectProblem(ctx, seen, now))
@@ -175,6 +199,46 @@ func (t *trial) unsetParams(now talos.Effects) string {
 		return ""
 	}
 	return "its kernel does not have " + strings.Join(unset, ", ") + ", or rejects the value"
+}
+
+// unassignedAddresses names the addresses that the trial has added, and that no link has.
+func (t *trial) unassignedAddresses(now talos.Effects) string {
+	missing := slices.DeleteFunc(slices.Clone(now.Unassigned), func(id string) bool { return slices.Contains(t.before.Unassigned, id) })
+	if len(missing) == 0 {
+		return ""
+	}
+	return "Talos has not assigned " + strings.Join(missing, ", ") + ": the link may not exist"
+}
+
+// unmountedVolume names a volume that is not ready since the trial began.
+func (t *trial) unmountedVolume(now talos.Effects) string {
+	for _, id := range slices.Sorted(maps.Keys(now.Unmounted)) {
+		if t.before.Unmounted[id] == "" {
+			return "its volume " + id + " is " + now.Unmounted[id] + " (see `talosctl get volumestatus " + id + " -o yaml`)"
+		}
+	}
+	return ""
+}
+
+// mirrorReader is a Kubernetes that says whether each mirror pod of a node is ready, by the "namespace/name" of its static pod.
+type mirrorReader interface {
+	MirrorPods(ctx context.Context, node string) (map[string]bool, error)
+}
+
+// addMirrorPods adds their readiness to the static pods of a worker. A pod has no mirror if admission refuses it, and runs
+// all the same.
+func (n *node) addMirrorPods(ctx context.Context, seen talos.Running, now talos.Effects) {
+	reader, able := n.r.o.Kubernetes.(mirrorReader)
+	if !able || n.record.Role == ControlPlane || len(now.Pods) == 0 {
+		return
+	}
+	mirrors, _ := reader.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
+	for name, pod := range now.Pods {
+		if ready, mirrored := mirrors[name]; mirrored {
+			pod.Ready = pod.Ready && ready
+			now.Pods[name] = pod
+		}
+	}
 }
 
 // crashingPod names a changed static pod that keeps crashing by its own fault. The API server exits without etcd, and
@@ -269,9 +333,10 @@ func (r *Runner) nodeObject(ctx context.Context, name string) (KubernetesNode, e
 }
 
 // brokenChecks runs the user's checks, and describes those that passed before the trial and fail now. final is true when
-// the patience of one is over. While other nodes are in their turns, a failure may be theirs.
+// the patience of one is over. While other nodes are in their turns, a failure may be theirs, which
+// does not matter in a wave.
 func (n *node) brokenChecks(ctx context.Context) (problem string, final bool) {
-	if len(n.trial.checks) == 0 || n.r.othersUnavailable([]string{n.record.Node}) {
+	if len(n.trial.checks) == 0 || n.wave == nil && n.r.othersUnavailable([]string{n.record.Node}) {
 		return "", false
 	}
 	var found []Finding
@@ -286,13 +351,4 @@ func (n *node) brokenChecks(ctx context.Context) (problem string, final bool) {
 		}
 	}
 	return textOf(found), final
-}
-
-// crashesOf completes a text about a node that is not ready.
-func crashesOf(seen talos.Running) string {
-	var text strings.Builder
-	for _, c := range seen.Crashes {
-		text.WriteString("; its service " + c.Service + " has crashed: " + c.Message)
-	}
-	return text.String()
 }

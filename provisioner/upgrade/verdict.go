@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -37,6 +38,7 @@ const (
 	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config in try mode, or rejected it; it runs its previous config
 	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the try mode timeout
 	VerdictConfig         Verdict = "config not applied"    // a machine config could not be confirmed or staged, or does not run after the reboot
+	VerdictDefrag         Verdict = "defrag failed"         // an etcd member could not be defragmented, or NOSPACE could not be disarmed
 	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes did not become healthy within the timeout, before or after the node's change
 )
 
@@ -66,11 +68,12 @@ var remedies = map[Verdict]remedy{
 	VerdictUncordon:       {"the change is complete, but it is still cordoned; --continue uncordons it", ""},
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
 	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue retries", ""},
-	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; `provision upgrade --continue`, or after a config change the next `provision config apply`, retries them; add --manifests skip to finish without them", ""},
+	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; `provision upgrade --cluster NAME --continue` retries them; add --manifests skip to finish without them", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
 	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch, and apply it again", ""},
 	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; --continue checks again", ""},
 	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; --continue retries", ""},
+	VerdictDefrag:         {"check `talosctl etcd status` and `talosctl logs etcd` of the node, and run `provision cluster defrag NAME` again", ""},
 	VerdictUnfit:          {"make the cluster healthy first; --continue checks again", ""},
 }
 
@@ -108,8 +111,8 @@ var rules = []rule{
 		return r.UUID != "" && s.Facts.UUID != "" && !sameUUID(r.UUID, s.Facts.UUID)
 	}},
 	{VerdictNeverRebooted, false, func(r Record, s talos.Running) bool { return s.BootID != "" && s.BootID == r.BootID }},
-	{VerdictNotReady, false, func(_ Record, s talos.Running) bool {
-		return unready(s) != "" || s.Version == "" || s.BootID == "" || s.Err != nil
+	{VerdictNotReady, false, func(r Record, s talos.Running) bool {
+		return r.unready(s) != "" || s.Version == "" || s.BootID == "" || s.Err != nil
 	}},
 	{VerdictRolledBack, true, func(r Record, s talos.Running) bool {
 		return sameVersion(s.Version, r.From) && r.From != r.Target
@@ -140,14 +143,10 @@ func booted(r Record, seen talos.Running) bool {
 	return seen.Reached && seen.BootID != "" && seen.BootID != r.BootID
 }
 
-// unready says why a node that answers is not back at work, or returns "". Talos' own readiness is not enough for a
-// control plane, whose API server may not have started.
-func unready(seen talos.Running) string {
-	switch {
-	case seen.Stage != stageRunning || !seen.Ready:
-		return strings.TrimSpace(fmt.Sprintf("its stage is %q and ready: %t %s", seen.Stage, seen.Ready, strings.Join(seen.Unmet, ", ")))
-	case len(seen.UnreadyPods) > 0:
-		return fmt.Sprintf("its static pods %v are not ready (see `talosctl get staticpodstatus`)", seen.UnreadyPods)
+// unready says why a node that responds is not back at work, or returns "". Kubernetes cannot work while etcd is full.
+func (r Record) unready(seen talos.Running) string {
+	if r.Relieves {
+		return verdict.EtcdDown(seen)
 	}
-	return ""
+	return verdict.Unready(seen)
 }

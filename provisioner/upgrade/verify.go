@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -56,8 +57,8 @@ func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Run
 }
 
 // describe explains a verdict to people.
-func describe(r Record, verdict Verdict, seen talos.Running) string {
-	switch verdict {
+func describe(r Record, v Verdict, seen talos.Running) string {
+	switch v {
 	case VerdictRolledBack:
 		return fmt.Sprintf("it has rebooted, but runs %s as before, and not %s", seen.Version, r.Target)
 	case VerdictNeverRebooted:
@@ -74,7 +75,7 @@ func describe(r Record, verdict Verdict, seen talos.Running) string {
 		if seen.Ready && seen.Err != nil {
 			return fmt.Sprintf("it has booted, but %v", seen.Err)
 		}
-		return fmt.Sprintf("it has booted %s, but %s%s", seen.Version, cmp.Or(unready(seen), "it does not stay ready"), crashesOf(seen))
+		return fmt.Sprintf("it has booted %s, but %s%s", seen.Version, cmp.Or(r.unready(seen), "it does not stay ready"), verdict.Causes(seen))
 	default:
 		return fmt.Sprintf("%s: %v", r.Host, seen.Err)
 	}

@@ -42,6 +42,8 @@ type UpgradeRequest struct {
 	PowerCycle        bool   `json:"powerCycle,omitempty"`
 	// Reboot reboots the nodes instead of upgrading them.
 	Reboot bool `json:"reboot,omitempty"`
+	// Defrag defragments the members of etcd instead.
+	Defrag bool `json:"defrag,omitempty"`
 	// Config changes the machine configs of the nodes instead. Retry also sends one that a node has undone before.
 	Config bool `json:"config,omitempty"`
 	Retry  bool `json:"retry,omitempty"`
@@ -72,7 +74,7 @@ func (r UpgradeRequest) Kind() (string, error) {
 	for _, k := range []struct {
 		kind  string
 		named bool
-	}{{"reboot", r.Reboot}, {"config", r.Config}, {"kubernetes", r.ToKubernetes != ""}, {"", r.To != ""}} {
+	}{{"reboot", r.Reboot}, {"defrag", r.Defrag}, {"config", r.Config}, {"kubernetes", r.ToKubernetes != ""}, {"", r.To != ""}} {
 		if k.named {
 			named = append(named, k.kind)
 		}
@@ -107,7 +109,7 @@ const (
 type UpgradeInfo struct {
 	ID      string `json:"run"`
 	Cluster string `json:"cluster"`
-	// Software is kubernetes, config or reboot, or empty for Talos.
+	// Software is kubernetes, config, reboot or defrag, or empty for Talos.
 	Software string `json:"software,omitempty"`
 	Target   string `json:"target"`
 	// Stops are the versions through which an active upgrade goes. The last one is the target.

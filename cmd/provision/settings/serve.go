@@ -75,6 +75,8 @@ type Serve struct {
 	AutoUpgrade bool `yaml:"autoUpgrade"`
 	// AutoConfigure applies machine configs to running nodes that have drifted from the inventory.
 	AutoConfigure bool `yaml:"autoConfigure"`
+	// AutoDefrag defragments a cluster's etcd in its maintenance window, when that frees a tenth of the quota or ends NOSPACE.
+	AutoDefrag bool `yaml:"autoDefrag"`
 	// ProbeInterval is how often the daemon probes the health of each cluster member. `0s` disables the probes.
 	ProbeInterval time.Duration `yaml:"probeInterval"`
 	// Git is used instead of the inventory directory if it has a URL.

@@ -116,9 +116,9 @@ func (c *cluster) news() (told, *store.Event) {
 	before := c.ledger[""]
 	switch blind := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Reason == reasonNoNetwork }); {
 	case blind && before.Status == "":
-		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", verdict(reasonNoNetwork, ""))
+		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", healthFor(reasonNoNetwork, ""))
 	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).answers):
-		return told{}, healthEvent(c.name, "its nodes are reachable again", verdict("", ""))
+		return told{}, healthEvent(c.name, "its nodes are reachable again", healthFor("", ""))
 	}
 	return before, nil
 }

@@ -2,10 +2,10 @@ package probe
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
@@ -16,6 +16,10 @@ type cluster struct {
 	ledger  ledger // nil until it is loaded
 	unsaved bool   // the state has an older ledger
 	sawEtcd bool
+	// partial means that it also has nodes in other sites.
+	partial bool
+	etcd    verdict.Etcd
+	verdict verdict.Verdict
 
 	api      *kubernetes.Cluster
 	failures int // lists that have failed in a row
@@ -35,7 +39,7 @@ func (c *cluster) listNodes(ctx context.Context) {
 		return
 	}
 	listed, err := c.api.Readiness(ctx)
-	if err != nil { // apiDown tells an outage from an endpoint that this host cannot reach
+	if err != nil { // the verdict tells an outage from an endpoint that this host cannot reach
 		if c.failures++; c.failures%seldom == 1 {
 			c.api = nil // the endpoint may have moved, or the certificate has expired
 		}
@@ -80,13 +84,4 @@ func (n *node) object() *kubernetes.Node {
 		return object
 	}
 	return objects[n.IP]
-}
-
-// apiDown reports whether no API server runs. If one does and only this host cannot reach it, each Talos still knows
-// whether its Node is Ready. Without one, that knowledge is stale.
-func (c *cluster) apiDown() bool {
-	serves := func(n *node) bool {
-		return n.controlPlane && n.answers() && n.etcdProblem() == "" && !n.apiServerDown()
-	}
-	return c.objects == nil && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane }) && !slices.ContainsFunc(c.nodes, serves)
 }

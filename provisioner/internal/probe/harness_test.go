@@ -26,14 +26,16 @@ const interval = 30 * time.Second
 
 // site is a cluster with the control plane n0 and workers, on a virtual clock. A silent node takes its whole timeout.
 type site struct {
-	t       *testing.T
-	state   *store.Store
-	file    string
-	nodes   []inventory.Node
-	prober  *Prober
-	health  map[string]web.NodeHealth
-	events  []string // "node health", since the last call of expect
-	working map[string]bool
+	t        *testing.T
+	state    *store.Store
+	file     string
+	nodes    []inventory.Node
+	prober   *Prober
+	health   map[string]web.NodeHealth
+	clusters []web.ClusterHealth
+	alarms   []talos.Alarm
+	events   []string // "node health", since the last call of expect
+	working  map[string]bool
 
 	mu                    sync.Mutex
 	answers               map[string]talos.Vitals // by address; any other is silent
@@ -70,11 +72,11 @@ func withSite(t *testing.T, size int, test func(*site)) {
 func (s *site) revive(i int) {
 	n := s.nodes[i]
 	v := talos.Vitals{Running: talos.Running{
-		Host: n.IP, State: talos.Configured, Reached: true, Stage: "running", Role: "worker", Version: "v1.14.1", Facts: identity.Facts{UUID: n.UUID},
+		Host: n.IP, State: talos.Configured, Reached: true, Stage: "running", Ready: true, Role: "worker", Version: "v1.14.1", Facts: identity.Facts{UUID: n.UUID},
 		Kubernetes: talos.Node{Name: n.Name, Registered: true, Ready: true},
 	}}
 	if i == 0 {
-		v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1
+		v.Role, v.Etcd.State, v.Member = "controlplane", "Running", talos.MemberStatus{MemberID: 1, Leader: 1}
 	}
 	s.answers[n.IP] = v
 }
@@ -95,7 +97,9 @@ func (s *site) change(i int, change func(*talos.Vitals)) {
 func (s *site) restart() {
 	s.prober = &Prober{
 		Store: s.state, Working: func([]store.Node) (map[string]bool, error) { return s.working, nil },
-		Publish: func(health map[string]web.NodeHealth) { s.health = health },
+		Publish: func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+			s.health, s.clusters = health, clusters
+		},
 		Tell: func(e store.Event) error {
 			s.events = append(s.events, e.Node+" "+e.Health)
 			return s.state.Tell(e)
@@ -140,6 +144,16 @@ func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) b
 }
 
 func (*site) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errors.New("no API") }
+
+func (*site) EtcdMembers(context.Context, string) ([]talos.Member, error) {
+	return []talos.Member{{ID: 1, Hostname: "n0"}}, nil
+}
+
+func (s *site) EtcdAlarms(context.Context, string) ([]talos.Alarm, error) { return s.alarms, nil }
+
+func (s *site) EtcdStatus(_ context.Context, host string) (talos.MemberStatus, error) {
+	return s.answers[host].Member, nil
+}
 
 // sweeps sweeps several times, each after an interval, and returns how long the last sweep took.
 func (s *site) sweeps(count int) (took time.Duration) {

@@ -3,12 +3,12 @@ package probe
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -24,6 +24,10 @@ const (
 	reasonStage        = "NotRunning"
 	reasonEtcd         = "EtcdUnhealthy"
 	reasonAPIServer    = "APIServerNotReady"
+	reasonStaticPod    = "StaticPodNotReady"
+	reasonController   = "ControllerFailing"
+	reasonDiagnostic   = "TalosDiagnostic"
+	reasonRetrying     = "ControllerRetrying"
 	reasonNotReady     = "NodeNotReady"
 	reasonTalosSilent  = "TalosUnreachable"
 	reasonCredentials  = "NoCredentials"
@@ -37,8 +41,8 @@ const (
 	reasonJob          = "Job"
 )
 
-// verdicts has the health, the summary and the remedy of each reason.
-var verdicts = map[string]struct {
+// reasons has the health, the summary and the remedy of each reason.
+var reasons = map[string]struct {
 	status        lifecycle.Health
 	summary, hint string
 }{
@@ -48,10 +52,14 @@ var verdicts = map[string]struct {
 	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE --dead`"},
 	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", "check its ip and its identity in the inventory"},
 	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", ""}, // its remedy names the node
-	reasonStage:        {lifecycle.Degraded, "Talos is not in the running stage", "check `talosctl dashboard` on it"},
+	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", "check `talosctl dashboard` on it"},
 	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", "check `talosctl etcd status` and `talosctl logs etcd` on it"},
 	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", "check `talosctl get staticpodstatus` on it"},
 	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
+	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", "check `talosctl get staticpodstatus` on it"},
+	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", ""}, // the finding has the remedy
+	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", ""},
+	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", ""},
 	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},
 	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", "give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`"},
 	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", "check this host's network, and then the site's power"},
@@ -64,15 +72,15 @@ var verdicts = map[string]struct {
 	reasonJob:          {lifecycle.Progressing, "a job is in progress", ""},
 }
 
-// verdict returns the health for a reason. The message is the summary, and the detail after a colon.
-func verdict(reason, detail string) web.NodeHealth {
-	v := verdicts[reason]
+// healthFor returns the health for a reason. The message is the summary, and the detail after a colon.
+func healthFor(reason, detail string) web.NodeHealth {
+	v := reasons[reason]
 	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail, Hint: v.hint}
 }
 
 // Working returns the health of a node that a job has begun to change since its probe.
 func Working(h web.NodeHealth) web.NodeHealth {
-	working := verdict(reasonJob, "")
+	working := healthFor(reasonJob, "")
 	h.Status, h.Reason, h.Message, h.Hint, h.Since = working.Status, working.Reason, working.Message, "", time.Time{}
 	h.Detail, h.Restoring = "", false
 	return h
@@ -82,7 +90,7 @@ func Working(h web.NodeHealth) web.NodeHealth {
 func MayPowerOn(h web.NodeHealth) bool { return h.Reason != reasonStaleEtcd }
 
 // Summary returns what all nodes with a reason have in common, or "".
-func Summary(reason string) string { return verdicts[reason].summary }
+func Summary(reason string) string { return reasons[reason].summary }
 
 // member reports whether the node belongs to its cluster, whether it answers or not.
 func (n *node) member() bool {
@@ -104,26 +112,29 @@ func (n *node) leftInMaintenance() bool {
 func (p *Prober) judge() map[string]web.NodeHealth {
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
-		apiDown := c.apiDown()
+		findings := c.judge()
 		// Work on a control plane can take etcd and the API away from the other nodes.
 		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
 		for _, n := range c.nodes {
 			power := p.power.of(n.ID())
-			h := verdict(n.diagnose(power, blind, apiDown))
+			h := healthOf(findings[n.Name])
+			if !n.answers() {
+				h = healthFor(n.diagnose(power, blind))
+			}
 			if n.answers() && (n.known.Removed.IsZero() || h.Status == lifecycle.Healthy) { // a removed node may boot its old disk
 				n.answered = n.probed
 			}
 			expected := h.Reason == reasonAPIDown || h.Status == lifecycle.Degraded && !c.ledger[n.Name].Status.Failing()
 			switch {
 			case n.working:
-				h = verdict(reasonJob, "")
+				h = healthFor(reasonJob, "")
 			case !n.member():
-				h = verdict(n.whyNoMember(h.Reason))
+				h = healthFor(n.whyNoMember(h.Reason))
 			case n.known.Stale != nil:
-				h = verdict(reasonStaleEtcd, "")
+				h = healthFor(reasonStaleEtcd, "")
 				h.Hint = n.known.Stale.Remedy(n.Cluster, n.Name)
 			case disturbed && expected:
-				h = verdict(reasonJob, "during work on a control plane, "+h.Message)
+				h = healthFor(reasonJob, "during work on a control plane, "+h.Message)
 			}
 			if h.Status != lifecycle.Degraded || n.health.Status != lifecycle.Degraded {
 				n.degraded = n.probed
@@ -155,9 +166,9 @@ func (p *Prober) blind() bool {
 // nodeGrace is longer than Kubernetes takes to notice a dead kubelet (--node-monitor-grace-period, 50 s).
 const nodeGrace = 2 * time.Minute
 
-// diagnose returns the reason and the detail for a node, if it is a member.
-func (n *node) diagnose(power reading, blind, apiDown bool) (reason, detail string) {
-	v := n.vitals
+// diagnose returns the reason and the detail for a member that does not answer.
+func (n *node) diagnose(power reading, blind bool) (reason, detail string) {
+	v, absence := n.vitals, verdict.Absence(n.Name, n.vitals.Running).Code
 	switch {
 	case n.accessErr != nil:
 		return reasonCredentials, n.accessErr.Error()
@@ -165,15 +176,13 @@ func (n *node) diagnose(power reading, blind, apiDown bool) (reason, detail stri
 		return reasonCredentials, "the inventory sets neither talosconfig nor secretsBundle"
 	case v.Host == "":
 		return reasonNoAddress, ""
-	case n.answers():
-		return n.examine(apiDown)
 	case n.foreign != "":
 		return reasonWrongMachine, n.foreign
-	case v.State == talos.Maintenance:
+	case absence == verdict.Maintenance:
 		return reasonMaintenance, ""
-	case v.WrongPKI, errors.Is(v.Err, talos.ErrAccessExpired), errors.Is(v.Err, talos.ErrNotAuthorized):
+	case absence == verdict.WrongCluster, absence == verdict.NoAccess:
 		return reasonCredentials, v.Err.Error()
-	case v.State == talos.Configured:
+	case absence == verdict.Incomplete:
 		return reasonIncomplete, v.Err.Error()
 	case power.state == bmc.Off:
 		return reasonPoweredOff, ""
@@ -201,55 +210,6 @@ func (n *node) powerText(power reading) string {
 	return "its BMC reports the power as " + string(power.state)
 }
 
-// examine returns the reason and the detail for a node that answers.
-func (n *node) examine(apiDown bool) (reason, detail string) {
-	v := n.vitals
-	registered, ready := v.Kubernetes.Registered, v.Kubernetes.Ready
-	if object := n.object(); n.cluster.objects != nil {
-		registered, ready = object != nil, object != nil && object.Ready
-	}
-	switch {
-	case v.Err != nil:
-		return reasonIncomplete, v.Err.Error()
-	case v.ControlPlane() && n.etcdProblem() != "":
-		return reasonEtcd, n.etcdProblem()
-	case v.Stage != "running":
-		return reasonStage, "it is " + v.Stage
-	case n.apiServerDown():
-		return reasonAPIServer, ""
-	case v.Kubernetes.Unregistered: // its machine config says so
-		return "", ""
-	case apiDown:
-		return reasonAPIDown, ""
-	case !registered:
-		return reasonNotReady, "it is not registered"
-	case !ready:
-		return reasonNotReady, ""
-	}
-	return "", ""
-}
-
-// etcdProblem says what is wrong with the etcd member of a control plane, or returns "".
-func (n *node) etcdProblem() string {
-	switch v := n.vitals; {
-	case v.Etcd.State != "Running":
-		return fmt.Sprintf("the service is %s (%s)", cmp.Or(v.Etcd.State, "missing"), v.Etcd.Message)
-	case v.MemberErr != nil:
-		return "it does not report its status"
-	case v.Member.Leader == 0:
-		return "it has no leader"
-	case len(v.Member.Errors) > 0:
-		return strings.Join(v.Member.Errors, "; ")
-	case v.Member.Learner:
-		return "it is a learner"
-	case v.Etcd.HealthKnown && !v.Etcd.Healthy:
-		return "it fails the Talos health check"
-	}
-	return ""
-}
-
-func (n *node) apiServerDown() bool { return slices.Contains(n.vitals.UnreadyPods, talos.APIServer) }
-
 // whyNoMember returns the reason and the detail for a node that is not known as a member. Only evidence makes it
 // NotMember (I14).
 func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
@@ -259,7 +219,7 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 	case n.leftInMaintenance(), diagnosis == reasonMaintenance, n.cluster.objects != nil:
 		return reasonNotInstalled, ""
 	case diagnosis == reasonCredentials && (n.accessErr != nil || n.talos != nil):
-		return n.diagnose(reading{}, false, false)
+		return n.diagnose(reading{}, false)
 	case diagnosis == reasonCredentials:
 		return reasonNeverSeen, "the inventory sets neither talosconfig nor secretsBundle"
 	}

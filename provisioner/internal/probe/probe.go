@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -43,6 +44,7 @@ const (
 
 // Talos is the Talos API of a cluster's nodes. talos.Admin implements it.
 type Talos interface {
+	verdict.EtcdAPI
 	Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) talos.Vitals
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
 }
@@ -61,11 +63,13 @@ type Sources struct {
 type Prober struct {
 	Store *store.Store
 	Site  string
+	// Elsewhere reports whether a node belongs to another site. It may be nil.
+	Elsewhere func(inventory.Node) bool
 	// Working returns the IDs of the nodes that jobs are changing, given the records of all nodes.
 	Working func([]store.Node) (map[string]bool, error)
-	// Publish gets the health of each node by its ID. Tell then stores the events, so that whoever reads one finds the
-	// health that it reports.
-	Publish func(map[string]web.NodeHealth)
+	// Publish gets the health of each node by its ID, and that of each cluster with members. Tell then stores the events,
+	// so that whoever reads one finds the health that it reports.
+	Publish func(map[string]web.NodeHealth, []web.ClusterHealth)
 	Tell    func(store.Event) error
 	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
 	SawEtcd func(cluster string) error
@@ -100,14 +104,19 @@ type node struct {
 	foreign string // why the Talos that answered is not this node's
 }
 
-// Follow sets the nodes to probe. sources is called again when credentials are to be read anew.
+// Follow sets the nodes of the inventory, of which those of the site are probed. sources is called again when credentials are to be read anew.
 func (p *Prober) Follow(nodes []inventory.Node, sources func() Sources) {
 	before, clusters := make(map[string]*node, len(p.nodes)), map[string]*cluster{}
 	for _, n := range p.nodes {
 		before[n.ID()] = n
 	}
 	p.nodes = make([]*node, 0, len(nodes))
+	elsewhere := map[string]bool{}
 	for _, listed := range nodes {
+		if p.Elsewhere != nil && p.Elsewhere(listed) {
+			elsewhere[listed.Cluster] = true
+			continue
+		}
 		c := clusters[listed.Cluster]
 		if c == nil {
 			c = cmp.Or(p.clusters[listed.Cluster], &cluster{name: listed.Cluster})
@@ -116,6 +125,9 @@ func (p *Prober) Follow(nodes []inventory.Node, sources func() Sources) {
 		n := cmp.Or(before[listed.ID()], &node{})
 		n.Node, n.cluster, n.probed = listed, c, time.Time{}
 		p.nodes, c.nodes = append(p.nodes, n), append(c.nodes, n)
+	}
+	for name, c := range clusters {
+		c.partial = elsewhere[name]
 	}
 	p.clusters, p.sources, p.opened = clusters, sources, time.Time{}
 }
@@ -144,11 +156,16 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 	if err := p.readState(began); err != nil { // a job may have begun or ended meanwhile
 		return err
 	}
+	for _, c := range p.clusters {
+		lists.Go(func() { c.surveyEtcd(ctx) })
+	}
 	p.askBMCs(ctx, powerIntervals*interval)
+	lists.Wait()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	p.Publish(p.judge())
+	nodes := p.judge()
+	p.Publish(nodes, p.clusterHealths())
 	return errors.Join(p.announce(interval), p.reportEtcd())
 }
 

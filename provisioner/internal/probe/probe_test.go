@@ -87,6 +87,16 @@ func TestWhatANodeAnswersDecidesItsHealth(t *testing.T) {
 		"half an answer":   {1, func(v *talos.Vitals) { v.Err = errors.New("timeout") }, "Healthy/", "Unknown/IncompleteAnswer", ""},
 		"no quorum":        {0, func(v *talos.Vitals) { v.Member.Leader = 0 }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
 		"no etcd member":   {0, func(v *talos.Vitals) { v.Etcd.State = "Preparing" }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
+		"no scheduler": {
+			0, func(v *talos.Vitals) { v.UnreadyPods = []talos.Component{talos.Scheduler} }, "Degraded/StaticPodNotReady", "Healthy/", "n0 Degraded",
+		},
+		"a controller keeps failing": {
+			1, func(v *talos.Vitals) {
+				v.Failures = []talos.Failure{{Source: "k8s.KubeletSpecController", Attempts: 5}}
+			}, "Healthy/", "Degraded/ControllerFailing", "n1 Degraded",
+		},
+		"a controller has failed once": {1, func(v *talos.Vitals) { v.Failures = []talos.Failure{{Source: "k8s.NodeApplyController", Attempts: 1}} }, "Healthy/", "Healthy/", ""},
+		"a diagnostic":                 {1, func(v *talos.Vitals) { v.Diagnostics = []talos.Diagnostic{{ID: "kubelet-csr"}} }, "Healthy/", "Degraded/TalosDiagnostic", "n1 Degraded"},
 		"no API server": {
 			0, func(v *talos.Vitals) { v.UnreadyPods = []talos.Component{talos.APIServer} }, "Degraded/APIServerNotReady", "Unknown/KubernetesAPIDown", "n0 Degraded",
 		},

@@ -23,13 +23,13 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 				}
 			}
 		}
-		silent, worker, resume := verdicts[reasonNoAnswer].hint, verdicts[reasonAPIDown].hint, RestoreHint("prod")
+		silent, worker, resume := reasons[reasonNoAnswer].hint, reasons[reasonAPIDown].hint, RestoreHint("prod")
 		for i := range 3 {
 			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}
 		hints("at first", "", "", "", "")
 		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
-		hints("with a quorum", "", verdicts[reasonEtcd].hint, "", "")
+		hints("with a quorum", "", reasons[reasonEtcd].hint, "", "")
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
 		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)

@@ -112,6 +112,9 @@ type Upgrade struct {
 // New reads the request. It returns a web.ErrInvalid if the request or the inventory is wrong.
 func New(ctx context.Context, o Options) (*Upgrade, error) {
 	policy := o.Tree.Policy(o.Request.Cluster)
+	if o.Request.Defrag { // they are for changes that may break a node
+		policy.Exclude, policy.Canary = "", ""
+	}
 	u := newUpgrade(ctx, o)
 	byRequest, err := u.unselected()
 	if err != nil {

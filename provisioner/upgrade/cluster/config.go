@@ -13,7 +13,8 @@ import (
 type Config struct {
 	// Registry is where nodes pull installers from: the Image Factory or a mirror of it.
 	Registry string `yaml:"registry"`
-	// MaxUnavailable is how many workers may be unavailable at the same time, such as `2` or `25%`.
+	// MaxUnavailable is how many workers may be unavailable at the same time, such as `2` or `25%`. Without it, that is one,
+	// and a config change that restarts nothing goes in waves of up to a quarter of the workers.
 	MaxUnavailable string `yaml:"maxUnavailable"`
 	// Windows are the times in which the upgrade of a node may begin, for clusters without windows of their own.
 	Windows maintenance.Windows `yaml:"windows"`
@@ -55,7 +56,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Registry: upgrade.DefaultRegistry, MaxUnavailable: "1", KeepSnapshots: 5,
+		Registry: upgrade.DefaultRegistry, KeepSnapshots: 5,
 		GateTimeout: 10 * time.Minute, PullTimeout: 15 * time.Minute, DrainTimeout: 5 * time.Minute, InstallTimeout: 15 * time.Minute,
 		RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, TryTimeout: 4 * time.Minute, CallTimeout: 15 * time.Second,
 		Poll: 5 * time.Second, Grace: 90 * time.Second, LeaseDuration: 15 * time.Minute, LeaseRenew: 10 * time.Second,

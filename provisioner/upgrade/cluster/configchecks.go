@@ -2,9 +2,13 @@ package cluster
 
 import (
 	"cmp"
+	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -52,4 +56,29 @@ func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
 		}
 	}
 	return peers
+}
+
+// fileChecker is a client that can look for a file on a node. talos.Admin implements it.
+type fileChecker interface {
+	HasFile(ctx context.Context, host, path string) (bool, error)
+}
+
+// missingFiles finds the new entries of machine.files that need a file which the node lacks. Its boot would stop there.
+func missingFiles(ctx context.Context, admin configurer, name, host string, d drift.Node) (found []upgrade.Finding) {
+	checker, able := admin.(fileChecker)
+	if !able || !d.NeedsReboot() {
+		return nil
+	}
+	required := d.RequiredFiles()
+	for _, entry := range slices.Sorted(maps.Keys(required)) {
+		switch has, err := checker.HasFile(ctx, host, required[entry]); {
+		case err != nil:
+			return []upgrade.Finding{upgrade.Find(upgrade.CodeConfigUnknown, name, "entry %d of machine.files cannot be checked: %v", entry, err)}
+		case !has:
+			f := upgrade.Find(upgrade.CodeConfigInvalid, name, "entry %d of machine.files overwrites or appends to a file that does not exist, so the node would never finish booting", entry)
+			f.Hint = "fix the path, or use op: create for a file under /var"
+			found = append(found, f)
+		}
+	}
+	return found
 }

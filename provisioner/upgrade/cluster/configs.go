@@ -91,9 +91,9 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	if c.wanted[name] == nil {
 		return upgrade.Drift{}
 	}
-	_, found, digest, err := c.compare(ctx, name, host)
+	admin, found, digest, err := c.compare(ctx, name, host)
 	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
-	d.RestartsAPI = restartsAPI(found.Keys)
+	d.RestartsAPI, d.Quick, d.RaisesEtcdQuota, d.Observers = restartsAPI(found.Keys), found.Quick, found.RaisesEtcdQuota, found.Observers
 	if found.Refusal == "" {
 		d.Breaks, d.Accepted = found.Breaks(), c.consent.of(name, digest, found.Breaks())
 	}
@@ -120,7 +120,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
 		return find(upgrade.CodeEndpointDead, "%v", err)
 	}
-	d.Findings = c.validate(name, talosVersion, found.Active)
+	d.Findings = slices.Concat(c.validate(name, talosVersion, found.Active), missingFiles(ctx, admin, name, host, found))
 	return d
 }
 

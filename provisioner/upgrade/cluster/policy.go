@@ -52,7 +52,7 @@ func (u *Upgrade) policy() upgrade.Policy {
 			policy.Granted = append(policy.Granted, p.risk)
 		}
 	}
-	if !u.kind().Removes { // a removal names its node
+	if !u.kind().Removes && !u.Request.Defrag { // a removal names its node, and etcd needs room on all members
 		before := u.excludedBy(u.Tree) // which --exclude may have replaced
 		policy.Exclude = slices.DeleteFunc(u.excludedBy(tree), func(name string) bool { return slices.Contains(before, name) })
 	}

@@ -31,6 +31,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 		}
 		return nil
 	case !kind.Versioned():
+		u.follows = false // the inventory has no target for it
 		return nil
 	case u.Request.ToKubernetes == web.FromInventory:
 		return u.followInventory("--kubernetes")

@@ -1,4 +1,4 @@
-package upgrade
+package verdict
 
 import (
 	"context"
@@ -27,7 +27,7 @@ type EtcdNode struct {
 // SurveyEtcd asks every control plane for its own view, and one of them for the members and alarms.
 func SurveyEtcd(ctx context.Context, nodes []EtcdNode, parallel int, timeout time.Duration) Etcd {
 	var (
-		etcd  = Etcd{Status: map[string]EtcdStatus{}, Err: errors.New("no control plane reports the status of its etcd")}
+		views = map[string]EtcdStatus{}
 		mu    sync.Mutex
 		group errgroup.Group
 	)
@@ -39,11 +39,17 @@ func SurveyEtcd(ctx context.Context, nodes []EtcdNode, parallel int, timeout tim
 			status, err := n.API.EtcdStatus(ctx, n.Host)
 			mu.Lock()
 			defer mu.Unlock()
-			etcd.Status[n.Name] = EtcdStatus{MemberStatus: status, Err: err}
+			views[n.Name] = EtcdStatus{MemberStatus: status, Err: err}
 			return nil
 		})
 	}
 	_ = group.Wait() // the functions return no error
+	return CompleteEtcd(ctx, nodes, views, timeout)
+}
+
+// CompleteEtcd adds the members and alarms to the views that a caller has read itself.
+func CompleteEtcd(ctx context.Context, nodes []EtcdNode, views map[string]EtcdStatus, timeout time.Duration) Etcd {
+	etcd := Etcd{Status: views, Err: errors.New("no control plane reports the status of its etcd")}
 	for _, n := range nodes {
 		if etcd.Status[n.Name].Err != nil {
 			continue

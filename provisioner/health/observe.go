@@ -1,0 +1,96 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// callTimeout limits a request to Kubernetes or etcd. Neither answers without a quorum.
+const callTimeout = 5 * time.Second
+
+// listNodes returns the Node objects by name, or nil if this host cannot list them. The nodes must have been observed.
+func (r *Cluster) listNodes(ctx context.Context) map[string]kubernetes.Node {
+	var hosts []string
+	for _, n := range r.nodes {
+		if n.serves() {
+			hosts = append(hosts, n.address())
+		}
+	}
+	for _, n := range r.peers {
+		if n.Cluster == r.Name && n.IP != "" && n.MachineType() != roleWorker && !slices.ContainsFunc(r.nodes, func(m member) bool { return m.Name == n.Name }) {
+			hosts = append(hosts, n.IP)
+		}
+	}
+	const patience = time.Minute
+	ctx, stop := context.WithTimeout(ctx, patience)
+	defer stop()
+	for _, host := range hosts {
+		kubeconfig, err := r.admin.Kubeconfig(ctx, host)
+		if err != nil || kubernetes.SelfContained(kubeconfig) != nil {
+			continue
+		}
+		api, err := kubernetes.Connect(kubeconfig, callTimeout)
+		if err != nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		listed, err := api.Nodes(ctx)
+		if cancel(); err != nil { // each kubeconfig has the same endpoint
+			return nil
+		}
+		objects := make(map[string]kubernetes.Node, len(listed))
+		for _, object := range listed {
+			objects[object.Name] = object
+		}
+		return objects
+	}
+	return nil
+}
+
+// running returns what the node's Talos has reported.
+func (m member) running() talos.Running {
+	switch {
+	case m.machine == nil || m.machine.Host == "":
+		return talos.Running{State: talos.Configured, Err: errNoAddress} // not known to be down
+	case m.machine.Probe.State != talos.Configured:
+		return talos.Running{Host: m.address(), State: m.machine.Probe.State, Err: m.machine.Probe.Err}
+	}
+	return m.machine.Running
+}
+
+var errNoAddress = errors.New("the inventory has no ip, and its cluster does not list it")
+
+// serves reports whether the node is a control plane that answers for its cluster.
+func (m member) serves() bool {
+	return m.running().Reached && m.runsAs() == roleControlPlane && m.machine.Stale() == nil
+}
+
+// observeCluster adds etcd and the Node objects to what the nodes have reported.
+func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
+	objects := r.objects()
+	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil}
+	var planes []verdict.EtcdNode
+	api, able := r.admin.(verdict.EtcdAPI)
+	for _, n := range r.nodes {
+		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: n.running()}
+		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
+			seen.Talos = talos.Running{Host: n.address()}
+		}
+		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
+			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready}
+		}
+		if able && n.serves() {
+			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: n.address(), API: api})
+		}
+		o.Nodes = append(o.Nodes, seen)
+	}
+	o.Partial = slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() == "" })
+	o.Etcd = verdict.SurveyEtcd(ctx, planes, max(len(planes), 1), callTimeout)
+	return o
+}

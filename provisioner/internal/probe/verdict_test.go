@@ -1,0 +1,54 @@
+package probe
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestTheVerdictOnAClusterAllowsForJobsAndForWhatCannotBeSeen(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*site)
+		status web.ClusterStatus
+		codes  []string
+	}{
+		"nothing":            {func(*site) {}, web.ClusterHealthy, nil},
+		"a worker is down":   {func(s *site) { s.kill(1) }, web.ClusterUnhealthy, []string{"unreachable"}},
+		"a job reboots one":  {func(s *site) { s.kill(0); s.working = map[string]bool{"prod/n0": true} }, web.ClusterProgressing, nil},
+		"down beside a job":  {func(s *site) { s.kill(1, 2); s.working = map[string]bool{"prod/n2": true} }, web.ClusterUnhealthy, []string{"unreachable"}},
+		"etcd is full":       {func(s *site) { s.alarms = []talos.Alarm{{MemberID: 1, Type: talos.AlarmNoSpace}} }, web.ClusterUnhealthy, []string{"etcd-alarm"}},
+		"we have no network": {func(s *site) { s.kill(0, 1, 2) }, web.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"}},
+		"no credentials": {
+			func(s *site) { s.accessErr = errors.New("sops has no key"); s.restart() }, web.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"},
+		},
+		"etcd is nearly full": {
+			func(s *site) { s.change(0, func(v *talos.Vitals) { v.EtcdQuota, v.Member.DBSize = 1000, 900 }) }, web.ClusterHealthy, []string{"etcd-size"},
+		},
+		"a CA expires": {
+			func(s *site) {
+				s.change(0, func(v *talos.Vitals) {
+					v.Certificates = []talos.Certificate{{Name: "etcd-ca", NotAfter: time.Now().Add(time.Hour)}}
+				})
+			}, web.ClusterHealthy, []string{"certificate-expires"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 3, func(s *site) {
+				s.sweeps(1)
+				c.change(s)
+				s.sweeps(1)
+				got, codes := s.clusters[0], make([]string, 0, len(c.codes))
+				for _, f := range got.Findings {
+					codes = append(codes, f.Code)
+				}
+				if got.Status != c.status || !slices.Equal(codes, c.codes) {
+					s.t.Errorf("got %+v, want %s with %v", got, c.status, c.codes)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,151 @@
+package verdict
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Node is what is known of one member.
+type Node struct {
+	Name string
+	// ControlPlane is also set for one that does not respond.
+	ControlPlane bool
+	Talos        talos.Running
+	// Object is nil if the list of Nodes does not have it.
+	Object *Object
+}
+
+// Object is a Node object.
+type Object struct {
+	Name      string
+	Addresses []string
+	Ready     bool
+}
+
+func (n Node) findings(listed, apiDown bool) []Finding {
+	r := n.Talos
+	if !r.Reached {
+		return []Finding{Absence(n.Name, r)}
+	}
+	if r.Err != nil {
+		return []Finding{find(Incomplete, n.Name, "%v", r.Err)}
+	}
+	var found []Finding
+	if text := EtcdDown(r); text != "" {
+		found = append(found, find(NotRunning, n.Name, "%s", text).about(SubjectEtcd))
+	}
+	if r.Stage != "running" {
+		found = append(found, find(NotRunning, n.Name, "%s", describeStage(r)).about(SubjectStage))
+	}
+	for _, pod := range r.UnreadyPods {
+		found = append(found, find(NotRunning, n.Name, "its static pod %s is not ready", pod).about(string(pod)))
+	}
+	switch {
+	case r.Kubernetes.Unregistered: // its machine config says so
+	case listed:
+		found = append(found, n.Registration()...)
+	case apiDown:
+		found = append(found, find(APIDown, n.Name, "the Kubernetes API is down, so its Node may not be Ready"))
+	case !r.Kubernetes.Registered:
+		found = append(found, find(NodeUnknown, n.Name, "Talos has no status of its Node, and the Kubernetes API could not be asked"))
+	case !r.Kubernetes.Ready:
+		found = append(found, find(NotReady, n.Name, "its Node object %s is not Ready", r.Kubernetes.Name))
+	}
+	if !r.Ready && len(found) == 0 { // each of the above also leaves a condition unmet
+		found = append(found, find(NotRunning, n.Name, "%s", describeStage(r)).about(SubjectStage))
+	}
+	return append(found, Convergence(n.Name, r)...)
+}
+
+// The subjects of NotRunning, besides the names of static pods.
+const (
+	SubjectStage = "stage"
+	SubjectEtcd  = "etcd"
+)
+
+func describeStage(r talos.Running) string {
+	return strings.TrimSpace(fmt.Sprintf("its stage is %q and ready: %t %s", r.Stage, r.Ready, strings.Join(r.Unmet, ", ")))
+}
+
+// Absence says why a node has not been reached.
+func Absence(name string, r talos.Running) Finding {
+	switch {
+	case r.State == talos.Maintenance:
+		return find(Maintenance, name, "it is in maintenance mode, so it is not a node of the cluster")
+	case r.WrongPKI:
+		return find(WrongCluster, name, "it belongs to a different cluster than the talosconfig: %v", r.Err)
+	case errors.Is(r.Err, talos.ErrAccessExpired), errors.Is(r.Err, talos.ErrNotAuthorized):
+		return find(NoAccess, name, "cannot log in: %v", r.Err)
+	case r.State == talos.Configured:
+		return find(Incomplete, name, "cannot log in: %v", r.Err)
+	}
+	return find(Unreachable, name, "cannot log in: %v", r.Err)
+}
+
+// Unready says why a node that responds is not at work, or returns "". Talos' own readiness is not enough for a control
+// plane, whose API server may not have started.
+func Unready(r talos.Running) string {
+	switch {
+	case r.Stage != "running" || !r.Ready:
+		return describeStage(r)
+	case len(r.UnreadyPods) > 0:
+		return fmt.Sprintf("its static pods %v are not ready (see `talosctl get staticpodstatus`)", r.UnreadyPods)
+	}
+	return EtcdDown(r)
+}
+
+// EtcdDown says what is wrong with the etcd service of a control plane, or returns "".
+func EtcdDown(r talos.Running) string {
+	switch e := r.Etcd; {
+	case e.State != "" && e.State != "Running":
+		return fmt.Sprintf("its etcd service is %s (%s)", e.State, e.Message)
+	case e.HealthKnown && !e.Healthy:
+		return "its etcd service fails its health check"
+	}
+	return ""
+}
+
+// Causes completes a text about a node that is not ready with what Talos reports as failing.
+func Causes(r talos.Running) string {
+	var text strings.Builder
+	for _, c := range r.Crashes {
+		text.WriteString("; its service " + c.Service + " has crashed: " + c.Message)
+	}
+	for _, f := range r.PersistentFailures() {
+		text.WriteString("; " + f.String())
+	}
+	return text.String()
+}
+
+// Registration judges the Node object. The Nodes must have been listed.
+func (n Node) Registration() []Finding {
+	switch {
+	case n.Object == nil && n.Talos.Kubernetes.Unregistered:
+		return nil
+	case n.Object == nil:
+		return []Finding{find(NotRegistered, n.Name, "Kubernetes has no Node object for it")}
+	case !n.Object.Ready:
+		return []Finding{find(NotReady, n.Name, "its Node object %s is not Ready", n.Object.Name)}
+	}
+	return nil
+}
+
+// Convergence finds what Talos has not carried out on a node, which may be Ready all the same (I21).
+func Convergence(name string, r talos.Running) (found []Finding) {
+	for _, f := range r.Failures {
+		switch {
+		case !f.Persistent():
+		case f.Outdated:
+			found = append(found, find(Retrying, name, "its controller %s has failed, and has not retried with the current config yet", f.Source).about(f.Source))
+		default:
+			found = append(found, find(Failing, name, "%s", f).about(f.Source))
+		}
+	}
+	for _, d := range r.Diagnostics {
+		found = append(found, find(Diagnostic, name, "Talos reports the diagnostic %s: %s", d.ID, d.Message).about(d.ID))
+	}
+	return found
+}

@@ -1,0 +1,203 @@
+// Package verdict judges the health of a running cluster (I23). The probes, the gates of a rollout, the repair and
+// `cluster health` each fill in an Observation, and none has rules of its own. Drift is no part of health.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Status is the health of a cluster, or what one finding means for it. The values are part of the API.
+type Status string
+
+// The statuses. A finding that is Healthy is a warning.
+const (
+	Healthy   Status = "Healthy"
+	Unknown   Status = "Unknown"
+	Unhealthy Status = "Unhealthy"
+)
+
+// Code names a kind of finding. The codes are part of the API, and those that can block a rollout are also an upgrade.Code.
+type Code string
+
+// The codes.
+const (
+	Unreachable   Code = "unreachable"
+	Maintenance   Code = "in-maintenance"
+	WrongCluster  Code = "wrong-cluster"
+	NoAccess      Code = "no-access"
+	Incomplete    Code = "incomplete"
+	NotRunning    Code = "not-running"
+	NotRegistered Code = "node-not-registered"
+	NotReady      Code = "node-not-ready"
+	NodeUnknown   Code = "node-unknown"
+	APIDown       Code = "kubernetes-unreachable"
+	Failing       Code = "controller-failing"
+	Retrying      Code = "controller-retrying"
+	Diagnostic    Code = "diagnostic"
+
+	EtcdUnreachable Code = "etcd-unreachable"
+	EtcdMembers     Code = "etcd-members"
+	EtcdLearner     Code = "etcd-learner"
+	EtcdAlarm       Code = "etcd-alarm"
+	EtcdErrors      Code = "etcd-errors"
+	EtcdNoLeader    Code = "etcd-no-leader"
+	EtcdLeaders     Code = "etcd-leaders-differ"
+	EtcdLag         Code = "etcd-lag"
+	EtcdSize        Code = "etcd-size"
+
+	Expires Code = "certificate-expires"
+	Expired Code = "certificate-expired"
+)
+
+// meanings has the status and the remedy of each code. In a remedy, NAME stands for the cluster and HOST for the node.
+var meanings = map[Code]struct {
+	status Status
+	hint   string
+}{
+	Unreachable:   {Unhealthy, "check its console and its network"},
+	Maintenance:   {Unhealthy, "it has no machine config: install it with `provision install --cluster NAME`"},
+	WrongCluster:  {Unknown, "fix its address in the inventory, or use the talosconfig of its cluster"},
+	NoAccess:      {Unknown, "check the cluster's talosconfig or secretsBundle"},
+	Incomplete:    {Unknown, ""},
+	NotRunning:    {Unhealthy, "check `talosctl get machinestatus`, `talosctl services` and `talosctl get staticpodstatus` on it"},
+	NotRegistered: {Unhealthy, "check `talosctl logs kubelet` on it"},
+	NotReady:      {Unhealthy, "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
+	NodeUnknown:   {Unknown, "check `kubectl get nodes`"},
+	APIDown:       {Unknown, "check the control planes"},
+	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; `talosctl logs controller-runtime --nodes HOST` has the whole error"},
+	Retrying:      {Unknown, "wait: a controller retries within 90 seconds"},
+	Diagnostic:    {Unhealthy, "`talosctl get diagnostics --nodes HOST -o yaml` has the details; if its machine config is the cause, fix it and run `provision config apply --cluster NAME`"},
+
+	EtcdUnreachable: {Unhealthy, "check `talosctl etcd status` and `talosctl logs etcd` on the control planes"},
+	EtcdMembers:     {Unhealthy, "only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
+	EtcdLearner:     {Unhealthy, "wait until the member is promoted; it does not vote yet"},
+	EtcdAlarm:       {Unhealthy, "for NOSPACE, run `provision cluster defrag NAME`; for CORRUPT, reinstall the member's node, and then run `talosctl etcd alarm disarm`"},
+	EtcdErrors:      {Unhealthy, "check `talosctl etcd status` and the etcd logs"},
+	EtcdNoLeader:    {Unhealthy, "etcd has no quorum: check the etcd logs of the control planes before anything else"},
+	EtcdLeaders:     {Unhealthy, "wait until the election ends; if the leaders still differ, check the network between the control planes"},
+	EtcdLag:         {Unhealthy, "wait until the member has caught up; if it does not, check its disk and its network"},
+	EtcdSize:        {Healthy, defragHint},
+
+	Expires: {Healthy, "rotate it with `talosctl rotate-ca`, which covers the Talos and Kubernetes CAs, and update the secrets bundle"},
+	Expired: {Unhealthy, "see `talosctl rotate-ca`"},
+}
+
+// Hint returns the usual remedy for a code.
+func (c Code) Hint() string { return meanings[c].hint }
+
+// Finding is one reason why a cluster is not healthy, or a warning. It contains no secret.
+type Finding struct {
+	Code   Code   `json:"code"`
+	Status Status `json:"status"`
+	// Node is empty for a finding about the whole cluster.
+	Node string `json:"node,omitempty"`
+	// Subject tells the findings of one node and code apart: a controller, a diagnostic, an alarm or a certificate.
+	Subject string `json:"subject,omitempty"`
+	Text    string `json:"text"`
+	Hint    string `json:"hint,omitempty"`
+}
+
+func find(code Code, node, format string, args ...any) Finding {
+	return Finding{Code: code, Status: meanings[code].status, Node: node, Text: fmt.Sprintf(format, args...), Hint: code.Hint()}
+}
+
+func (f Finding) about(subject string) Finding {
+	f.Subject = subject
+	return f
+}
+
+// Observation is what the members of a cluster have reported at one moment.
+type Observation struct {
+	Cluster string
+	Time    time.Time
+	Nodes   []Node
+	Etcd    Etcd
+	// Listed means that the Kubernetes API has listed the Nodes. Otherwise each Talos reports on its own Node.
+	Listed bool
+	// Partial means that the cluster may have control planes that were not observed.
+	Partial bool
+}
+
+// Verdict is the health of a cluster.
+type Verdict struct {
+	Status       Status
+	Findings     []Finding
+	Databases    []Database
+	Certificates []talos.Certificate
+}
+
+// Judge applies all rules.
+func Judge(o Observation) Verdict {
+	v := Verdict{Databases: o.Databases(), Certificates: o.Certificates()}
+	etcd := o.Etcd.Findings(o.controlPlanes(), MaxRaftLag)
+	if o.Etcd.Err != nil { // without a quorum, each member still tells its own state
+		etcd = append(etcd, slices.DeleteFunc(statusFindings(o.controlPlanes(), o.Etcd, MaxRaftLag), func(f Finding) bool { return f.Code == EtcdMembers })...)
+	}
+	if o.Partial || len(o.controlPlanes()) == 0 {
+		etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == "" && (f.Code == EtcdMembers || f.Code == EtcdUnreachable) })
+	}
+	apiDown, hosts := o.apiDown(), make(map[string]string, len(o.Nodes))
+	for _, n := range o.Nodes {
+		hosts[n.Name] = n.Talos.Host
+		v.Findings = append(v.Findings, n.findings(o.Listed, apiDown)...)
+		if !n.Talos.Reached { // that says it all
+			etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == n.Name })
+		}
+	}
+	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.Talos.Reached }) {
+		etcd = nil
+	}
+	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings())
+	for i, f := range v.Findings {
+		v.Findings[i].Hint = FillHint(f.Hint, o.Cluster, hosts[f.Node])
+	}
+	v.Status = StatusOf(v.Findings)
+	return v
+}
+
+// FillHint makes the commands of a remedy complete.
+func FillHint(hint, cluster, host string) string {
+	return strings.NewReplacer(" NAME", " "+cluster, "--nodes HOST", "--nodes "+cmp.Or(host, "HOST")).Replace(hint)
+}
+
+// StatusOf returns the gravest status of some findings.
+func StatusOf(found []Finding) Status {
+	for _, status := range []Status{Unhealthy, Unknown} {
+		if slices.ContainsFunc(found, func(f Finding) bool { return f.Status == status }) {
+			return status
+		}
+	}
+	return Healthy
+}
+
+// Warnings returns what will make the cluster unhealthy unless somebody acts, and the certificates that have expired.
+func (o Observation) Warnings() []Finding { return append(o.sizeFindings(), o.expiryFindings()...) }
+
+func (o Observation) controlPlanes() (names []string) {
+	for _, n := range o.Nodes {
+		if n.ControlPlane {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// apiDown reports whether no API server runs. If one does and only this host cannot reach it, each Talos still knows
+// whether its Node is Ready. Without one, that knowledge is stale.
+func (o Observation) apiDown() bool {
+	serves := func(n Node) bool {
+		if n.ControlPlane && (n.Talos.Reached && n.Talos.Err != nil || !n.Talos.Reached && Absence(n.Name, n.Talos).Status == Unknown) {
+			return true // as far as is known (I14)
+		}
+		status := o.Etcd.Status[n.Name]
+		return n.ControlPlane && n.Talos.Reached && status.Err == nil && status.Leader != 0 && EtcdDown(n.Talos) == "" && !slices.Contains(n.Talos.UnreadyPods, talos.APIServer)
+	}
+	return !o.Listed && !o.Partial && len(o.controlPlanes()) > 0 && !slices.ContainsFunc(o.Nodes, serves)
+}

@@ -1,0 +1,106 @@
+package upgrade
+
+import (
+	"slices"
+	"time"
+
+	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Package verdict says what is wrong with a cluster (I23). This file decides what that prevents.
+
+// observation returns what package verdict judges.
+func (s Survey) observation() verdict.Observation {
+	o := verdict.Observation{Time: time.Now(), Etcd: s.Etcd, Nodes: make([]verdict.Node, 0, len(s.Machines))}
+	for _, m := range s.Machines {
+		o.Nodes = append(o.Nodes, m.observed())
+	}
+	return o
+}
+
+func (m Machine) observed() verdict.Node {
+	n := verdict.Node{Name: m.Name, ControlPlane: m.Running.Role == ControlPlane, Talos: m.Running}
+	if n.Talos.Host = m.Host; m.Kubernetes != nil {
+		n.Object = &verdict.Object{Name: m.Kubernetes.Name, Addresses: m.Kubernetes.Addresses, Ready: m.Kubernetes.Ready}
+	}
+	return n
+}
+
+// fromVerdict gives findings their scope. A rollout has remedies of its own for some, such as --exclude.
+func fromVerdict(found ...verdict.Finding) (all []Finding) {
+	for _, f := range found {
+		code := Code(f.Code)
+		if f.Code == verdict.NoAccess || f.Code == verdict.Incomplete {
+			code = CodeUnreachable
+		}
+		converted := Find(code, f.Node, "%s", f.Text)
+		if f.Hint != f.Code.Hint() {
+			converted.Hint = f.Hint
+		}
+		all = append(all, converted)
+	}
+	return all
+}
+
+// healthFindings returns what concerns the whole cluster: etcd and its CAs.
+func (p planner) healthFindings() (found []Finding) {
+	o := p.observation()
+	if controlPlanes := p.controlPlanes(); len(controlPlanes) > 0 {
+		found = EtcdFindings(controlPlanes, p.Etcd, p.MaxRaftLag)
+	}
+	for i, f := range found {
+		if f.Code == CodeEtcdAlarm && p.Etcd.NoSpace() {
+			found[i].Hint = o.NoSpaceHint()
+		}
+	}
+	return append(found, fromVerdict(slices.DeleteFunc(o.Warnings(), func(f verdict.Finding) bool { return f.Subject == talos.ClientCertificate })...)...)
+}
+
+// checkConvergence finds what Talos has not carried out on a node. Its old kubelet or static pods only last until it boots, so
+// it is neither rebooted nor upgraded. A config that needs no reboot may be the cure, and has try mode.
+func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
+	kind := p.Software.kind()
+	disrupts := len(n.Stops) > 0 && !m.Drift.Live
+	found := verdict.Convergence(m.Name, m.Running)
+	all := fromVerdict(found...)
+	for i, f := range found {
+		all[i].Hint = verdict.FillHint(all[i].Hint, p.Cluster, m.Host)
+		isNew := m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.inherited, f.Subject)
+		switch {
+		case p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
+			all[i].Blocks = ScopeNote
+		case isNew, f.Code == verdict.Diagnostic && !kind.Configures: // the next node would get the same
+			all[i].Blocks = ScopeRun
+		case !disrupts:
+			all[i].Blocks = ScopeNote
+		case f.Code == verdict.Retrying, kind.Version == kinds.KubernetesVersion: // all nodes move together
+			all[i].Blocks = ScopeRun
+		}
+	}
+	if disrupts && m.Running.Reached && m.Running.Err != nil && !m.repair && !p.NoHealth { // I14
+		all = append(all, Find(CodeNotRunning, m.Name, "%v", m.Running.Err))
+	}
+	return all
+}
+
+// inherit notes what is wrong with the nodes of some tasks before they change.
+func (r *Runner) inherit(s Survey, tasks []Task) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range s.Machines {
+		if slices.ContainsFunc(tasks, func(t Task) bool { return t.Record.Node == m.Name }) {
+			r.inherited[m.Name] = nil
+			for _, f := range verdict.Convergence(m.Name, m.Running) {
+				r.inherited[m.Name] = append(r.inherited[m.Name], f.Subject)
+			}
+		}
+	}
+}
+
+func (r *Runner) inheritedBy(node string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.inherited[node]
+}

@@ -1,0 +1,55 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// A control plane creates the new objects of its manifests as soon as it tries a config, and a rollback does not delete them
+// (Talos: controllers/k8s/manifest_apply.go).
+
+// manifestReader is a Talos that lists the objects of a control plane's manifests.
+type manifestReader interface {
+	Manifests(ctx context.Context, host string) ([]map[string]any, error)
+}
+
+// manifestObjects names the objects in the manifests of the node. known is false if it does not tell.
+func (n *node) manifestObjects(ctx context.Context, host string) (names []string, known bool) {
+	reader, able := n.r.o.Talos.(manifestReader)
+	if !able || n.record.Role != ControlPlane {
+		return nil, false
+	}
+	objects, err := reader.Manifests(ctx, host)
+	for _, fields := range objects {
+		object := unstructured.Unstructured{Object: fields}
+		names = append(names, object.GetKind()+" "+strings.TrimPrefix(object.GetNamespace()+"/"+object.GetName(), "/"))
+	}
+	return names, err == nil || errors.As(err, new(*talos.MissingManifestsError))
+}
+
+// leftovers must be called before the rollback. It returns a sentence about the objects that stay, or "".
+func (n *node) leftovers(ctx context.Context, host string) string {
+	if !n.trial.changesManifests {
+		return ""
+	}
+	now, known := n.manifestObjects(ctx, host)
+	if !known {
+		return "; objects that Talos has created from its new manifests stay in the cluster"
+	}
+	if now = slices.DeleteFunc(now, func(name string) bool { return slices.Contains(n.trial.objects, name) }); len(now) == 0 {
+		return ""
+	}
+	const named = 20
+	if len(now) > named {
+		now = append(now[:named], "and more")
+	}
+	return "; Talos may have created these objects of its new manifests, which stay in the cluster: " + strings.Join(now, ", ")
+}
+
+const leftoversHint = "; if you revert the manifests, then delete their objects with `provision config apply --cluster NAME --manifests prune`, or with kubectl before Talos 1.13"
