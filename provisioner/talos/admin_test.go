@@ -26,7 +26,8 @@ func TestInspectReadsARunningNode(t *testing.T) {
 	t.Parallel()
 	ca := newCA(t)
 	f := &fake{ca: ca, machine: &member{version: "v1.13.9", etcd: "Running"}, resources: clusterMachine(machinetype.TypeControlPlane)}
-	got := adminOf(t, ca, f.start(t)).Inspect(t.Context(), "127.0.0.1")
+	admin := adminOf(t, ca, f.start(t))
+	got := admin.Inspect(t.Context(), "127.0.0.1")
 	want := talos.Running{
 		Host: "127.0.0.1", State: talos.Configured, Reached: true,
 		Facts:   identity.Facts{Serial: "S-1", UUID: uuid, MACs: []string{"52:54:00:00:00:01"}},
@@ -35,7 +36,8 @@ func TestInspectReadsARunningNode(t *testing.T) {
 		Kubernetes: talos.Node{Name: "node-01", Registered: true, Ready: true},
 		Etcd:       talos.Etcd{Service: talos.Service{ID: "etcd", State: "Running", Message: "Running pre state"}, State: "Running", Message: "Running pre state"},
 	}
-	if diff := cmp.Diff(want, got, cmpopts.EquateErrors()); diff != "" {
+	want.Certificates = []talos.Certificate{{Name: talos.ClientCertificate, NotAfter: admin.Access.NotAfter}}
+	if diff := cmp.Diff(want, got, cmpopts.EquateErrors(), cmpopts.IgnoreFields(talos.Running{}, "StatusChanged")); diff != "" {
 		t.Errorf("running (-want +got):\n%s", diff)
 	}
 	if got := f.accepted.Load(); got != 1 {

@@ -145,8 +145,13 @@ func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) b
 
 func (*site) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errors.New("no API") }
 
-func (*site) EtcdMembers(context.Context, string) ([]talos.Member, error) {
-	return []talos.Member{{ID: 1, Hostname: "n0"}}, nil
+func (s *site) EtcdMembers(context.Context, string) (members []talos.Member, _ error) {
+	for _, v := range s.answers {
+		if v.ControlPlane() {
+			members = append(members, talos.Member{ID: v.Member.MemberID, Hostname: v.Kubernetes.Name})
+		}
+	}
+	return members, nil
 }
 
 func (s *site) EtcdAlarms(context.Context, string) ([]talos.Alarm, error) { return s.alarms, nil }

@@ -25,6 +25,8 @@ type Object struct {
 	Ready     bool
 }
 
+func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
+
 func (n Node) findings(listed, apiDown bool) []Finding {
 	r := n.Talos
 	if !r.Reached {

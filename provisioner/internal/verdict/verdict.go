@@ -146,11 +146,11 @@ func Judge(o Observation) Verdict {
 	for _, n := range o.Nodes {
 		hosts[n.Name] = n.Talos.Host
 		v.Findings = append(v.Findings, n.findings(o.Listed, apiDown)...)
-		if !n.Talos.Reached { // that says it all
+		if !n.answers() { // that says it all
 			etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == n.Name })
 		}
 	}
-	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.Talos.Reached }) {
+	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings())
