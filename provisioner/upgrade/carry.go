@@ -60,6 +60,7 @@ func (r *Runner) NewRecord(m Machine) Record {
 	record := Record{
 		Cluster: r.o.Cluster, Node: m.Name, Run: r.runID(), Host: m.Host, Role: m.Running.Role, State: Pending, Since: time.Now().UTC(),
 		Target: r.o.Target, Schematic: m.Running.Schematic, BootID: m.Running.BootID, UUID: m.Running.Facts.UUID,
+		Inherited: ailments(m.Running),
 	}
 	if m.Kubernetes != nil {
 		record.KubernetesName = m.Kubernetes.Name

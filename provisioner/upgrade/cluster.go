@@ -74,7 +74,6 @@ type Machine struct {
 
 	leftOut, holdsVIP, repair bool
 	relieves                  bool                // its task makes room in an etcd that has raised NOSPACE
-	inherited                 []string            // see Runner.inherited
 	orderNote                 record.InstallOrder // its note in the orderLog
 }
 

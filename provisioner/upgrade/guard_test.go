@@ -33,6 +33,7 @@ var rolloutKinds = []kind{
 	{"Kubernetes", upgrade.SoftwareKubernetes, kubernetesRunner, func(b *box) bool { return len(b.replaced) == len(b.components()) && b.boot == 0 }, "", false},
 	{"reboot", upgrade.SoftwareReboot, rebootRunner, func(b *box) bool { return b.version == "v1.13.4" && b.boot == 1 }, "", false},
 	{"config", upgrade.SoftwareConfig, configRunner, func(b *box) bool { return b.config.String() == "new/new" && b.stored == b.config && b.boot == 1 }, "", false},
+	{"defrag", upgrade.SoftwareDefrag, defragRunner, func(b *box) bool { return (b.defrags > 0) == (b.role == upgrade.ControlPlane) && b.boot == 0 }, "", false},
 	{"removal", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1", false},
 	{"removal of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2", false},
 	{"reset to maintenance", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1", true},
@@ -140,7 +141,7 @@ var troubles = []trouble{
 }
 
 // changes are the calls that change a node.
-var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send"}
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send", "EtcdDefragment"}
 
 // startsTurn reports whether an event is the first of a task. Its state alone does not tell, because a retry is Gated too.
 func startsTurn(e store.Event) bool {

@@ -67,7 +67,7 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 	all := fromVerdict(found...)
 	for i, f := range found {
 		all[i].Hint = verdict.FillHint(all[i].Hint, p.Cluster, m.Host)
-		isNew := m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.inherited, f.Subject)
+		isNew := m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.Last.Inherited, f.Subject)
 		switch {
 		case p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
 			all[i].Blocks = ScopeNote
@@ -77,6 +77,8 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 			all[i].Blocks = ScopeNote
 		case f.Code == verdict.Retrying, kind.Version == kinds.KubernetesVersion: // all nodes move together
 			all[i].Blocks = ScopeRun
+		case kind.Configures && len(p.Machines) > 1:
+			all[i].Hint += repairAlone(m.Name)
 		}
 	}
 	if disrupts && m.Running.Reached && m.Running.Err != nil && !m.repair && !p.NoHealth { // I14
@@ -85,22 +87,15 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 	return all
 }
 
-// inherit notes what is wrong with the nodes of some tasks before they change.
-func (r *Runner) inherit(s Survey, tasks []Task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range s.Machines {
-		if slices.ContainsFunc(tasks, func(t Task) bool { return t.Record.Node == m.Name }) {
-			r.inherited[m.Name] = nil
-			for _, f := range verdict.Convergence(m.Name, m.Running) {
-				r.inherited[m.Name] = append(r.inherited[m.Name], f.Subject)
-			}
+// ailments names the diagnostics of a node, and the controllers that have failed more than once for a reason of their own.
+func ailments(seen talos.Running) (names []string) {
+	for _, f := range seen.Failures {
+		if f.BootTask || f.Attempts > 1 && !f.Transient {
+			names = append(names, f.Source)
 		}
 	}
-}
-
-func (r *Runner) inheritedBy(node string) []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.inherited[node]
+	for _, d := range seen.Diagnostics {
+		names = append(names, d.ID)
+	}
+	return names
 }

@@ -42,6 +42,9 @@ func (e *rollout) beforeBatch(ctx context.Context, batch []*node) error {
 	if len(batch) == 0 || batch[0].task.Dead {
 		return nil
 	}
+	if first := batch[0].record; first.Relieves && first.Disruption == DisruptionNone { // it takes nothing down, and a Job is a write
+		return nil
+	}
 	if !e.hooksBegun {
 		if err := e.runBeforeHooks(ctx, "", batch[0].record); err != nil {
 			return err

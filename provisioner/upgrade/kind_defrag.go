@@ -56,7 +56,7 @@ func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error)
 	s.Machines, s.Strangers = slices.DeleteFunc(slices.Clone(s.Machines), func(m Machine) bool { return m.Running.Role != ControlPlane }), nil
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		m.relieves = s.Etcd.NoSpace() && m.Last.State != Upgraded && !m.InFlight
+		m.relieves = s.Etcd.NoSpace() && m.Running.Reached && m.Last.State != Upgraded && !m.InFlight
 		m.repair = m.relieves
 	}
 	plan := MakePlan(k.r.o, s)

@@ -22,7 +22,7 @@ type manifestReader interface {
 // manifestObjects names the objects in the manifests of the node. known is false if it does not tell.
 func (n *node) manifestObjects(ctx context.Context, host string) (names []string, known bool) {
 	reader, able := n.r.o.Talos.(manifestReader)
-	if !able || n.record.Role != ControlPlane {
+	if !able {
 		return nil, false
 	}
 	objects, err := reader.Manifests(ctx, host)
@@ -39,7 +39,7 @@ func (n *node) leftovers(ctx context.Context, host string) string {
 		return ""
 	}
 	now, known := n.manifestObjects(ctx, host)
-	if !known {
+	if !known || !n.trial.objectsKnown {
 		return "; objects that Talos has created from its new manifests stay in the cluster"
 	}
 	if now = slices.DeleteFunc(now, func(name string) bool { return slices.Contains(n.trial.objects, name) }); len(now) == 0 {

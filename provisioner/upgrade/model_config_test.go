@@ -22,6 +22,16 @@ const cutOff = "cut off"
 // badEtcd and badKubelet as modelConfig.late crash these services.
 const badEtcd, badKubelet = "etcd", "kubelet"
 
+// roomy as modelConfig.late doubles the quota of etcd.
+const roomy, usualQuota = "roomy", 2 << 30
+
+func (b *box) quota() int64 {
+	if b.config.late == roomy {
+		return 2 * usualQuota
+	}
+	return usualQuota
+}
+
 // crashing names the service that the config of the last boot crashes.
 func (b *box) crashing() string {
 	if late := b.config.late; late == badKubelet || late == badEtcd && b.role == upgrade.ControlPlane {
@@ -58,7 +68,7 @@ func (c configs) Drift(ctx context.Context, node, host, _ string) upgrade.Drift 
 			d.Keys = append(d.Keys, "live")
 		}
 		if d.Reboot = b.active().late != c.wanted.late; d.Reboot {
-			d.Keys = append(d.Keys, "late")
+			d.Keys, d.RaisesEtcdQuota = append(d.Keys, "late"), c.wanted.late == roomy
 		}
 		if d.Keys == nil && b.stored != c.wanted {
 			d.Keys = []string{"stored"}

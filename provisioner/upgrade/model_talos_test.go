@@ -28,6 +28,7 @@ func (w *world) Inspect(ctx context.Context, host string) talos.Running {
 		r.Stage, r.Ready, r.BootID = "running", !b.unready, fmt.Sprintf("%s-boot-%d", b.uuid, b.boot)
 		r.Facts, r.SystemDisk = identity.Facts{UUID: b.uuid}, "/dev/sda"
 		r.Kubernetes.Name, r.Kubernetes.Unregistered = b.k.Name, b.unregistered
+		r.EtcdQuota = b.quota()
 		if service := b.crashing(); service != "" {
 			r.Stage, r.Ready, r.Crashes = "booting", false, []talos.Crash{{Service: service, Message: "exit code 1"}}
 		}
@@ -99,7 +100,7 @@ func (w *world) EtcdStatus(ctx context.Context, host string) (s talos.MemberStat
 		if !b.votes() {
 			return errAway
 		}
-		s = talos.MemberStatus{MemberID: memberID(b.Name), RaftIndex: 5000 - w.lag[b.Name]}
+		s = talos.MemberStatus{MemberID: memberID(b.Name), RaftIndex: 5000 - w.lag[b.Name], DBSize: b.dbSize, DBInUse: b.dbInUse}
 		if leader := w.elect(); leader != "" {
 			s.Leader = memberID(leader)
 		}
@@ -114,6 +115,32 @@ func (w *world) EtcdAlarms(ctx context.Context, host string) (alarms []talos.Ala
 		return nil
 	})
 	return alarms, err
+}
+
+// EtcdDefragment stalls the member for longer than the call takes.
+func (w *world) EtcdDefragment(ctx context.Context, host string) error {
+	return w.node(ctx, "EtcdDefragment", host, func(b *box) error {
+		for _, o := range w.controlPlanes() {
+			if o != b && !o.votes() && !o.away {
+				w.blame("%s is defragmented while %s is no healthy voter", b.Name, o.Name)
+			}
+		}
+		b.defrags++
+		b.dbSize, b.stalledUntil = b.dbInUse, time.Now().Add(20*time.Second)
+		return nil
+	})
+}
+
+func (w *world) EtcdDisarm(ctx context.Context, host string) error {
+	return w.node(ctx, "EtcdDisarm", host, func(*box) error {
+		for _, b := range w.controlPlanes() {
+			if b.dbSize >= b.quota() {
+				w.blame("NOSPACE is disarmed while %s has no room", b.Name)
+			}
+		}
+		w.alarms = nil
+		return nil
+	})
 }
 
 func (w *world) ForfeitLeadership(ctx context.Context, host string) error {
@@ -140,7 +167,7 @@ func (w *world) Health(ctx context.Context, host string, request talos.HealthReq
 				has++
 			}
 		}
-		if given != has && !request.OtherNodes {
+		if given > 0 && given != has && !request.OtherNodes { // without any, it finds them itself
 			return fmt.Errorf("%w: expected nodes %d but got nodes %d", talos.ErrUnhealthy, given, has)
 		}
 		return nil

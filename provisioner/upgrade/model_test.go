@@ -90,6 +90,9 @@ type box struct {
 	config, stored, tried modelConfig
 	triedUntil            time.Time
 	tries                 int
+	dbSize, dbInUse       int64     // of its etcd member
+	stalledUntil          time.Time // by a defragmentation
+	defrags               int
 	flips                 func(*box) // what happens to it at its next boot
 }
 
@@ -161,7 +164,8 @@ func (b *box) up() bool { return !b.away && !time.Now().Before(b.upAt) && b.acti
 
 // votes says whether its etcd member is a healthy voter.
 func (b *box) votes() bool {
-	return b.role == upgrade.ControlPlane && !b.leftEtcd && b.crashing() != badEtcd && b.up() && !b.maintenance && time.Now().After(b.upAt.Add(10*time.Second))
+	return b.role == upgrade.ControlPlane && !b.leftEtcd && b.crashing() != badEtcd && b.up() && !b.maintenance &&
+		time.Now().After(b.upAt.Add(10*time.Second)) && !time.Now().Before(b.stalledUntil)
 }
 
 func (w *world) controlPlanes() []*box {

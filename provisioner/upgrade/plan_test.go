@@ -65,6 +65,25 @@ var refusals = []struct {
 	{upgrade.CodeUnreachable, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // home-operations/tuppr#410
 		s.Machines[3].Running = talos.Running{Role: upgrade.Worker, Err: errors.New("no route to host")}
 	}},
+	{upgrade.CodeFailing, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Running.Failures = []talos.Failure{{Source: kubeletSpec, Attempts: 3}}
+	}},
+	{upgrade.CodeRetrying, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Running.Failures = []talos.Failure{{Source: kubeletSpec, Attempts: 3, Outdated: true}}
+	}},
+	{upgrade.CodeDiagnostic, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Running.Diagnostics = []talos.Diagnostic{{ID: "kubelet-csr"}}
+	}},
+	{upgrade.CodeEtcdSize, upgrade.ScopeNote, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[2].Running.EtcdQuota = 1000
+		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.DBSize = 810 })
+	}},
+	{upgrade.CodeExpires, upgrade.ScopeNote, "", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[0].Running.Certificates = []talos.Certificate{{Name: "etcd CA", NotAfter: time.Now().AddDate(0, 0, 7)}}
+	}},
+	{upgrade.CodeExpired, upgrade.ScopeNote, "", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[0].Running.Certificates = []talos.Certificate{{Name: "etcd CA", NotAfter: time.Now().AddDate(0, 0, -7)}}
+	}},
 	{upgrade.CodeContainer, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Container = true }},
 	{upgrade.CodeMaintenance, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Machines[3].Running = talos.Running{State: talos.Maintenance, WrongPKI: true, Err: talos.ErrInMaintenance}
@@ -268,6 +287,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
+		// In convergence_test.go and etcdspace_test.go.
+		upgrade.CodeNotVerified: true, upgrade.CodeTwoCommits: true, upgrade.CodeEtcdFull: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.
 		upgrade.CodeStillExcluded: true, upgrade.CodeNeedsUncordon: true, upgrade.CodeTalosTooNew: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.

@@ -15,15 +15,15 @@ import (
 var errUnhealthy = errors.New("it was not healthy with the new config")
 
 // The length of a probation, in polls. Kubernetes needs almost a minute to notice a kubelet that it has lost. Talos runs its
-// diagnostics once a minute, and reports one at the second look (controllers/runtime/diagnostics.go).
-const usualProbation, diagnosticsProbation = 12, 25
+// diagnostics once a minute, and needs up to three minutes to report one (controllers/runtime/diagnostics.go).
+const usualProbation, diagnosticsProbation = 12, 40
 
 // probation returns nil when the node has been healthy for a while, and its cluster and its wave are too.
 func (n *node) probation(ctx context.Context, host string) error {
 	limits := n.r.o.Timeouts
 	needed, deadline := min(usualProbation*limits.Poll, limits.Try/3), n.record.Tried.Add(n.trial.length)
 	if n.probes.awaitsDiagnostics() {
-		needed = min(diagnosticsProbation*limits.Poll, n.trial.length/3)
+		needed = min(diagnosticsProbation*limits.Poll, n.trial.length/2)
 	}
 	passed := false
 	for since, last := time.Now(), "try mode timed out"; ; {
@@ -32,7 +32,7 @@ func (n *node) probation(ctx context.Context, host string) error {
 		n.trial.countFailures(d, problem == "")
 		if problem != "" {
 			since, passed = time.Now(), false
-		} else if time.Since(since) >= needed && !passed {
+		} else if time.Since(since) >= needed && !passed && time.Now().Before(deadline) {
 			var err error
 			if problem, final, err = n.lastChecks(ctx, host, d, deadline); err != nil {
 				return err
@@ -116,8 +116,11 @@ func (t *trial) failingController(d diagnosis) (problem string, final bool) {
 	return problem, false
 }
 
+// inherits reports whether a controller failed like this before the trial. Noise of that time excuses only noise.
 func (t *trial) inherits(f talos.Failure) bool {
-	return slices.ContainsFunc(t.seen.Failures, func(old talos.Failure) bool { return old.Source == f.Source && old.Attempts > 1 })
+	return slices.ContainsFunc(t.seen.Failures, func(old talos.Failure) bool {
+		return old.Source == f.Source && (old.BootTask || old.Attempts > 1) && (!old.Transient || f.Transient)
+	})
 }
 
 // newDiagnostic names a diagnostic that the node did not have before the trial. Talos has watched it for a minute already.

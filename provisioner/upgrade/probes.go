@@ -3,12 +3,14 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -84,9 +86,19 @@ func (n *node) probe(ctx context.Context, p *probes, host string) map[string]err
 		}
 	}
 	if api, able := n.r.o.Kubernetes.(kubeletProber); able && p.uses(machineconfig.ObserveKubelet) {
-		results[probeKubelet] = api.ProbeKubelet(ctx, n.r.inspect(ctx, host).Kubernetes.Name)
+		results[probeKubelet] = n.callKubelet(ctx, api, host)
 	}
 	return results
+}
+
+func (n *node) callKubelet(ctx context.Context, api kubeletProber, host string) error {
+	seen := n.r.inspect(ctx, host)
+	if seen.Kubernetes.Name == "" {
+		return cmp.Or(seen.Err, errors.New("it does not report the name of its Node"))
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+	return api.ProbeKubelet(ctx, seen.Kubernetes.Name)
 }
 
 // brokenProbe names what the node could do before its change, and cannot do now. final is true after several failures.
@@ -113,11 +125,15 @@ func (p *probes) awaitsDiagnostics() bool {
 
 // probeAfterReboot returns a failure if the node has lost something with its staged config.
 func (n *node) probeAfterReboot(ctx context.Context) error {
-	var problem string
-	for range probeAttempts {
-		if problem, _ = n.brokenProbe(ctx, n.record.Host); problem == "" {
+	for deadline := time.Now().Add(n.r.o.Timeouts.Verify); ; {
+		switch problem, final := n.brokenProbe(ctx, n.record.Host); {
+		case problem == "":
 			return nil
+		case final || time.Now().After(deadline):
+			return cmp.Or(ctx.Err(), Failure(VerdictNotReady, "it has booted its new config, but %s", problem))
+		}
+		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(ctx.Err(), Failure(VerdictNotReady, "it has booted its new config, but %s", problem))
 }

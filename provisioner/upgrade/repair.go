@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -20,19 +19,32 @@ import (
 // Repairs reports whether the plan begins with the repair of a node.
 func (p Plan) Repairs() bool { return len(p.repaired()) > 0 }
 
-// repaired names the nodes to repair. Those that are down come first, because the quorum may need the others.
+// resumesRelief reports whether the plan begins with an interrupted turn that makes room in etcd.
+func (p Plan) resumesRelief() bool {
+	return slices.ContainsFunc(p.with(ActionResume), func(n PlanNode) bool { return n.machine.Last.Relieves })
+}
+
+// repairsAPI reports whether the plan begins with a repair while the Kubernetes API is down or takes no writes.
+func (p Plan) repairsAPI() bool {
+	return (p.Repairs() || p.resumesRelief()) && (p.survey.KubernetesErr != nil || p.survey.Etcd.NoSpace())
+}
+
+// repaired names the nodes to repair. Those that are down come first, because the quorum may need the others. The leader of
+// a full etcd comes last.
 func (p Plan) repaired() []string {
-	var down, up []string
+	var down, up, leader []string
 	for _, n := range p.with(ActionUpgrade) {
 		switch {
 		case !slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair }):
+		case n.Leader && n.machine.relieves:
+			leader = append(leader, n.Node)
 		case p.survey.ails(n.machine):
 			down = append(down, n.Node)
 		default:
 			up = append(up, n.Node)
 		}
 	}
-	return append(down, up...)
+	return slices.Concat(down, up, leader)
 }
 
 // ails reports whether a node that answers is not at work.
@@ -118,6 +130,11 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 	return []Finding{Find(CodeRepair, m.Name, "%s", text)}
 }
 
+// repairAlone completes the hint for a node that the gates keep from its new config.
+func repairAlone(node string) string {
+	return "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + node + "`"
+}
+
 // allowRepairs turns the findings about health into notes if the plan begins with a repair. Otherwise it says how to ask for one.
 func (p planner) allowRepairs(plan *Plan) {
 	repaired := plan.repaired()
@@ -125,7 +142,7 @@ func (p planner) allowRepairs(plan *Plan) {
 		for _, n := range plan.with(ActionUpgrade) {
 			i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
 			if i >= 0 && len(n.Keys) > 0 {
-				n.Findings[i].Hint += "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + n.Node + "`"
+				n.Findings[i].Hint += repairAlone(n.Node)
 			}
 		}
 		return
@@ -150,6 +167,9 @@ func (p planner) allowRepairs(plan *Plan) {
 // or if the others have a quorum without it. A member that only fails to answer us may still vote (I14).
 func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, maxLag uint64) []Finding {
 	usual := EtcdFindings(s.controlPlanes(), s.Etcd, maxLag)
+	if s.Etcd.NoSpace() { // a full member still votes
+		usual = slices.DeleteFunc(usual, func(f Finding) bool { return f.Code == CodeEtcdAlarm })
+	}
 	if !reboots {
 		usual = withoutTwoMembers(usual)
 	}
@@ -220,7 +240,7 @@ func (n *node) endRepair(ctx context.Context) (more bool, err error) {
 	}
 	if n.record.Cordoned {
 		if err := n.uncordon(ctx); err != nil {
-			return false, Failure(VerdictUnfit, "the repair was applied, but has not brought the Kubernetes API back, so the node is still cordoned: %w", errors.Unwrap(err))
+			return false, err
 		}
 		if err := n.enterStep(ctx, stepNone, "it is schedulable again", func(r *Record) { r.Cordoned = false }); err != nil {
 			return false, err
@@ -235,11 +255,21 @@ func (n *node) endRepair(ctx context.Context) (more bool, err error) {
 	return plan.Repairs(), err
 }
 
-// resume finishes what an earlier process has begun, unless a repair must come first.
+// resume finishes what an earlier process has begun, unless a repair must come first. The Lease is only taken after the
+// repairs, because it needs an etcd that takes writes.
 func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
-	if e.o.Software.kind().Configures && (len(e.unlocked) > 0 || slices.ContainsFunc(e.records(), Record.touched)) {
-		if plan, err := e.plan(ctx, ""); err != nil || plan.Repairs() {
+	if len(e.unlocked) > 0 || e.o.Software.kind().Configures && slices.ContainsFunc(e.records(), Record.touched) {
+		plan, err := e.plan(ctx, "")
+		if err == nil && plan.resumesRelief() {
+			if err = e.finishBegun(ctx, func(r Record) bool { return r.Relieves }); err == nil {
+				plan, err = e.plan(ctx, "")
+			}
+		}
+		switch {
+		case err != nil || plan.Repairs():
 			return true, err
+		case len(e.unlocked) > 0 && plan.survey.Etcd.NoSpace():
+			return false, Parked(e.o.Cluster, plan.Blocked())
 		}
 	}
 	for _, locker := range e.unlocked {
@@ -247,7 +277,7 @@ func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
 			return false, err
 		}
 	}
-	return false, e.finishBegun(ctx)
+	return false, e.finishBegun(ctx, func(Record) bool { return true })
 }
 
 // repairHint completes the hint of a failure that the new config may have caused.

@@ -190,7 +190,6 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 	if err := e.snapshotEtcd(ctx, tasks[0]); err != nil {
 		return err
 	}
-	e.inherit(plan.survey, tasks)
 	batch, together := make([]*node, 0, len(tasks)), newWave(tasks)
 	for _, t := range tasks {
 		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now(), wave: together}
@@ -222,10 +221,10 @@ func (e *rollout) start(ctx context.Context, batch []*node) error {
 	return nil
 }
 
-// finishBegun finishes the tasks that an earlier process has begun.
-func (e *rollout) finishBegun(ctx context.Context) error {
+// finishBegun finishes the chosen tasks that an earlier process has begun.
+func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) error {
 	var begun []*node
-	for _, record := range e.records() {
+	for _, record := range slices.DeleteFunc(e.records(), func(r Record) bool { return !chosen(r) }) {
 		if record.touched() && !slices.Contains(e.o.Exclude, record.Node) {
 			begun = append(begun, &node{r: e.Runner, task: Task{Record: record}, record: record, resumed: true, ungated: true})
 			continue

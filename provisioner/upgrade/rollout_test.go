@@ -52,16 +52,19 @@ func TestTheNextWorkerBeginsWhenAPlaceIsFree(t *testing.T) {
 	}
 }
 
+// asTest runs a round of a benchmark, because only a test can have a virtual clock.
+func asTest(b *testing.B, round func(*testing.T)) {
+	if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: b.Name(), F: round}}) {
+		b.FailNow()
+	}
+}
+
 // BenchmarkRollout draws other times for the reboots in each round.
 func BenchmarkRollout(b *testing.B) {
 	var sum, worst float64
 	for seed := uint64(1); b.Loop(); seed++ {
-		// Only a test can have a virtual clock, so each round runs as one.
 		var ratio float64
-		round := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) { ratio = ratioToIdeal(t, seed) }}
-		if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{round}) {
-			b.FailNow()
-		}
+		asTest(b, func(t *testing.T) { ratio = ratioToIdeal(t, seed) })
 		sum, worst = sum+ratio, max(worst, ratio)
 	}
 	b.ReportMetric(sum/float64(b.N), "mean/ideal")

@@ -49,8 +49,6 @@ type Runner struct {
 	roles       map[string]string // the last known role of each node
 	latest      map[string]Record // of each node in the run
 	unavailable map[string]bool   // nodes that this process has begun with, until they take pods again
-	// inherited names the failing controllers and the diagnostics that each node had when its turn began.
-	inherited map[string][]string
 }
 
 // New returns an error if a necessary option is missing.
@@ -60,7 +58,7 @@ func New(o Options) (*Runner, error) {
 		return nil, err
 	}
 	return &Runner{
-		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{}, inherited: map[string][]string{},
+		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
 	}, nil
 }
 
@@ -93,7 +91,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 		return plan, err
 	}
 	r.o.Continue = r.o.Continue || run.ID != "" && !other && plan.Repairs() // a repair needs no --continue
-	r.shown, r.repairsAPI = r.approve(plan, run), plan.Repairs() && (plan.survey.KubernetesErr != nil || plan.survey.Etcd.NoSpace())
+	r.shown, r.repairsAPI = r.approve(plan, run), plan.repairsAPI()
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	if kind := run.Software.kind(); other {
@@ -177,7 +175,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 	var down []Finding
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		m.Last, m.inherited = r.recordOf(m.Name), r.inheritedBy(m.Name)
+		m.Last = r.recordOf(m.Name)
 		m.InFlight = m.Last.Node != "" && m.Last.touched() && m.Name != finishing
 		if m.leftOut = leftOut(approved, policy, *m); m.leftOut && !slices.Contains(r.o.Exclude, m.Name) {
 			r.skips.LoadOrStore("skipping "+m.Name+", which the approved plan does not include, or the inventory has excluded since", false)

@@ -131,6 +131,8 @@ type Record struct {
 	Repair bool `json:"repair,omitempty"`
 	// Relieves is true for a repair that makes room in an etcd which has raised NOSPACE.
 	Relieves bool `json:"relieves,omitempty"`
+	// Inherited names the failing controllers and the diagnostics that the node had before its turn, which is not blamed for them.
+	Inherited []string `json:"inherited,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

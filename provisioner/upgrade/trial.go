@@ -86,7 +86,7 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	}
 	n.wave.leave(n.record.Node, err != nil)
 	left := n.leftovers(ctx, host)
-	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waiting for the rollback: %v%s", cmp.Or(err, objection), until(n.undone())), nil); err != nil {
+	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waiting for the rollback: %v%s%s", cmp.Or(err, objection), left, until(n.undone())), nil); err != nil {
 		return transition{}, err
 	}
 	back, errUndo := n.awaitUndo(ctx)

@@ -29,8 +29,8 @@ type trial struct {
 	// failures has the controllers that have failed since the node last had a problem.
 	failures map[string]failureCount
 	// objects are those of its manifests, if the config changes them.
-	changesManifests bool
-	objects          []string
+	changesManifests, objectsKnown bool
+	objects                        []string
 	// broken is true if the node of a repair was not healthy. What heals it may only come with the reboot.
 	broken bool
 	// checks has the user's checks that passed, each with the time since when it fails.
@@ -70,8 +70,8 @@ func watching(step handler) handler {
 		case r.Role == ControlPlane && drift.RestartsAPI, n.probes.awaitsDiagnostics():
 			t.length *= restartingAPI
 		}
-		if n.probes.uses(machineconfig.ObserveManifests) {
-			t.objects, t.changesManifests = n.manifestObjects(ctx, n.record.Host)
+		if t.changesManifests = n.record.Role == ControlPlane && n.probes.uses(machineconfig.ObserveManifests); t.changesManifests {
+			t.objects, t.objectsKnown = n.manifestObjects(ctx, n.record.Host)
 		}
 		began := time.Now()
 		for _, c := range n.r.o.Custom.Look(ctx, []string{n.record.Node}) {
@@ -232,6 +232,8 @@ func (n *node) addMirrorPods(ctx context.Context, seen talos.Running, now talos.
 	if !able || n.record.Role == ControlPlane || len(now.Pods) == 0 {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
 	mirrors, _ := reader.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
 	for name, pod := range now.Pods {
 		if ready, mirrored := mirrors[name]; mirrored {

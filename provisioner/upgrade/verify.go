@@ -42,10 +42,14 @@ func (n *node) uncordon(ctx context.Context) error {
 	if !n.record.Cordoned {
 		return nil
 	}
-	if err := n.object().Uncordon(ctx); err != nil {
+	switch err := n.object().Uncordon(ctx); {
+	case err == nil:
+		return nil
+	case n.record.Repair && (n.record.State == Verifying || n.record.State == Uncordoned) && n.record.Tried.IsZero():
+		return Failure(VerdictUnfit, "the repair was applied, but has not helped: the Kubernetes API is not back, so the node is still cordoned: %w", err)
+	default:
 		return Failure(VerdictUncordon, "%w", err)
 	}
-	return nil
 }
 
 // rescueOrFail is called if the node is not as it should be when the time is over.

@@ -1,0 +1,502 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+const kubeletSpec = "k8s.KubeletSpecController"
+
+// moment is how far a node is with the new config.
+type moment struct {
+	*box
+	changed bool
+	// since is the time since its last try began, or since its boot.
+	since time.Duration
+}
+
+// observed is a watched world whose nodes report their controllers and diagnostics, and respond to probes.
+type observed struct {
+	*watched
+	observers []machineconfig.Observer
+	quick     bool
+	reports   func(moment, *talos.Running)
+	// fails says whether a probe does: "registry.example", "resolver", "kubelet", "mirror" or "manifests".
+	fails func(probe string, at moment) bool
+}
+
+func observe(w *world, o *upgrade.Options, observers ...machineconfig.Observer) *observed {
+	x := &observed{watched: watch(w, o), observers: observers, reports: func(moment, *talos.Running) {}, fails: func(string, moment) bool { return false }}
+	o.Talos, o.Configs, o.Kubernetes = x, x, observedKube{kube{w}, x}
+	return x
+}
+
+func (x *observed) moment(b *box) moment {
+	began := x.tried[b.Name]
+	if b.upAt.After(began) {
+		began = b.upAt
+	}
+	return moment{b, b.active() != modelConfig{}, time.Since(began)}
+}
+
+func (x *observed) Inspect(ctx context.Context, host string) talos.Running {
+	seen := x.watched.Inspect(ctx, host)
+	if seen.Reached {
+		x.with(func() { x.reports(x.moment(x.at(host)), &seen) })
+	}
+	return seen
+}
+
+func (x *observed) Drift(ctx context.Context, node, host, version string) upgrade.Drift {
+	d := x.configs.Drift(ctx, node, host, version)
+	d.Quick, d.Observers = x.quick && d.Live, map[machineconfig.Observer][]string{}
+	for _, observer := range x.observers {
+		d.Observers[observer] = []string{fmt.Sprint("key of ", observer)}
+	}
+	return d
+}
+
+func (x *observed) ask(ctx context.Context, probe, host string) error {
+	return x.node(ctx, "Probe", host, func(b *box) error {
+		if x.fails(probe, x.moment(b)) {
+			return errors.New("refused")
+		}
+		return nil
+	})
+}
+
+func (x *observed) ProbeRegistries(ctx context.Context, host string, _ time.Duration) (map[string]error, error) {
+	return map[string]error{"other.example": nil, "registry.example": x.ask(ctx, "registry.example", host)}, nil
+}
+
+func (x *observed) ProbeResolver(ctx context.Context, host string, _ time.Duration) error {
+	return x.ask(ctx, "resolver", host)
+}
+
+func (x *observed) Manifests(ctx context.Context, host string) (objects []map[string]any, _ error) {
+	objects = append(objects, map[string]any{"kind": "DaemonSet", "metadata": map[string]any{"namespace": "kube-system", "name": "kube-proxy"}})
+	x.with(func() {
+		if x.moment(x.at(host)).changed {
+			objects = append(objects, map[string]any{"kind": "ResourceQuota", "metadata": map[string]any{"namespace": "default", "name": "no-pods"}})
+		}
+	})
+	return objects, x.ask(ctx, "manifests", host)
+}
+
+type observedKube struct {
+	kube
+	x *observed
+}
+
+func (k observedKube) ProbeKubelet(ctx context.Context, node string) error {
+	return k.x.ask(ctx, "kubelet", k.box(node).Host)
+}
+
+func (k observedKube) MirrorPods(ctx context.Context, node string) (map[string]bool, error) {
+	return map[string]bool{"default/web": k.x.ask(ctx, "mirror", k.box(node).Host) == nil}, nil
+}
+
+// retrying is a controller that has failed every 20 seconds for a while.
+func retrying(source string, since time.Duration) []talos.Failure {
+	attempts := since / (20 * time.Second)
+	return []talos.Failure{{Source: source, Message: "unknown field", Attempts: int(attempts) + 1, Last: time.Now().Add(attempts*20*time.Second - since)}}
+}
+
+func failsAlways() []talos.Failure { return retrying(kubeletSpec, time.Since(time.Unix(0, 0))) }
+
+var csr = []talos.Diagnostic{{ID: "kubelet-csr", Message: "the CSR is not approved"}}
+
+func (x *observed) wantKept(err error) {
+	x.t.Helper()
+	if err != nil {
+		x.t.Errorf("the run ended with %v", err)
+	}
+	wantRepaired(x.world, x.wanted.String())
+}
+
+func (w *world) said(text string) bool {
+	for _, e := range w.events {
+		if strings.Contains(e.Message, text) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestI21ATrialEndsOnWhatTalosNewlyReportsAndNotOnNoise(t *testing.T) {
+	t.Parallel()
+	transient := func(since time.Duration) []talos.Failure {
+		f := retrying(kubeletSpec, since)
+		f[0].Transient = true
+		return f
+	}
+	// A case has what the node reports before the change, and with it until a time.
+	for name, tc := range map[string]struct {
+		before []talos.Failure
+		after  func(since time.Duration) []talos.Failure
+		until  time.Duration
+		undone string
+	}{
+		"a new failure":             {nil, func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, d) }, time.Hour, "its controller " + kubeletSpec + " keeps failing: unknown field"},
+		"noise, and then a failure": {transient(time.Minute), func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, d) }, time.Hour, kubeletSpec},
+		"another controller":        {retrying(kubeletSpec, time.Hour), func(d time.Duration) []talos.Failure { return retrying("network.RouteSpecController", d) }, time.Hour, "RouteSpecController"},
+		"two attempts":              {nil, func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, min(d, 20*time.Second)) }, 30 * time.Second, ""},
+		"one late attempt":          {nil, func(time.Duration) []talos.Failure { return []talos.Failure{{Source: kubeletSpec, Attempts: 1}} }, 90 * time.Second, ""},
+		"an outage of the API":      {nil, transient, 2 * time.Minute, ""},
+		"an old failure":            {retrying(kubeletSpec, time.Hour), func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, time.Hour+d) }, time.Hour, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1, 2, "v1.13.4")
+				o := w.options("v1.13.4")
+				x := observe(w, &o)
+				x.reports = func(at moment, r *talos.Running) {
+					if !at.changed {
+						r.Failures = tc.before
+					} else if at.since < tc.until {
+						r.Failures = tc.after(at.since)
+					}
+				}
+				result, err := x.run(o)
+				if tc.undone == "" {
+					x.wantKept(err)
+					return
+				}
+				x.wantUndone(result, err, tc.undone)
+				if took := x.restored["w-1"].Sub(x.tried["w-1"]); took != time.Minute {
+					t.Errorf("the previous config came after %v", took)
+				}
+			})
+		})
+	}
+}
+
+func TestI21ATrialProbesWhatItsKeysChange(t *testing.T) {
+	t.Parallel()
+	after := func(at moment) bool { return at.changed }
+	before := func(moment) bool { return true }
+	briefly := func(at moment) bool { return at.changed && at.since <= time.Minute }
+	for name, tc := range map[string]struct {
+		observer     machineconfig.Observer
+		probe        string
+		fails        func(moment) bool
+		undone, says string
+	}{
+		"a wrong mirror":           {machineconfig.ObservePull, "registry.example", after, "it can no longer pull from registry.example: refused", ""},
+		"a registry that was down": {machineconfig.ObservePull, "registry.example", before, "", "not verified: it cannot pull from registry.example with its current config either"},
+		"one failed pull":          {machineconfig.ObservePull, "registry.example", briefly, "", ""},
+		"a dead resolver":          {machineconfig.ObserveResolver, "resolver", after, "it can no longer resolve names", ""},
+		"a resolver that was dead": {machineconfig.ObserveResolver, "resolver", before, "", "not verified: it cannot resolve names"},
+		"a kubelet without TLS":    {machineconfig.ObserveKubelet, "kubelet", after, "it can no longer serve its kubelet API", ""},
+		"a slow approver":          {machineconfig.ObserveKubelet, "kubelet", func(at moment) bool { return at.changed && at.since < 2*time.Minute }, "", ""},
+		"another key":              {machineconfig.NotVerified, "registry.example", after, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1, 2, "v1.13.4")
+				o := w.options("v1.13.4")
+				x := observe(w, &o, tc.observer)
+				x.fails = func(probe string, at moment) bool { return probe == tc.probe && tc.fails(at) }
+				if result, err := x.run(o); tc.undone != "" {
+					x.wantUndone(result, err, tc.undone)
+				} else {
+					x.wantKept(err)
+				}
+				if !w.said(tc.says) {
+					t.Errorf("no event says %q", tc.says)
+				}
+			})
+		})
+	}
+}
+
+func TestAStagedConfigIsProbedAfterTheReboot(t *testing.T) {
+	t.Parallel()
+	for outage, fails := range map[time.Duration]bool{2 * time.Minute: false, time.Hour: true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o, machineconfig.ObserveKubelet)
+			x.wanted, x.fails = modelConfig{late: "new"}, func(_ string, at moment) bool { return at.changed && at.since < outage }
+			if _, err := x.run(o); !fails {
+				x.wantKept(err)
+			} else if r := w.records["w-1"]; len(w.records) != 1 || !strings.Contains(r.Error, "can no longer serve its kubelet API") {
+				t.Errorf("the run ended with %v: %+v", err, w.records)
+			}
+		})
+	}
+}
+
+// A real node has needed two and a half minutes.
+func TestI21ATrialWaitsForTheDiagnosticsOfAKubeletThatCannotBeProbed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 2, "v1.13.4")
+		o := w.options("v1.13.4")
+		x := observe(w, &o, machineconfig.ObserveKubelet)
+		x.fails = func(probe string, _ moment) bool { return probe == "kubelet" }
+		x.reports = func(at moment, r *talos.Running) {
+			if at.changed && at.since >= 3*time.Minute {
+				r.Diagnostics = csr
+			}
+		}
+		result, err := x.run(o)
+		x.wantUndone(result, err, "the diagnostic kubelet-csr: the CSR is not approved")
+	})
+}
+
+func TestI21AStaticPodOfAWorkerIsJudgedByItsMirror(t *testing.T) {
+	t.Parallel()
+	for _, ready := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 1, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o)
+			x.fails = func(_ string, at moment) bool { return !ready || at.since < time.Minute }
+			x.report = func(_ *box, trying bool, _ time.Duration) (e talos.Effects) {
+				if trying {
+					e.Pods = map[string]talos.PodEffect{"default/web": {Definition: [32]byte{1}, Containers: "web", Ready: true}}
+				}
+				return e
+			}
+			if result, err := x.run(o); ready {
+				x.wantKept(err)
+			} else {
+				x.wantUndone(result, err, "its static pod default/web is not ready")
+			}
+		})
+	}
+}
+
+func TestARollbackNamesTheObjectsThatTheFailedConfigHasCreated(t *testing.T) {
+	t.Parallel()
+	for unread, want := range map[bool]string{
+		false: "which stay in the cluster: ResourceQuota default/no-pods",
+		true:  "objects that Talos has created from its new manifests stay in the cluster",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 0, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o, machineconfig.ObserveManifests)
+			x.fails = func(_ string, at moment) bool { return unread && !at.changed }
+			x.reports = func(at moment, r *talos.Running) { r.Ready = !at.changed }
+			result, err := x.run(o)
+			x.wantUndone(result, err, want)
+			if r := result.Nodes[0]; strings.Contains(r.Error, "kube-proxy") || !strings.Contains(r.Hint, "config apply --cluster prod --manifests prune") {
+				t.Errorf("%s: %s", r.Error, r.Hint)
+			}
+		})
+	}
+}
+
+func findingOf(plan upgrade.Plan, code upgrade.Code) upgrade.Finding {
+	if i := slices.IndexFunc(plan.All(), func(f upgrade.Finding) bool { return f.Code == code }); i >= 0 {
+		return plan.All()[i]
+	}
+	return upgrade.Finding{}
+}
+
+func TestI21ThePlanSaysWhatIsNotVerifiedAndWhatComesTooLate(t *testing.T) {
+	t.Parallel()
+	for code, observers := range map[upgrade.Code][]machineconfig.Observer{
+		upgrade.CodeNotVerified: {machineconfig.NotVerified, machineconfig.ObserveKubelet},
+		upgrade.CodeTwoCommits:  {machineconfig.ObserveManifests, machineconfig.ObserveKubelet},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 2, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o, observers...)
+			plan, _, err := applyPlan(w, o)
+			if found := plan.All(); len(found) != 1 || found[0].Code != code || !strings.HasSuffix(found[0].Text, fmt.Sprint(" key of ", observers[0])) || strings.Count(found[0].Text, "key of") != 1 {
+				t.Errorf("the plan has %v", found)
+			}
+			x.wantKept(err)
+		})
+	}
+}
+
+func TestANodeWithAFailingControllerIsNeitherRebootedNorUpgraded(t *testing.T) {
+	t.Parallel()
+	for _, k := range rolloutKinds {
+		if k.software != upgrade.SoftwareTalos && k.software != upgrade.SoftwareReboot && k.software != upgrade.SoftwareConfig {
+			continue
+		}
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.9")
+			x := observe(w, &o)
+			x.wanted.late, x.reports = "new", func(at moment, r *talos.Running) {
+				if at.Name == "w-1" {
+					r.Failures = failsAlways()
+				}
+			}
+			result, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) })
+			if !errors.Is(err, upgrade.ErrHeld) || !strings.Contains(err.Error(), kubeletSpec) || w.boxes["w-1"].boot+w.boxes["w-1"].installs > 0 || !k.done(w.boxes["w-2"]) {
+				t.Fatalf("%s ended with %v: %+v", k.name, err, result.Nodes)
+			}
+			if hint := w.records["w-1"].Hint; strings.Contains(hint, "--cluster prod --node w-1") != (k.software == upgrade.SoftwareConfig) {
+				t.Errorf("%s: the hint is %q", k.name, hint)
+			}
+		})
+	}
+}
+
+func TestWhatANodeReportsDoesNotBlockItsCure(t *testing.T) {
+	t.Parallel()
+	failing := func(r *talos.Running) { r.Failures = failsAlways() }
+	for name, tc := range map[string]struct {
+		ail     func(*talos.Running)
+		cure    modelConfig
+		exclude []string
+	}{
+		"a controller":               {failing, modelConfig{live: "new"}, nil},
+		"a controller, and a reboot": {failing, modelConfig{late: "new"}, []string{"cp-1", "w-2"}},
+		"a diagnostic":               {func(r *talos.Running) { r.Diagnostics = csr }, modelConfig{live: "new"}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1, 2, "v1.13.4")
+				o := w.options("v1.13.4")
+				x := observe(w, &o)
+				x.wanted, o.Exclude = tc.cure, tc.exclude
+				x.reports = func(at moment, r *talos.Running) {
+					if r.Role == upgrade.Worker && (!at.changed || at.since < 70*time.Second) {
+						tc.ail(r)
+					}
+				}
+				if _, _, err := applyPlan(w, o); err != nil || w.boxes["w-1"].stored != tc.cure {
+					t.Errorf("the run ended with %v: %+v", err, w.records)
+				}
+			})
+		})
+	}
+}
+
+func TestI8AContinuedRunKnowsWhichFailuresAreOld(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 2, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o)
+			x.reports = func(at moment, r *talos.Running) {
+				if at.Name == "w-1" && (old || o.Continue) {
+					r.Failures = failsAlways()
+				}
+			}
+			w.onCall = func(string, string) {
+				if w.records["w-1"].State == upgrade.Upgraded && !o.Continue {
+					w.killAt = w.calls + 1
+				}
+			}
+			if _, err := x.run(o); !errors.Is(err, errKilled) {
+				t.Fatal(err)
+			}
+			o.Continue = true
+			if _, err := x.run(o); old {
+				x.wantKept(err)
+			} else if !errors.Is(err, upgrade.ErrParked) || w.boxes["w-2"].tries > 0 {
+				t.Errorf("the run ended with %v after a new failure", err)
+			}
+		})
+	}
+}
+
+func TestARepairThatLeavesTheAPIDownSaysThatItHasNotHelped(t *testing.T) {
+	t.Parallel()
+	for _, attempt := range []string{"/other", "new/" + badEtcd} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 1, "v1.13.4")
+			o := w.options("v1.13.4")
+			o.SingleNode = true
+			o = breakNode(w, o, "/"+badEtcd, attempt)
+			for _, call := range []string{"Version", "Nodes", "Cordon", "Drain", "Uncordon"} {
+				w.broken[call] = errAway
+			}
+			_, _, err := applyPlan(w, o)
+			if r := w.records["cp-1"]; r.Verdict != upgrade.VerdictUnfit || !strings.Contains(r.Error, "has not helped") || strings.Contains(r.Hint, "complete") {
+				t.Errorf("%s: the run ended with %v: %s", attempt, err, r.Hint)
+			}
+		})
+	}
+}
+
+// checked is a world in which Talos' health check does what the test says.
+type checked struct {
+	*world
+	health func(talos.HealthRequest) error
+	peer   string
+}
+
+func (c checked) Health(_ context.Context, _ string, request talos.HealthRequest, _ func(string)) error {
+	return c.health(request)
+}
+
+func (c checked) EtcdMembers(ctx context.Context, host string) ([]talos.Member, error) {
+	members, err := c.world.EtcdMembers(ctx, host)
+	for i := range members {
+		members[i].PeerURLs = []string{fmt.Sprintf("https://%s.%d:2380", c.peer, i+1)}
+	}
+	return members, err
+}
+
+func TestAGateSaysAtOnceWhatItWaitsForAndKeepsItsTimeout(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []time.Duration{5 * time.Second, 30 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o, began, told := w.options("v1.13.9"), time.Now(), time.Duration(-1)
+			o.Timeouts.Gate, o.Talos = limit, checked{w, func(r talos.HealthRequest) error {
+				if !r.Once {
+					time.Sleep(r.Timeout)
+				}
+				return fmt.Errorf("%w: coredns is not ready", talos.ErrUnhealthy)
+			}, "10.0.0"}
+			w.onCall = func(call, _ string) {
+				if call == "Tell" && told < 0 {
+					told = time.Since(began)
+				}
+			}
+			_, err := w.upgrade(o)
+			if took := time.Since(began); !errors.Is(err, upgrade.ErrParked) || took < limit || took > limit+5*time.Second || told != 0 || !w.said("waiting: Talos' health check fails: coredns is not ready") {
+				t.Errorf("a gate of %v ended after %v with %v, and said after %v: %+v", limit, took, err, told, w.events)
+			}
+		})
+	}
+}
+
+func TestTalosIsToldNoAddressesIfEtcdOrAKubeletUsesOthers(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		etcd, kubelet string
+		addresses     int
+	}{{"10.0.0", "10.0.1.1", 4}, {"172.16.0", "10.0.1.1", 0}, {"10.0.0", "172.16.1.1", 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o, asked := w.options("v1.13.9"), 0
+			w.boxes["w-1"].k.Addresses = []string{tc.kubelet}
+			o.Talos = checked{w, func(r talos.HealthRequest) error {
+				if asked++; len(r.ControlPlanes)+len(r.Workers) != tc.addresses || r.OtherAddresses != (tc.addresses == 0) {
+					t.Errorf("%+v: the request is %+v", tc, r)
+				}
+				return nil
+			}, tc.etcd}
+			if _, err := w.upgrade(o); err != nil || asked == 0 {
+				t.Errorf("%+v: the run ended with %v after %d checks", tc, err, asked)
+			}
+		})
+	}
+}
