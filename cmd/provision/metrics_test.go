@@ -175,7 +175,7 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 	if n := after.sum("provision_node_longest_in_state_seconds"); n != 0 {
 		t.Errorf("after the run, a node is still shown as on its way, for %v s", n)
 	}
-	whole := after.with(during, "provision_node_longest_in_state_seconds").with(during, "provision_jobs_active")
+	whole := after.with(during, "provision_node_longest_in_state_seconds").with(during, "provision_jobs_active").withVerdict(t)
 
 	t.Run("counts what happened", func(t *testing.T) { checkRun(t, after, up) })
 	t.Run("counts bytes", func(t *testing.T) {

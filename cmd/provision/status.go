@@ -30,11 +30,14 @@ func statusCommand(a *app) *cobra.Command {
 		Long: `status shows three things for every node: its health at the daemon's last probe, whether it
 is in sync with the inventory, and the state in which its last job left it. Without a
 daemon, health and sync are Unknown. Above the table, it names an unfinished etcd restore.
-Below, it says what to do about each failure, and why a cluster is suspended. It contacts
-no machine. With -o wide, it also shows the machine, and how long machines of that model
-usually stay in the state. -o json omits nodes that have had no job; describe -o json has
-their health. With --unknown, it shows the machines that requested a boot script and are
-not in the inventory.` + exitOfState,
+Below, it says what to do about each failure, and why a cluster is suspended. It also gives
+each cluster's verdict, etcd size and warnings; of several clusters, it omits the healthy
+ones without warnings. It contacts no machine.
+
+With -o wide, it also shows the machine, and how long machines of that model usually stay
+in the state. -o json omits nodes that have had no job; describe -o json has their health.
+With --unknown, it shows the machines that requested a boot script and are not in the
+inventory.` + exitOfState,
 		Example: `  provision status --cluster k8s-prod
   provision status --selector role=worker -o json
   provision status --unknown`,
@@ -136,6 +139,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	if explains {
 		printUnprobed(a.out, nodes)
 		printRemedies(a.out, nodes)
+		printVerdicts(a.out, now.verdicts, nodes)
 		say(a.out, "%s", lines(strings.Repeat("\n", min(len(now.suspensions), 1))))
 		a.printSuspensions(a.out, now.suspensions)
 	}
@@ -185,6 +189,7 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 // fleetStatus has the picked nodes, and what blocks the selected cluster or any.
 type fleetStatus struct {
 	nodes       []heldNode
+	verdicts    []web.ClusterHealth
 	suspensions []web.Suspension
 	restores    web.PendingRestores
 	// restoring is true if any cluster has an unfinished restore. It may be the selected one, under a former name.
@@ -210,6 +215,9 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 		}
 		if err == nil {
 			now.restores, err = d.pendingRestores(ctx)
+		}
+		if err == nil {
+			now.verdicts, err = d.verdicts(ctx, s.flags.cluster)
 		}
 		if err != nil {
 			return nil, err

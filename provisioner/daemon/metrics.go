@@ -13,8 +13,9 @@ import (
 
 // metrics collects all values when Prometheus asks for them.
 type metrics struct {
-	d       *Daemon
-	backups backupMetrics
+	d        *Daemon
+	backups  backupMetrics
+	verdicts verdictMetrics
 
 	leads, alive, refused, findings, install, nodes, runs, jobs, states, ages, holds, unknown, blocked, suspended *prometheus.Desc
 
@@ -30,6 +31,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 	return metrics{
 		d:         d,
 		backups:   newBackupMetrics(desc),
+		verdicts:  newVerdictMetrics(desc),
 		leads:     desc("site_leader", "Whether this controller leads its site (1) or is on standby (0).", "site"),
 		alive:     desc("state_reachable", "Whether the state store is reachable."),
 		refused:   desc("inventory_refused", "Whether the latest inventory was refused (1), so that the last good one stays in use."),
@@ -56,6 +58,7 @@ func (m metrics) Describe(to chan<- *prometheus.Desc) {
 		to <- desc
 	}
 	m.backups.describe(to)
+	m.verdicts.describe(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -109,6 +112,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 		m.suspensions(to, gauge)
 		if leads {
 			m.statuses(to, gauge, g.Tree.Nodes)
+			m.verdicts.collect(m.d, to, gauge)
 		}
 	}
 }

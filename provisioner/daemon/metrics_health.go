@@ -56,3 +56,45 @@ func (m metrics) statuses(to chan<- prometheus.Metric, gauge setGauge, nodes []i
 	}
 	gauge(m.swept, swept)
 }
+
+// verdictMetrics describe whole clusters. No label names a node, so one etcd member stands for all: the first that would be full.
+type verdictMetrics struct{ health, size, inUse, quota, expiry *prometheus.Desc }
+
+func newVerdictMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) verdictMetrics {
+	return verdictMetrics{
+		health: desc("cluster_health", "1 for the current verdict on a cluster that has members, and 0 for the others: Healthy, Unhealthy, Progressing or Unknown.", "cluster", "status"),
+		size:   desc("etcd_db_size_bytes", "Size of the database of the etcd member that is closest to its quota.", "cluster"),
+		inUse:  desc("etcd_db_in_use_bytes", "The part of that database that a defragmentation would leave.", "cluster"),
+		quota:  desc("etcd_db_quota_bytes", "The size at which that member takes no more writes. Absent if it is unknown or unlimited.", "cluster"),
+		expiry: desc("certificate_expiry_timestamp_seconds", "When the client certificate (talosconfig) or a CA of a cluster expires.", "cluster", "certificate"),
+	}
+}
+
+func (m verdictMetrics) describe(to chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{m.health, m.size, m.inUse, m.quota, m.expiry} {
+		to <- desc
+	}
+}
+
+func (m verdictMetrics) collect(d *Daemon, to chan<- prometheus.Metric, gauge setGauge) {
+	all, err := d.ClusterHealths(context.Background(), "")
+	if err != nil {
+		to <- prometheus.NewInvalidMetric(m.health, err)
+	}
+	for _, h := range all {
+		for _, status := range []web.ClusterStatus{web.ClusterHealthy, web.ClusterUnhealthy, web.ClusterProgressing, web.ClusterUnknown} {
+			gauge(m.health, truth(h.Status == status), h.Cluster, string(status))
+		}
+		etcd, found := h.FullestEtcd()
+		if found {
+			gauge(m.size, float64(etcd.Size), h.Cluster)
+			gauge(m.inUse, float64(etcd.InUse), h.Cluster)
+		}
+		if etcd.Quota > 0 {
+			gauge(m.quota, float64(etcd.Quota), h.Cluster)
+		}
+		for _, c := range h.Certificates {
+			gauge(m.expiry, float64(c.NotAfter.Unix()), h.Cluster, c.Name)
+		}
+	}
+}

@@ -160,27 +160,49 @@ func isUnderWay(r store.Node) bool {
 		state.Between(lifecycle.Identified, lifecycle.Ready) && !provisioner.Ended(r, provisioner.Goal(r.Goal))
 }
 
+const (
+	notLeading = "this controller does not lead the node's site"
+	staleText  = "its last probe is too old"
+	staleHint  = "check the daemon log"
+)
+
+// lastSweep returns the newest sweep, which is empty before the first. If the daemon does not probe, it returns nil and why.
+func lastSweep(l *leading, settings Settings) (last *sweep, whyNone string) {
+	switch {
+	case l == nil:
+		return nil, notLeading
+	case settings.ProbeInterval <= 0:
+		return nil, "serve.probeInterval is 0s"
+	}
+	return cmp.Or(l.swept.Load(), &sweep{}), ""
+}
+
+// stale reports whether a sweep is too old to be shown as current.
+func (s *sweep) stale(settings Settings) bool {
+	return time.Since(s.at) > 2*settings.ProbeInterval+sweepSlack
+}
+
 // healthOf returns the current health of a node. l is nil unless the daemon leads.
 func (d *Daemon) healthOf(l *leading, settings Settings, n inventory.Node, working bool) web.NodeHealth {
 	unknown := func(reason, message string) web.NodeHealth {
 		return web.NodeHealth{Status: lifecycle.HealthUnknown, Reason: reason, Message: message}
 	}
+	last, whyNone := lastSweep(l, settings)
 	switch {
 	case d.own:
 		return web.Unprobed(n.Cluster, n.Name).Health
-	case l == nil, d.ofAnotherSite(n):
-		return unknown(web.ReasonNotProbed, "this controller does not lead the node's site")
-	case settings.ProbeInterval <= 0:
-		return unknown(web.ReasonNotProbed, "serve.probeInterval is 0s")
+	case d.ofAnotherSite(n):
+		return unknown(web.ReasonNotProbed, notLeading)
+	case last == nil:
+		return unknown(web.ReasonNotProbed, whyNone)
 	}
-	last := cmp.Or(l.swept.Load(), &sweep{})
 	h, found := last.health[n.ID()]
 	switch {
 	case !found:
 		h = unknown(web.ReasonNotProbed, "it has not been probed yet")
-	case time.Since(last.at) > 2*settings.ProbeInterval+sweepSlack:
-		stale := unknown("Stale", "its last probe is too old")
-		stale.Hint, stale.Checked, stale.Member, stale.Held = "check the daemon log", h.Checked, h.Member, h.Held
+	case last.stale(settings):
+		stale := unknown("Stale", staleText)
+		stale.Hint, stale.Checked, stale.Member, stale.Held = staleHint, h.Checked, h.Member, h.Held
 		h = stale
 	}
 	if working {

@@ -24,7 +24,11 @@ func watching(t *testing.T) *Daemon {
 	d.comparisons["demo"] = web.Comparison{Time: time.Now().Add(-time.Minute), Running: []web.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
 	d.leading.swept.Store(&sweep{map[string]web.NodeHealth{
 		"demo/n1": {Status: lifecycle.Healthy, Member: true, Checked: time.Now(), Power: "On", TalosVersion: "v1.14.1"},
-	}, time.Now()})
+	}, []web.ClusterHealth{{
+		Cluster: "demo", Status: web.ClusterHealthy,
+		Etcd:         []web.EtcdSize{{Node: "n1", Size: 900, InUse: 100, Quota: 8000}, {Node: "n2", Size: 800, InUse: 200, Quota: 2000}},
+		Certificates: []web.Expiry{{Name: "etcd-ca", NotAfter: time.Unix(2e9, 0)}},
+	}}, time.Now()})
 	return d
 }
 

@@ -1,6 +1,11 @@
 package web
 
-import "time"
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
 
 // ClusterStatus is the health of a whole cluster. Drift is no part of it.
 type ClusterStatus string
@@ -49,4 +54,51 @@ type EtcdSize struct {
 type Expiry struct {
 	Name     string    `json:"name"`
 	NotAfter time.Time `json:"notAfter"`
+}
+
+// FullestEtcd returns the member that is closest to its quota, or else the largest. found is false if none has reported.
+func (h ClusterHealth) FullestEtcd() (fullest EtcdSize, found bool) {
+	if len(h.Etcd) == 0 {
+		return EtcdSize{}, false
+	}
+	return slices.MaxFunc(h.Etcd, func(a, b EtcdSize) int {
+		return cmp.Or(cmp.Compare(a.share(), b.share()), cmp.Compare(a.Size, b.Size))
+	}), true
+}
+
+func (e EtcdSize) share() float64 {
+	if e.Quota == 0 {
+		return 0
+	}
+	return float64(e.Size) / float64(e.Quota)
+}
+
+// Notices returns the findings that the health of no node shows: those about the whole cluster, and the warnings.
+// Of a warning that several nodes have with the same remedy, it returns the first.
+func (h ClusterHealth) Notices() (notices []HealthIssue) {
+	for _, f := range h.Findings {
+		alike := func(o HealthIssue) bool { return o.Code == f.Code && o.Subject == f.Subject && o.Hint == f.Hint }
+		if f.Node == "" || f.Status == ClusterHealthy && !slices.ContainsFunc(notices, alike) {
+			notices = append(notices, f)
+		}
+	}
+	return notices
+}
+
+// ClusterHealthReader is a Controller or a client that knows the verdicts on clusters.
+type ClusterHealthReader interface {
+	// ClusterHealths returns those of the probed clusters that have members, by name. An empty cluster means all clusters.
+	ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error)
+}
+
+func clusterHealthsOf(c Controller, ctx context.Context, cluster string) ([]ClusterHealth, error) { //nolint:revive // the order of a method expression
+	if reader, able := c.(ClusterHealthReader); able {
+		return reader.ClusterHealths(ctx, cluster)
+	}
+	return nil, nil
+}
+
+// ClusterHealths implements ClusterHealthReader.
+func (c *Client) ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error) {
+	return get[[]ClusterHealth](ctx, c, "/cluster-health", ofCluster(cluster))
 }

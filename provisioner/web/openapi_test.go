@@ -126,6 +126,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/removals/plans":                      {web.RemovalRequest{}, web.RemovalPlanAnswer{}},
 	"POST /api/v1/removals":                            {web.RemovalRequest{}, web.RemovalInfo{}},
 	"GET /api/v1/statuses":                             {nil, []web.NodeStatus{}},
+	"GET /api/v1/cluster-health":                       {nil, []web.ClusterHealth{}},
 	"GET /api/v1/etcd-backups":                         {nil, []web.BackupStatus{}},
 	"GET /api/v1/clusters/{cluster}/snapshots":         {nil, []web.Snapshot{}},
 	"POST /api/v1/clusters/{cluster}/snapshots":        {nil, web.TakenSnapshot{}},

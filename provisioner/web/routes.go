@@ -67,6 +67,11 @@ func nodeRoutes() []route {
 		method: "GET", path: Prefix + "/statuses", role: roleRead, handler: readsCluster(statusesOf), query: ofCluster,
 		id: "statuses", summary: "The current health and sync status of every node of the inventory. A stale result is Unknown.", result: "The statuses.",
 	}, {
+		method: "GET", path: Prefix + "/cluster-health", role: roleRead, handler: readsCluster(clusterHealthsOf),
+		query: []parameter{queryParameter("cluster", "string", "Only this cluster.")},
+		id:    "clusterHealth", summary: "The verdict on every cluster that has members, with its findings, the size of etcd and the expiry of its certificates. A stale verdict is Unknown.",
+		result: "The verdicts by cluster. There are none on standby, with probes disabled, or before the first probe.",
+	}, {
 		method: "GET", path: Prefix + "/nodes/{cluster}/{node}", role: roleRead, handler: returns((*Server).detail),
 		id: "detail", summary: "Everything known about one node, from the inventory, its BMC, its firmware and Talos.", result: "The node.",
 	}, {

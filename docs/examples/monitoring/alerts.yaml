@@ -87,7 +87,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} are degraded'
-      description: 'They run, but their Node is not Ready, or their etcd member or kube-apiserver is unhealthy. `provision status --cluster {{ $labels.cluster }}` names the nodes and the failing check.'
+      description: 'They run, but their Node or a static pod is not Ready, a Talos controller keeps failing, Talos reports a diagnostic, or their etcd member is unhealthy or has raised an alarm. `provision status --cluster {{ $labels.cluster }}` names the nodes and the failing check.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedegraded
   - alert: ProvisionNodeHealthUnknown
     expr: sum by (cluster) (provision_node_health{status="Unknown"}) > 0
@@ -134,6 +134,37 @@ groups:
       summary: 'Machines that are not in the inventory boot from {{ $labels.instance }}'
       description: 'Machines that are not in the inventory request a boot script, and are sent to their own disks. `provision status --unknown` lists them, each with a file that would add it to the inventory.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionunknownmachines
+- name: provision-clusters
+  rules:
+  - alert: ProvisionClusterUnhealthy
+    expr: |-
+      max by (cluster) (provision_cluster_health{status="Unhealthy"}) == 1
+      unless sum by (cluster) (provision_node_health{status=~"Down|Degraded|Held"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.cluster }} is unhealthy'
+      description: 'No node is down or degraded, so the fault concerns the whole cluster, such as an etcd member that belongs to no node, or an expired CA. `provision status --cluster {{ $labels.cluster }}` names it and its remedy.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclusterunhealthy
+  - alert: ProvisionEtcdNearlyFull
+    expr: max by (cluster) (provision_etcd_db_size_bytes / provision_etcd_db_quota_bytes) > 0.8
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'etcd of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its quota'
+      description: 'At its quota, etcd takes no more writes. `provision cluster defrag {{ $labels.cluster }}` frees the unused space. If `provision_etcd_db_in_use_bytes` is close to the quota too, raise `cluster.etcd.extraArgs.quota-backend-bytes`.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionetcdnearlyfull
+  - alert: ProvisionCertificateExpires
+    expr: min by (cluster, certificate) (provision_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The certificate {{ $labels.certificate }} of {{ $labels.cluster }} ends within 30 days, or has ended'
+      description: 'Without a valid talosconfig, the daemon cannot reach the nodes. Without a valid CA, the cluster stops working. `provision status --cluster {{ $labels.cluster }}` has the date and the remedy.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioncertificateexpires
 - name: provision-backups
   rules:
   - alert: ProvisionBackupFailing

@@ -78,7 +78,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '2 nodes of prod are degraded'
-        description: 'They run, but their Node is not Ready, or their etcd member or kube-apiserver is unhealthy. `provision status --cluster prod` names the nodes and the failing check.'
+        description: 'They run, but their Node or a static pod is not Ready, a Talos controller keeps failing, Talos reports a diagnostic, or their etcd member is unhealthy or has raised an alarm. `provision status --cluster prod` names the nodes and the failing check.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedegraded'
   - eval_time: 15m
     alertname: ProvisionNodeDegraded
@@ -706,3 +706,89 @@ tests:
         summary: 'prod has no recent etcd backup'
         description: 'There is no snapshot, or the latest one is more than twice `backup.interval` old. A restore would lose everything since then. `provision cluster backup take prod` takes one, or prints why it cannot.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionbackuptooold'
+- name: an unhealthy cluster, beside those whose nodes explain it
+  interval: 1m
+  input_series:
+  - series: 'provision_cluster_health{cluster="prod",status="Unhealthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 1x20'
+  - series: 'provision_node_health{cluster="prod",status="Down",instance="10.0.0.10:9090",job="provision"}'
+    values: '0x21'
+  - series: 'provision_node_health{cluster="prod",status="Healthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '3x21'
+  - series: 'provision_cluster_health{cluster="fine",status="Unhealthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '0x21'
+  - series: 'provision_cluster_health{cluster="down",status="Unhealthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  - series: 'provision_node_health{cluster="down",status="Down",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  - series: 'provision_cluster_health{cluster="degraded",status="Unhealthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  - series: 'provision_node_health{cluster="degraded",status="Degraded",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  - series: 'provision_cluster_health{cluster="held",status="Unhealthy",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  - series: 'provision_node_health{cluster="held",status="Held",instance="10.0.0.10:9090",job="provision"}'
+    values: '1x21'
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: ProvisionClusterUnhealthy
+    exp_alerts: []
+  - eval_time: 10m
+    alertname: ProvisionClusterUnhealthy
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'prod is unhealthy'
+        description: 'No node is down or degraded, so the fault concerns the whole cluster, such as an etcd member that belongs to no node, or an expired CA. `provision status --cluster prod` names it and its remedy.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionclusterunhealthy'
+- name: an etcd that fills up, one with room, and one without a quota
+  interval: 1m
+  input_series:
+  - series: 'provision_etcd_db_size_bytes{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '700x9 850x30'
+  - series: 'provision_etcd_db_quota_bytes{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '1000x40'
+  - series: 'provision_etcd_db_size_bytes{cluster="lab",instance="10.0.0.10:9090",job="provision"}'
+    values: '790x40'
+  - series: 'provision_etcd_db_quota_bytes{cluster="lab",instance="10.0.0.10:9090",job="provision"}'
+    values: '1000x40'
+  - series: 'provision_etcd_db_size_bytes{cluster="unlimited",instance="10.0.0.10:9090",job="provision"}'
+    values: '9000x40'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: ProvisionEtcdNearlyFull
+    exp_alerts: []
+  - eval_time: 30m
+    alertname: ProvisionEtcdNearlyFull
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'etcd of prod has 85% of its quota'
+        description: 'At its quota, etcd takes no more writes. `provision cluster defrag prod` frees the unused space. If `provision_etcd_db_in_use_bytes` is close to the quota too, raise `cluster.etcd.extraArgs.quota-backend-bytes`.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionetcdnearlyfull'
+- name: a certificate that enters its last 30 days, and one with a year left
+  interval: 1m
+  input_series:
+  - series: 'provision_certificate_expiry_timestamp_seconds{cluster="prod",certificate="talosconfig",instance="10.0.0.10:9090",job="provision"}'
+    values: '2592600x40'
+  - series: 'provision_certificate_expiry_timestamp_seconds{cluster="prod",certificate="etcd-ca",instance="10.0.0.10:9090",job="provision"}'
+    values: '31536000x40'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: ProvisionCertificateExpires
+    exp_alerts: []
+  - eval_time: 30m
+    alertname: ProvisionCertificateExpires
+    exp_alerts:
+    - exp_labels:
+        certificate: 'talosconfig'
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'The certificate talosconfig of prod ends within 30 days, or has ended'
+        description: 'Without a valid talosconfig, the daemon cannot reach the nodes. Without a valid CA, the cluster stops working. `provision status --cluster prod` has the date and the remedy.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisioncertificateexpires'

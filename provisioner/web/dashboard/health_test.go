@@ -123,3 +123,22 @@ func TestAHealthyNodeWithAFailedJobDoesNotLookDownInTheBar(t *testing.T) {
 		t.Errorf("the bar has the colours %q", got)
 	}
 }
+
+func TestTheFirstPageHasTheVerdictOnAClusterAndWhatNoNodeShows(t *testing.T) {
+	t.Parallel()
+	crowded := func(node string) web.HealthIssue {
+		return web.HealthIssue{Code: "etcd-size", Status: web.ClusterHealthy, Node: node, Text: "nearly full", Hint: "run `provision cluster defrag prod`"}
+	}
+	data := prod()
+	data.Verdicts = []web.ClusterHealth{{
+		Cluster: "prod", Status: web.ClusterUnhealthy, Etcd: []web.EtcdSize{{Node: "n1", Size: 1800 << 20, InUse: 1 << 30, Quota: 2 << 30}},
+		Findings: []web.HealthIssue{
+			crowded("n1"), crowded("n2"),
+			{Code: "node-not-ready", Status: web.ClusterUnhealthy, Node: "n3", Text: "its own row has this"},
+			{Code: "etcd-members", Status: web.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
+		},
+	}}
+	p := serve(t, data, nil)
+	p.needs([]string{"Not healthy a member too many", "Warning n1: nearly full"}, nil)
+	p.says("/", "Unhealthy · etcd 1.8 GiB of 2.0 GiB (1.0 GiB in use)", "remove it", "provision cluster defrag prod")
+}

@@ -20,7 +20,8 @@ func TestEveryRunOfTheHistoryOpens(t *testing.T) {
 		"Upgrade to v1.13.9 in k8s-prod":                          {Upgrade: true, Target: "v1.13.9"},
 		"Reboot in k8s-prod":                                      {Upgrade: true, Kind: "reboot"},
 		"Removal of node-03 in k8s-prod":                          {Kind: "removal", Target: "node-03"},
-		"Defrag members a, b in k8s-prod":                         {Kind: "defrag", Target: "members a, b"},
+		"Defragmentation in k8s-prod":                             {Upgrade: true, Kind: "defrag"},
+		"Compact members a, b in k8s-prod":                        {Kind: "compact", Target: "members a, b"},
 		strings.ToUpper(config[:1]) + config[1:] + " in k8s-prod": {Upgrade: true, Kind: "config"},
 	}
 	data.History, data.Events = nil, nil

@@ -124,6 +124,7 @@ func (l *needList) add(n need) {
 func needsOf(now *snapshot, c commands) []need {
 	l := &needList{at: map[[3]string]int{}}
 	l.addDaemon(now)
+	l.addVerdicts(now)
 	l.addRollouts(now, c)
 	l.addSuspensions(now, c)
 	l.addBackups(now, c)

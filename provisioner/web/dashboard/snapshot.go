@@ -27,6 +27,7 @@ type snapshot struct {
 	comparisons []web.Comparison
 	suspensions []web.Suspension
 	backups     []web.BackupStatus
+	verdicts    []web.ClusterHealth
 }
 
 // comparison returns the last comparison of a cluster, or the zero one.
@@ -134,6 +135,12 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		func() (err error) {
 			if watcher, able := c.(backupWatcher); able {
 				s.backups, err = watcher.BackupStatuses(ctx)
+			}
+			return err
+		},
+		func() (err error) {
+			if reader, able := c.(web.ClusterHealthReader); able {
+				s.verdicts, err = reader.ClusterHealths(ctx, "")
 			}
 			return err
 		},

@@ -33,6 +33,7 @@ type Data struct {
 	Suspensions []web.Suspension
 	Statuses    []web.NodeStatus
 	Backups     []web.BackupStatus
+	Verdicts    []web.ClusterHealth
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.

@@ -42,6 +42,7 @@ func DeadNode(now time.Time) Data {
 	h := &d.Statuses[victim].Health
 	h.Status, h.Reason, h.Message, h.Power, h.Since = lifecycle.Down, "PoweredOff", "powered off", "Off", now.Add(-3*time.Minute)
 	h.Hint = "power it on, or silence it with `provision hold NODE --reason TEXT`"
+	d.addVerdicts()
 	return d
 }
 

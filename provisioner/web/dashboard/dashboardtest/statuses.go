@@ -14,6 +14,29 @@ func (c *Control) Statuses(context.Context, string) ([]web.NodeStatus, error) {
 	return read(c, func(d *Data) []web.NodeStatus { return slices.Clone(d.Statuses) })
 }
 
+// ClusterHealths implements web.ClusterHealthReader.
+func (c *Control) ClusterHealths(context.Context, string) ([]web.ClusterHealth, error) {
+	return read(c, func(d *Data) []web.ClusterHealth { return slices.Clone(d.Verdicts) })
+}
+
+// addVerdicts judges each cluster that has members by the health of its nodes.
+func (d *Data) addVerdicts() {
+	d.Verdicts = nil
+	for _, s := range d.Statuses {
+		if !s.Health.Member {
+			continue
+		}
+		i := slices.IndexFunc(d.Verdicts, func(h web.ClusterHealth) bool { return h.Cluster == s.Cluster })
+		if i < 0 {
+			etcd := []web.EtcdSize{{Node: s.Node, Size: 310 << 20, InUse: 240 << 20, Quota: 2 << 30}}
+			i, d.Verdicts = len(d.Verdicts), append(d.Verdicts, web.ClusterHealth{Cluster: s.Cluster, Status: web.ClusterHealthy, Checked: s.Health.Checked, Etcd: etcd})
+		}
+		if s.Health.Status.Failing() {
+			d.Verdicts[i].Status = web.ClusterUnhealthy
+		}
+	}
+}
+
 // addStatuses finds the installed nodes healthy, and gives them their parts of the comparisons.
 func (d *Data) addStatuses(now time.Time) {
 	states, syncs, probed := map[string]lifecycle.State{}, map[string]web.NodeSync{}, now.Add(-12*time.Second)
@@ -46,4 +69,5 @@ func (d *Data) addStatuses(now time.Time) {
 		}
 		d.Statuses = append(d.Statuses, s)
 	}
+	d.addVerdicts()
 }

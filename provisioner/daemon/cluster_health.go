@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"context"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// ClusterHealths implements web.ClusterHealthReader.
+func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.ClusterHealth, error) {
+	settings, _ := d.current()
+	l, _ := d.leader()
+	all := []web.ClusterHealth{}
+	last, _ := lastSweep(l, settings)
+	if last == nil || len(last.clusters) == 0 {
+		return all, nil
+	}
+	busy, err := d.busyClusters(cluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range last.clusters {
+		switch {
+		case cluster != "" && h.Cluster != cluster:
+			continue
+		case last.stale(settings):
+			why := web.HealthIssue{Code: "stale", Status: web.ClusterUnknown, Text: staleText, Hint: staleHint}
+			h = web.ClusterHealth{Cluster: h.Cluster, Status: web.ClusterUnknown, Checked: h.Checked, Findings: []web.HealthIssue{why}}
+		case h.Status == web.ClusterHealthy && busy[h.Cluster]: // the job may be younger than the sweep
+			h.Status = web.ClusterProgressing
+		}
+		all = append(all, h)
+	}
+	return all, nil
+}
+
+// busyClusters returns the clusters in which a job is changing a node.
+func (d *Daemon) busyClusters(cluster string) (map[string]bool, error) {
+	records, err := d.opts.Store.Status(cluster)
+	if err != nil {
+		return nil, err
+	}
+	working, err := d.working(records)
+	busy := map[string]bool{}
+	for id := range working {
+		name, _, _ := strings.Cut(id, "/")
+		busy[name] = true
+	}
+	return busy, err
+}
