@@ -90,6 +90,7 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 // more. It leaves alone the upgrade of a person, and one that has begun.
 func (d *Daemon) compare(ctx context.Context, name string) error {
 	settings, g := d.current()
+	defer g.Pin()()
 	d.mu.Lock()
 	old := d.requested[name]
 	d.mu.Unlock()
@@ -130,14 +131,26 @@ func (d *Daemon) request(ctx context.Context, name string, old *requestedUpgrade
 	case found && suspended != nil:
 		return suspended
 	case found && (old == nil || old.Request != next):
-		return d.saveRequested(&requestedUpgrade{Request: next, By: "a change of the inventory", Automatic: true})
+		return d.saveRequested(&requestedUpgrade{Request: next, By: causeOf(next), Automatic: true})
 	case found:
 		return nil
 	case old != nil && err == nil:
-		d.announce(name, "", lifecycle.Pending, "the waiting "+kindOf(old.Request).Noun+" is no longer needed", nil)
-		return d.dropRequested(name)
+		return d.dropNeedless(old.Request)
 	}
 	return err
+}
+
+func (d *Daemon) dropNeedless(r web.UpgradeRequest) error {
+	d.announce(r.Cluster, "", lifecycle.Pending, "the waiting "+kindOf(r).Noun+" is no longer needed", nil)
+	return d.dropRequested(r.Cluster)
+}
+
+// causeOf returns what stands for the person who has started an automatic rollout.
+func causeOf(r web.UpgradeRequest) string {
+	if r.Defrag {
+		return "serve.autoDefrag"
+	}
+	return "a change of the inventory"
 }
 
 // nextDifference returns the first request whose plan has work to do. If all that differ are blocked, it

@@ -67,10 +67,19 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 			return d.dropRequested(request.Cluster)
 		}
 	}
-	if r.Automatic && (cluster.Admit(plan, request.Continue) != nil || !isUrgent(plan) && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan)) {
+	switch {
+	case !r.Automatic:
+	case cluster.Admit(plan, request.Continue) != nil, !isUrgent(plan) && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan):
 		return blockedPlan{plan}
+	case isNeedlessDefrag(request, plan):
+		return d.dropNeedless(request)
 	}
 	return d.runRequested(ctx, l, r, op, cancel)
+}
+
+// isNeedlessDefrag is true if etcd has got its room while the request waited. Unlike other plans, this one would still pause every member.
+func isNeedlessDefrag(r web.UpgradeRequest, plan upgrade.Plan) bool {
+	return r.Defrag && !r.Continue && len(plan.Differing()) == 0
 }
 
 // isUrgent is true for a half upgraded node, a step "after" and the end of a withdrawn upgrade. They do not wait for the window.
