@@ -82,7 +82,7 @@ nav:
   - Bootstrap steps: bootstrap.md
   - Upgrades: upgrades.md
   - Running as a service: operations.md
-  - Node health: health.md
+  - Health: health.md
   - etcd backups: backups.md
   - The dashboard: dashboard.md
   - GitOps: gitops.md
