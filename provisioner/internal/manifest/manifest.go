@@ -3,6 +3,7 @@
 package manifest
 
 import (
+	"encoding/json"
 	"bufio"
 	"bytes"
 	"crypto/sha256"
@@ -70,6 +71,9 @@ func parse(document []byte) (objects []*unstructured.Unstructured, _ error) {
 		return nil, nil
 	}
 	object := new(unstructured.Unstructured)
+	if bytes.HasPrefix(document, []byte("{")) && !json.Valid(document) {
+		return nil, errors.New(`begins with "{", so Talos reads it as JSON, which it is not`)
+	}
 	if object.UnmarshalJSON(data) != nil {
 		return nil, errors.New("is not a Kubernetes object with a kind")
 	}
