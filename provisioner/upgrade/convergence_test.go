@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -150,10 +151,13 @@ func TestI21ATrialEndsOnWhatTalosNewlyReportsAndNotOnNoise(t *testing.T) {
 		"a new failure":             {nil, func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, d) }, time.Hour, "its controller " + kubeletSpec + " keeps failing: unknown field"},
 		"noise, and then a failure": {transient(time.Minute), func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, d) }, time.Hour, kubeletSpec},
 		"another controller":        {retrying(kubeletSpec, time.Hour), func(d time.Duration) []talos.Failure { return retrying("network.RouteSpecController", d) }, time.Hour, "RouteSpecController"},
-		"two attempts":              {nil, func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, min(d, 20*time.Second)) }, 30 * time.Second, ""},
-		"one late attempt":          {nil, func(time.Duration) []talos.Failure { return []talos.Failure{{Source: kubeletSpec, Attempts: 1}} }, 90 * time.Second, ""},
-		"an outage of the API":      {nil, transient, 2 * time.Minute, ""},
-		"an old failure":            {retrying(kubeletSpec, time.Hour), func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, time.Hour+d) }, time.Hour, ""},
+		"a long backoff": {nil, func(d time.Duration) []talos.Failure {
+			return []talos.Failure{{Source: kubeletSpec, Attempts: 9, Last: time.Now().Add(-(d % time.Minute))}}
+		}, time.Hour, kubeletSpec},
+		"two attempts":         {nil, func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, min(d, 20*time.Second)) }, 30 * time.Second, ""},
+		"one late attempt":     {nil, func(time.Duration) []talos.Failure { return []talos.Failure{{Source: kubeletSpec, Attempts: 1}} }, 90 * time.Second, ""},
+		"an outage of the API": {nil, transient, 2 * time.Minute, ""},
+		"an old failure":       {retrying(kubeletSpec, time.Hour), func(d time.Duration) []talos.Failure { return retrying(kubeletSpec, time.Hour+d) }, time.Hour, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -275,6 +279,12 @@ func TestI21AStaticPodOfAWorkerIsJudgedByItsMirror(t *testing.T) {
 				x.wantKept(err)
 			} else {
 				x.wantUndone(result, err, "its static pod default/web is not ready")
+			}
+			waits := slices.DeleteFunc(w.events, func(e store.Event) bool {
+				return e.Node != "w-1" || !strings.HasPrefix(e.Message, "waiting: its static pod default/web is not ready")
+			})
+			if len(waits) != 1 || !waits[0].Time.Equal(x.tried["w-1"]) {
+				t.Errorf("the probation has said %+v", waits)
 			}
 		})
 	}

@@ -49,10 +49,25 @@ func (n *node) probation(ctx context.Context, host string) error {
 		case failure != nil, late:
 			return cmp.Or(failure, errWave)
 		}
-		if err := clock.Sleep(ctx, limits.Poll); err != nil {
+		if err := n.bide(ctx, problem, deadline); err != nil {
 			return err
 		}
 	}
+}
+
+// quietPolls is the least distance between two events of a probation.
+const quietPolls = 6
+
+// bide says what a probation waits for, if that is news, and sleeps until the next look.
+func (n *node) bide(ctx context.Context, problem string, deadline time.Time) error {
+	t, poll := n.trial, n.r.o.Timeouts.Poll
+	if problem != "" && problem != t.told && time.Since(t.toldAt) >= quietPolls*poll {
+		t.told, t.toldAt = problem, time.Now()
+		if err := n.r.announce(ctx, []Record{n.record}, "waiting: "+problem+until(deadline)); err != nil {
+			return err
+		}
+	}
+	return clock.Sleep(ctx, poll)
 }
 
 // lastChecks ends the probation of a node that has stayed healthy. final is true if waiting would not help.
@@ -76,8 +91,14 @@ func (n *node) lastChecks(ctx context.Context, host string, d diagnosis, deadlin
 	return problem, final, nil
 }
 
-// settledFailures is how often a controller must fail on a node that is otherwise healthy.
-const settledFailures = 2
+// settledFailures is how often a controller must fail on a node that is otherwise healthy. Once is enough after manyAttempts,
+// when each further one takes a minute.
+const settledFailures, manyAttempts = 2, 8
+
+// provesFailing reports whether a controller has failed often enough since the node has settled.
+func (c failureCount) provesFailing(f talos.Failure) bool {
+	return !f.Transient && (c.count >= settledFailures || c.count > 0 && f.Attempts >= manyAttempts)
+}
 
 // failureCount is how often a controller has failed since the node has settled, and when it last did.
 type failureCount struct {
@@ -107,7 +128,7 @@ func (t *trial) failingController(d diagnosis) (problem string, final bool) {
 		case inherited && !f.Outdated:
 		case f.Outdated:
 			problem = cmp.Or(problem, "its controller "+f.Source+" has not retried with the new config")
-		case t.failures[f.Source].count >= settledFailures && !f.Transient:
+		case t.failures[f.Source].provesFailing(f):
 			return f.String(), true
 		default:
 			problem = f.String()

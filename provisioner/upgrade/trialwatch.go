@@ -39,6 +39,9 @@ type trial struct {
 	excused map[string]int
 	// serving has the containers of the API server at the last look, if it was ready.
 	serving string
+	// told is the last problem that an event has named.
+	told   string
+	toldAt time.Time
 }
 
 const (
@@ -186,7 +189,7 @@ func (t *trial) pendingPod(now talos.Effects) string {
 		case t.isOld(name, pod):
 			return "its kubelet has not replaced the static pod " + name
 		case pod.Definition != t.before.Pods[name].Definition && !pod.Ready:
-			return "its static pod " + name + " is not ready"
+			return "its static pod " + name + " is not ready (`kubectl describe pod` has the reason)"
 		}
 	}
 	return ""
@@ -273,7 +276,7 @@ func (n *node) memberProblem(ctx context.Context, host string, now talos.Effects
 	if n.record.Role != ControlPlane {
 		return ""
 	}
-	etcd := SurveyEtcd(ctx, []EtcdNode{{n.record.Node, host, n.r.o.Talos}}, 1, n.r.o.Timeouts.Call)
+	etcd := SurveyEtcd(ctx, []EtcdNode{{Name: n.record.Node, Host: host, API: n.r.o.Talos}}, 1, n.r.o.Timeouts.Call)
 	status := etcd.Status[n.record.Node]
 	i := slices.IndexFunc(etcd.Members, func(m talos.Member) bool { return m.ID == status.MemberID })
 	switch err := cmp.Or(status.Err, etcd.Err); {
