@@ -76,7 +76,7 @@ func raiseQuota(w *world, o upgrade.Options) (*upgrade.Runner, error) {
 	return configRunner(w, o)
 }
 
-func TestI24NoSpaceBlocksOtherChangesAndNamesItsCure(t *testing.T) {
+func TestNoSpaceBlocksOtherChangesAndNamesItsCure(t *testing.T) {
 	t.Parallel()
 	for inUse, cure := range map[int64]string{fragmented: "run `provision cluster defrag prod`", full: "raise cluster.etcd.extraArgs.quota-backend-bytes"} {
 		for _, k := range rolloutKinds {
