@@ -108,6 +108,7 @@ var apiOutage = regexp.MustCompile(`(Get|Post|Put|Patch) "https://|nodes "[^"]+"
 // describeFailure leaves out what Kubernetes or a parser has said about a manifest, because it may repeat the object (I9).
 func describeFailure(ctx context.Context, c *session, host string, run controllerRun, redact *redactor) string {
 	message := errorList.ReplaceAllString(run.message, "")
+	message = routeDump.ReplaceAllString(message, " (to $1 via $2)")
 	if run.name == ManifestController {
 		if _, err := readManifests(ctx, c, host); errors.As(err, new(*MissingManifestsError)) {
 			return strings.TrimPrefix(err.Error(), host+" ")
@@ -121,6 +122,9 @@ func describeFailure(ctx context.Context, c *session, host string, run controlle
 
 // errorList matches the heading that go-multierror and go-retry give a list of errors.
 var errorList = regexp.MustCompile(`\d+ errors?(\(s\))? occurred:\s*(\* )?`)
+
+// routeDump matches the netlink message that Talos appends to the error of a route with a gateway.
+var routeDump = regexp.MustCompile(`, message \{Family:.* Dst:(\S+) .*Gateway:([0-9a-f]\S+) .*`)
 
 // condense returns one short line.
 func condense(text string) string {

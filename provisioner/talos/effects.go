@@ -49,7 +49,7 @@ type PodEffect struct {
 	// Ready is also true for a pod that has run to completion.
 	Ready    bool
 	Restarts int
-	// Exit says how a container has failed that does not run now.
+	// Exit says how a container has failed by itself that does not run now.
 	Exit string
 }
 
@@ -112,7 +112,7 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 func podOf(s *k8s.StaticPodStatus) PodEffect {
 	type state struct {
 		Running    *struct{}
-		Terminated *struct{ ExitCode int }
+		Terminated *containerEnd
 	}
 	var status struct {
 		Phase             string
@@ -128,11 +128,24 @@ func podOf(s *k8s.StaticPodStatus) PodEffect {
 	pod := PodEffect{Ready: podReady(s) || status.Phase == "Succeeded"}
 	for _, c := range status.ContainerStatuses {
 		pod.Containers, pod.Restarts = pod.Containers+c.ContainerID, max(pod.Restarts, c.RestartCount)
-		if end := cmp.Or(c.State.Terminated, c.LastState.Terminated); c.State.Running == nil && end != nil && end.ExitCode != 0 {
+		if end := cmp.Or(c.State.Terminated, c.LastState.Terminated); c.State.Running == nil && end != nil && end.crashed() {
 			pod.Exit = fmt.Sprintf("exit code %d", end.ExitCode)
 		}
 	}
 	return pod
+}
+
+// containerEnd is how a container has terminated.
+type containerEnd struct {
+	ExitCode int
+	Reason   string
+}
+
+// crashed is false for the codes of a container that the kubelet has stopped. On a busy node, a sound pod may fail its startup
+// probe several times. A Go program that is PID 1, such as the controller manager, answers SIGTERM with 2.
+func (e containerEnd) crashed() bool {
+	const goSignal, sigkill, sigterm = 2, 137, 143
+	return e.Reason == "OOMKilled" || !slices.Contains([]int{0, goSignal, sigkill, sigterm}, e.ExitCode)
 }
 
 func (e *Effects) readNode(ctx context.Context, c *session) error {
