@@ -24,7 +24,9 @@ func TestBadConfigsOfControlPlanesAreRefusedRolledBackOrRepaired(t *testing.T) {
 func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1},
+		etcdWithoutSpace, failingControllerBesideANewManifest, mirrorWithoutImages, kubeletCertificateWithoutApprover,
+		hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial)
 }
 
 // untouched returns a function that fails the test if a node has stored another config since, or has booted.

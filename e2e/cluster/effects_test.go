@@ -38,8 +38,8 @@ func runSteps(t *testing.T, spec taloslab.Spec, steps ...step) {
 func TestI21KeysTakeEffectOnRealTalosWhenTheTableSays(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1}, effectNow, effectAfterReboot, effectWithManifests, effectPending,
-		effectAtRegistration, effectBreaking)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true},
+		effectNow, effectAtRegistration, effectAfterReboot, effectWithManifests, effectPending, effectBreaking)
 }
 
 // shell returns the standard output of a line that must succeed.
