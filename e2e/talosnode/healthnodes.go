@@ -45,7 +45,7 @@ func (s *system) nodesToCheck(info *clusterapi.ClusterInfo) (nodes []nodeInfo, e
 
 // ips returns the peer's addresses as text, the main one first.
 func (p *peer) ips() []string {
-	all := []string{p.address}
+	all := append(make([]string, 0, 1+len(p.addresses)), p.address)
 	for _, address := range p.addresses {
 		all = append(all, address.String())
 	}

@@ -89,8 +89,9 @@ func (t tree) forwardsDNS() bool {
 func podResolver(s side) string {
 	servers := []string{"host"}
 	if !s.forwardsDNS() {
-		servers = nil
-		for _, server := range items(s.first("ResolverConfig.nameservers", "machine.network.nameservers")) {
+		listed := items(s.first("ResolverConfig.nameservers", "machine.network.nameservers"))
+		servers = make([]string, 0, len(listed))
+		for _, server := range listed {
 			servers = append(servers, cmp.Or(scalar(server, "address"), scalar(server)))
 		}
 	}

@@ -1,8 +1,9 @@
 package talos
 
 import (
-	"github.com/talos-provision/provision/inventory/identity"
 	"time"
+
+	"github.com/talos-provision/provision/inventory/identity"
 )
 
 // Running is what a configured node reports to its administrator. Values that a version does not

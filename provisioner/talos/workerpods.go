@@ -20,7 +20,6 @@ type podDefinition struct {
 
 // listContainers returns the containers of the node's pods.
 func listContainers(ctx context.Context, c *session) ([]*machine.ContainerInfo, error) {
-	//nolint:staticcheck // Talos 1.13 and older have no other call
 	answer, err := c.Containers(ctx, constants.K8sContainerdNamespace, common.ContainerDriver_CRI)
 	if err != nil || len(answer.GetMessages()) == 0 {
 		return nil, err

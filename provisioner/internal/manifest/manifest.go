@@ -3,10 +3,10 @@
 package manifest
 
 import (
-	"encoding/json"
 	"bufio"
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"

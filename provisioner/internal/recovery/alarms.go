@@ -46,7 +46,7 @@ func (r *Restore) retry(ctx context.Context, attempt func(context.Context) error
 	late := r.cluster.Await(ctx, r.VerifyTimeout, func(ctx context.Context) (string, error) {
 		err := attempt(ctx)
 		if alarm = onlyReturned(err); alarm != nil {
-			return "", nil
+			err = nil // it ends the wait
 		}
 		return "", err
 	})
