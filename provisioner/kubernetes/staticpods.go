@@ -38,17 +38,34 @@ func (c *Cluster) StaticPods(ctx context.Context, node string) (map[string]Stati
 	return found, nil
 }
 
-// MirrorPods says whether each mirror pod of a node is ready or has succeeded, by the "namespace/name" of its static pod.
-func (u Upgrader) MirrorPods(ctx context.Context, node string) (map[string]bool, error) {
+// MirrorPods says why each mirror pod of a node is not ready, by the "namespace/name" of its static pod. The reason is empty
+// for one that is ready or has succeeded.
+func (u Upgrader) MirrorPods(ctx context.Context, node string) (map[string]string, error) {
 	list, err := pods.list(ctx, u.Cluster, "spec.nodeName="+node)
 	if err != nil {
 		return nil, u.Cluster.failure(ctx, "list the static pods of the node "+node, err)
 	}
-	found := map[string]bool{}
+	found := map[string]string{}
 	for i := range list {
 		if pod := &list[i]; isStatic(pod) {
-			found[pod.Namespace+"/"+strings.TrimSuffix(pod.Name, "-"+node)] = ready(pod) || pod.Status.Phase == corev1.PodSucceeded
+			found[pod.Namespace+"/"+strings.TrimSuffix(pod.Name, "-"+node)] = unreadyReason(pod)
 		}
 	}
 	return found, nil
+}
+
+// unreadyReason is one of the kubelet's words, such as ImagePullBackOff. Its message may quote the config (I9).
+func unreadyReason(pod *corev1.Pod) string {
+	if ready(pod) || pod.Status.Phase == corev1.PodSucceeded {
+		return ""
+	}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		switch s := c.State; {
+		case s.Waiting != nil && s.Waiting.Reason != "":
+			return s.Waiting.Reason
+		case s.Terminated != nil && s.Terminated.ExitCode != 0 && s.Terminated.Reason != "":
+			return s.Terminated.Reason
+		}
+	}
+	return "ContainersNotReady"
 }

@@ -51,6 +51,8 @@ type PodEffect struct {
 	Restarts int
 	// Exit says how a container has failed by itself that does not run now.
 	Exit string
+	// Reason says why its mirror pod is not ready. Talos does not know it.
+	Reason string
 }
 
 // Effects reads what the node has made of its active config. It needs the role os:admin.

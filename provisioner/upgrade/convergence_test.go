@@ -103,8 +103,9 @@ func (k observedKube) ProbeKubelet(ctx context.Context, node string) error {
 	return k.x.ask(ctx, "kubelet", k.box(node).Host)
 }
 
-func (k observedKube) MirrorPods(ctx context.Context, node string) (map[string]bool, error) {
-	return map[string]bool{"default/web": k.x.ask(ctx, "mirror", k.box(node).Host) == nil}, nil
+func (k observedKube) MirrorPods(ctx context.Context, node string) (map[string]string, error) {
+	waits := k.x.ask(ctx, "mirror", k.box(node).Host) != nil
+	return map[string]string{"default/web": map[bool]string{true: "ImagePullBackOff"}[waits]}, nil
 }
 
 // retrying is a controller that has failed every 20 seconds for a while.
@@ -278,7 +279,7 @@ func TestI21AStaticPodOfAWorkerIsJudgedByItsMirror(t *testing.T) {
 			if result, err := x.run(o); ready {
 				x.wantKept(err)
 			} else {
-				x.wantUndone(result, err, "its static pod default/web is not ready")
+				x.wantUndone(result, err, "its static pod default/web is not ready (ImagePullBackOff)")
 			}
 			waits := slices.DeleteFunc(w.events, func(e store.Event) bool {
 				return e.Node != "w-1" || !strings.HasPrefix(e.Message, "waiting: its static pod default/web is not ready")

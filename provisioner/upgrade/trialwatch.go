@@ -189,7 +189,7 @@ func (t *trial) pendingPod(now talos.Effects) string {
 		case t.isOld(name, pod):
 			return "its kubelet has not replaced the static pod " + name
 		case pod.Definition != t.before.Pods[name].Definition && !pod.Ready:
-			return "its static pod " + name + " is not ready (`kubectl describe pod` has the reason)"
+			return "its static pod " + name + " is not ready (" + cmp.Or(pod.Reason, "`kubectl describe pod` has the reason") + ")"
 		}
 	}
 	return ""
@@ -223,9 +223,9 @@ func (t *trial) unmountedVolume(now talos.Effects) string {
 	return ""
 }
 
-// mirrorReader is a Kubernetes that says whether each mirror pod of a node is ready, by the "namespace/name" of its static pod.
+// mirrorReader is a Kubernetes that says why each mirror pod of a node is not ready, by the "namespace/name" of its static pod.
 type mirrorReader interface {
-	MirrorPods(ctx context.Context, node string) (map[string]bool, error)
+	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 }
 
 // addMirrorPods adds their readiness to the static pods of a worker. A pod has no mirror if admission refuses it, and runs
@@ -239,8 +239,8 @@ func (n *node) addMirrorPods(ctx context.Context, seen talos.Running, now talos.
 	defer cancel()
 	mirrors, _ := reader.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
 	for name, pod := range now.Pods {
-		if ready, mirrored := mirrors[name]; mirrored {
-			pod.Ready = pod.Ready && ready
+		if reason := mirrors[name]; reason != "" {
+			pod.Ready, pod.Reason = false, reason
 			now.Pods[name] = pod
 		}
 	}
