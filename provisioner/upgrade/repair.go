@@ -121,7 +121,9 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 		return nil
 	}
 	if m.relieves {
-		return []Finding{Find(CodeRepair, m.Name, "etcd takes no writes, so the node is not drained, and only the quorum is checked; NOSPACE is disarmed when every member has room")}
+		f := Find(CodeRepair, m.Name, "etcd takes no writes, so the node is not drained, and only the quorum is checked; NOSPACE is disarmed when every member has room")
+		f.Hint = "" // to exclude a member would keep the alarm
+		return []Finding{f}
 	}
 	text := "this is a repair: it gets its config first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
 	if p.NoDrain && m.Last.Cordoned {
