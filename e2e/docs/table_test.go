@@ -125,7 +125,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision cluster kubeconfig k8s-prod --merge`), way: executed, as: `KUBECONFIG= ${0}`, after: `grep -q k8s-prod ~/.kube/config`},
 	{match: re(`provision cluster kubeconfig k8s-prod`), way: executed},
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},
-	{match: re(`provision cluster defrag k8s-prod`), way: elsewhere, by: "TestDefragFreesEachMemberAndEndsNoSpace"},
+	{page: "docs/health.md", match: re(`provision cluster (health|defrag) k8s-prod`), way: elsewhere, by: "TestDefragFreesEachMemberAndEndsNoSpace"},
 	{match: re(`provision cluster health k8s-prod`), way: executed, says: `is healthy`},
 
 	{match: re(`provision cluster bootstrap k8s-prod( --dry-run| --step cni)?`), way: elsewhere, by: "TestBootstrapStepsTakeAClusterWithoutACNIToReady"},
