@@ -78,10 +78,10 @@ func TestI21ChangedManifestsAreAppliedOrStayPending(t *testing.T) {
 	apply("--manifests", "prune").says(t, exitDone, "ConfigMap old will be deleted")
 	s.wantValue("old", "")
 
-	// Talos keeps the previous objects of a manifest that it cannot parse.
+	// Talos would keep the previous objects of a manifest that it cannot parse.
 	put(t, s.Fleet, "p.yaml", inlineValues("[", "cni"))
-	apply("--verify-timeout", "10s").says(t, exitFailed, "manifests not applied", "parse these manifests of its machine config: cni")
-	s.wantPending("node-01 " + key)
+	apply().says(t, exitRefused, "an inline manifest that Talos cannot parse: p.yaml:1")
+	s.wantValue("cni", "second")
 	put(t, s.Fleet, "p.yaml", inlineValues("third", "cni"))
 	apply().says(t, exitDone)
 	s.wantValue("cni", "third")

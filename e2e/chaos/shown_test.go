@@ -46,6 +46,21 @@ func (s *site) plan(o order) []planned {
 	return plan.Nodes
 }
 
+// confirmed corrects a dry run that held a node. The order plans again, and what held the node may have passed by then.
+// Only the losses that the order has printed itself count.
+func confirmed(dry []planned, output string) []planned {
+	_, losses, _ := strings.Cut(output, "This will be LOST:\n")
+	losses, _, _ = strings.Cut(losses, "\n\n")
+	for i, n := range dry {
+		for line := range strings.SplitSeq(losses, "\n") {
+			if loss, its := strings.CutPrefix(line, "  "+n.Node+": "); its && n.Action == "hold" {
+				dry[i].Action, dry[i].Destroys = "install", append(dry[i].Destroys, loss)
+			}
+		}
+	}
+	return dry
+}
+
 // names reports whether a reader of the plan learns that a partition is lost. Data on a disk must be listed, unless the
 // plan says that it could not read the system disk.
 func (n planned) names(p talosnode.Partition, systemDisk string) bool {

@@ -70,7 +70,7 @@ func live(t *testing.T, p program, s story, count func(verb, int)) {
 		one = at.prepare(one)
 		before := j.begin(one)
 		c, shown := at.obey(one)
-		j.approve(before, shown)
+		j.approve(before, confirmed(shown, c.output()))
 		at.settle()
 		t.Logf("%s: status %d of %s", one, c.status(), c)
 		count(one.verb, c.status())
