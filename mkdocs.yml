@@ -70,6 +70,7 @@ nav:
   - Comparison: comparison.md
 - Set up:
   - Install provision: install.md
+  - Upgrading provision: upgrading.md
   - Inventory: inventory.md
   - Discover machines: discover.md
   - Network setup: network.md

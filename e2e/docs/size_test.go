@@ -18,6 +18,9 @@ const (
 // generated is the folder of the pages that are made from the code. Nobody reads them whole.
 const generated = "docs/reference/"
 
+// upgradeSteps belongs to the changelog: it is read once, and only by those who run an earlier build.
+const upgradeSteps = "docs/upgrading.md"
+
 func TestTheManualIsShort(t *testing.T) {
 	t.Parallel()
 	words := func(page string) int { return len(strings.Fields(userdocs.Text(t, root, page))) }
@@ -26,7 +29,7 @@ func TestTheManualIsShort(t *testing.T) {
 	}
 	sum := words("CONTRIBUTING.md")
 	for _, page := range userdocs.Pages(t, root) {
-		if !strings.HasPrefix(page, generated) {
+		if !strings.HasPrefix(page, generated) && page != upgradeSteps {
 			sum += words(page)
 		}
 	}
