@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -19,7 +20,8 @@ func assetsCommand(a *app) *cobra.Command {
 		Use:   "assets",
 		Short: "Manage Image Factory boot files: fetch, list, verify, import, remove",
 		Long: `provision fetches boot files from the Image Factory once, verifies them, and keeps them
-in a cache. Nodes get them from there (docs/assets.md).`,
+in a cache. Nodes get them from there.
+See ` + wording.ManualURL("assets.md"),
 		Example: `  provision assets list --cluster k8s-prod`,
 	}, assetsPull(a), assetsList(a), assetsVerify(a), assetsImport(a), assetsPrune(a), assetsIPXE(a))
 }
@@ -94,7 +96,8 @@ func assetsList(a *app) *cobra.Command {
 		Long: `Without --cluster, list shows every file in the cache. With --cluster, it shows the
 files for the nodes marked install: true, and whether they are in the cache. --urls
 prints only the URLs of these files. Use them to fetch the files on a host that
-can reach the Image Factory, and copy them to one that cannot (docs/assets.md).
+can reach the Image Factory, and copy them to one that cannot.
+See ` + wording.ManualURL("assets.md") + `
 
 Exit status: 0 done; 1 the cache cannot be read; 2 usage, configuration or inventory
 error.`,

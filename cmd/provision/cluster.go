@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -14,7 +15,8 @@ func clusterCommand(a *app) *cobra.Command {
 		Use:   "cluster",
 		Short: "Generate a cluster's configs, get its kubeconfig, check its health",
 		Long: `Nodes are installed with machine configs. init generates them, or you can bring
-your own (docs/clusters.md). adopt imports them from a running cluster.`,
+your own. adopt imports them from a running cluster.
+See ` + wording.ManualURL("clusters.md"),
 		Example: `  provision cluster init k8s-prod`,
 	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
 	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -41,7 +42,8 @@ running config. CLUSTER defaults to the name in the machine configs.
 Files with secrets are encrypted where a .sops.yaml has a rule for them. Otherwise git
 ignores them. With --secrets and --patches, your own files stay in use, and only the
 remainder is written. The nodes get install: false. With --bmc, each node also gets the
-BMC of its machine. See docs/migration.md.
+BMC of its machine.
+See ` + wording.ManualURL("migration.md") + `
 
 Exit status: 0 done; 1 no control plane can be read, or a file cannot be written;
 2 usage, configuration or inventory error; 3 a member cannot be read or described, or

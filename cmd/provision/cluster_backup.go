@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -20,7 +21,8 @@ func clusterBackupCommand(a *app) *cobra.Command {
 		Use:   "backup",
 		Short: "Take, list and verify etcd snapshots",
 		Long: `Snapshots are encrypted with age, and stored in the directory or S3 bucket set under
-backup in provision.yaml. The daemon also takes them on a schedule (docs/backups.md).`,
+backup in provision.yaml. The daemon also takes them on a schedule.
+See ` + wording.ManualURL("backups.md"),
 		Example: `  provision cluster backup take k8s-prod`,
 	}, backupTakeCommand(a), backupListCommand(a), backupVerifyCommand(a))
 }

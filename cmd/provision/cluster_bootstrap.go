@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -22,7 +23,8 @@ func clusterBootstrapCommand(a *app) *cobra.Command {
 		Short: "Show the bootstrap steps of a running cluster, and run them",
 		Long: `bootstrap shows the status of the steps in the cluster's _defaults.yaml and, after
 confirmation, runs those that are not done. It touches neither machines nor etcd. A new
-cluster does not need it, because install runs the steps (docs/bootstrap.md).
+cluster does not need it, because install runs the steps.
+See ` + wording.ManualURL("bootstrap.md") + `
 
 Exit status: 0 done; 1 a step failed, or cannot run; 2 usage, configuration or inventory
 error; 3 not confirmed; 130 interrupted.`,

@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 const (
@@ -38,6 +39,6 @@ func (f clusterInitFlags) refuseSwitches() error {
 	if f.switches == (layout.Switches{}) {
 		return nil
 	}
-	return usageError("--cni and --kube-proxy write patches for generated configs, but this cluster uses full ones: " +
-		"add --control-planes for a new cluster, or add the patch of docs/reference/patches.md to configPatches")
+	return usageError("--cni and --kube-proxy write patches for generated configs, but this cluster uses full ones: "+
+		"add --control-planes for a new cluster, or add the patch of %s to configPatches", wording.ManualURL("reference/patches.md"))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -22,8 +23,9 @@ func configCommand(a *app) *cobra.Command {
 		Use:   "config",
 		Short: "Compare the machine configs of running nodes with the inventory, and change them",
 		Long: `A node's machine config is generated from the inventory, the cluster's secrets and your
-patches (docs/configs.md). diff shows the drift of running nodes, apply fixes it,
-and render writes the config for talosctl.`,
+patches. diff shows the drift of running nodes, apply fixes it,
+and render writes the config for talosctl.
+See ` + wording.ManualURL("configs.md"),
 		Example: `  provision config diff --cluster k8s-prod`,
 	}, configDiffCommand(a), configApplyCommand(a), configRenderCommand(a))
 }

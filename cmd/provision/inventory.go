@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -17,8 +18,9 @@ func inventoryCommand(a *app) *cobra.Command {
 		Use:   "inventory",
 		Short: "Show, validate and generate the inventory",
 		Long: `The inventory is a directory of YAML files. Each node has a file, and _defaults.yaml files
-hold shared values (docs/inventory.md). These commands do not contact any
-machine, except for discover, which queries BMCs.`,
+hold shared values. These commands do not contact any
+machine, except for discover, which queries BMCs.
+See ` + wording.ManualURL("inventory.md"),
 		Example: `  provision inventory validate
   provision inventory list --cluster k8s-prod`,
 	},

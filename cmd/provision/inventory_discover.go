@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -39,7 +40,8 @@ func discoverCommand(a *app) *cobra.Command {
 logs out. It changes nothing on any machine. A machine that the inventory does not
 have gets a new node file. If a node has this bmc.address, or is recognised and has
 none, the missing values are added to its file. Without --write, discover only shows
-what it would write. See docs/discover.md.
+what it would write.
+See ` + wording.ManualURL("discover.md") + `
 
 With --complete, a new node also gets a role, the next free address of the cluster's
 range, and the network, NIC and install disk that its siblings have. It needs no state.

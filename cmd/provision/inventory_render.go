@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/render"
 )
@@ -26,7 +27,8 @@ func renderCommand(a *app) *cobra.Command {
 complete, and is generated from network and dhcp in provision.yaml. The iPXE script
 recognises each node by its board serial or serial, and boots it with its own kernel
 command line. Machines that are unknown, ambiguous or not marked install: true boot
-their local disk. See docs/migration.md.
+their local disk.
+See ` + wording.ManualURL("migration.md") + `
 
 Exit status: 0 done; 1 written, but a static script cannot boot some of the nodes
 marked install: true, listed on standard error; 2 usage, configuration or inventory

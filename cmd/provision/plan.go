@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -23,7 +24,8 @@ its address. A run does the same before it touches a machine. plan shows what th
 would do to each node, and why: install, resume or skip it. For running
 nodes, it shows the rollouts that they need, with their reboots and blockers.
 It powers no machine on or off, and writes nothing. With -o markdown, it prints a comment
-for a merge request (docs/gitops.md).
+for a merge request.
+See ` + wording.ManualURL("gitops.md") + `
 
 Exit status: 0 no node is blocked; 1 a node is blocked; 2 usage, configuration or
 inventory error; 3 a node is held for safety, or an etcd restore is unfinished.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -24,7 +25,8 @@ func stateCommand(a *app) *cobra.Command {
 		Use:   "state",
 		Short: "Back up, restore and check the state",
 		Long: `The state contains what must survive a restart: the state of each node, holds, runs and
-events. It is a directory, or a prefix in etcd (docs/operations.md).`,
+events. It is a directory, or a prefix in etcd.
+See ` + wording.ManualURL("operations.md"),
 		Example: `  provision state check`,
 		Args:    cobra.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return usageError("specify a command: backup, restore or check") },

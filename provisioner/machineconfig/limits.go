@@ -11,6 +11,7 @@ import (
 	yaml4 "go.yaml.in/yaml/v4"
 
 	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -59,7 +60,7 @@ func overLimit(n inventory.Node, p part, err error) error {
 	if err == nil {
 		return nil
 	}
-	return problem(n, p.field, inventory.RuleConfigLimit, "make it smaller (docs/limits.md)", "%s %w", p.file, err)
+	return problem(n, p.field, inventory.RuleConfigLimit, "make it smaller; see "+wording.ManualURL("limits.md"), "%s %w", p.file, err)
 }
 
 // measure reads a text with the parser of Talos' libraries, so that both see the same. Invalid YAML is no error here.

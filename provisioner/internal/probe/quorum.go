@@ -3,12 +3,13 @@ package probe
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/internal/clusters"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 )
 
 // hintNoQuorum names the restore last, because it loses what was written after the snapshot.
-const hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see docs/howto/restore-etcd.md"
+var hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see " + wording.ManualURL("howto/restore-etcd.md")
 
 // RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
 func RestoreHint(cluster string) string {

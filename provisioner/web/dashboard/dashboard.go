@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -83,7 +84,7 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	o.Docs = cmp.Or(o.Docs, "https://github.com/talos-provision/provision/blob/main/docs/")
+	o.Docs = cmp.Or(o.Docs, wording.ManualURL(""))
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Switches say which of Talos' own components a cluster does without. Nil keeps what the cluster has.
@@ -31,7 +32,7 @@ func (in *Inputs) planRecipe(name string, wanted *bool, was string) error {
 			return nil
 		}
 	case in.layout.Runs():
-		return fmt.Errorf("%w: nodes are installed, so --%s cannot change the cluster: edit your patches as docs/reference/patches.md shows, and see `provision config diff`", ErrRefused, name)
+		return fmt.Errorf("%w: nodes are installed, so --%s cannot change the cluster: edit your patches as %s shows, and see `provision config diff`", ErrRefused, name, wording.ManualURL("reference/patches.md"))
 	case edited || in.model != nil && !in.has(commonPatches):
 		return fmt.Errorf("%w: --%s must change %s, but you have edited or moved it: change your patches, or name their directory with --out", ErrRefused, name, in.path(file.Path))
 	case !*wanted:
