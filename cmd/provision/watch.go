@@ -29,13 +29,14 @@ watching; the work continues. Without a terminal, it prints each new event on a 
 
 // watched says where the nodes and events on a board come from: a daemon, a run, or a shared state.
 type watched struct {
-	title  string
-	began  time.Time
-	nodes  func(ctx context.Context) ([]store.Node, error)
-	holds  func(ctx context.Context) ([]store.Hold, error)
-	events func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
-	lookup func(ctx context.Context, cluster, node string) ([]board.Fact, error)
-	jobs   func(ctx context.Context) ([]web.Job, error) // nil if the jobs are unknown
+	title    string
+	began    time.Time
+	nodes    func(ctx context.Context) ([]store.Node, error)
+	holds    func(ctx context.Context) ([]store.Hold, error)
+	events   func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
+	lookup   func(ctx context.Context, cluster, node string) ([]board.Fact, error)
+	jobs     func(ctx context.Context) ([]web.Job, error)         // nil if the jobs are unknown
+	upgrades func(ctx context.Context) ([]web.UpgradeInfo, error) // nil if jobs is
 	// former has the jobs that had ended before the watching began.
 	former map[string]bool
 	// over returns true when nothing more can happen. If it is nil, that is never the case.
@@ -62,6 +63,7 @@ func (a *app) watch(ctx context.Context) error {
 		}
 		labels := s.labelsOf(d)
 		w.nodes, w.holds, w.events, w.lookup = labels.nodes, d.Holds, labels.streamEvents, lookupBy(d)
+		w = w.withWaiting()
 		return s.watchAll(ctx, w.only(picked))
 	})
 }
@@ -97,7 +99,7 @@ func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, e
 	if err != nil {
 		return watched{}, err
 	}
-	w := watched{title: s.watchTitle("the daemon"), began: time.Now(), former: map[string]bool{}}
+	w := watched{title: s.watchTitle("the daemon"), began: time.Now(), former: map[string]bool{}, upgrades: remote.Upgrades}
 	if i := slices.IndexFunc(runs, func(r web.RunInfo) bool { return r.Attended }); i >= 0 {
 		w.title, w.over = "a command on "+runs[i].Cluster+", watching", func(ctx context.Context) bool { return !remote.Available(ctx) }
 	}

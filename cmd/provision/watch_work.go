@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -98,7 +100,42 @@ func (w watched) look(ctx context.Context) (work board.Source, holds []store.Hol
 		return work, holds, err
 	}
 	jobs, err := w.jobs(ctx)
-	return workOf(jobs, w.former), holds, err
+	work = workOf(jobs, w.former)
+	i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.Outcome == store.PastRunning })
+	if err != nil || i < 0 || !jobs[i].Upgrade {
+		return work, holds, err
+	}
+	upgrades, err := w.upgrades(ctx)
+	if at := slices.IndexFunc(upgrades, func(u web.UpgradeInfo) bool { return u.ID == jobs[i].ID }); at >= 0 {
+		work.Progress = upgrades[at].Progress.String()
+	}
+	return work, holds, err
+}
+
+// withWaiting shows the nodes that wait for an active rollout as Pending. Their records are those of an earlier job.
+func (w watched) withWaiting() watched {
+	if w.upgrades == nil {
+		return w
+	}
+	recorded := w.nodes
+	w.nodes = func(ctx context.Context) ([]store.Node, error) {
+		nodes, err := recorded(ctx)
+		if err != nil {
+			return nil, err
+		}
+		upgrades, err := w.upgrades(ctx)
+		for _, u := range slices.DeleteFunc(upgrades, func(u web.UpgradeInfo) bool { return !u.Active }) {
+			for _, waiting := range u.Progress.Waiting {
+				if i := slices.IndexFunc(nodes, func(n store.Node) bool { return n.Cluster == u.Cluster && n.Name == waiting.Node }); i >= 0 {
+					n := &nodes[i]
+					n.State, n.Since, n.Message = waiting.State, u.Started, "waiting for its "+rollout.Of(u.Software).Noun
+					n.Error, n.Hint, n.Cause = "", "", ""
+				}
+			}
+		}
+		return nodes, err
+	}
+	return w
 }
 
 // workOf returns the job to show: one that has not ended, otherwise the newest that has ended since the watching began.

@@ -45,6 +45,29 @@ func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T)
 	}
 }
 
+func TestTheBoardShowsTheProgressAndTheWaitingNodesOfARollout(t *testing.T) {
+	t.Parallel()
+	progress := web.RolloutProgress{Nodes: 2, Done: 1, MinutesLeft: 5, Waiting: []web.UpgradeNode{{Node: "n2", State: "Pending"}}}
+	w := watched{
+		nodes: func(context.Context) ([]store.Node, error) {
+			return []store.Node{{Cluster: "a", Name: "n1", State: "Upgraded"}, {Cluster: "a", Name: "n2", State: "Upgraded"}}, nil
+		},
+		holds: func(context.Context) ([]store.Hold, error) { return nil, nil },
+		jobs: func(context.Context) ([]web.Job, error) {
+			return []web.Job{{Past: store.Past{ID: "r2", Cluster: "a", Upgrade: true, Outcome: store.PastRunning}}}, nil
+		},
+		upgrades: func(context.Context) ([]web.UpgradeInfo, error) {
+			return []web.UpgradeInfo{{ID: "r1", Cluster: "b"}, {ID: "r2", Cluster: "a", Active: true, Progress: progress}}, nil
+		},
+	}.withWaiting()
+	if nodes, err := w.nodes(t.Context()); err != nil || nodes[0].State != "Upgraded" || nodes[1].State != "Pending" {
+		t.Errorf("the nodes are %+v: %v", nodes, err)
+	}
+	if work, _, err := w.look(t.Context()); err != nil || work.Progress != progress.String() {
+		t.Errorf("the work is %+v: %v", work, err)
+	}
+}
+
 // A daemon may accept the question and never answer. It is then treated like one that is gone.
 func TestALookAtTheWorkHasALimit(t *testing.T) {
 	t.Parallel()

@@ -33,9 +33,9 @@ var pictured = []struct {
 	{"login", "/login", false},
 }
 
-// scenes are a fleet in service on a good day and on two bad ones.
+// scenes are a fleet in service on a good day, during a rollout, and on two bad days.
 var scenes = map[string]func(time.Time) dashboardtest.Data{
-	"healthy": dashboardtest.Healthy, "dead": dashboardtest.DeadNode, "stopped": dashboardtest.FailedRollout,
+	"healthy": dashboardtest.Healthy, "dead": dashboardtest.DeadNode, "stopped": dashboardtest.FailedRollout, "rolling": dashboardtest.RunningRollout,
 }
 
 // widths are those of a phone, of a tablet, and of a small laptop.
@@ -59,6 +59,11 @@ func TestNoPageIsWiderThanItsWindow(t *testing.T) {
 		p := newTab(t)
 		for page, path := range map[string]string{"overview": "/", "cluster": "/clusters/k8s-prod", "node": "/nodes/k8s-prod/node-05"} {
 			p.survey(url, path, page+"-"+name, folder)
+		}
+		if rollouts := scene(moment).Upgrades; len(rollouts) > 0 {
+			p.survey(url, "/runs/"+rollouts[0].ID, "rollout-"+name, folder)
+			p.survey(url, "/runs", "runs-"+name, folder)
+			p.leavesRoomFor(".past .caller, .past .commit")
 		}
 	}
 	for _, size := range []dashboardtest.Size{{}, {Clusters: 2, Nodes: 12}, {Clusters: 6, Nodes: 1000}} {
@@ -104,6 +109,15 @@ func (p *tab) survey(url, path, name, folder string) {
 				p.t.Fatal(err)
 			}
 		}
+	}
+}
+
+// leavesRoomFor checks that some cells are wide enough for a few words on a laptop.
+func (p *tab) leavesRoomFor(cells string) {
+	p.t.Helper()
+	p.size(widths[len(widths)-1], 800)
+	if crushed := value[string](p, `[...document.querySelectorAll("`+cells+`")].filter(e => e.clientWidth < 120).map(e => e.textContent).join(", ")`); crushed != "" {
+		p.t.Errorf("these cells are crushed: %s", crushed)
 	}
 }
 

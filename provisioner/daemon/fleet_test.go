@@ -65,7 +65,7 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	}
 	upgrades, err := d.Upgrades(t.Context())
 	wantUpgrades := []web.UpgradeInfo{{
-		ID: "u1", Cluster: "demo", Target: "v1.13.9", Nodes: []web.UpgradeNode{{Node: "node-01", State: "Drained"}},
+		ID: "u1", Cluster: "demo", Target: "v1.13.9", Nodes: []web.UpgradeNode{{Node: "node-01", State: "Drained"}}, Progress: web.RolloutProgress{Nodes: 1},
 		Stopped: "the process that ran it has exited: continue it with `provision upgrade --cluster demo --continue`", // no controller holds its nodes
 	}}
 	if diff := cmp.Diff(wantUpgrades, upgrades); diff != "" || err != nil {

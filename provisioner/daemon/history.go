@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -105,10 +104,7 @@ func pastRun(r web.RunInfo) store.Past {
 func pastUpgrade(u web.UpgradeInfo) store.Past {
 	p := store.Past{
 		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, Target: u.Target, By: u.By, Started: u.Started, Finished: u.Finished,
-		Nodes: len(u.Nodes), Error: cmp.Or(u.Error, u.Stopped),
-	}
-	for _, n := range u.Nodes {
-		countGivenUp(&p, n.State)
+		Nodes: u.Progress.Nodes, Failed: u.Progress.Failed, Held: u.Progress.Held, Error: cmp.Or(u.Error, u.Stopped),
 	}
 	givenUp := p.Failed+p.Held > 0
 	return asStored(p, !u.Active && (givenUp || u.Stopped != "" || !u.Finished.IsZero()), u.Stopped != "" && !givenUp)
@@ -124,15 +120,4 @@ func asStored(p store.Past, ended, stopped bool) store.Past {
 		p, _ = withOutcome(p, nil)
 	}
 	return p
-}
-
-// countGivenUp counts a node if it ended in the state Failed or Held.
-func countGivenUp(p *store.Past, state string) {
-	switch lifecycle.State(state) {
-	case lifecycle.Failed:
-		p.Failed++
-	case lifecycle.Held:
-		p.Held++
-	default:
-	}
 }

@@ -93,9 +93,11 @@ func TestAnUpgradeIsInTheHistoryAsItEnded(t *testing.T) {
 		{fmt.Errorf("upgrade demo: %w", context.Canceled), nil, store.PastStopped},
 	} {
 		var p store.Past
-		for _, s := range c.states {
-			countGivenUp(&p, string(s))
+		stored := storedRollout{records: map[string]upgrade.Record{}}
+		for i, s := range c.states {
+			stored.records[fmt.Sprint("node-", i)] = upgrade.Record{State: s}
 		}
+		stored.summarize(&p)
 		if p, _ = withOutcome(p, c.err); p.Outcome != c.want || p.Failed != max(0, len(c.states)-1) {
 			t.Errorf("%v: %+v, want %s", c.err, p, c.want)
 		}

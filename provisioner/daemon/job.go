@@ -211,5 +211,8 @@ func withOutcome(p store.Past, err error) (past store.Past, outcome string) {
 	if err != nil && p.Outcome == store.PastFailed {
 		p.Error = err.Error()
 	}
+	if p.Failed > 0 && errors.Is(err, upgrade.ErrWithdrawn) { // it has ended for good, and its error is still that of the node
+		p.Outcome = store.PastFailed
+	}
 	return p, outcome
 }

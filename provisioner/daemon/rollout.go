@@ -25,6 +25,7 @@ type rolloutOp struct {
 	isPlanned bool
 	reboots   rebootCount    // zero unless it is automatic
 	result    upgrade.Result // valid when the job has ended
+	stored    storedRollout  // as it was when the job was planned, and then when it ended
 }
 
 // newRollout plans nothing yet. The files of its generation stay until ctx ends.
@@ -50,6 +51,9 @@ func (o *rolloutOp) Plan(ctx context.Context) (p planned, err error) {
 		if o.plan, err = o.upgrade.Plan(ctx); err != nil {
 			return p, err
 		}
+		if o.stored, err = o.d.readRollout(o.plan.Cluster, o.plan.Continues); err != nil {
+			return p, err
+		}
 		o.isPlanned = true
 	}
 	return o.describePlan(), nil
@@ -63,10 +67,10 @@ func (o *rolloutOp) describePlan() planned {
 	}
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
-			p.past.Nodes++
 			p.touches = append(p.touches, n.Node)
 		}
 	}
+	p.past.Nodes = o.stored.orPlanned(plan).progress(false).Nodes
 	return p
 }
 
@@ -75,6 +79,11 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	err := o.suspendForDowngrade()
 	if err == nil {
 		o.result, err = o.upgrade.Run(ctx, o.plan)
+	}
+	if stored, errRead := o.d.readRollout(o.plan.Cluster, o.upgrade.RunID()); errRead != nil {
+		o.d.opts.Log.Warn("the history may miscount the nodes of a rollout", "cluster", o.plan.Cluster, "error", errRead)
+	} else {
+		o.stored = stored
 	}
 	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected(ctx) {
 		o.d.suspendForFailure(o.describePlan(), o.result.Nodes)
@@ -87,9 +96,7 @@ func (o *rolloutOp) recordStop() error { return o.d.dropRequested(o.plan.Cluster
 
 // summarize implements resumable. A rollout that is continued becomes a job with the same ID.
 func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
-	for _, n := range o.result.Nodes {
-		countGivenUp(past, string(n.State))
-	}
+	o.stored.orPlanned(o.plan).summarize(past)
 	return true
 }
 

@@ -15,6 +15,29 @@ import (
 
 // Upgrades returns the newest rolling upgrade of each cluster. They include upgrades that wait.
 func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
+	all, err := d.listUpgrades()
+	if err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	jobs := newestJobsOf[*rolloutOp](d)
+	d.mu.Unlock()
+	for i := range all {
+		u := &all[i]
+		stored, err := d.readRollout(u.Cluster, u.ID)
+		if err != nil {
+			return nil, err
+		}
+		if j := jobs[u.Cluster]; j.job != nil && j.past.ID == u.ID && !j.refused {
+			stored = stored.orPlanned(j.adapter.plan)
+		}
+		u.Progress = stored.progress(u.Active)
+	}
+	return all, nil
+}
+
+// listUpgrades joins the rollouts of the state with the jobs and the requests of this process.
+func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
 	all, err := web.UpgradesOf(d.opts.Store)
 	if err != nil {
 		return nil, err
@@ -44,7 +67,7 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 	}
 	for cluster, j := range jobs {
 		if !listed[cluster] { // it is not in the store until it has touched a node
-			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Nodes: []web.UpgradeNode{}}
+			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Target: j.past.Target, Started: j.past.Started, Nodes: []web.UpgradeNode{}}
 			describeRollout(j, &info)
 			all = append(all, info)
 		}

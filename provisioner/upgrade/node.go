@@ -137,6 +137,12 @@ func (n *node) update(ctx context.Context, change func(*Record)) error {
 	before, record := n.record, n.record
 	record.Error, record.Hint, record.Verdict = "", "", ""
 	change(&record)
+	switch {
+	case record.State == Failed, record.State == Upgraded:
+		record.Failure = ""
+	case before.State == Failed:
+		record.Failure = before.Error
+	}
 	now := time.Now()
 	if record.State != before.State {
 		record.Since = now

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/schedule"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -22,6 +23,7 @@ type rollout struct {
 	ended   chan outcome
 	// finished are the tasks that this process has finished.
 	finished map[taskKey]bool
+	meter    schedule.Meter
 }
 
 // outcome is how the task of a node ended. An error ends the run.
@@ -181,7 +183,8 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 			return fmt.Errorf("cluster %s: %w: this run finished %s at %s, but the node needs the change again and runs %s; find out what is changing it", e.o.Cluster, ErrParked, old.Node, t.Record.Target, t.Record.From)
 		}
 	}
-	if err := e.saveRun(ctx, func(run *Run) { run.Approved = approved }); err != nil {
+	left := e.estimate(plan, *approved, tasks)
+	if err := e.saveRun(ctx, func(run *Run) { run.Approved, run.Remaining = approved, left }); err != nil {
 		return err
 	}
 	if err := e.tellSkips(ctx); err != nil {

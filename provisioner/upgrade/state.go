@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/schedule"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -105,6 +106,8 @@ type Record struct {
 	Verdict    Verdict `json:"verdict,omitempty"`
 	FailedIn   State   `json:"failedIn,omitempty"`
 	FailedStep string  `json:"failedStep,omitempty"`
+	// Failure is the error of an earlier attempt in this turn. It stays until the node is upgraded, or fails again.
+	Failure string `json:"failure,omitempty"`
 
 	// From is the version before the upgrade, and Target the next stop.
 	From   Version `json:"from"`
@@ -201,4 +204,6 @@ type Run struct {
 	Snapshot string `json:"snapshot,omitempty"`
 	// Approved is what the run may do (I18). The runs of released versions have none.
 	Approved *approval.Plan `json:"approved,omitempty"`
+	// Remaining is what was left of the approved plan when the latest nodes began.
+	Remaining *schedule.Remaining `json:"remaining,omitempty"`
 }

@@ -140,6 +140,8 @@ type UpgradeInfo struct {
 	Error    string        `json:"error,omitempty"`
 	Findings []string      `json:"findings,omitempty"`
 	Nodes    []UpgradeNode `json:"nodes"`
+	// Progress also counts the nodes that wait for their first turn, which Nodes omits.
+	Progress RolloutProgress `json:"progress,omitzero"`
 	// Abandoned is only in the answer to abandoning the upgrade. It has the format of
 	// `provision upgrade --abandon -o json`.
 	Abandoned map[string]any `json:"abandoned,omitempty"`

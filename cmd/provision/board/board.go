@@ -114,6 +114,8 @@ type Source struct {
 	// Title and Began are as in Options. Zero values change nothing.
 	Title string
 	Began time.Time
+	// Progress says how far the work has come. It may be empty.
+	Progress string
 	// Ended is when the work ended, and How says how. They are zero while it continues.
 	Ended time.Time
 	How   string

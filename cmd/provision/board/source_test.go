@@ -27,6 +27,10 @@ func TestTheClocksStandStillWhenNobodyTellsOfTheWork(t *testing.T) {
 	if got := line(0); !strings.HasSuffix(got, " 1m40s") {
 		t.Errorf("when it answers again the title is %q", got)
 	}
+	m.about(Source{Progress: "2 of 5 nodes"})
+	if got := line(0); !strings.Contains(got, " 2 of 5 nodes") || !strings.HasSuffix(got, "1m40s") {
+		t.Errorf("during a rollout the title is %q", got)
+	}
 	m.about(Source{Ended: noon.Add(21 * time.Second), How: "17 done, 7 failed"})
 	if got := line(0); !strings.HasSuffix(got, "ended after 1m21s, 17 done, 7 failed") {
 		t.Errorf("at the end the title is %q", got)

@@ -74,6 +74,8 @@ func (m *model) titleLine(now time.Time) string {
 		elapsed = "ended after " + elapsed + ", " + Clean(s.How)
 	case m.finishing:
 		elapsed = "finishing, " + elapsed
+	case s.Progress != "":
+		elapsed = Clean(s.Progress) + m.theme.dot + elapsed
 	}
 	room := m.width - width(elapsed) - 1
 	if room < 4 {

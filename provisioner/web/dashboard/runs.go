@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -31,6 +30,7 @@ type runRow struct {
 	Blocked  bool // it waits for the end of a problem
 	By, Site string
 	Bar      bar
+	Progress string // of a rollout, such as "2 of 5 nodes, about 15 minutes left"
 	// Failed and Held are how many of the Total nodes ended so.
 	Failed, Held, Total int
 	// Stoppable means that the daemon works on it.
@@ -111,28 +111,6 @@ func rowOfRun(r web.RunInfo) runRow {
 	return row
 }
 
-func rowOfUpgrade(u web.UpgradeInfo) runRow {
-	row := runRow{
-		ID: u.ID, Cluster: u.Cluster, Kind: store.Past{Upgrade: true, Kind: u.Software}.What(), Rolling: true, Target: u.Target, Started: u.Started, Finished: u.Finished,
-		Stopped: u.Stopped, Waits: u.Waits, Until: u.Until, Blocked: u.Blocked != "", By: u.By, Total: len(u.Nodes), Steps: len(u.Stops), Stoppable: u.Active, Software: u.Software,
-	}
-	states, version := map[string]int{}, ""
-	for _, n := range u.Nodes {
-		states[n.State]++
-		if n.Target == u.Target {
-			version = n.Target
-		} else if n.Target != "" && groupOf(n.State) == groupBusy {
-			row.Via = n.Target
-		}
-	}
-	row.Step = slices.Index(u.Stops, cmp.Or(row.Via, version)) + 1
-	row.Bar, row.Failed, row.Held = barOf(states), states[string(provisioner.Failed)], states[string(provisioner.Held)]
-	if i := slices.IndexFunc(row.Bar.Shares, func(s share) bool { return s.group == groupDone }); i >= 0 {
-		row.Bar.Shares[i].Name = rollout.Of(u.Software).Done
-	}
-	return row
-}
-
 func (s *site) runs(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 	rows := runRows(now)
 	past, err := s.pastRows(r, "")
@@ -151,7 +129,7 @@ type runData struct {
 	Nodes       []nodeRow // at most pageSize, those that need a person first
 	More        int       // nodes that are not in Nodes
 	Skipped     []provisioner.PlanNode
-	Upgrade     []web.UpgradeNode
+	Upgrade     []rolloutNode
 	Viewer      Viewer
 	Commit      store.PastCommit
 	Log         runLog
@@ -168,7 +146,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 		d.runRow, d.MaxFailures = rowOfRun(now.runs[i]), now.runs[i].MaxFailures
 		d.fill(now, &now.runs[i])
 	} else if i := slices.IndexFunc(now.upgrades, func(u web.UpgradeInfo) bool { return u.ID == id }); i >= 0 {
-		d.runRow, d.Upgrade = rowOfUpgrade(now.upgrades[i]), now.upgrades[i].Nodes
+		d.runRow, d.Upgrade = rowOfUpgrade(now.upgrades[i]), rolloutNodes(now.upgrades[i])
 	} else if past.ID != "" {
 		return s.past(r, past, v)
 	} else {

@@ -73,13 +73,15 @@ func barOf(counts map[string]int) bar {
 	return barOfGroups(perGroup)
 }
 
-func barOfGroups(perGroup map[group]int) bar {
+func barOfGroups(perGroup map[group]int) bar { return barInOrder(groups, perGroup) }
+
+func barInOrder(order []group, perGroup map[group]int) bar {
 	b := bar{}
 	for _, n := range perGroup {
 		b.Total += n
 	}
 	before := 0
-	for _, g := range groups {
+	for _, g := range order {
 		n := perGroup[g]
 		if n == 0 {
 			continue

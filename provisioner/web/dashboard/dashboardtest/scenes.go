@@ -52,11 +52,13 @@ func FailedRollout(now time.Time) Data {
 	d := Healthy(now)
 	c, left := &d.Comparisons[0], web.Rollout{Kind: "talos", Target: to}
 	u := web.UpgradeInfo{ID: "upgrade-1", Cluster: c.Cluster, Target: to, Started: now.Add(-50 * time.Minute), By: "alice (sudo)", Stopped: "a node failed to upgrade"}
-	u.Request = &web.UpgradeRequest{Cluster: c.Cluster}
+	u.Request, u.Progress = &web.UpgradeRequest{Cluster: c.Cluster}, web.RolloutProgress{Nodes: c.Nodes, Done: victim, Failed: 1}
 	for i := range c.Running {
 		n := &d.Nodes[i]
 		d.Fleet[i].TalosVersion = to
-		n.Run, n.Goal, n.Since = u.ID, "", u.Started.Add(time.Duration(min(i, victim)+1)*8*time.Minute)
+		if i >= victim {
+			left.Nodes = append(left.Nodes, web.RolloutNode{Node: n.Name, Change: "Talos " + from + " -> " + to})
+		}
 		switch {
 		case i < victim:
 			n.State, n.Message, n.TalosVersion, c.Running[i].TalosVersion = "Upgraded", "runs "+to, to, to
@@ -64,12 +66,11 @@ func FailedRollout(now time.Time) Data {
 			n.State, n.Message, n.Error = "Failed", "rolled back", "it runs "+from+" after its reboot"
 			n.Hint = "check its console for the failed boot, then continue the upgrade"
 		default:
-			n.State, n.Message = "Pending", ""
+			u.Progress.Waiting = append(u.Progress.Waiting, web.UpgradeNode{Node: n.Name, Role: n.Role, State: "Pending", From: from, Target: to})
+			continue
 		}
-		if i >= victim {
-			left.Nodes = append(left.Nodes, web.RolloutNode{Node: n.Name, Change: "Talos " + from + " -> " + to})
-		}
-		u.Nodes = append(u.Nodes, web.UpgradeNode{Node: n.Name, Role: n.Role, State: n.State, From: from, Since: n.Since, Message: n.Message, Error: n.Error, Hint: n.Hint})
+		n.Run, n.Goal, n.Since = u.ID, "", u.Started.Add(time.Duration(i+1)*8*time.Minute)
+		u.Nodes = append(u.Nodes, web.UpgradeNode{Node: n.Name, Role: n.Role, State: n.State, From: from, Target: to, Since: n.Since, Message: n.Message, Error: n.Error, Hint: n.Hint})
 	}
 	c.Rollouts, d.Upgrades = []web.Rollout{left}, []web.UpgradeInfo{u}
 	d.History = append([]store.Past{{
@@ -77,11 +78,43 @@ func FailedRollout(now time.Time) Data {
 		Nodes: c.Nodes, Failed: 1, Outcome: store.PastFailed, Error: u.Stopped,
 		Commit: store.PastCommit{Hash: "b81d03e5c4a6f7980a1b2c3d4e5f60718293a4b5", Author: "Alice Novak <alice@example.com>", Subject: "Upgrade Talos to " + to},
 	}}, d.History...)
+	d.refreshStatuses(now)
+	return d
+}
+
+// RunningRollout is Healthy during a config change that reboots the nodes, of which it has finished one.
+func RunningRollout(now time.Time) Data {
+	d := Healthy(now)
+	c := d.Comparisons[0]
+	u := web.UpgradeInfo{ID: "upgrade-1", Cluster: c.Cluster, Software: "config", Started: now.Add(-6 * time.Minute), By: "autoConfigure", Active: true}
+	u.Progress = web.RolloutProgress{Nodes: c.Nodes, Done: 1, MinutesLeft: 24}
+	begun := []struct{ state, message string }{{"Upgraded", "machine config applied"}, {"Cordoned", "2 pods are left: default/web-7c9d8b5f4-x2x4q, monitoring/prometheus-0"}}
+	for turn := range c.Nodes {
+		n := &d.Nodes[c.Nodes-1-turn] // the workers go first
+		told := web.UpgradeNode{Node: n.Name, Role: n.Role, State: "Pending", From: n.TalosVersion}
+		if turn >= len(begun) {
+			u.Progress.Waiting = append(u.Progress.Waiting, told)
+			continue
+		}
+		n.Run, n.Goal, n.State, n.Message, n.Since = u.ID, "", begun[turn].state, begun[turn].message, now.Add(time.Duration(turn-2)*time.Minute)
+		told.State, told.Message, told.Since, told.Target = n.State, n.Message, n.Since, n.TalosVersion
+		u.Nodes = append(u.Nodes, told)
+	}
+	d.Upgrades = []web.UpgradeInfo{u}
+	d.History = append([]store.Past{{
+		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, By: u.By, Started: u.Started, Nodes: c.Nodes, Outcome: store.PastRunning,
+		Commit: store.PastCommit{Hash: "4c1f9a07d2e6b5380a1b2c3d4e5f60718293a4b5", Author: "Alice Novak <alice@example.com>", Subject: "Load the DRBD kernel module on all nodes of k8s-prod"},
+	}}, d.History...)
+	d.refreshStatuses(now)
+	return d
+}
+
+// refreshStatuses follows a change of the nodes, and keeps their health.
+func (d *Data) refreshStatuses(now time.Time) {
 	probed := d.Statuses
 	d.Statuses = nil
 	d.addStatuses(now)
 	for i := range probed {
 		d.Statuses[i].Health = probed[i].Health
 	}
-	return d
 }

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/schedule"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// storedRollout is what the state has of a rollout. It is zero if the rollout has touched no node, or is not the cluster's newest.
+type storedRollout struct {
+	run     upgrade.Run
+	records map[string]upgrade.Record
+}
+
+func (d *Daemon) readRollout(cluster, id string) (storedRollout, error) {
+	s := storedRollout{records: map[string]upgrade.Record{}}
+	if found, err := d.opts.Store.UpgradeRun(cluster, &s.run); err != nil || !found || s.run.ID != id {
+		return storedRollout{}, err
+	}
+	err := d.opts.Store.UpgradeRecords(cluster, func(raw []byte) error {
+		var r upgrade.Record
+		err := json.Unmarshal(raw, &r)
+		if r.Run == id {
+			s.records[r.Node] = r
+		}
+		return err
+	})
+	return s, err
+}
+
+// orPlanned adds the plan of a job while the state has none: before the first node, and in a rollout of an earlier release.
+func (s storedRollout) orPlanned(plan upgrade.Plan) storedRollout {
+	if s.run.Remaining == nil {
+		s.run.Remaining, s.run.Software, s.run.Target = new(plan.Remaining()), plan.Software, plan.Target
+	}
+	return s
+}
+
+// progress is the only count of a rollout's nodes. They are those with a record, and those that its plan has left.
+func (s storedRollout) progress(active bool) (p web.RolloutProgress) {
+	left := cmp.Or(s.run.Remaining, &schedule.Remaining{})
+	if completed := !s.run.Finished.IsZero() && s.run.Stopped == ""; completed {
+		left = &schedule.Remaining{}
+	} else if active {
+		p.MinutesLeft = left.MinutesLeft(time.Now())
+	}
+	uncounted := maps.Clone(s.records)
+	for _, n := range left.Nodes {
+		s.count(&p, n)
+		delete(uncounted, n.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(uncounted)) {
+		s.count(&p, schedule.Node{Name: name, Role: uncounted[name].Role, Version: uncounted[name].From.String()})
+	}
+	return p
+}
+
+func (s storedRollout) count(p *web.RolloutProgress, n schedule.Node) {
+	r, begun := s.records[n.Name]
+	waiting := web.UpgradeNode{Node: n.Name, Role: n.Role, State: string(upgrade.Pending), From: n.Version, Target: s.run.Target.String(), Since: r.Since}
+	switch p.Nodes++; {
+	case r.State == upgrade.Upgraded && rollout.Of(s.run.Software).Versioned() && r.Target.Compare(s.run.Target) < 0:
+		waiting.From = r.Target.String() // it has only reached a stop
+		p.Waiting = append(p.Waiting, waiting)
+	case r.State == upgrade.Upgraded:
+		p.Done++
+	case r.State == upgrade.Held && r.Failure == "":
+		p.Held++
+	case !begun, r.State == upgrade.Pending:
+		waiting.Message = r.Message
+		p.Waiting = append(p.Waiting, waiting)
+	}
+	if hasFailed(r) {
+		p.Failed++
+	}
+}
+
+func hasFailed(r upgrade.Record) bool { return r.State == upgrade.Failed || r.Failure != "" }
+
+// summarize writes the counts into an entry of the history. A failure stays there if the rollout is withdrawn afterwards.
+func (s storedRollout) summarize(past *store.Past) {
+	p := s.progress(false)
+	past.Nodes, past.Failed, past.Held = p.Nodes, p.Failed, p.Held
+	for _, name := range slices.Sorted(maps.Keys(s.records)) {
+		if r := s.records[name]; hasFailed(r) {
+			past.Error = name + ": " + cmp.Or(r.Failure, r.Error)
+			return
+		}
+	}
+}
