@@ -104,7 +104,8 @@ type Options struct {
 // host has the options and the results of checks that others need.
 type host struct {
 	Options
-	proc string // the path of /proc
+	proc    string // the path of /proc
+	sockets func(proc, network string) []socket
 
 	mu    sync.Mutex
 	dates []clockSample
@@ -162,7 +163,7 @@ func newHost(o Options) *host {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	return &host{Options: o, proc: "/proc"}
+	return &host{Options: o, proc: "/proc", sockets: sockets}
 }
 
 func named(check string, found []Finding) []Finding {
