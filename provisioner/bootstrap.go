@@ -195,7 +195,9 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 		return found, nil
 	}
 	if other := observer.StrangeControlPlane(ctx, first); other != "" {
-		found.doubt = "the cluster lists the control plane " + other + ", which is not in the inventory and may hold the cluster's data"
+		name, _, _ := strings.Cut(other, " ")
+		found.doubt = fmt.Sprintf("the cluster lists the control plane %s, which is not in the inventory and may hold the cluster's data: if it is lost for good, "+
+			"end this run with `provision stop --cluster %[2]s`, and run `provision cluster restore %[2]s --lost %s`", other, first.Cluster, name)
 	}
 	return found, ctx.Err()
 }

@@ -28,20 +28,25 @@ See ` + wording.ManualURL("backups.md"),
 }
 
 func backupTakeCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var withoutQuorum bool
+	c := &cobra.Command{
 		Use:   "take",
 		Short: "Take an etcd snapshot now",
-		Long: `take stores a snapshot from a control plane that is part of the etcd quorum, and then
+		Long: `take stores a snapshot from a control plane that is part of the etcd quorum, and
 removes the cluster's own snapshots beyond backup.keep. One taken under an etcd alarm is
 marked, and never displaces a clean one.
 
-Exit status: 0 stored; 1 failed, and nothing was removed; 2 usage, configuration or
-inventory error; 130 interrupted.`,
+Exit status: 0 stored; 1 failed, and the newest backup.keep snapshots remain; 2 usage,
+configuration or inventory error; 130 interrupted.`,
 		Example: `  provision cluster backup take k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) error {
-				taken, err := d.TakeSnapshot(ctx, a.flags.cluster)
+				take := d.TakeSnapshot
+				if withoutQuorum {
+					take = d.(web.SurvivorSaver).TakeSnapshotWithoutQuorum //nolint:forcetypeassert // both kinds of client assert it
+				}
+				taken, err := take(ctx, a.flags.cluster)
 				if err != nil {
 					return err
 				}
@@ -55,6 +60,8 @@ inventory error; 130 interrupted.`,
 			})
 		},
 	}
+	c.Flags().BoolVar(&withoutQuorum, "without-quorum", false, "after quorum loss, save the surviving member that is furthest ahead of the latest snapshot")
+	return c
 }
 
 func backupListCommand(a *app) *cobra.Command {

@@ -24,7 +24,7 @@ Exit status: 0 done; 1 a member failed; 2 usage, configuration or inventory erro
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.upgrade(cmd, f) },
 	}
-	f.registerRollout(c, a, "defragmentation", []string{"no-drain", "no-health", "kubeconfig", "outside-window", "gate-timeout", "verify-timeout"})
+	f.registerRollout(c, a, "defragmentation", []string{"no-drain", "no-health", "no-snapshot", "kubeconfig", "outside-window", "gate-timeout", "verify-timeout"})
 	c.Flags().Lookup("no-drain").Usage = "do not use the Kubernetes API"
 	return c
 }

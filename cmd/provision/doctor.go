@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -25,7 +28,8 @@ for the nodes. It checks the interface and its addresses, and which programs hol
 boot ports. It probes the network for other DHCP servers. It checks the iPXE
 binaries, the Image Factory, the cache, the clock, and that only you can read the files
 with secrets. It checks the machine configs as a run does. It connects to every BMC of
-the inventory, or of one cluster. It changes nothing. As root it can check more.
+the inventory, or of one cluster, and to the backup storage. It changes nothing. As root
+it can check more.
 
 Exit status: 0 ready, perhaps with warnings; 1 something would stop a run.`,
 		Example: `  provision doctor
@@ -54,8 +58,10 @@ func (a *app) doctor(ctx context.Context) error {
 		return err
 	}
 	options.Pool = s.bmcs
-	found := append([]doctor.Finding{diagnosis(&s.config)}, s.checkInventory(&options)...)
-	a.meanwhile(func() string { return "still checking the network, the BMCs and the Image Factory" }, func() { found = append(found, doctor.Run(ctx, options)...) })
+	found, clusters := s.checkInventory(&options)
+	a.meanwhile(func() string { return "still checking the network, the BMCs and the Image Factory" }, func() {
+		found = slices.Concat([]doctor.Finding{diagnosis(&s.config)}, found, doctor.Run(ctx, options), checkBackupStorage(ctx, &s.config, clusters))
+	})
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -117,7 +123,8 @@ func doctorOptions(c *settings.File) (doctor.Options, error) {
 
 // checkInventory adds the BMCs and architectures of the selected nodes to the options, and checks the ranges and
 // files that they need. It only counts the errors of the inventory, because `inventory validate` lists them.
-func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
+// It also returns the clusters of those nodes.
+func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, clusters []string) {
 	c := s.config
 	finding := doctor.Finding{Check: "inventory", Subject: c.Inventory, Result: doctor.OK}
 	failed := func(err error, hint string) []doctor.Finding {
@@ -126,15 +133,18 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 	}
 	tree, findings, err := s.readInventory(c)
 	if err != nil {
-		return failed(err, "set the directory with --inventory or inventory in provision.yaml")
+		return failed(err, "set the directory with --inventory or inventory in provision.yaml"), nil
 	}
 	nodes, err := s.chosen(tree)
 	if err != nil {
-		return failed(err, "`provision inventory show` lists the nodes")
+		return failed(err, "`provision inventory show` lists the nodes"), nil
 	}
 	secrets := c.SecretFiles()
 	for _, n := range nodes {
 		secrets = append(secrets, n.BMC.PasswordFile)
+		if !slices.Contains(clusters, n.Cluster) {
+			clusters = append(clusters, n.Cluster)
+		}
 		if !slices.Contains(o.Archs, n.Arch) {
 			o.Archs = append(o.Archs, n.Arch)
 		}
@@ -155,7 +165,28 @@ func (s *session) checkInventory(o *doctor.Options) []doctor.Finding {
 		o.Images = host.Images(toInstall(nodes))
 		configs = s.examineConfigs(toInstall(nodes))
 	}
-	return slices.Concat([]doctor.Finding{finding}, configs, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets))
+	return slices.Concat([]doctor.Finding{finding}, configs, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets)), clusters
+}
+
+// checkBackupStorage ends at the first problem, because the clusters share the storage.
+func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string) (found []doctor.Finding) {
+	backups := c.Backups()
+	for _, name := range clusters {
+		location, err := backups.CheckStorage(ctx, name)
+		finding := doctor.Finding{Check: "backups", Subject: location, Result: doctor.OK, Message: "accepts etcd snapshots"}
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			finding.Result, finding.Message, finding.Hint = doctor.Warn, err.Error(), "run doctor as the daemon's user, with its environment"
+			return append(found, finding)
+		case err != nil:
+			finding.Result, finding.Message = doctor.Fail, err.Error()
+			finding.Hint = "until this is fixed, backups fail and rollouts are refused; see " + wording.ManualURL("backups.md#storage")
+			return append(found, finding)
+		case location != "":
+			found = append(found, finding)
+		}
+	}
+	return found
 }
 
 // examineConfigs makes the check of the machine configs with which a run begins, and shows its first error.

@@ -57,6 +57,7 @@ safety; 130 interrupted (run it again to continue).`,
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "remove one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
+	p.BoolVar(&f.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "timeout for draining the node (default from provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")

@@ -11,6 +11,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
+const noSnapshotUsage = "take no etcd snapshot first, for a change that cannot wait for the backup storage"
+
 // givenFlags returns the names of the flags on the command line.
 func givenFlags(cmd *cobra.Command) (names []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) { names = append(names, f.Name) })

@@ -99,6 +99,7 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
 	p.BoolVar(&f.KeepEmptyDir, "keep-emptydir", false, "do not evict pods with emptyDir volumes, because the data in them would be lost")
 	p.BoolVar(&f.NoHealth, "no-health", false, "skip Talos' own health check, and ignore failing controllers and diagnostics")
+	p.BoolVar(&f.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.BoolVar(&f.SingleNode, "single-node", false, "accept that the cluster is unavailable while its only control plane reboots")
 	p.BoolVar(&f.BMCRescue, "bmc-rescue", false, "power cycle a node once through its BMC if it does not come back")
 	p.BoolVar(&f.PowerCycle, "powercycle", false, "reboot through the firmware instead of by kexec")

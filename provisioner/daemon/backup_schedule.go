@@ -165,10 +165,14 @@ func (d *Daemon) backupStatuses() (all []web.BackupStatus) {
 		if s.Newest.IsZero() && s.Err == nil {
 			continue // it is not installed, or its first snapshot is under way
 		}
-		all = append(all, web.BackupStatus{
+		status := web.BackupStatus{
 			Cluster: name, Newest: s.Newest, IntervalSeconds: interval.Seconds(), Error: fault.Text(s.Err), FailingSince: s.FailingSince,
 			Overdue: interval > 0 && !s.Newest.IsZero() && time.Since(s.Newest) > 2*interval,
-		})
+		}
+		if s.Err != nil || status.Overdue {
+			status.Remedy, status.Command = backup.Remedy(name, s.Err)
+		}
+		all = append(all, status)
 	}
 	return all
 }

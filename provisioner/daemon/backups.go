@@ -15,7 +15,10 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.BackupKeeper = (*Daemon)(nil)
+var (
+	_ web.BackupKeeper  = (*Daemon)(nil)
+	_ web.SurvivorSaver = (*Own)(nil)
+)
 
 // backupHost is a Host that can back up etcd.
 type backupHost interface {
@@ -59,12 +62,21 @@ func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRe
 
 // TakeSnapshot implements web.BackupKeeper.
 func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapshot, error) {
+	return d.takeSnapshot(ctx, name, (*cluster.Backups).Take)
+}
+
+// TakeSnapshotWithoutQuorum implements web.SurvivorSaver.
+func (d *Daemon) TakeSnapshotWithoutQuorum(ctx context.Context, name string) (web.TakenSnapshot, error) {
+	return d.takeSnapshot(ctx, name, (*cluster.Backups).TakeWithoutQuorum)
+}
+
+func (d *Daemon) takeSnapshot(ctx context.Context, name string, take func(*cluster.Backups, context.Context) (web.TakenSnapshot, error)) (web.TakenSnapshot, error) {
 	l, err := d.leader()
 	if err != nil {
 		return web.TakenSnapshot{}, err
 	}
 	schedule := l.backups.of(name) // another cluster may have the name when the snapshot is stored
-	taken, err := withBackups(ctx, d, name, (*cluster.Backups).Take)
+	taken, err := withBackups(ctx, d, name, take)
 	if err != nil || d.own { // a command opens the state only to read
 		return taken, err
 	}

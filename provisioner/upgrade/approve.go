@@ -73,6 +73,9 @@ func (r *Runner) approve(plan Plan, before Run) *approval.Plan {
 	if !r.o.SingleNode && r.o.Continue && (before.Approved == nil || slices.Contains(earlier.Accepted, approval.SingleNode)) {
 		p.Accepted = append(p.Accepted, approval.SingleNode)
 	}
+	if r.skipsSnapshot(before) && !slices.Contains(p.Accepted, approval.NoSnapshot) {
+		p.Accepted = append(p.Accepted, approval.NoSnapshot)
+	}
 	for _, m := range plan.survey.Machines {
 		if m.Held != "" && !m.InFlight { // a release does not add it to the rollout
 			continue

@@ -278,7 +278,7 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of the health check, in TestAnUnhealthyClusterIsWaitedFor.
 		upgrade.CodeHealth: true,
 		// Of the snapshot, in rollout_test.go. Of the manifests and the VIP, in the tests of the command.
-		upgrade.CodeSnapshot: true, upgrade.CodeManifest: true, upgrade.CodeVIPMoves: true,
+		upgrade.CodeSnapshot: true, upgrade.CodeNoSnapshot: true, upgrade.CodeManifest: true, upgrade.CodeVIPMoves: true,
 		// Of the identity, of an unfinished rollout and of another job, in the tests of the command.
 		upgrade.CodeWrongMachine: true, upgrade.CodeUnfinished: true, upgrade.CodeBusy: true,
 		// Of a change of configs, in the tests of the command.

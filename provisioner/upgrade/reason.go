@@ -116,7 +116,8 @@ const (
 	CodeCheckPassed      Code = "check-passed"               // a custom check passes
 	CodeCheckFailed      Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
 	CodeHookFailed       Code = "hook-failed"                // a custom hook failed
-	CodeSnapshot         Code = "snapshot-failed"            // the etcd snapshot failed, so no control plane is changed
+	CodeSnapshot         Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed
+	CodeNoSnapshot       Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
 	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
 	CodeBusy             Code = "busy"                       // another job of this controller is working on the cluster
 	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and `--continue` cannot add them
@@ -244,6 +245,7 @@ var reasons = map[Code]reason{
 	CodeCheckFailed:      {ScopeRun, "fix what the check reports, then retry; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then use --continue"},
 	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then use --continue"},
+	CodeNoSnapshot:       {ScopeNote, "nothing; a restore would lose all changes since the latest backup"},
 	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
 	CodeBusy:             {ScopeRun, "wait for it to finish, or stop it with `provision stop`"},
 	CodeStillExcluded:    {ScopeNote, "finish or abandon this rollout, then start another one for these nodes"},

@@ -106,10 +106,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 			plan.Withdrawn = err.Error()
 		}
 	}
-	changesControlPlane := slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane })
-	if r.o.Snapshots != nil && changesControlPlane && run.Snapshot == "" {
-		plan.Snapshot = r.o.Snapshots.Folder()
-	}
+	r.planSnapshot(&plan, run)
 	return plan, nil
 }
 

@@ -65,6 +65,9 @@ type BackupStatus struct {
 	// Error is why the last attempt failed.
 	Error        string    `json:"error,omitempty"`
 	FailingSince time.Time `json:"failingSince,omitzero"`
+	// Remedy is what to do about Error or Overdue, and Command the whole command that follows it.
+	Remedy  string `json:"remedy,omitempty"`
+	Command string `json:"command,omitempty"`
 }
 
 // BackupKeeper is a Controller or a client that keeps backups of etcd.
@@ -77,7 +80,16 @@ type BackupKeeper interface {
 	VerifySnapshot(ctx context.Context, cluster string, r VerifyRequest) (VerifiedSnapshot, error)
 }
 
-var _ BackupKeeper = (*Client)(nil)
+// SurvivorSaver is a BackupKeeper that can back up an etcd without a quorum.
+type SurvivorSaver interface {
+	// TakeSnapshotWithoutQuorum is like TakeSnapshot, but also accepts a member without a quorum that is ahead of the newest snapshot.
+	TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (TakenSnapshot, error)
+}
+
+var (
+	_ BackupKeeper  = (*Client)(nil)
+	_ SurvivorSaver = (*Client)(nil)
+)
 
 func backupRoutes() []route {
 	const snapshots = Prefix + "/clusters/{cluster}/snapshots"
@@ -90,6 +102,9 @@ func backupRoutes() []route {
 	}, {
 		method: "POST", path: snapshots, role: roleAdmin, handler: returns((*Server).takeSnapshot), slow: true, status: http.StatusCreated,
 		id: "takeSnapshot", summary: "Take and store an etcd snapshot, then apply retention.", result: "The stored snapshot.",
+	}, {
+		method: "POST", path: snapshots + "/without-quorum", role: roleAdmin, handler: returns((*Server).takeSnapshotWithoutQuorum), slow: true, status: http.StatusCreated,
+		id: "takeSnapshotWithoutQuorum", summary: "Take a snapshot also from a member without a quorum, if that is ahead of the latest snapshot.", result: "The stored snapshot.",
 	}, {
 		method: "POST", path: snapshots + "/verify", role: roleAdmin, handler: accepts((*Server).verifySnapshot), slow: true,
 		id: "verifySnapshot", summary: "Decrypt a snapshot, and check its checksum and its cluster. The age identities are neither stored nor logged.",
@@ -123,6 +138,14 @@ func (s *Server) takeSnapshot(c *call) (TakenSnapshot, error) {
 	return withBackups(s, c, BackupKeeper.TakeSnapshot)
 }
 
+func (s *Server) takeSnapshotWithoutQuorum(c *call) (TakenSnapshot, error) {
+	saver, able := s.control.(SurvivorSaver)
+	if !able {
+		return TakenSnapshot{}, NotFound("this daemon keeps no etcd backups")
+	}
+	return saver.TakeSnapshotWithoutQuorum(c.Context(), c.PathValue("cluster"))
+}
+
 func (s *Server) verifySnapshot(c *call, r VerifyRequest) (VerifiedSnapshot, error) {
 	return withBackups(s, c, func(k BackupKeeper, ctx context.Context, cluster string) (VerifiedSnapshot, error) {
 		return k.VerifySnapshot(ctx, cluster, r)
@@ -146,6 +169,11 @@ func (c *Client) Snapshots(ctx context.Context, cluster string) ([]Snapshot, err
 // TakeSnapshot implements BackupKeeper.
 func (c *Client) TakeSnapshot(ctx context.Context, cluster string) (TakenSnapshot, error) {
 	return post[TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster), nil)
+}
+
+// TakeSnapshotWithoutQuorum implements SurvivorSaver.
+func (c *Client) TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (TakenSnapshot, error) {
+	return post[TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/without-quorum", nil)
 }
 
 // VerifySnapshot implements BackupKeeper.

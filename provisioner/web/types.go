@@ -236,6 +236,8 @@ type RemovalRequest struct {
 	DrainTimeout   string `json:"drainTimeout,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// NoSnapshot removes a control plane without an etcd snapshot.
+	NoSnapshot bool `json:"noSnapshot,omitempty"`
 	// OutsideWindow allows the removal of a living node outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
 	// Digest names the confirmed plan. If it is given, the removal refuses to destroy anything else.

@@ -53,6 +53,8 @@ type UpgradeRequest struct {
 	Downgrade bool `json:"downgrade,omitempty"`
 	// Manifests is prune, apply or skip, for an upgrade of Kubernetes or a change of configs.
 	Manifests string `json:"manifests,omitempty"`
+	// NoSnapshot changes control planes without an etcd snapshot.
+	NoSnapshot bool `json:"noSnapshot,omitempty"`
 	// OutsideWindow allows work outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
 	// Continue continues an unfinished upgrade.

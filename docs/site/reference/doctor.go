@@ -25,6 +25,7 @@ result ` + "`fail`" + ` means that a run would fail, and ` + "`warn`" + ` that i
 func questions() map[string]string {
 	return map[string]string{
 		"address":         "the advertised address is assigned to this host, and is in a DHCP subnet",
+		"backups":         "the backup storage is reachable, writable and not full",
 		"bmc":             "every BMC responds",
 		"cache":           "the boot file cache is writable and has free space",
 		"clock":           "this host's clock is in sync with the Image Factory and the BMCs",

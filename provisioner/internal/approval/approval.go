@@ -78,6 +78,7 @@ const (
 	SingleNode    Risk = "single-node"
 	NoDrain       Risk = "no-drain"
 	NoHealth      Risk = "no-health"
+	NoSnapshot    Risk = "no-snapshot"
 	Downgrade     Risk = "downgrade"
 	EvictBarePods Risk = "evict-bare-pods"
 	BMCRescue     Risk = "bmc-rescue"

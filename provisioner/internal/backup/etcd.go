@@ -41,7 +41,8 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 	if !c.AnyInstalled() {
 		return Saved{}, fmt.Errorf("%w, or none of its nodes responds", ErrNoCluster)
 	}
-	return e.saveSnapshot(ctx, func(n inventory.Node) (Source, error) {
+	var responding []inventory.Node
+	saved, err := e.saveSnapshot(ctx, func(n inventory.Node) (Source, error) {
 		if _, err := c.Access(n); err != nil {
 			return Source{}, err
 		}
@@ -49,11 +50,18 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 		if err != nil {
 			return Source{}, err
 		}
+		responding = append(responding, n)
 		if status.Leader == 0 || status.Learner {
 			return Source{}, errors.New("its etcd member is not part of a quorum")
 		}
 		return e.admitMember(ctx, n, status)
 	})
+	if err != nil {
+		if survivor, found := e.FindSurvivor(ctx, responding); found {
+			err = errors.Join(err, survivorError{survivor})
+		}
+	}
+	return saved, err
 }
 
 // TakeBeforeRollout accepts a member without a quorum, because the rollout may be the repair. The rollout has identified the

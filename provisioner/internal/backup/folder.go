@@ -11,7 +11,9 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dustin/go-humanize"
 	"github.com/google/renameio/v2"
+	"golang.org/x/sys/unix"
 )
 
 // folder is a root or a storage on this host. Only its owner can read it, because a snapshot has every secret of its cluster.
@@ -33,11 +35,11 @@ func (f folder) clusters(context.Context) (names []string, err error) {
 
 func (f folder) put(_ context.Context, name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(string(f), 0o700); err != nil {
-		return explainWrite(err)
+		return err
 	}
 	pending, err := renameio.NewPendingFile(f.location(name), renameio.WithTempDir(string(f)), renameio.WithStaticPermissions(0o600))
 	if err != nil {
-		return explainWrite(err)
+		return err
 	}
 	defer func() { _ = pending.Cleanup() }()
 	if err := write(pending); err != nil {
@@ -63,10 +65,37 @@ func (f folder) sync() error {
 }
 
 func explainWrite(err error) error {
-	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
+	switch {
+	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: the daemon's user must own the directory, and provision.service needs it in ReadWritePaths=", err)
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w: %s", err, fullHint)
 	}
 	return err
+}
+
+func (f folder) check(_ context.Context, size, freed int64) error {
+	dir := string(f)
+	err := unix.Access(dir, unix.W_OK|unix.X_OK)
+	for errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) { // put creates the rest
+		dir = filepath.Dir(dir)
+		err = unix.Access(dir, unix.W_OK|unix.X_OK)
+	}
+	if err != nil {
+		return err
+	}
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) != nil || disk.Blocks == 0 { // some network file systems report no size
+		return nil //nolint:nilerr // only a write can tell
+	}
+	blocks := disk.Bavail
+	if os.Geteuid() == 0 {
+		blocks = disk.Bfree
+	}
+	if free := blocks*uint64(disk.Bsize) + uint64(freed); free < uint64(size) { //nolint:gosec // sizes are not negative
+		return fmt.Errorf("%w (%s free, %s needed)", syscall.ENOSPC, humanize.IBytes(free), humanize.IBytes(uint64(size))) //nolint:gosec // as above
+	}
+	return nil
 }
 
 func (f folder) entries() ([]os.DirEntry, error) {

@@ -89,6 +89,14 @@ func (l listing) only(ownerships ...Ownership) (selected []Snapshot) {
 	return newestFirst(selected)
 }
 
+// newest returns the newest own snapshot, or else the newest unknown one.
+func (l listing) newest() (_ Snapshot, exists bool) {
+	if all := slices.Concat(l.only(Own), l.only(Unknown)); len(all) > 0 {
+		return all[0], true
+	}
+	return Snapshot{}, false
+}
+
 // inconclusive returns an error if the cluster's only snapshots may be in an unreadable folder (I14).
 func (l listing) inconclusive() error {
 	if len(l.only(Own)) > 0 {
@@ -151,7 +159,7 @@ func list(ctx context.Context, owner Owner, from storage, encrypted bool) ([]Sna
 	defer cancel()
 	sizes, err := from.list(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the snapshots in %s: %w", from.location(""), err)
+		return nil, storageError{fmt.Errorf("list the snapshots in %s: %w", from.location(""), err)}
 	}
 	var all []Snapshot
 	for name, size := range sizes {

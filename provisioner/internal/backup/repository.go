@@ -32,6 +32,8 @@ type storage interface {
 	remove(ctx context.Context, name string) error
 	// sweep removes the abandoned uploads that a crash or an outage has left.
 	sweep(ctx context.Context) error
+	// check returns why a file could not be stored after others were removed. Both sizes are in bytes. It stores nothing.
+	check(ctx context.Context, size, freed int64) error
 }
 
 // root is a folder or a prefix that has a storage for each cluster name.

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
@@ -120,6 +122,31 @@ func (b bucket) sweep(ctx context.Context) error {
 	})
 }
 
+// check begins an upload and aborts it, because S3 has no request for its free space or for a key's permissions.
+func (b bucket) check(ctx context.Context, _, freed int64) error {
+	return b.with(ctx, func(client *minio.Client) error {
+		core, key := minio.Core{Client: client}, b.prefix+"etcd-"+stamp(time.Now())+".check"
+		upload, err := core.NewMultipartUpload(ctx, b.config.Bucket, key, minio.PutObjectOptions{})
+		if err == nil {
+			_, err = core.PutObjectPart(ctx, b.config.Bucket, key, upload, 1, strings.NewReader("\n"), 1, minio.PutObjectPartOptions{Md5Base64: newlineMD5})
+			_ = core.AbortMultipartUpload(ctx, b.config.Bucket, key, upload) // sweep repeats it
+		}
+		if freed > 0 && isFull(err) { // Save prunes first
+			return nil
+		}
+		return err
+	})
+}
+
+// newlineMD5 is the Content-MD5 of "\n", which a bucket with object lock requires.
+const newlineMD5 = "aLMp2piT40CZx9itXLnJQA=="
+
+// isFull recognises status 507, and the quota errors of Ceph and MinIO.
+func isFull(err error) bool {
+	refused, is := errors.AsType[minio.ErrorResponse](err)
+	return is && (refused.StatusCode == http.StatusInsufficientStorage || strings.HasSuffix(refused.Code, "QuotaExceeded"))
+}
+
 // s3Remedies are by the error codes of S3.
 var s3Remedies = map[string]string{
 	minio.NoSuchBucket:                 "create the bucket, or fix backup.s3.bucket",
@@ -130,6 +157,9 @@ var s3Remedies = map[string]string{
 }
 
 func explainS3(err error) error {
+	if isFull(err) {
+		return fmt.Errorf("S3 is full (%s): %s", err.Error(), fullHint)
+	}
 	if refused, is := errors.AsType[minio.ErrorResponse](err); is && s3Remedies[refused.Code] != "" {
 		return fmt.Errorf("S3 returned %s: %s", refused.Code, s3Remedies[refused.Code])
 	}

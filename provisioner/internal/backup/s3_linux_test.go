@@ -87,6 +87,18 @@ func TestS3(t *testing.T) {
 		}
 	})
 
+	t.Run("a check finds a missing bucket, and leaves nothing behind", func(t *testing.T) {
+		c := Config{Keep: 1, S3: s3Of(server)}
+		r := newKeyed(t, c, Plain{}, "checked")
+		if err := r.Check(t.Context()); err != nil || uploads(r) != 0 || len(must(r.storage.list(t.Context()))) != 0 {
+			t.Errorf("%v, with %d uploads", err, uploads(r))
+		}
+		c.S3.Bucket = "missing"
+		if err := newKeyed(t, c, Plain{}, "checked").Check(t.Context()); !errors.Is(err, ErrStorage) {
+			t.Errorf("a missing bucket: %v", err)
+		}
+	})
+
 	t.Run("a wrong setting is named", func(t *testing.T) {
 		t.Setenv("AWS_ACCESS_KEY_ID", s3server.AccessKeyID)
 		fromEnvironment := func(c *S3) { c.AccessKeyID, c.SecretKeyFile = "", "" }

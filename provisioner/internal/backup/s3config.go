@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"strings"
@@ -66,12 +67,21 @@ func (c S3) url() (*url.URL, error) {
 	return u, nil
 }
 
+// noCredentialsError is an fs.ErrPermission, like an unreadable secretKeyFile: the daemon may have what a command lacks.
+type noCredentialsError struct{}
+
+func (noCredentialsError) Error() string {
+	return "S3 has no credentials: set backup.s3.accessKeyID and secretKeyFile, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the daemon"
+}
+
+func (noCredentialsError) Unwrap() error { return fs.ErrPermission }
+
 // credentials are always static, so the client never asks an instance metadata service.
 func (c S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 	if c.SecretKeyFile == "" {
 		id, key := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 		if id == "" || key == "" {
-			return nil, errors.New("S3 has no credentials: set backup.s3.accessKeyID and secretKeyFile, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the daemon")
+			return nil, noCredentialsError{}
 		}
 		return credentials.NewStaticV4(id, key, os.Getenv("AWS_SESSION_TOKEN")), nil
 	}

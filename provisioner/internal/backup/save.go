@@ -30,9 +30,11 @@ type Source struct {
 	RaftIndex uint64
 	// Alarm is talos.AlarmCorrupt, talos.AlarmNoSpace or "".
 	Alarm string
+	// withoutQuorum means that no other member vouches for its data, so that its snapshot displaces none.
+	withoutQuorum bool
 }
 
-// Save stores a snapshot, and only then removes the oldest of the cluster's own (I22).
+// Save stores a snapshot. The newest ones of the cluster's own, as many as are kept, stay until it is complete (I22).
 func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer) error) (Saved, error) {
 	owner, err := r.identify()
 	if err != nil {
@@ -40,7 +42,7 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 	}
 	found, err := r.scan(ctx, owner, r.root, r.encrypts())
 	if err != nil {
-		return Saved{}, storageError{err}
+		return Saved{}, err
 	}
 	older, last := found.only(Own), Snapshot{Generation: 1}
 	if len(older) > 0 {
@@ -55,11 +57,17 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
 			"etcd was bootstrapped again or restored after %s: that snapshot and those before it are kept until you delete them", last.Name))
 	}
-	swept := r.sweep(ctx) // first, because it may free the space
+	// Both come first, because a full storage may need the space.
+	kept, surplus := r.retain(older, saved.Generation)
+	swept, pruned := r.sweep(ctx), removeAll(ctx, surplus)
 	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
 		return Saved{}, err
 	}
-	if err := errors.Join(found.unreadable, swept, r.prune(ctx, older, saved.Snapshot)); err != nil {
+	if !from.withoutQuorum {
+		_, surplus = r.retain(slices.Insert(kept, 0, saved.Snapshot), saved.Generation)
+		pruned = cmp.Or(pruned, removeAll(ctx, surplus))
+	}
+	if err := errors.Join(found.unreadable, swept, pruned); err != nil {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf("old files of %s were not removed: %v", r.name, err))
 	}
 	return saved, nil
@@ -82,22 +90,31 @@ func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
 	return s
 }
 
-// prune makes room for one new snapshot within its generation. So the snapshots of a cluster that was bootstrapped empty
-// never displace those with its data. Snapshots under an alarm are counted apart, so they never displace a clean one.
-func (r *Repository) prune(ctx context.Context, older []Snapshot, added Snapshot) error {
+// retain applies the retention to one generation of snapshots, which are newest first. So those of a cluster that was
+// bootstrapped empty never displace those with its data. Snapshots under an alarm are counted apart, so they never displace a
+// clean one.
+func (r *Repository) retain(own []Snapshot, generation int) (kept, surplus []Snapshot) {
+	newer := map[bool]int{} // by whether they are clean
+	for _, s := range own {
+		switch {
+		case s.Generation != generation:
+		case newer[true] >= r.keep || newer[s.clean()] >= r.keep:
+			surplus = append(surplus, s)
+		default:
+			kept = append(kept, s)
+			newer[s.clean()]++
+		}
+	}
+	return kept, surplus
+}
+
+func removeAll(ctx context.Context, snapshots []Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	newer := map[bool]int{added.clean(): 1} // by whether they are clean
-	for _, s := range older {
-		if s.Generation != added.Generation {
-			continue
+	for _, s := range snapshots {
+		if err := s.storage.remove(ctx, s.Name); err != nil {
+			return err
 		}
-		if newer[true] >= r.keep || newer[s.clean()] >= r.keep {
-			if err := s.storage.remove(ctx, s.Name); err != nil {
-				return err
-			}
-		}
-		newer[s.clean()]++
 	}
 	return nil
 }
@@ -143,7 +160,7 @@ func (r *Repository) put(ctx context.Context, name string, write func(io.Writer)
 	case source != nil:
 		return 0, source
 	}
-	return 0, storageError{fmt.Errorf("write %s: %w", r.storage.location(name), err)}
+	return 0, storageError{fmt.Errorf("write %s: %w", r.storage.location(name), explainWrite(err))}
 }
 
 // meter counts what is written, and remembers why a write failed.

@@ -54,6 +54,8 @@ type controlPlane struct {
 	uploaded     []byte
 	hostData     []string
 	defragmented bool
+	// raftIndex is 1 in every backup.
+	raftIndex uint64
 	// refuses is "copy" or "wipe" if that call fails.
 	refuses string
 }

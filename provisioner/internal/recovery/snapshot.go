@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -56,9 +57,28 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	}
 	r.noteAlarms(ctx, snapshot)
 	if r.Request.Snapshot == "" && stored.Location == "" {
+		if offer := r.offerSurvivor(ctx); offer != "" {
+			r.snapshotNotes = append(r.snapshotNotes, offer+".")
+		}
 		refusals, err = r.checkNewerSnapshots(ctx, snapshot)
 	}
 	return snapshot, refusals, err
+}
+
+// offerSurvivor says how to restore the data of a control plane that is ahead of the backups, or returns "".
+func (r *Restore) offerSurvivor(ctx context.Context) string {
+	if r.Backups == nil {
+		return ""
+	}
+	withData := planesThat(r.planes, r.wipes)
+	nodes := make([]inventory.Node, 0, len(withData))
+	for _, p := range withData {
+		nodes = append(nodes, p.Node)
+	}
+	if survivor, found := (backup.Etcd{Cluster: r.cluster, Repository: r.Backups}).FindSurvivor(ctx, nodes); found {
+		return survivor.Offer()
+	}
+	return ""
 }
 
 // noteAlarms says if the chosen snapshot was taken under an alarm, or if the default passes over a newer one that was.
@@ -124,7 +144,11 @@ func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSna
 	case filepath.IsAbs(name):
 		return web.RestoreSnapshot{Location: name}, nil
 	case errors.Is(err, backup.ErrNotFound):
-		return web.RestoreSnapshot{}, web.Invalid(err, fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.Request.Cluster))
+		hint := fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.Request.Cluster)
+		if name == "" {
+			hint = cmp.Or(r.offerSurvivor(ctx), hint)
+		}
+		return web.RestoreSnapshot{}, web.Invalid(err, hint)
 	}
 	return web.RestoreSnapshot{}, err
 }

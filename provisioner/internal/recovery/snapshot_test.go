@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -76,4 +77,49 @@ func TestI22TheDefaultSnapshotAmongThoseOfOtherStates(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASurvivorIsOfferedOnlyIfItIsAheadOfTheBackups(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		raftIndex       uint64
+		quorum, offered bool
+	}{
+		"ahead": {raftIndex: 2, offered: true}, "level": {raftIndex: 1}, "of unknown age": {}, "with a quorum": {raftIndex: 2, quorum: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t)
+			if s.controlPlanes[0].raftIndex = tt.raftIndex; !tt.quorum {
+				s.loseQuorum()
+			}
+			plan := s.plan(web.RestoreRequest{AcceptDataLoss: true})
+			if offered := strings.Contains(strings.Join(plan.Notes, ""), "take prod --without-quorum"); offered != tt.offered || plan.Digest == "" {
+				t.Errorf("%s: the plan is %+v", name, plan)
+			}
+		})
+	}
+}
+
+func TestASurvivorIsOfferedIfThereIsNoBackup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.loseQuorum()
+		s.controlPlanes[0].raftIndex = 1
+		must(t, os.RemoveAll(s.backups.Location()))
+		if _, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "take prod --without-quorum") {
+			t.Error(err)
+		}
+	})
+}
+
+func TestI22TheDataOfAStaleMemberIsNotOffered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := withStaleMembers(t)
+		s.controlPlanes[0].off, s.controlPlanes[1].off, s.controlPlanes[1].raftIndex = true, false, 900
+		if plan := s.plan(web.RestoreRequest{}); plan.Digest == "" || strings.Contains(strings.Join(plan.Notes, ""), "--without-quorum") {
+			t.Errorf("the plan is %+v", plan)
+		}
+	})
 }

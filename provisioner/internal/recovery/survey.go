@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
@@ -145,7 +146,8 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 		return nil, err
 	}
 	if strange != "" && !slices.Contains(r.record.Lost, strange) {
-		all = append(all, obstacle(preflight.CodeUnreachable, strange, "the cluster lists this control plane, and the inventory does not", fmt.Sprintf("add it to the inventory; or power it off, and name it with --lost %s", strange)))
+		all = append(all, obstacle(preflight.CodeUnreachable, strange, "the cluster lists this control plane, and the inventory does not",
+			"add it to the inventory; or power it off, and run `"+r.commandWithLost(strange)+"`"))
 	}
 	for _, name := range r.Request.Lost {
 		if name != strange && !slices.ContainsFunc(planes, func(p plane) bool { return p.Node.Name == name }) {
@@ -165,6 +167,16 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 		all = append(all, obstacle(codeUnfinished, "", fmt.Sprintf("%s was to recover etcd and has no data, but %s has", r.record.First, planeNames(filled)), r.startOver()))
 	}
 	return all, nil
+}
+
+// commandWithLost returns the requested restore with one more lost control plane. Flags that accept a loss of data are left to
+// the operator.
+func (r *Restore) commandWithLost(name string) string {
+	words := []string{"provision", "cluster", "restore", r.Request.Cluster, "--lost", strings.Join(append(slices.Clone(r.Request.Lost), name), ",")}
+	if r.Request.Snapshot != "" {
+		words = append(words, "--snapshot", r.Request.Snapshot)
+	}
+	return wording.Command(words...)
 }
 
 func (r *Restore) startOver() string {

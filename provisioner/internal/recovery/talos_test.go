@@ -74,6 +74,7 @@ func (a talosAPI) EtcdStatus(ctx context.Context, host string) (talos.MemberStat
 		if _, status.MemberID = a.site.at(host); len(members) > 1 || c.data == a.site.recovered {
 			status.Leader = members[0].ID
 		}
+		status.RaftIndex = c.raftIndex
 		return status, nil
 	})
 }

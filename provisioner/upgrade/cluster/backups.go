@@ -50,7 +50,15 @@ func (b *Backups) List(ctx context.Context) ([]web.Snapshot, error) {
 
 // Take stores a snapshot of a member that has a leader.
 func (b *Backups) Take(ctx context.Context) (web.TakenSnapshot, error) {
-	saved, err := b.etcd.Take(ctx)
+	return describeSaved(b.etcd.Take(ctx))
+}
+
+// TakeWithoutQuorum also accepts a member without a leader, if that is ahead of the newest snapshot.
+func (b *Backups) TakeWithoutQuorum(ctx context.Context) (web.TakenSnapshot, error) {
+	return describeSaved(b.etcd.TakeWithoutQuorum(ctx))
+}
+
+func describeSaved(saved backup.Saved, err error) (web.TakenSnapshot, error) {
 	return web.TakenSnapshot{Snapshot: describeSnapshot(saved.Snapshot), Warnings: saved.Warnings}, err
 }
 

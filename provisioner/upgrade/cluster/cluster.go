@@ -74,9 +74,11 @@ func (o Options) handle(ctx context.Context) *live.Cluster {
 // Upgrade is an upgrade of one cluster that somebody asked for.
 type Upgrade struct {
 	Options
-	live *live.Cluster
-	ctx  context.Context // ends when the cluster's Lease is lost
-	lost context.CancelCauseFunc
+	// asked is Request without what the inventory adds.
+	asked web.UpgradeRequest
+	live  *live.Cluster
+	ctx   context.Context // ends when the cluster's Lease is lost
+	lost  context.CancelCauseFunc
 	// software and target are what will run, and in which version.
 	software upgrade.Software
 	target   upgrade.Version
@@ -140,7 +142,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 // newUpgrade only knows the cluster, and not the request.
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, live: o.handle(ctx), factsOfNode: map[string]identity.Facts{},
+		Options: o, asked: o.Request, live: o.handle(ctx), factsOfNode: map[string]identity.Facts{},
 		effects: newEffects(o.State), manifestsFlag: components.Manifests(o.Request.Manifests),
 	}
 	u.ctx, u.lost = context.WithCancelCause(ctx)
@@ -196,6 +198,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 		return plan, err
 	}
 	u.addIdentities(&plan)
+	u.checkSnapshotStorage(ctx, options, &plan)
 	plan.Findings = append(plan.Findings, u.effects.findings()...)
 	if u.kind().Version == rollout.TalosVersion {
 		err = u.addUnapplied(ctx, &plan)

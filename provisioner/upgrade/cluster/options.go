@@ -34,6 +34,9 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	if u.Request.EvictBarePods {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}
+	if u.Request.NoSnapshot {
+		o.Accepted = append(o.Accepted, approval.NoSnapshot)
+	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
 	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && !u.automatic, u.automatic
 	repository, err := u.repository(u.live)

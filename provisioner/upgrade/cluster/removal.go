@@ -76,6 +76,7 @@ func (p RemovalPlan) Digest() string {
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
 func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
+	o.Request.NoSnapshot = request.NoSnapshot
 	u := newUpgrade(ctx, o)
 	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), live: u.live, u: u}
 	switch {
@@ -123,7 +124,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 		return plan, nil
 	}
 	found, err := r.guardFindings(ctx)
-	plan.Findings = append(plan.Findings, found...)
+	plan.Findings = slices.Concat(plan.Findings, found, r.snapshotFindings(ctx, s))
 	return plan, err
 }
 

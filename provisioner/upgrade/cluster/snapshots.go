@@ -2,9 +2,13 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // BackupConfig is the section backup of provision.yaml.
@@ -29,4 +33,46 @@ func (s snapshots) Take(ctx context.Context, _ string) (string, error) {
 		s.etcd.Cluster.Log.WarnContext(ctx, warning)
 	}
 	return saved.Location, err
+}
+
+// storageFindings returns why the snapshot would fail. command starts the same job without one.
+func (u *Upgrade) storageFindings(ctx context.Context, o upgrade.Options, command string) []upgrade.Finding {
+	s, configured := o.Snapshots.(snapshots)
+	if !configured {
+		return nil
+	}
+	err := s.etcd.Repository.Check(ctx)
+	if err == nil {
+		return nil
+	}
+	f := upgrade.Find(upgrade.CodeSnapshot, "", "the etcd snapshot cannot be stored: %v", err)
+	f.Hint = "fix the backup storage; or, if this cannot wait, go without a snapshot: `" + command + "`"
+	if u.noBMC && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) { // a comparison in a pipeline lacks the daemon's key
+		f.Blocks = upgrade.ScopeNote
+	}
+	return []upgrade.Finding{f}
+}
+
+// checkSnapshotStorage refuses a plan that would change the workers and then stop at its snapshot (I12). A repair goes on
+// without one.
+func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, plan *upgrade.Plan) {
+	if plan.Snapshot == "" || plan.Repairs() {
+		return
+	}
+	waived := u.asked
+	waived.NoSnapshot = true
+	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, rolloutCommand(u.kind(), waived))...)
+}
+
+// snapshotFindings is checkSnapshotStorage for the removal of a living node.
+func (r *Removal) snapshotFindings(ctx context.Context, s situation) []upgrade.Finding {
+	switch {
+	case r.options.Snapshots == nil || s.Running.Role != upgrade.ControlPlane && s.Etcd.Member != observation.Yes:
+		return nil
+	case r.NoSnapshot:
+		return []upgrade.Finding{upgrade.Find(upgrade.CodeNoSnapshot, r.node.Name, "accepted risk (--no-snapshot): it is removed without an etcd snapshot")}
+	}
+	waived := r.RemovalRequest
+	waived.NoSnapshot = true
+	return r.u.storageFindings(ctx, r.options, removalCommand(waived))
 }

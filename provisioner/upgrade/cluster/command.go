@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// rolloutCommand returns the command line that makes a request. It keeps every flag, so that a selection never grows (I16).
+func rolloutCommand(kind rollout.Kind, r web.UpgradeRequest) string {
+	if r.Method == MethodDisk {
+		r.Method = ""
+	}
+	return commandLine(kind.Command, r.Cluster, map[string]string{
+		"node": r.Nodes, "selector": r.Selector, "exclude": r.Exclude, "to": r.To, "kubernetes": r.ToKubernetes, "method": r.Method, "api": r.API,
+		"max-unavailable": r.MaxUnavailable, "canary": r.Canary, "order": r.Order, "running-kubernetes": r.KubernetesVersion,
+		"allow-breaking": r.AllowBreaking, "manifests": r.Manifests, "gate-timeout": r.GateTimeout, "pull-timeout": r.PullTimeout,
+		"drain-timeout": r.DrainTimeout, "install-timeout": r.InstallTimeout, "reboot-timeout": r.RebootTimeout,
+		"verify-timeout": r.VerifyTimeout, "try-timeout": r.TryTimeout,
+	}, map[string]bool{
+		"stops": r.Stops, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth,
+		"single-node": r.SingleNode, "bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "retry": r.Retry, "downgrade": r.Downgrade,
+		"outside-window": r.OutsideWindow, "continue": r.Continue, "no-snapshot": r.NoSnapshot,
+	})
+}
+
+// removalCommand is rolloutCommand for a removal.
+func removalCommand(r web.RemovalRequest) string {
+	return commandLine("remove "+r.Node, r.Cluster, map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
+		"dead": r.Dead, "to-maintenance": r.ToMaintenance, "accept-dhcp": r.AcceptDHCP, "accept-data-loss": r.AcceptDataLoss,
+		"evict-bare-pods": r.EvictBarePods, "outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
+	})
+}
+
+// commandLine leaves out the flags that are empty or false.
+func commandLine(command, cluster string, values map[string]string, switches map[string]bool) string {
+	words := append(strings.Fields("provision "+command), "--cluster", cluster)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if values[name] != "" {
+			words = append(words, "--"+name, values[name])
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(switches)) {
+		if switches[name] {
+			words = append(words, "--"+name)
+		}
+	}
+	return wording.Command(words...)
+}
