@@ -89,9 +89,11 @@ var manualFixes = strings.NewReplacer(
 	`"Jan 0001"`, `""`,
 	".SH EXAMPLE\n", ".SH EXAMPLES\n",
 	"[=false]", "",
+	// A link to the manual is wider than a page of 80 columns, so it may break.
+	"/blob/main/", `/blob/main/\:`,
 	// Readers copy commands from the page. Therefore man must not hyphenate paths. The characters below are
 	// escaped because some versions of groff print typographic ones instead, or nothing.
-	".SH NAME\n", ".nh\n.SH NAME\n",
+	".SH NAME\n", ".nh\n.ad l\n.SH NAME\n",
 	`\-`, `\-`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "…", `\&...`,
 )
 

@@ -76,7 +76,7 @@ func TestEveryCommandHasAManualPage(t *testing.T) {
 func TestTheManualLosesNoWordOfTheHelp(t *testing.T) {
 	t.Parallel()
 	dir := manual(t)
-	asTyped := strings.NewReplacer(`\-`, "-", `\(aq`, "'", `\(ha`, "^", `\(ti`, "~", `\&...`, "…", `\&`, "", `\fB`, "", `\fP`, "", `\fR`, "", `\\`, `\`)
+	asTyped := strings.NewReplacer(`\-`, "-", `\(aq`, "'", `\(ha`, "^", `\(ti`, "~", `\&...`, "…", `\&`, "", `\:`, "", `\fB`, "", `\fP`, "", `\fR`, "", `\\`, `\`)
 	for _, c := range documented(testRoot()) {
 		page, err := os.ReadFile(filepath.Join(dir, pageName(c)+".1"))
 		if err != nil {
