@@ -119,3 +119,15 @@ func TestTheSuccessorOfTheOnlyControlPlanePrintsTheWayToARestore(t *testing.T) {
 		})
 	}
 }
+
+func TestARemovalIsRefusedWithoutBackupStorageAndItsPrintedCommandGoesOn(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+	s.breakStorage()
+	refused := s.remove("node-03", "--yes")
+	refused.says(t, exitRefused, "snapshot-failed")
+	s.runPrinted(refused, "provision remove", "--yes").says(t, exitDone)
+	if members := s.etcdMembers(); len(members) != 2 {
+		t.Errorf("etcd has the members %q", members)
+	}
+}
