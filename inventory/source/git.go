@@ -73,16 +73,20 @@ func NewGit(o GitOptions) (*Source, error) {
 	}
 	g := &git{options: o, where: where}
 	g.shelf = shelf{folder: o.Folder, remote: where.String(), branch: o.Branch, keep: o.Keep, maxBytes: o.MaxBytes}
-	branch := plumbing.NewBranchReferenceName(o.Branch)
-	switch where.scheme {
-	case schemeFile:
-		g.remote = &fileRemote{where.path, branch}
-	case schemeSSH:
-		g.remote = &server{branch, g.shelf.fetched(), o.MaxBytes, &sshClient{where, o}}
-	default:
-		g.remote = &server{branch, g.shelf.fetched(), o.MaxBytes, &httpsClient{where: where, options: o}}
-	}
+	g.remote = g.newRemote(plumbing.NewBranchReferenceName(o.Branch), g.shelf.fetched())
 	return newSource(where.String()+" branch "+o.Branch, o.Options, g), nil
+}
+
+// newRemote returns a branch of the remote, which is fetched into a folder.
+func (g *git) newRemote(branch plumbing.ReferenceName, folder string) remote {
+	switch o := g.options; g.where.scheme {
+	case schemeFile:
+		return &fileRemote{g.where.path, branch}
+	case schemeSSH:
+		return &server{branch, folder, o.MaxBytes, &sshClient{g.where, o}}
+	default:
+		return &server{branch, folder, o.MaxBytes, &httpsClient{where: g.where, options: o}}
+	}
 }
 
 // gitRules are errors in the options, with what to do.

@@ -21,6 +21,8 @@ type remote interface {
 	// fetch returns a repository with the newest commit and its files. Unless base is "", it also has
 	// the commits since base.
 	fetch(ctx context.Context, hash, base string) (*gogit.Repository, error)
+	// branchAt returns any branch of the repository whose head is a commit, or "". The refs of forks' requests are no branches.
+	branchAt(ctx context.Context, hash string) (plumbing.ReferenceName, error)
 }
 
 // session is the part of go-git's transport.UploadPackSession that is needed here.
@@ -86,6 +88,20 @@ func (s *server) head(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("there is no branch %s: create it, or fix the branch", s.branch.Short())
 	}
 	return hash.String(), nil
+}
+
+func (s *server) branchAt(ctx context.Context, hash string) (plumbing.ReferenceName, error) {
+	session, refs, err := s.list(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = session.Close() }()
+	for name, head := range refs.References {
+		if branch := plumbing.ReferenceName(name); branch.IsBranch() && head.String() == hash {
+			return branch, nil
+		}
+	}
+	return "", nil
 }
 
 func (s *server) fetch(ctx context.Context, hash, base string) (*gogit.Repository, error) {

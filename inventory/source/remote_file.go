@@ -31,6 +31,24 @@ func (r *fileRemote) head(ctx context.Context) (string, error) {
 	return reference.Hash().String(), nil
 }
 
+func (r *fileRemote) branchAt(ctx context.Context, hash string) (found plumbing.ReferenceName, err error) {
+	repository, err := r.fetch(ctx, "", "")
+	if err != nil {
+		return "", err
+	}
+	branches, err := repository.Branches()
+	if err != nil {
+		return "", fmt.Errorf("list the branches of %s: %w", r.path, cause(err))
+	}
+	err = branches.ForEach(func(branch *plumbing.Reference) error {
+		if branch.Hash().String() == hash {
+			found = branch.Name()
+		}
+		return nil
+	})
+	return found, err
+}
+
 // fetch opens the repository, which has everything.
 func (r *fileRemote) fetch(context.Context, string, string) (*gogit.Repository, error) {
 	repository, err := gogit.PlainOpenWithOptions(r.path, &gogit.PlainOpenOptions{EnableDotGitCommonDir: true})

@@ -133,6 +133,8 @@ type Source struct {
 	// asked is the number of Reload calls, and answered is how many of them Run has handled.
 	asked, answered atomic.Int64
 
+	inspecting chan struct{} // is full during Inspect
+
 	looking sync.Mutex // only one reading at a time
 	mu      sync.Mutex // protects status
 	status  Status
@@ -140,7 +142,7 @@ type Source struct {
 }
 
 func newSource(name string, options Options, o origin) *Source {
-	return &Source{options: options, origin: o, name: name, reload: make(chan struct{}, 1)}
+	return &Source{options: options, origin: o, name: name, reload: make(chan struct{}, 1), inspecting: make(chan struct{}, 1)}
 }
 
 // Name says what is followed, for messages. It contains no secret.
