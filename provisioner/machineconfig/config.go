@@ -28,6 +28,7 @@ type text struct {
 	recipe    *recipe // nil unless a Source has made it
 	bundle    []byte  // the secrets from which it was generated, before any patch
 	inventory string  // the folder of its Source
+	fence     *fence  // that of its Source
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid

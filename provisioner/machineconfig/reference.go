@@ -37,6 +37,17 @@ func referenceOf(n inventory.Node, field, written string) inventory.Reference {
 // Locate returns what a node means by a reference. It reads no file. The result does not depend on
 // the card that boots, so the file that was checked is the one that is read.
 func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error) {
+	l, err := s.locate(n, r)
+	if err == nil {
+		err = s.fence.checkLocation(r, l)
+	}
+	if err != nil {
+		return Location{}, err
+	}
+	return l, nil
+}
+
+func (s Source) locate(n inventory.Node, r inventory.Reference) (Location, error) {
 	name := r.Written
 	if n.Labels["role"] == "" && configByRole(n) && roleInPath.MatchString(name) {
 		return Location{}, noRole(n)
@@ -85,6 +96,10 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 		err = notRun(p.file)
 	}
 	if err == nil {
+		trusted, refusal := s.fence.checkContent(field, l, data)
+		if p.untrusted = !trusted; refusal != nil {
+			return p, refusal
+		}
 		p.protected = l.Command != nil || secret.Encrypted(data)
 		p.data, err = secret.Decrypt(context.Background(), p.file, data)
 	}

@@ -26,6 +26,7 @@ type Source struct {
 	trace    *trace    // set when many nodes are checked
 	inputs   *inputs   // set when the files are kept for Config.BootedFrom
 	base     Config    // set while the patches for this config are read
+	fence    *fence    // set for an untrusted commit
 	data     *nodeData // set while the files of a node are read
 }
 
@@ -114,7 +115,7 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 		parts = append(parts, p.part)
 	}
 	c = c.madeOf(s, parts)
-	c.text.inventory = s.Inventory
+	c.text.inventory, c.text.fence = s.Inventory, s.fence
 	return c, parts, nil
 }
 
@@ -163,6 +164,9 @@ func (s Source) Path(n inventory.Node, field, written string) (string, error) {
 func (s Source) content(n inventory.Node, field string, l Location) (part, error) {
 	p, err := s.load(n, field, l)
 	if err != nil || !l.isTemplate(p.data) {
+		return p, err
+	}
+	if err := checkTemplate(p, *s.data); err != nil {
 		return p, err
 	}
 	s.inputs.noteTemplate()

@@ -35,6 +35,7 @@ type part struct {
 	relative    string // the path of a patch from the inventory, if it is a file of the repository
 	data        []byte
 	protected   bool // it was decrypted, a command has printed it, or git ignores it
+	untrusted   bool // an unmerged commit has added or changed it
 	// refill fills in a template again with other data. It is nil for other files.
 	refill func(nodeData) ([]byte, error)
 }
