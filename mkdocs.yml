@@ -104,6 +104,7 @@ nav:
   - Use talosctl and renew the talosconfig: howto/use-talosctl.md
   - Move a cluster to another subnet: howto/move-to-another-subnet.md
   - One VLAN per cluster: howto/vlan-per-cluster.md
+  - Work in a team: howto/work-in-a-team.md
   - Air-gapped installation: howto/air-gapped.md
   - Secure Boot: howto/secure-boot.md
   - Rotate BMC passwords: howto/rotate-bmc-passwords.md

@@ -33,6 +33,9 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 		p.configured = m
 	}
 	if mistake := c.checkFile(&p, m, request); mistake != nil {
+		if request.doesWithout(mistake) && !p.Reinstall { // what a wipe destroys is only known with the secrets
+			return c.judgeWithoutSecrets(ctx, p, m, request, unfinished, mistake)
+		}
 		return p.refuse(mistake)
 	}
 	p.Was = m.Known.Was()

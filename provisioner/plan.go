@@ -80,6 +80,8 @@ type PlanNode struct {
 	Lacks []string `json:"lacks,omitempty"`
 	// Warnings say what could not be checked, and what else the run would change.
 	Warnings []string `json:"warnings,omitempty"`
+	// Uncompared names the secret without which the node was planned, so its machine config is unknown.
+	Uncompared string `json:"uncompared,omitempty"`
 
 	node inventory.Node
 	// host is where its Talos API was asked. It is empty if the address is unknown.

@@ -63,6 +63,8 @@ type Request struct {
 	// those that are not done.
 	Bootstrap bool
 	Steps     []string
+	// WithoutSecrets plans the nodes whose secrets are unavailable as far as that is possible. Such a plan must not be run.
+	WithoutSecrets bool
 	// Looking gets the progress of the plan. It may be nil.
 	Looking *Looking
 }

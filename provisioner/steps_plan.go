@@ -80,7 +80,7 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 		entry := PlanStep{Name: s.Name, Action: StepSkip, Does: s.String(), Reason: record.Status(s.Name)}
 		switch {
 		case isDue(s.Name):
-			entry = p.add(ctx, s, entry)
+			entry = p.add(ctx, s, entry, plan.request)
 		case record.Steps[s.Name].Done:
 			entry.Action = StepDone
 		}
@@ -95,9 +95,12 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 }
 
 // add makes a step a part of the run.
-func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry PlanStep) PlanStep {
+func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry PlanStep, request Request) PlanStep {
 	p.due = append(p.due, s)
-	if err := s.Load(ctx); err != nil {
+	if err := s.Load(ctx); request.doesWithout(err) {
+		entry.Action, entry.Reason = StepRun, fmt.Sprintf("it was not read: %v", err)
+		return entry
+	} else if err != nil {
 		entry.Action, entry.Reason = StepFail, fmt.Sprintf("%s: %v", s.Origin, err)
 		if p.problem == nil {
 			p.problem = fmt.Errorf("the bootstrap step %s cannot run: %s", s.Name, entry.Reason)

@@ -105,7 +105,7 @@ func TestTheGitLabExampleIsAPipeline(t *testing.T) {
 // No secret may be in an argument list, because every user of the runner can read those lists.
 func TestTheGitOpsExamplesGiveNoSecretAsAnArgument(t *testing.T) {
 	t.Parallel()
-	secret := regexp.MustCompile(`\$\{?(PLAN_COMMENT_TOKEN|GITHUB_TOKEN|PROVISION_TOKEN|BMC_PASSWORD)\b`)
+	secret := regexp.MustCompile(`\$\{?(PLAN_COMMENT_TOKEN|GITHUB_TOKEN|PROVISION_TOKEN|PLAN_TOKEN|BMC_PASSWORD)\b`)
 	for _, p := range []pipeline{gitlab{}, github{}} {
 		for _, job := range []string{"validate", "plan", "deploy"} {
 			for _, s := range p.steps(t, job) {

@@ -47,6 +47,7 @@ type site struct {
 	repository *signedRepository
 	forge      *forge
 	pipeline   pipeline
+	name       string   // of its cluster
 	runner     []string // the environment of its jobs
 }
 
@@ -56,7 +57,7 @@ func newSite(t *testing.T, p pipeline) *site {
 		needs.Program(t, program)
 	}
 	f := startFleet(t, fleet.Config{Nodes: 2, Adjust: func(m *fleet.Machine) { m.Install = m.Name == "node-01" }})
-	s := &site{repository: newSignedRepository(t), forge: newForge(t), pipeline: p}
+	s := &site{repository: newSignedRepository(t), forge: newForge(t), pipeline: p, name: "demo"}
 	dir := s.repository.dir
 	if err := os.Rename(filepath.Join(folderOf(f), "nodes"), filepath.Join(dir, "nodes")); err != nil {
 		t.Fatal(err)
@@ -98,7 +99,7 @@ func (s *site) work(t *testing.T, job, dir string, env ...map[string]string) res
 				cmd.Env = append(cmd.Env, name+"="+set[name])
 			}
 		}
-		cmd.Env = append(cmd.Env, "CLUSTER=demo") // instead of k8s-prod, which the example names
+		cmd.Env = append(cmd.Env, "CLUSTER="+s.name) // instead of k8s-prod, which the example names
 		out, err := cmd.CombinedOutput()
 		cancel()
 		var exit *exec.ExitError
@@ -112,7 +113,7 @@ func (s *site) work(t *testing.T, job, dir string, env ...map[string]string) res
 		}
 	}
 	t.Logf("%s: status %d\n%s", job, r.status, r.out)
-	for _, secret := range []string{forgeToken, bmcSecret, adminToken} {
+	for _, secret := range []string{forgeToken, bmcSecret, adminToken, readingToken} {
 		if strings.Contains(r.out, secret) {
 			t.Errorf("the log of %s has a secret", job)
 		}
@@ -153,12 +154,12 @@ func TestTheGitOpsExamplesReviewAndDeploy(t *testing.T) {
 				t.Errorf("the plan ended with status %d", r.status)
 			}
 			first := s.forge.ours(t)
-			if !strings.Contains(first.Body, "2 to install") || !strings.Contains(first.Body, "| node-02 | install |") {
+			if !strings.Contains(first.Body, "2 nodes install") || !strings.Contains(first.Body, "| node-02 | install |") {
 				t.Errorf("the comment is %s", first.Body)
 			}
 			s.work(t, "plan", s.checkout(t, func(string) {}), request)
 			second := s.forge.ours(t)
-			if second.ID != first.ID || !strings.Contains(second.Body, "1 to install") {
+			if second.ID != first.ID || !strings.Contains(second.Body, "1 node installs") {
 				t.Errorf("the second push left comment %d: %s", second.ID, second.Body)
 			}
 			untouched(t, s.fleet.Machines()...)
@@ -292,6 +293,7 @@ func githubValue(t *testing.T, value string) string {
 	values := map[string]string{
 		"${{ matrix.cluster }}": "demo", "${{ secrets.BMC_PASSWORD }}": bmcSecret, "${{ github.token }}": forgeToken,
 		"${{ github.event.pull_request.number }}": "5", "${{ vars.PROVISION_SERVER }}": "", "${{ secrets.PROVISION_TOKEN }}": adminToken,
+		"${{ secrets.PLAN_TOKEN }}": "", "${{ github.event.pull_request.head.sha }}": "",
 	}
 	evaluated, known := values[value]
 	if !known {

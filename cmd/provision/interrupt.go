@@ -45,7 +45,7 @@ func (a *app) checkMachineConfigs(c settings.File, nodes []inventory.Node) (inve
 		return nil, err
 	}
 	return heard(a, func() inventory.Findings {
-		reviewer := machineconfig.Reviewer{Log: log, WithoutSecrets: a.flags.validates, NoExec: a.flags.noExec}
+		reviewer := machineconfig.Reviewer{Log: log, WithoutSecrets: a.flags.validates || a.flags.compares, NoExec: a.flags.noExec}
 		return reviewer.Check(machineconfig.Source{Inventory: c.Inventory}, nodes)
 	})
 }

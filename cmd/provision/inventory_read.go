@@ -22,6 +22,8 @@ type inventoryRead struct {
 	// Commit is the daemon's commit, or the one that the local folder was checked out from.
 	Commit string `json:"commit,omitempty"`
 	Daemon bool   `json:"daemon,omitempty"`
+	// Unmerged means that the daemon has fetched the commit only to plan it.
+	Unmerged bool `json:"unmerged,omitempty"`
 }
 
 func (r inventoryRead) String() string {
@@ -39,6 +41,8 @@ func (r inventoryRead) String() string {
 // public is String for a comment, whose readers have no use for the paths of a host.
 func (r inventoryRead) public() string {
 	switch {
+	case r.Unmerged:
+		return fmt.Sprintf("commit %.12s, planned by the daemon", r.Commit)
 	case r.Daemon && r.Commit != "":
 		return fmt.Sprintf("the daemon's, commit %.12s", r.Commit)
 	case r.Daemon:

@@ -16,6 +16,7 @@ import (
 )
 
 func planCommand(a *app) *cobra.Command {
+	var commit string
 	c := &cobra.Command{
 		Use:   "plan",
 		Short: "Show a cluster's drift from its inventory and what would be done; changes nothing",
@@ -24,21 +25,27 @@ its address. A run does the same before it touches a machine. plan shows what th
 would do to each node, and why: install, resume or skip it. For running
 nodes, it shows the rollouts that they need, with their reboots and blockers.
 It powers no machine on or off, and writes nothing. With -o markdown, it prints a comment
-for a merge request.
+for a merge request. Without the cluster's secrets, it says what it did not compare.
+With --commit, a daemon with serve.git.planCommits plans a pushed branch with its own keys.
 See ` + wording.ManualURL("gitops.md") + `
 
 Exit status: 0 no node is blocked; 1 a node is blocked; 2 usage, configuration or
 inventory error; 3 a node is held for safety, or an etcd restore is unfinished.
-Rollouts do not change the status.`,
+Rollouts and missing secrets do not change the status.`,
 		Example: `  provision plan --cluster k8s-prod
   provision plan --cluster k8s-prod --node node-01 -o json
-  provision plan --cluster k8s-prod -o markdown > plan.md`,
+  provision plan --cluster k8s-prod -o markdown > plan.md
+  provision plan --cluster k8s-prod --commit 4f2a9c1e8b7d6a5f4e3d2c1b0a9f8e7d6c5b4a39`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			a.flags.dryRun, a.flags.compares = true, true
+			if cmd.Flags().Changed("commit") {
+				return a.planCommit(cmd, commit)
+			}
 			return a.provision(cmd.Context())
 		},
 	}
+	c.Flags().StringVar(&commit, "commit", "", "let the daemon plan this commit, the full hash of a branch's head on its remote")
 	c.Flags().StringVar(&a.flags.until, "until", "", "plan a run with this --until")
 	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
@@ -59,6 +66,9 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 		return err
 	}
 	p.Restore = unfinishedOf(pending.Unfinished, p.Cluster)
+	if p.Uncompared = append(uncomparedNodes(p.Plan), p.Uncompared...); p.compared {
+		p.Summary = planSummary(p)
+	}
 	if err := cmp.Or(s.printPlan(p), planStatus(p.Plan)); err != nil || p.Restore == nil {
 		return err
 	}
@@ -75,8 +85,18 @@ func (s *session) printPlan(p wholePlan) error {
 	case p.Restore != nil:
 		printRestores(s.out, *p.Restore)
 	}
-	err := s.planTable(p.Plan)
+	var err error
+	if !p.Inventory.Unmerged || len(p.Nodes) > 0 {
+		err = s.planTable(p.Plan)
+	}
 	printRollouts(s.out, p)
+	for _, list := range deletedList(p) {
+		say(s.out, "\n")
+		sayList(s.out, list.heading, list.lines)
+	}
+	if p.Summary != "" {
+		say(s.out, "\n%s: %s\n", p.Cluster, p.Summary)
+	}
 	return err
 }
 

@@ -14,30 +14,19 @@ import (
 // characters, and one on GitLab 1,000,000.
 const maxMarkdown = 60_000
 
-// markdownActions has the actions in the order that is useful for a reviewer, with the words that follow
-// their count.
-var markdownActions = []struct {
-	action provisioner.Action
-	count  string
-	urgent bool
-}{
-	{provisioner.ActionFail, "blocked", true},
-	{provisioner.ActionHold, "held for safety", true},
-	{provisioner.ActionInstall, "to install", true},
-	{provisioner.ActionConfigure, "to install from maintenance mode", true},
-	{provisioner.ActionResume, "to resume", false},
-	{provisioner.ActionFollow, "to wait for", false},
-	{provisioner.ActionDone, "done", false},
-	{provisioner.ActionSkip, "skipped", false},
+// markdownActions are those that get a row, in the order that is useful for a reviewer.
+var markdownActions = []provisioner.Action{
+	provisioner.ActionFail, provisioner.ActionHold, provisioner.ActionInstall, provisioner.ActionConfigure, provisioner.ActionResume, provisioner.ActionFollow,
 }
 
-// planMarkdown writes a plan as a comment for a merge request: counts, a table of the nodes that are
-// part of the run, and the problems. It leaves out kernel arguments and the identities of machines,
+// planMarkdown writes a plan as a comment for a merge request: what a merge does, a table of the nodes that a
+// run works on, and the problems. It leaves out kernel arguments and the identities of machines,
 // because more people read a comment than the inventory.
 func planMarkdown(w io.Writer, whole wholePlan) error {
 	p := whole.Plan
+	whole.inComment = true
 	var text strings.Builder
-	say(&text, "### Plan of `%s`\n\n%s\n", strings.ReplaceAll(p.Cluster, "`", ""), markdownCounts(p))
+	say(&text, "### `%s`: %s\n", strings.ReplaceAll(p.Cluster, "`", ""), planSummary(whole))
 	if whole.Restore != nil {
 		state, next := restoreText(*whole.Restore)
 		say(&text, "\n**%s**: %s\n", escapeMarkdown(state), escapeMarkdown(next))
@@ -67,7 +56,7 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 		}
 		writeBounded(&text, fmt.Sprintf("\n**%s** (`provision bmc info` shows what they are)\n\n", checkThatTheyAreYours(len(doubtful))), names, maxMarkdown*3/4)
 	}
-	for _, r := range slices.Concat(risksOf(p), rolloutLists(whole)) {
+	for _, r := range slices.Concat(risksOf(p), deletedList(whole), rolloutLists(whole)) {
 		lines := make([]string, 0, len(r.lines))
 		for _, line := range r.lines {
 			lines = append(lines, "- "+escapeMarkdown(line)+"\n")
@@ -96,32 +85,11 @@ func writeBounded(text *strings.Builder, heading string, lines []string, limit i
 	}
 }
 
-func markdownCounts(p provisioner.Plan) string {
-	var counts []string
-	for _, a := range markdownActions {
-		n := p.Count(a.action)
-		switch {
-		case n == 0:
-		case a.urgent:
-			counts = append(counts, fmt.Sprintf("**%d %s**", n, a.count))
-		default:
-			counts = append(counts, fmt.Sprintf("%d %s", n, a.count))
-		}
-	}
-	if len(counts) == 0 {
-		return "No node is selected."
-	}
-	return strings.Join(counts, ", ")
-}
-
-// inMarkdownOrder returns the nodes that are part of the run, in the order of markdownActions.
+// inMarkdownOrder returns the nodes that a run works on or refuses, in the order of markdownActions.
 func inMarkdownOrder(nodes []provisioner.PlanNode) []provisioner.PlanNode {
-	rank := map[provisioner.Action]int{}
-	for i, a := range markdownActions {
-		rank[a.action] = i
-	}
-	worked := slices.DeleteFunc(slices.Clone(nodes), func(n provisioner.PlanNode) bool { return n.Action == provisioner.ActionSkip })
-	slices.SortStableFunc(worked, func(a, b provisioner.PlanNode) int { return cmp.Compare(rank[a.Action], rank[b.Action]) })
+	rank := func(n provisioner.PlanNode) int { return slices.Index(markdownActions, n.Action) }
+	worked := slices.DeleteFunc(slices.Clone(nodes), func(n provisioner.PlanNode) bool { return rank(n) < 0 })
+	slices.SortStableFunc(worked, func(a, b provisioner.PlanNode) int { return cmp.Compare(rank(a), rank(b)) })
 	return worked
 }
 

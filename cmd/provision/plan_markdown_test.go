@@ -15,13 +15,13 @@ import (
 func markdownOf(t *testing.T, p provisioner.Plan) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := planMarkdown(&out, wholePlan{Plan: p}); err != nil {
+	if err := planMarkdown(&out, wholePlan{Plan: p, compared: true}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
 }
 
-func TestAPlanInMarkdownHasCountsThenATableThenWhatToDo(t *testing.T) {
+func TestAPlanInMarkdownHasASummaryThenATableThenWhatToDo(t *testing.T) {
 	t.Parallel()
 	got := markdownOf(t, provisioner.Plan{Cluster: "k8s-prod", Resumes: "run-1", Nodes: []provisioner.PlanNode{
 		{Node: "node-01", Action: provisioner.ActionInstall, Until: "ready", Power: "Off", IdentifiedBy: "serial", TalosVersion: "v1.13.9", Reason: "identified by serial", Reinstall: true},
@@ -29,16 +29,15 @@ func TestAPlanInMarkdownHasCountsThenATableThenWhatToDo(t *testing.T) {
 		{Node: "node-03", Action: provisioner.ActionSkip, Reason: "install: false"},
 		{Node: "node-04", Action: provisioner.ActionDone, Reason: "is up"},
 	}})
-	want := "### Plan of `k8s-prod`\n\n**1 held for safety**, **1 to install**, 1 done, 1 skipped\n\nRun run-1 is unfinished and will be resumed.\n\n" +
+	want := "### `k8s-prod`: 1 node installs, 1 is WIPED, 1 node held for safety\n\nRun run-1 is unfinished and will be resumed.\n\n" +
 		"| node | action | until | power | identified by | Talos | why |\n| --- | --- | --- | --- | --- | --- | --- |\n" +
 		"| node-02 | hold | - | - | - | - | IdentityConflict |\n" +
 		"| node-01 | install, WIPED | ready | Off | serial | v1.13.9 | identified by serial |\n" +
-		"| node-04 | done | - | - | - | - | is up |\n" +
 		"\n**Problems and how to fix them**\n\n- **node-02**: two nodes \\| one serial\n  → correct one\n"
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
-	if empty := markdownOf(t, provisioner.Plan{Cluster: "x"}); !strings.Contains(empty, "No node is selected.") || strings.Contains(empty, "|") {
+	if empty := markdownOf(t, provisioner.Plan{Cluster: "x"}); !strings.Contains(empty, "no changes") || strings.Contains(empty, "|") {
 		t.Errorf("an empty plan: %s", empty)
 	}
 }
@@ -82,7 +81,7 @@ func TestAPlanInMarkdownFitsIntoAComment(t *testing.T) {
 	if len(got) > 65_536 || !utf8.ValidString(got) {
 		t.Errorf("the comment has %d bytes, or is not UTF-8", len(got))
 	}
-	for _, want := range []string{"**1 blocked**, **5000 to install**", "| node-bad | fail |", "**node-bad**: no BMC\n  → give it one", "more: `provision plan` shows them all"} {
+	for _, want := range []string{"5,000 nodes install, 1 node blocked", "| node-bad | fail |", "**node-bad**: no BMC\n  → give it one", "more: `provision plan` shows them all"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the comment lacks %q: %s", want, got[:600])
 		}

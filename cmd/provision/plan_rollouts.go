@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -28,7 +27,14 @@ type wholePlan struct {
 	// Inventory is what the plan was made from.
 	Inventory inventoryRead `json:"inventory,omitzero"`
 
-	diffs []health.ConfigDiff // only for Markdown
+	// Deleted are the nodes whose files an unmerged commit deletes.
+	Deleted []string `json:"deleted,omitempty"`
+	// Summary says in one line what the plan does.
+	Summary string `json:"summary,omitempty"`
+
+	compared  bool                // the running nodes were to be compared, which a dry run does not do
+	inComment bool                // it is printed for a merge request
+	diffs     []health.ConfigDiff // only for Markdown
 }
 
 // compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not
@@ -76,7 +82,7 @@ func rolloutLists(p wholePlan) []risk {
 		if r.Reboots > 0 {
 			lines = append(lines, fmt.Sprintf("reboots: %d, in about %s", r.Reboots, minutesText(r.EstimatedMinutes)))
 		}
-		if r.Snapshot != "" {
+		if r.Snapshot != "" && !p.inComment { // it is a path on the host that has planned
 			lines = append(lines, "an etcd snapshot will be saved to "+r.Snapshot)
 		}
 		if !r.Opens.IsZero() {
@@ -85,8 +91,7 @@ func rolloutLists(p wholePlan) []risk {
 		for _, o := range r.Obstacles {
 			lines = append(lines, "BLOCKED: "+o)
 		}
-		command := strings.TrimSpace(rollout.Of(r.Kind).Command + " " + rollout.Of(r.Kind).FromInventory)
-		lists = append(lists, risk{heading: fmt.Sprintf("These running nodes are out of sync (provision %s --cluster %s)", command, p.Cluster), lines: lines})
+		lists = append(lists, risk{heading: rolloutHeading(p, r), lines: lines})
 	}
 	if len(p.Pending) > 0 {
 		lists = append(lists, pendingList(p.Pending))

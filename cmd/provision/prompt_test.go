@@ -83,9 +83,7 @@ func TestNodesInMaintenanceCountAsInstallations(t *testing.T) {
 	if err := (&app{out: &out}).planTable(plan); err != nil {
 		t.Fatal(err)
 	}
-	for _, got := range []string{out.String(), markdownOf(t, plan)} {
-		if !strings.Contains(got, "2 to install") || !strings.Contains(got, "1 to resume") {
-			t.Errorf("want 2 to install and 1 to resume:\n%s", got)
-		}
+	if got := out.String() + markdownOf(t, plan); !strings.Contains(got, "2 to install, 1 to resume") || !strings.Contains(got, "3 nodes install") {
+		t.Errorf("want 2 to install and 1 to resume, which are 3 installations:\n%s", got)
 	}
 }

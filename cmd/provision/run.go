@@ -86,7 +86,7 @@ func (a *app) provision(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			whole.Inventory, whole.diffs = read, s.diffsForComment(ctx, d, whole)
+			whole.Inventory, whole.diffs, whole.compared = read, s.diffsForComment(ctx, d, whole), true
 			return s.reportPlan(ctx, d, whole)
 		case f.dryRun:
 			return s.reportPlan(ctx, d, wholePlan{Plan: answer.Plan})

@@ -213,7 +213,7 @@ func reloadable(c *settings.File) (daemon.Settings, error) {
 	return daemon.Settings{
 		AutoInstall: c.Serve.AutoInstall, InstallPoweredOn: c.Serve.InstallPoweredOn, AutoUpgrade: c.Serve.AutoUpgrade, AutoConfigure: c.Serve.AutoConfigure,
 		MaxFailures: limit, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(), RebootsPerDay: c.Budgets.RebootsPerDay,
-		ProbeInterval: c.Serve.ProbeInterval, AutoDefrag: c.Serve.AutoDefrag,
+		ProbeInterval: c.Serve.ProbeInterval, AutoDefrag: c.Serve.AutoDefrag, PlanCommits: c.Serve.Git.PlanCommits,
 	}, nil
 }
 

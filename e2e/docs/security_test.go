@@ -84,6 +84,17 @@ var proofs = map[string][]string{
 		"TestAValueIsJudgedByWhatItLeadsTo",
 		"TestEveryFieldOfTheInventoryIsCoveredOrKnownToBeHarmless",
 	},
+	"An unmerged commit": {
+		"TestADaemonPlansNoUnmergedCommitByDefault",
+		"TestOnlyTheValidHeadOfABranchIsInspected",
+		"TestAnUnmergedCommitReachesNothingAndChangesNothing",
+	},
+	"Its machine configs": {
+		"TestAProposalRunsNoCommandAndReadsNoOtherFileOfTheHost",
+		"TestI9AProposalDecryptsOnlyWhatIsInUse",
+		"TestI9AProposalLearnsNothingAboutSecretData",
+	},
+	"Its plan":                 {"TestI9AProposalLearnsNothingAboutSecretData", "TestI9ThePlanOfACommitQuotesNoNodeAndNoCheck"},
 	"File errors":              {"TestI9NoFindingQuotesAFileThatWasNamedByMistake"},
 	"Checks":                   {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
 	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},

@@ -108,7 +108,9 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 
 	// The inventory.
 	{page: "docs/gitops.md", match: re(`provision inventory validate -o (gitlab|github)`), way: executed},
-	{page: "docs/gitops.md", match: re(`provision plan --cluster k8s-prod --state \.no-state -o markdown`), way: executed, says: `\| node-01 `},
+	{page: "docs/gitops.md", match: re(`provision plan --cluster k8s-prod --state \.no-state -o markdown`), way: executed, says: `### .k8s-prod.: `},
+	{match: re(`provision plan --cluster k8s-prod --commit .*`), way: elsewhere, by: "TestTheGitOpsExamplesPlanARepositoryWithIgnoredSecrets"},
+	{page: "docs/howto/work-in-a-team.md", match: re(`provision (hold|suspend|status).*`), way: elsewhere, by: "TestColleaguesSeeEachOthersHoldsAndSuspensions"},
 	{page: "docs/gitops.md", match: re(`provision reload --commit "\$CI_COMMIT_SHA" --timeout 5m`), way: elsewhere, by: "TestReloadSaysWhichInventoryIsUsed"},
 	{match: re(`provision inventory validate`), way: executed, says: `nodes: 4, errors: 0`},
 	{match: re(`provision inventory list`), way: executed, says: `k8s-prod +node-04`},

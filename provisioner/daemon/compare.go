@@ -63,6 +63,7 @@ type candidate struct {
 func (d *Daemon) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
 	defer g.Pin()()
 	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
+	settings, _ := d.current()
 	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
 	for _, r := range requests {
@@ -78,7 +79,9 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 		case err != nil:
 			unknown = []string{err.Error()}
 		case len(plan.Differing()) > 0:
-			c.Rollouts = append(c.Rollouts, cluster.Summary(plan))
+			r := cluster.Summary(plan)
+			r.Automatic = settings.starts(r)
+			c.Rollouts = append(c.Rollouts, r)
 		}
 		c.Unknown = append(c.Unknown, slices.DeleteFunc(unknown, func(u string) bool { return slices.Contains(c.Unknown, u) })...)
 	}

@@ -37,6 +37,8 @@ type Settings struct {
 	AutoConfigure bool
 	// AutoDefrag defragments etcd without a request when that frees a tenth of its quota, or ends NOSPACE.
 	AutoDefrag bool
+	// PlanCommits lets clients ask for the plan of a commit that is not merged.
+	PlanCommits bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
 	Power       provisioner.Power
@@ -56,6 +58,11 @@ func (s Settings) allows(r web.UpgradeRequest) bool {
 		return s.AutoConfigure
 	}
 	return s.AutoUpgrade
+}
+
+// starts reports whether the daemon begins a rollout of a comparison by itself.
+func (s Settings) starts(r web.Rollout) bool {
+	return s.allows(web.UpgradeRequest{Config: rollout.Of(r.Kind).Configures})
 }
 
 // Options describe a Daemon. Store and Host are required.
@@ -94,6 +101,8 @@ type Daemon struct {
 	opts Options
 	src  Source
 	own  bool // it belongs to a single command: see Own
+	// onlyPlans means that it belongs to a command that starts nothing.
+	onlyPlans bool
 
 	mu         sync.Mutex
 	settings   Settings

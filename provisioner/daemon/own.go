@@ -62,6 +62,7 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 	if duty.ChangesMachines() && !o.opts.IgnoreController {
 		o.lookups = map[string]*leaseLookup{}
 	}
+	o.onlyPlans = duty == Plans
 	var leadership *store.Leadership
 	if duty == Boots {
 		if leadership, err = o.leadSite(ctx); err != nil {

@@ -61,7 +61,7 @@ func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan provis
 	if err != nil {
 		return plan, g, err
 	}
-	request.Looking, request.Daemon = &provisioner.Looking{}, !d.own
+	request.Looking, request.Daemon, request.WithoutSecrets = &provisioner.Looking{}, !d.own, d.onlyPlans
 	defer d.trackPlanning(r.Cluster, request.Looking)()
 	plan, err = l.controller.Plan(ctx, request)
 	return plan, g, err

@@ -23,6 +23,11 @@ func (h *Host) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Gener
 	return u, nil
 }
 
+// PlanCommit compares the nodes of a generation with an untrusted commit.
+func (h *Host) PlanCommit(ctx context.Context, name string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error) {
+	return cluster.PlanCommit(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, inUse, nil, nil), p)
+}
+
 // Removal makes the removal of a node from its cluster.
 func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (daemon.Removal, error) {
 	removal, err := cluster.NewRemoval(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)

@@ -54,6 +54,8 @@ type Rollout struct {
 	Reboots int           `json:"reboots,omitempty"`
 	// EstimatedMinutes assumes five minutes for a reboot.
 	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
+	// Automatic means that the daemon's settings let it begin this rollout by itself.
+	Automatic bool `json:"automatic,omitempty"`
 	// Snapshot is the folder that gets a snapshot of etcd.
 	Snapshot string `json:"snapshot,omitempty"`
 	// Opens is when the next maintenance window opens, if none is open.

@@ -116,6 +116,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/upgrades/{cluster}/abandon":          {nil, web.UpgradeInfo{}},
 	"POST /api/v1/comparisons/{cluster}":               {nil, web.Comparison{}},
 	"GET /api/v1/comparisons":                          {nil, []web.Comparison{}},
+	"GET /api/v1/clusters/{cluster}/commit-plan":       {nil, web.CommitPlan{}},
 	"GET /api/v1/pending-keys":                         {nil, pending.Book{}},
 	"GET /api/v1/restores":                             {nil, []web.RestoreInfo{}},
 	"GET /api/v1/restores/pending":                     {nil, web.PendingRestores{}},

@@ -186,6 +186,12 @@ func upgradeRoutes() []route {
 		method: "POST", path: Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
 		id: "compare", summary: "Compare what the nodes of a cluster run with the inventory. This changes nothing.", result: "The differences.",
 	}, {
+		// The role is read, because everybody who can push a branch can read the token of a merge request's pipeline.
+		method: "GET", path: Prefix + "/clusters/{cluster}/commit-plan", role: roleRead, handler: returns((*Server).planCommit), slow: true,
+		query: []parameter{queryParameter("commit", "string", "The full hash of the head of a branch of the daemon's remote.")},
+		id:    "planCommit", summary: "Show what an unmerged commit would change in a cluster. It needs serve.git.planCommits, and changes nothing.",
+		result: "The plan, without any value of a machine config.",
+	}, {
 		method: "GET", path: Prefix + "/pending-keys", role: roleRead, handler: returns((*Server).pendingKeys),
 		id: "pendingKeys", summary: "The config keys that rollouts have sent and that need the manifests, an upgrade or a reinstallation. A comparison says which are still pending.",
 		result: "The keys by installation, without values.",

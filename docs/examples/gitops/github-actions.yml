@@ -3,9 +3,10 @@
 # comment, and deploys main. See docs/gitops.md.
 #
 # Secrets (Settings > Environments):
-#   plan:     BMC_PASSWORD, matching passwordEnv in the inventory
+#   plan:     PLAN_TOKEN, the daemon's READ-ONLY token; or else BMC_PASSWORD, matching passwordEnv in the inventory
 #   k8s-prod: PROVISION_TOKEN, the daemon's token
 # Variables: PROVISION_SERVER, URL of the daemon, such as https://provision.example:9090
+# Do not give the runner the age key: it opens the cluster's CA to everyone who can push a branch.
 ---
 name: provision
 
@@ -37,7 +38,7 @@ jobs:
 
   plan:
     needs: validate
-    # Skip forks: a plan logs in to whichever BMCs the pull request specifies.
+    # Skip forks: a local plan logs in to whichever BMCs the pull request specifies.
     if: github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name == github.repository
     runs-on:
       group: provision
@@ -62,10 +63,25 @@ jobs:
       - name: Plan
         env:
           BMC_PASSWORD: ${{ secrets.BMC_PASSWORD }}
+          PLAN_TOKEN: ${{ secrets.PLAN_TOKEN }}
+          PROVISION_SERVER: ${{ vars.PROVISION_SERVER }}
+          HEAD_SHA: ${{ github.event.pull_request.head.sha }}
         # Exit statuses 1 and 3 still produce a plan, with failed or held nodes.
         run: |
+          umask 077
+          export PROVISION_TOKEN_FILE=$RUNNER_TEMP/plan-token
+          trap 'rm -f "$RUNNER_TEMP/plan-token"' EXIT
+          printf '%s' "$PLAN_TOKEN" > "$PROVISION_TOKEN_FILE"
+          if [ -s "$PROVISION_TOKEN_FILE" ]; then
+            # The daemon fetches the branch, and plans it with its own keys (serve.git.planCommits).
+            where=(--commit "$HEAD_SHA")
+          else
+            # Plan this checkout. Without the cluster's secrets, running nodes are not compared.
+            unset PROVISION_SERVER PROVISION_TOKEN_FILE
+            where=(--state .no-state)
+          fi
           status=0
-          provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
+          provision plan --cluster "$CLUSTER" "${where[@]}" -o markdown > plan.md || status=$?
           [ -s plan.md ] || exit "$status"
           if [ "$status" -ne 0 ]; then echo "::warning::The plan of $CLUSTER has nodes that cannot be done or are held"; fi
           cat plan.md >> "$GITHUB_STEP_SUMMARY"

@@ -4,9 +4,11 @@
 #
 # Project variables (Settings > CI/CD > Variables):
 #   PLAN_COMMENT_TOKEN    masked: a project access token, role Reporter, scope api
-#   BMC_PASSWORD          masked, for the environment plan: matching passwordEnv in the inventory
+#   PLAN_TOKEN_FILE       of type File, for the environment plan: the daemon's READ-ONLY token
+#   BMC_PASSWORD          masked, for the environment plan, only without PLAN_TOKEN_FILE: matching passwordEnv in the inventory
 #   PROVISION_SERVER      URL of the daemon, such as https://provision.example:9090
 #   PROVISION_TOKEN_FILE  of type File, protected, for the environments k8s-*: the daemon's token
+# Do not give the runner the age key: it opens the cluster's CA to everyone who can push a branch.
 ---
 stages: [validate, plan, deploy]
 
@@ -37,7 +39,7 @@ validate:
 plan:
   stage: plan
   rules:
-    # Skip forks: a plan logs in to whichever BMCs the merge request specifies.
+    # Skip forks: a local plan logs in to whichever BMCs the merge request specifies.
     - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_PROJECT_ID
   environment:
     name: plan
@@ -53,10 +55,17 @@ plan:
     exit_codes: [1, 3]
   script:
     - |
-      # Plan locally: a daemon would use its own inventory instead of this checkout.
-      unset PROVISION_SERVER
+      if [ -n "${PLAN_TOKEN_FILE:-}" ]; then
+        # The daemon fetches the branch, and plans it with its own keys (serve.git.planCommits).
+        export PROVISION_TOKEN_FILE=$PLAN_TOKEN_FILE
+        where=(--commit "${CI_MERGE_REQUEST_SOURCE_BRANCH_SHA:-$CI_COMMIT_SHA}")
+      else
+        # Plan this checkout. Without the cluster's secrets, running nodes are not compared.
+        unset PROVISION_SERVER
+        where=(--state .no-state)
+      fi
       status=0
-      provision plan --cluster "$CLUSTER" --state .no-state -o markdown > plan.md || status=$?
+      provision plan --cluster "$CLUSTER" "${where[@]}" -o markdown > plan.md || status=$?
       [ -s plan.md ] || exit "$status"
     - |
       ask() {

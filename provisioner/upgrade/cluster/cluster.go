@@ -96,6 +96,9 @@ type Upgrade struct {
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
 
+	// proposal replaces the inventory's targets if an untrusted commit is planned.
+	proposal *proposal
+
 	effects *effects
 	// manifestsFlag is Request.Manifests without the inventory's default.
 	manifestsFlag components.Manifests
@@ -174,7 +177,9 @@ func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
 	if err := u.identify(ctx); err != nil || !u.live.AnyInstalled() {
 		return upgrade.Plan{}, err
 	}
-	u.noteNew(ctx)
+	if u.proposal == nil {
+		u.noteNew(ctx)
+	}
 	plan, err := u.plan(ctx)
 	return u.withUnlocated(plan), err
 }

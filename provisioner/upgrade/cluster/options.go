@@ -66,7 +66,9 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
 		return o, web.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
 	}
-	if u.kind().Configures {
+	if u.kind().Configures && u.proposal != nil {
+		o.Configs = proposedConfigs{u}
+	} else if u.kind().Configures {
 		if o.Configs, err = u.newConfigs(ctx); err != nil {
 			return o, err
 		}

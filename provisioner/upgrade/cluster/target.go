@@ -26,7 +26,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 		return err
 	case kind.Configures:
 		u.follows = true
-		if !anyHasConfig(u.Tree.Nodes, u.Request.Cluster) {
+		if u.proposal == nil && !anyHasConfig(u.Tree.Nodes, u.Request.Cluster) {
 			return web.Invalid(errors.New("no node of "+u.Request.Cluster+" has a machine config in the inventory: set secretsBundle or machineConfig"), "")
 		}
 		return nil
@@ -58,6 +58,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 
 // versionOf returns the version that the inventory asks of a node, for this kind of rollout.
 func (u *Upgrade) versionOf(n inventory.Node) string {
+	n = u.desired(n)
 	return rollout.ByVersion(u.kind(), n.TalosVersion, n.KubernetesVersion)
 }
 

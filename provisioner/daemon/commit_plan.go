@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// commitPlanTimeout limits the plan of a commit, including its wait for the plans of others.
+const commitPlanTimeout = 5 * time.Minute
+
+// inspector is a Source that can fetch other commits, one at a time.
+type inspector interface {
+	Inspect(ctx context.Context, hash string, inspect func(source.Proposal) error) error
+}
+
+// commitPlanner is a Host that can compare the nodes of a generation with an untrusted commit.
+type commitPlanner interface {
+	PlanCommit(ctx context.Context, cluster string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error)
+}
+
+// PlanCommit says what the head of a branch of the daemon's remote would change in a cluster. It stores nothing.
+func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
+	d.mu.Lock()
+	settings := d.settings
+	src, fetches := d.src.(inspector)
+	d.mu.Unlock()
+	planner, plans := d.opts.Host.(commitPlanner)
+	if !settings.PlanCommits || !plans {
+		return plan, web.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
+	}
+	if _, err := d.leader(); err != nil {
+		return plan, err
+	}
+	if !fetches {
+		return plan, web.NotFound("this daemon's inventory is not from a git remote")
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitPlanTimeout)
+	defer cancel()
+	err = src.Inspect(ctx, commit, func(p source.Proposal) (err error) {
+		_, g := d.current()
+		defer g.Pin()()
+		d.opts.Log.InfoContext(ctx, "planning an unmerged commit", "cluster", cluster, "commit", p.Hash)
+		plan, err = planner.PlanCommit(ctx, cluster, g, p)
+		return err
+	})
+	if refusal, refused := errors.AsType[*source.Refusal](err); refused && refusal.Reason == source.Unreachable {
+		return plan, web.Unavailable(err, "")
+	} else if refused || errors.Is(err, source.ErrNoProposal) {
+		return plan, web.Invalid(err, "")
+	}
+	for i, r := range plan.Rollouts {
+		plan.Rollouts[i].Automatic = settings.starts(r)
+	}
+	return plan, err
+}
