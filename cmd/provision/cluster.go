@@ -38,5 +38,9 @@ func (a *app) openCluster(ctx context.Context) (*health.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return configured(health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory}))
+	r, err := configured(health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory}))
+	if err == nil {
+		r.SetPeers(tree.Nodes)
+	}
+	return r, err
 }

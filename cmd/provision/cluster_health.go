@@ -26,7 +26,8 @@ func clusterHealthCommand(a *app) *cobra.Command {
 		Long: `health judges a cluster by the rules that gate a rollout: each node's stage, Node, static
 pods, controllers and diagnostics, etcd's members, alarms and size, and the expiry of the
 certificates. If those pass, it runs Talos' own health check. It also compares each node's
-version, schematic, hostname, role and machine config with the inventory.
+version, schematic, hostname, role and machine config with the inventory, and reports a
+member that has no file there.
 
 health prints what fails with its remedy, and a summary. It ends as soon as the cluster is
 known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists every node,
@@ -136,6 +137,9 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += " and out of sync"
 	case report.Status == health.Healthy:
 		verdict += " and in sync"
+	}
+	for _, m := range report.Unmanaged {
+		say(a.out, "%s\n  -> %s\n", m.Text(), m.Remedy())
 	}
 	printFindings(a.out, report, a.flags.output == "wide")
 	var diffs []health.ConfigDiff

@@ -162,7 +162,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 // before what the inventory says.
 func detailRows(d web.NodeDetail) [][]string {
 	r, listed := cmp.Or(d.Record, &store.Node{}), cmp.Or(d.Inventory, &web.InventoryNode{File: "not in the inventory"})
-	state, hold := notRunYet, ""
+	state, hold := jobWithoutRecord(d.Health != nil && d.Health.Reason == web.ReasonRemoved || d.Hold != nil && d.Hold.Removed), ""
 	if r.State != "" {
 		state = r.State + " since " + r.Since.Local().Format(time.DateTime)
 	}

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"os"
 	"os/user"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func holdCommand(a *app) *cobra.Command {
@@ -70,14 +74,26 @@ func (a *app) changeHolds(ctx context.Context, done string, change func(d client
 		return err
 	}
 	hostlist := a.bareNodes()
-	n := need{duty: daemon.Holds, read: func() error { return s.readNodes(hostlist) }}
-	return s.withDaemon(ctx, n, func(_ context.Context, d client) error {
-		names, err := s.namesToHold(hostlist)
+	var unlisted error // why the inventory has no such node
+	read := func() error {
+		err := s.readNodes(hostlist)
+		if s.namesUnlistedNode(hostlist, err) {
+			unlisted, err = err, nil
+		}
+		return err
+	}
+	return s.withDaemon(ctx, need{duty: daemon.Holds, read: read}, func(_ context.Context, d client) error {
+		names, err := s.namesToHold(hostlist, read)
 		if err != nil {
 			return err
 		}
+		if unlisted != nil { // a hold outlives its node's file (I11)
+			names = []string{hostlist}
+		}
 		for _, name := range names {
-			if err := change(d, name); err != nil {
+			if err := change(d, name); errors.Is(err, web.ErrNotFound) {
+				return cmp.Or(unlisted, err)
+			} else if err != nil {
 				return err
 			}
 			say(s.errOut, "%s %s\n", name, done)
@@ -86,13 +102,19 @@ func (a *app) changeHolds(ctx context.Context, done string, change func(d client
 	})
 }
 
+// namesUnlistedNode reports whether readNodes has failed only because no file has the one name that was given.
+func (s *session) namesUnlistedNode(hostlist string, readErr error) bool {
+	plain := hostlist != "" && !strings.ContainsAny(hostlist, ",[]*?/ ") && s.flags.selector == "" && s.flags.exclude == ""
+	return readErr != nil && s.tree != nil && plain && slices.Contains(s.tree.Clusters(), s.flags.cluster)
+}
+
 // namesToHold returns the names of the nodes in a hostlist. If only the daemon has the inventory, the names
 // are not checked, and the daemon refuses those that it does not know.
-func (s *session) namesToHold(hostlist string) (names []string, err error) {
+func (s *session) namesToHold(hostlist string, read func() error) (names []string, err error) {
 	switch {
 	case s.tree != nil: // it was read for the command's own daemon
 	case sharesInventory(s.config):
-		err = s.readNodes(hostlist)
+		err = read()
 	case s.flags.selector != "" || s.flags.exclude != "":
 		return nil, usageError("only the daemon has the inventory: name the nodes, without --selector and --exclude")
 	default:
@@ -109,7 +131,11 @@ func (a *app) listHolds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	holds, err := askDaemon(ctx, s, func(d client) ([]store.Hold, error) { return d.Holds(ctx) })
+	ask := func(d client) ([]store.Hold, error) { return d.Holds(ctx) }
+	holds, err := askDaemon(ctx, s, ask)
+	if err == nil && slices.ContainsFunc(holds, func(h store.Hold) bool { return h.Removed }) && s.readTreeFor(fleetStatus{nodes: withHolds(nil, holds)}) {
+		holds, err = askDaemon(ctx, s, ask)
+	}
 	if err != nil {
 		return err
 	}

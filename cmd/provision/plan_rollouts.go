@@ -22,6 +22,8 @@ type wholePlan struct {
 	Uncompared []string               `json:"uncompared,omitempty"`
 	// Pending are the nodes that have config keys without an effect yet.
 	Pending []web.PendingNode `json:"pending,omitempty"`
+	// Unmanaged are the members without a file.
+	Unmanaged []web.UnmanagedMember `json:"unmanaged,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.
 	Suspensions []web.Suspension `json:"suspensions,omitempty"`
 	// Inventory is what the plan was made from.
@@ -55,6 +57,9 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 		c.Unknown = []string{err.Error()}
 	}
 	whole.Uncompared = append(whole.Uncompared, c.Unknown...)
+	if !s.picks() { // no selection can name them
+		whole.Unmanaged = c.Unmanaged
+	}
 	selected := func(name string) bool {
 		return slices.ContainsFunc(p.Nodes, func(n provisioner.PlanNode) bool { return n.Node == name })
 	}
@@ -93,6 +98,7 @@ func rolloutLists(p wholePlan) []risk {
 		}
 		lists = append(lists, risk{heading: rolloutHeading(p, r), lines: lines})
 	}
+	lists = append(lists, unmanagedLists(p.Unmanaged)...)
 	if len(p.Pending) > 0 {
 		lists = append(lists, pendingList(p.Pending))
 	}

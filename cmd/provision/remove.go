@@ -39,6 +39,9 @@ Use --dead for a node that will not come back. remove then checks that the node 
 respond, and powers its machine off through the BMC. To reinstall a node under its
 own name, use ` + "`provision install --reinstall`" + ` instead.
 
+remove also accepts a member whose file was deleted, with the same checks. It cannot use
+that machine's BMC: make sure that the machine is off afterwards.
+
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted (run it again to continue).`,
 		Example: `  provision remove node-03 --cluster k8s-prod --dry-run
@@ -75,7 +78,9 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 	}
 	f.Cluster, f.Node = a.flags.cluster, a.bareNodes()
 	read := func() error {
-		if err := s.readNodes(f.Node); err != nil {
+		if err := s.readNodes(f.Node); s.namesUnlistedNode(f.Node, err) {
+			return nil // the daemon looks for it among the cluster's members
+		} else if err != nil {
 			return err
 		}
 		if len(s.selected) != 1 {
@@ -200,4 +205,16 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 	}
 	say(s.errOut, "\n%s will be REMOVED from %s%s.\nContinue? Type yes: ", plan.Node, plan.Cluster, fate)
 	return s.askYes(ctx)
+}
+
+// unmanagedLists describes the members without a file for a plan.
+func unmanagedLists(members []web.UnmanagedMember) []risk {
+	if len(members) == 0 {
+		return nil
+	}
+	list := risk{heading: "These members have no file in the inventory, and stay in the cluster until you restore it or remove them"}
+	for _, m := range members {
+		list.lines = append(list.lines, m.Name+" ("+strings.TrimSuffix(m.Role+"; "+m.Note, "; ")+"): "+m.Command)
+	}
+	return []risk{list}
 }

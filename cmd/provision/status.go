@@ -124,7 +124,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	forPeople := format.heading != nil
 	explains := forPeople && !f.noHeaders
 	if forPeople {
-		nodes = now.withRestores(s.withNodesNotRun(ctx, nodes, picked))
+		nodes = s.withRemovals(ctx, now.withRestores(s.withNodesNotRun(ctx, nodes, picked)))
 	}
 	if explains {
 		printRestores(a.out, now.restores.Unfinished...)
@@ -263,6 +263,8 @@ type heldNode struct {
 	// Restore and Suspensions are those of its cluster.
 	Restore     *web.UnfinishedRestore `json:"restore,omitempty"`
 	Suspensions []web.Suspension       `json:"suspensions,omitempty"`
+
+	removed bool
 }
 
 // withHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.

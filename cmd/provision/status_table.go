@@ -35,7 +35,7 @@ var statusTable = statusFormat{
 			since = n.Since.Local().Format(time.DateTime)
 		}
 		return []string{
-			n.Cluster, n.Name, cmp.Or(n.State, notRunYet), since, age(n.Since, now), strconv.Itoa(n.Attempts), orDash(cmp.Or(n.Health.Address, n.Address)),
+			n.Cluster, n.Name, n.lastJob(), since, age(n.Since, now), strconv.Itoa(n.Attempts), orDash(cmp.Or(n.Health.Address, n.Address)),
 			string(n.Health.Status), age(n.Health.Checked, now), string(n.Sync.Status), orDash(n.summary()),
 		}
 	},

@@ -89,7 +89,7 @@ func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, e
 	if err != nil {
 		return found, err
 	}
-	if err := machines.EndRemovals(d.opts.Store, g.Tree.Nodes); err != nil {
+	if err := d.endRemovals(g); err != nil {
 		return found, err
 	}
 	known, err := machines.Load(d.opts.Store)

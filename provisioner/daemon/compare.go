@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/internal/rollout"
@@ -20,8 +21,18 @@ type comparer interface {
 	Compare(ctx context.Context) (upgrade.Plan, error)
 }
 
+// unmanagedFinder is a comparer that can also compare in the other direction, with the machines that it has just observed.
+type unmanagedFinder interface {
+	Unmanaged(ctx context.Context) ([]web.UnmanagedMember, error)
+}
+
 // difference returns the plan that shows whether a request has work to do.
 func (d *Daemon) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
+	return d.differenceThen(ctx, g, r, func(context.Context, unmanagedFinder) {})
+}
+
+// differenceThen is difference, and calls then if the plan has running nodes.
+func (d *Daemon) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, unmanagedFinder)) (upgrade.Plan, error) {
 	l, err := d.leader()
 	if err != nil {
 		return upgrade.Plan{}, err
@@ -32,10 +43,15 @@ func (d *Daemon) difference(ctx context.Context, g source.Generation, r web.Upgr
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
-	if c, able := u.(comparer); able {
-		return c.Compare(ctx)
+	c, able := u.(comparer)
+	if !able {
+		return u.Plan(ctx)
 	}
-	return u.Plan(ctx)
+	plan, err := c.Compare(ctx)
+	if finder, able := u.(unmanagedFinder); able && len(plan.Nodes) > 0 {
+		then(ctx, finder)
+	}
+	return plan, err
 }
 
 // Compare implements web.Comparer.
@@ -66,8 +82,17 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 	settings, _ := d.current()
 	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
+	var once sync.Once // all requests observe the whole cluster
+	findUnmanaged := func(ctx context.Context, finder unmanagedFinder) {
+		once.Do(func() {
+			var err error
+			if c.Unmanaged, err = finder.Unmanaged(ctx); err != nil {
+				c.Unknown = append(c.Unknown, "cannot compare the cluster's members with the inventory: "+err.Error())
+			}
+		})
+	}
 	for _, r := range requests {
-		plan, err := d.difference(ctx, g, r)
+		plan, err := d.differenceThen(ctx, g, r, findUnmanaged)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
 	candidates = installKeysFirst(candidates)

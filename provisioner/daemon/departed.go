@@ -17,8 +17,8 @@ func (d *Daemon) endDeparted(l *leading) []store.Run {
 	return idle
 }
 
-// Nodes leaves out what the next controller of the site will take out of a stopped run, because a command that only reads
-// cannot do that.
+// Nodes leaves out what the next controller of the site will take out of a stopped run or keeps of a removed node,
+// because a command that only reads cannot do that.
 func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 	nodes, err := o.Daemon.Nodes(ctx, cluster)
 	_, g := o.current()
@@ -29,6 +29,11 @@ func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	left, err := o.leftovers()
+	if err != nil {
+		return nil, err
+	}
+	gone := left.Records
 	for _, r := range runs {
 		if who, _, _ := o.opts.Store.Leader(r.Site); who != "" && !r.Stopped {
 			continue // it may be active, with a newer inventory
@@ -37,9 +42,9 @@ func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		nodes = slices.DeleteFunc(nodes, func(n store.Node) bool {
-			return slices.ContainsFunc(departed, func(d store.Node) bool { return d.Cluster == n.Cluster && d.Name == n.Name })
-		})
+		gone = append(gone, departed...)
 	}
-	return nodes, nil
+	return slices.DeleteFunc(nodes, func(n store.Node) bool {
+		return slices.ContainsFunc(gone, func(d store.Node) bool { return d.Cluster == n.Cluster && d.Name == n.Name })
+	}), nil
 }

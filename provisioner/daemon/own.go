@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -103,7 +102,7 @@ func (o *Own) settleState(ctx context.Context, duty Duty) error {
 	if _, err := o.openRequests(); err != nil {
 		return err
 	}
-	return machines.EndRemovals(o.opts.Store, g.Tree.Nodes)
+	return o.endRemovals(g)
 }
 
 // leadTimeout is how long a command waits to lead its site. If the controller that led it has just died,

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -122,4 +124,29 @@ func (d *Daemon) endRemovalHooks(l *leading, name string) error {
 		return ender.EndRemovalHooks(ctx)
 	}
 	return nil
+}
+
+// endRemovals ends the holds of the removed nodes that a generation has set to install: false, or has deleted.
+func (d *Daemon) endRemovals(g source.Generation) error {
+	return errors.Join(machines.EndRemovals(d.opts.Store, g.Tree.Nodes), machines.DeleteLeftovers(d.opts.Store, g.Tree.Nodes))
+}
+
+// leftovers returns what endRemovals will delete, which a command that only reads cannot do.
+func (o *Own) leftovers() (machines.Leftovers, error) {
+	if _, g := o.current(); g.Tree != nil {
+		return machines.FindLeftovers(o.opts.Store, g.Tree.Nodes)
+	}
+	return machines.Leftovers{}, nil
+}
+
+// Holds leaves out those of removed nodes whose files were deleted.
+func (o *Own) Holds(ctx context.Context) ([]store.Hold, error) {
+	holds, err := o.Daemon.Holds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	left, err := o.leftovers()
+	return slices.DeleteFunc(holds, func(h store.Hold) bool {
+		return slices.ContainsFunc(left.Holds, func(ended store.Hold) bool { return ended.MachineID() == h.MachineID() })
+	}), err
 }

@@ -68,12 +68,14 @@ type Cluster struct {
 	admin    Admin
 	observer *observation.Observer
 	pending  pending.Book
-	peers    []inventory.Node
+	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
+	peers, omitted []inventory.Node
 	// objects lists the Nodes at most once after each observation.
 	objects func() map[string]kubernetes.Node
 	// seen and verdict are the results of the last Inspect.
-	seen    verdict.Observation
-	verdict verdict.Verdict
+	seen      verdict.Observation
+	verdict   verdict.Verdict
+	unmanaged []UnmanagedMember
 	// unchecked means that no control plane has run the last Check.
 	unchecked bool
 }
@@ -178,7 +180,7 @@ func (r *Cluster) controlPlanes() ([]string, error) {
 	if !slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() != "" }) {
 		hosts = r.addresses(false)
 	}
-	if len(hosts) == 0 {
+	if hosts = append(hosts, r.omittedControlPlanes()...); len(hosts) == 0 {
 		return nil, fmt.Errorf("%w of %s has an ip in the inventory", ErrNoControlPlane, r.Name)
 	}
 	return hosts, nil

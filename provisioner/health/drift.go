@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -107,6 +106,3 @@ func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending 
 	}
 	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Drift: found.Drift, Object: object})
 }
-
-// SetPeers names the inventory's nodes, so that a Cluster that was opened with only some workers still finds Kubernetes.
-func (r *Cluster) SetPeers(nodes []inventory.Node) { r.peers = nodes }

@@ -22,11 +22,7 @@ func (r *Cluster) listNodes(ctx context.Context) map[string]kubernetes.Node {
 			hosts = append(hosts, n.address())
 		}
 	}
-	for _, n := range r.peers {
-		if n.Cluster == r.Name && n.IP != "" && n.MachineType() != roleWorker && !slices.ContainsFunc(r.nodes, func(m member) bool { return m.Name == n.Name }) {
-			hosts = append(hosts, n.IP)
-		}
-	}
+	hosts = append(hosts, r.omittedControlPlanes()...)
 	const patience = time.Minute
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
@@ -90,7 +86,7 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
-	o.Partial = slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() == "" })
+	o.Partial = slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() == "" }) || slices.ContainsFunc(r.omitted, mayBeControlPlane)
 	o.Etcd = verdict.SurveyEtcd(ctx, planes, max(len(planes), 1), callTimeout)
 	return o
 }

@@ -36,8 +36,9 @@ type Report struct {
 	Nodes   []Node `json:"nodes"`
 
 	Status Status `json:"status"`
-	// Drifted means that a node is known to differ from the inventory.
+	// Drifted means that a node is known to differ from the inventory, or that a member has no file.
 	Drifted      bool                `json:"drifted"`
+	Unmanaged    []UnmanagedMember   `json:"unmanaged,omitempty"`
 	Findings     []Finding           `json:"findings,omitempty"`
 	Etcd         []Database          `json:"etcd,omitempty"`
 	Certificates []talos.Certificate `json:"certificates,omitempty"`
@@ -50,7 +51,7 @@ func (r *Cluster) Status() Status { return verdict.StatusOf(r.verdict.Findings) 
 func (r *Cluster) Report(c Check, nodes []Node) Report {
 	report := Report{
 		Cluster: r.Name, Check: c, Nodes: nodes, Findings: slices.Clone(r.verdict.Findings), Etcd: r.verdict.Databases, Certificates: r.verdict.Certificates,
-		Drifted: slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Drift) > 0 }),
+		Unmanaged: r.unmanaged, Drifted: len(r.unmanaged) > 0 || slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Drift) > 0 }),
 	}
 	if !c.Passed && r.Status() != Unhealthy {
 		f := Finding{Code: "health", Status: Unhealthy, Text: c.Error, Hint: "`talosctl health` repeats this check"}
@@ -60,7 +61,7 @@ func (r *Cluster) Report(c Check, nodes []Node) Report {
 		report.Findings = append(report.Findings, f)
 	}
 	report.Status = verdict.StatusOf(report.Findings)
-	report.Healthy = report.Status == Healthy && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
+	report.Healthy = report.Status == Healthy && !report.Drifted && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
 	return report
 }
 
@@ -83,6 +84,7 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 		request = r.seen.HealthRequest()
 	}
 	request.Timeout = timeout
+	request.OtherNodes = !request.OtherAddresses && len(request.ControlPlanes) > 0 && len(r.omitted)+len(r.unmanaged) > 0
 	if len(request.ControlPlanes) == 0 {
 		request.Workers = nil // the roles are unknown, and the cluster's own discovery finds the nodes
 	}
@@ -113,7 +115,10 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 func (r *Cluster) Inspect(ctx context.Context) []Node {
 	err := r.observe(ctx)
 	r.seen = r.observeCluster(ctx)
-	r.verdict = verdict.Judge(r.seen)
+	r.verdict, r.unmanaged = verdict.Judge(r.seen), nil
+	if err == nil {
+		r.unmanaged = r.findUnmanaged(ctx)
+	}
 	results := make([]Node, 0, len(r.nodes))
 	diffs := r.diffs(ctx, func() {})
 	for i, n := range r.nodes {

@@ -251,6 +251,6 @@ func (e *Effects) readVolumes(ctx context.Context, c *session) error {
 
 // Advertises reports whether the peer URLs of the member have exactly these addresses.
 func (m Member) Advertises(addresses []netip.Addr) bool {
-	hosts := m.addresses()
+	hosts := m.Addresses()
 	return len(hosts) == len(addresses) && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !slices.Contains(hosts, a.String()) })
 }

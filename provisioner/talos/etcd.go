@@ -25,12 +25,12 @@ type Member struct {
 
 // Of reports whether the member belongs to a node, by its address or its name.
 func (m Member) Of(name, address string) bool {
-	return m.Hostname == name || slices.Contains(m.addresses(), address)
+	return m.Hostname == name || slices.Contains(m.Addresses(), address)
 }
 
 // At reports whether all peer URLs of the member have one of these addresses.
 func (m Member) At(addresses []string) bool {
-	return !slices.ContainsFunc(m.addresses(), func(a string) bool { return !slices.Contains(addresses, a) })
+	return !slices.ContainsFunc(m.Addresses(), func(a string) bool { return !slices.Contains(addresses, a) })
 }
 
 // MemberStatus is the status that an etcd member reports about itself.

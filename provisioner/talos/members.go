@@ -71,13 +71,13 @@ func readDiscovered(ctx context.Context, c *session) ([]ClusterMember, error) {
 func withMember(members []ClusterMember, etcd Member) []ClusterMember {
 	i := slices.IndexFunc(members, func(m ClusterMember) bool {
 		return etcd.Hostname != "" && m.Hostname == etcd.Hostname ||
-			slices.ContainsFunc(m.Addresses, func(address string) bool { return slices.Contains(etcd.addresses(), address) })
+			slices.ContainsFunc(m.Addresses, func(address string) bool { return slices.Contains(etcd.Addresses(), address) })
 	})
 	if i < 0 {
 		i, members = len(members), append(members, ClusterMember{Hostname: etcd.Hostname})
 	}
 	members[i].Role = machine.TypeControlPlane.String()
-	for _, address := range etcd.addresses() {
+	for _, address := range etcd.Addresses() {
 		if !slices.Contains(members[i].Addresses, address) {
 			members[i].Addresses = append(members[i].Addresses, address)
 		}
@@ -85,8 +85,8 @@ func withMember(members []ClusterMember, etcd Member) []ClusterMember {
 	return members
 }
 
-// addresses returns the hosts of the member's peer URLs.
-func (m Member) addresses() (hosts []string) {
+// Addresses returns the hosts of the member's peer URLs.
+func (m Member) Addresses() (hosts []string) {
 	for _, peer := range m.PeerURLs {
 		if u, err := url.Parse(peer); err == nil && u.Hostname() != "" {
 			hosts = append(hosts, u.Hostname())

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/schematic"
@@ -24,6 +25,29 @@ type Comparison struct {
 	Running []RunningNode `json:"running,omitempty"`
 	// Pending are the nodes that have config keys without an effect yet. They are no difference.
 	Pending []PendingNode `json:"pending,omitempty"`
+	// Unmanaged are drift that no rollout closes.
+	Unmanaged []UnmanagedMember `json:"unmanaged,omitempty"`
+}
+
+// UnmanagedMember is a Node or an etcd member that has no file in the inventory. It is never removed automatically.
+type UnmanagedMember struct {
+	Name string `json:"name"`
+	// Role is controlplane or worker.
+	Role    string `json:"role"`
+	Address string `json:"address,omitempty"`
+	// Command removes it from the cluster. Note says why it is not a plain `provision remove`.
+	Command string `json:"command"`
+	Note    string `json:"note,omitempty"`
+}
+
+// Text says what is wrong, and begins with the member's name.
+func (m UnmanagedMember) Text() string {
+	return strings.TrimSuffix(m.Name+" ("+m.Role+") is a member of the cluster, but has no file in the inventory; "+m.Note, "; ")
+}
+
+// Remedy names both ways to end the drift.
+func (m UnmanagedMember) Remedy() string {
+	return "restore its file, or remove it with `" + m.Command + "`"
 }
 
 // PendingNode is a node with its pending keys.

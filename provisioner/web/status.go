@@ -47,6 +47,9 @@ type NodeHealth struct {
 // ReasonNotProbed is the Reason of a node that this daemon does not probe, or has not probed yet.
 const ReasonNotProbed = "NotProbed"
 
+// ReasonRemoved is the Reason of a node that was removed from its cluster.
+const ReasonRemoved = "Removed"
+
 // Unprobed returns the status of a node that no daemon watches.
 func Unprobed(cluster, node string) NodeStatus {
 	return NodeStatus{

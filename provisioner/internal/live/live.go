@@ -29,7 +29,9 @@ type Options struct {
 	// Inventory is the folder that Tree was read from.
 	Inventory string
 	Tree      *inventory.Tree
-	State     *store.Store
+	// StandIns are members without a file. They are added to Tree, also after a Reload.
+	StandIns []inventory.Node
+	State    *store.Store
 	// Access returns the talosconfig of a node's cluster, or nil if the inventory names none.
 	Access func(inventory.Node) (*talos.Access, error)
 	// Dial logs in to the BMC of a node.
@@ -66,6 +68,7 @@ type Cluster struct {
 
 // New contacts nothing. ctx may carry the clients of a test: see clients.With.
 func New(ctx context.Context, o Options) *Cluster {
+	o.Tree = o.withStandIns(o.Tree)
 	c := &Cluster{Options: o, Fleet: observation.NewFleet(o.Tree.Nodes), moved: map[string]string{}}
 	c.Clients = clients.Of(ctx, c.networkClients())
 	return c

@@ -27,12 +27,22 @@ func (c *Cluster) Reload(ctx context.Context) {
 		c.Log.WarnContext(ctx, "the inventory cannot be read now, so its last version is used", "inventory", c.Inventory, "error", err)
 		return
 	}
+	tree = c.withStandIns(tree)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.EqualFunc(cmp.Or(c.reloaded, c.Tree).Nodes, tree.Nodes, inventory.Node.Equal) {
 		c.Fleet.Replace(tree.Nodes)
 	}
 	c.reloaded = tree
+}
+
+func (o Options) withStandIns(tree *inventory.Tree) *inventory.Tree {
+	for _, standIn := range o.StandIns {
+		if !slices.ContainsFunc(tree.Nodes, func(n inventory.Node) bool { return n.ID() == standIn.ID() }) {
+			tree = &inventory.Tree{Nodes: append(slices.Clip(tree.Nodes), standIn)}
+		}
+	}
+	return tree
 }
 
 // LoadedTree returns the inventory as its folder was last read.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 )
 
 const (
@@ -122,7 +123,11 @@ func installedBefore(r request) (text, hint string) {
 	if former := cmp.Or(r.Record.Address, r.Known.Address); former != "" && former != r.Host {
 		host += ", its address; it was at " + former + " before"
 	}
-	return fmt.Sprintf("run %s installed it, and it does not respond at %s", run, host), "power it on and check its network; " + reinstallHint
+	hint = "power it on and check its network; " + reinstallHint
+	if r.Known.Removed.IsZero() {
+		hint += "; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
+	}
+	return fmt.Sprintf("run %s installed it, and it does not respond at %s", run, host), hint
 }
 
 // listedByCluster also ends the attempts of a run, because the machine may have joined its cluster since it
@@ -130,7 +135,8 @@ func installedBefore(r request) (text, hint string) {
 func listedByCluster(r request) (text, hint string) {
 	reinstalling := r.consent.Begun && r.Record.Reinstall
 	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
-		"%s and does not respond, and its cluster lists a member with its name or address", r.power()), "check the network between here and the node; " + reinstallHint
+			"%s and does not respond, and its cluster lists a member with its name or address", r.power()),
+		"check the network between here and the node; " + reinstallHint + "; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
 }
 
 // power describes a machine that is not known to be off.
@@ -166,7 +172,7 @@ func notInMaintenance(r request) (text, hint string) {
 func silentButNotDead(r request) (text, hint string) {
 	anotherAnswers := r.Running.Reached && r.Conflict != "" // conflict refuses that, and --dead is no remedy
 	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing responds at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
-		"check its console and network; if it will never come back, use --dead"
+		"check its console and network; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
 }
 
 func deadButAnswers(r request) (text, hint string) {

@@ -37,7 +37,7 @@ const (
 	reasonIncomplete   = "IncompleteAnswer"
 	reasonNeverSeen    = "NeverSeen"
 	reasonNotInstalled = "NotInstalled"
-	reasonRemoved      = "Removed"
+	reasonRemoved      = web.ReasonRemoved
 	reasonJob          = "Job"
 )
 
@@ -49,7 +49,7 @@ var reasons = map[string]struct {
 	"":                 {lifecycle.Healthy, "", ""},
 	reasonPoweredOff:   {lifecycle.Down, "powered off", "power it on, or silence it with `provision hold NODE --reason TEXT`"},
 	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
-	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE --dead`"},
+	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE`"},
 	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", "check its ip and its identity in the inventory"},
 	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", ""}, // its remedy names the node
 	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", "check `talosctl dashboard` on it"},
@@ -139,6 +139,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 			if h.Status != lifecycle.Degraded || n.health.Status != lifecycle.Degraded {
 				n.degraded = n.probed
 			}
+			h.Hint = n.completeHint(h)
 			n.health = n.describe(h, power)
 		}
 		p.adviseOnEtcd(c)
@@ -147,6 +148,15 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		}
 	}
 	return results
+}
+
+// completeHint names the node in the commands of a hint, and adds the way out for a dead one while etcd has the quorum for it.
+func (n *node) completeHint(h web.NodeHealth) string {
+	hint := strings.ReplaceAll(h.Hint, " NODE", " "+n.Name+" --cluster "+n.Cluster)
+	if (h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer) && n.cluster.etcd.Leader() != "" {
+		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
+	}
+	return hint
 }
 
 // blind reports whether several members are silent and nothing else answers. The likeliest cause is this host's network.

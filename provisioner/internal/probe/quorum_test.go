@@ -2,6 +2,7 @@ package probe
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 				}
 			}
 		}
-		silent, worker, resume := reasons[reasonNoAnswer].hint, reasons[reasonAPIDown].hint, RestoreHint("prod")
+		silent, worker, resume := strings.Replace(reasons[reasonNoAnswer].hint, "NODE", "n2 --cluster prod", 1), reasons[reasonAPIDown].hint, RestoreHint("prod")
 		for i := range 3 {
 			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}

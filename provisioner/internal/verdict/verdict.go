@@ -155,6 +155,9 @@ func Judge(o Observation) Verdict {
 	}
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings())
 	for i, f := range v.Findings {
+		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
+			f.Hint += "; " + DeadHint(o.Cluster, f.Node)
+		}
 		v.Findings[i].Hint = FillHint(f.Hint, o.Cluster, hosts[f.Node])
 	}
 	v.Status = StatusOf(v.Findings)
@@ -164,6 +167,16 @@ func Judge(o Observation) Verdict {
 // FillHint makes the commands of a remedy complete.
 func FillHint(hint, cluster, host string) string {
 	return strings.NewReplacer(" NAME", " "+cluster, "--nodes HOST", "--nodes "+cmp.Or(host, "HOST")).Replace(hint)
+}
+
+// RemoveDeadCommand returns the command that removes a node that does not respond.
+func RemoveDeadCommand(cluster, node string) string {
+	return "provision remove " + node + " --cluster " + cluster + " --dead"
+}
+
+// DeadHint ends the remedy for a member that does not respond.
+func DeadHint(cluster, node string) string {
+	return "if it will not come back, run `" + RemoveDeadCommand(cluster, node) + "`"
 }
 
 // StatusOf returns the gravest status of some findings.

@@ -141,3 +141,18 @@ func TestTalosIsToldNoAddressesIfEtcdOrAKubeletUsesOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRemovalOfADeadNodeIsOnlyAdvisedWithAQuorum(t *testing.T) {
+	t.Parallel()
+	const command = "`provision remove n3 --cluster prod --dead`"
+	for _, leader := range []uint64{1, 0} {
+		o := sound()
+		o.Nodes[3].Talos = talos.Running{}
+		for name := range o.Etcd.Status {
+			o.member(name, func(s *EtcdStatus) { s.Leader = leader })
+		}
+		if f := Judge(o).Findings[0]; f.Node != "n3" || strings.Contains(f.Hint, command) != (leader != 0) {
+			t.Errorf("with the leader %d, the finding is %+v", leader, f)
+		}
+	}
+}

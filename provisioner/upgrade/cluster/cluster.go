@@ -61,12 +61,14 @@ type Options struct {
 	// Publish gets every event after it was stored.
 	Publish func(store.Event)
 	Log     *slog.Logger
+
+	standIns []inventory.Node
 }
 
 // handle returns a handle on the cluster of the request.
 func (o Options) handle(ctx context.Context) *live.Cluster {
 	return live.New(ctx, live.Options{
-		Name: o.Request.Cluster, Inventory: o.Inventory, Tree: o.Tree, State: o.State, Access: o.Access, Dial: o.Dial, Leases: o.Leases,
+		Name: o.Request.Cluster, Inventory: o.Inventory, Tree: o.Tree, StandIns: o.standIns, State: o.State, Access: o.Access, Dial: o.Dial, Leases: o.Leases,
 		KubeconfigFile: o.Kubeconfig, CallTimeout: o.Config.CallTimeout, Poll: o.Config.Poll, Publish: o.Publish, Log: o.Log,
 	})
 }

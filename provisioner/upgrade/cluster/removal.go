@@ -87,7 +87,13 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	}
 	var known bool
 	if r.node, known = r.live.FindMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
-		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in cluster %s", request.Node, o.Request.Cluster), "")
+		standIn, err := u.standIn(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		u.lost(nil)
+		r.u = newUpgrade(ctx, o.withStandIn(standIn, u.live.Nodes()[0]))
+		r.node, r.live = standIn, r.u.live
 	}
 	err := r.live.CheckAccess(r.node)
 	if err != nil {

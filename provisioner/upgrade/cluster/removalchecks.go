@@ -53,8 +53,14 @@ var removalChecks = []struct {
 	{codeStaticAddress, upgrade.ScopeNote, "provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server", func(r *Removal, s situation) string {
 		return losesAddress(s, r.AcceptDHCP)
 	}},
+	{CodeBMC, upgrade.ScopeNote, "make sure that the machine is off afterwards; to use its BMC, restore its file first", func(r *Removal, s situation) string {
+		if s.container() || r.node.File != "" {
+			return ""
+		}
+		return "it has no file in the inventory, so its BMC is not used, and bmc.neverOff does not apply"
+	}},
 	{CodeBMC, upgrade.ScopeNote, "make sure that the machine is off and stays off", func(r *Removal, s situation) string {
-		if s.container() || r.ToMaintenance {
+		if s.container() || r.ToMaintenance || r.node.File == "" {
 			return ""
 		}
 		return withPrefix("provision cannot verify that the machine is off: ", fault.Text(s.BMCErr))

@@ -46,6 +46,8 @@ type drift struct {
 	Unknown             listed[string]
 	// Pending are the config keys that are stored, and have had no effect yet.
 	Pending listed[driftChange]
+	// Unmanaged is empty for one node.
+	Unmanaged listed[web.UnmanagedMember]
 }
 
 // driftRollout is a change that nodes need.
@@ -97,6 +99,9 @@ func driftOf(now *snapshot, cluster, node string) drift {
 		}
 	}
 	d.Pending = changesOf(keys)
+	if node == "" {
+		d.Unmanaged = listOf(c.Unmanaged)
+	}
 	d.Time, d.Compared, d.Differing, d.Unknown = c.Time, c.Nodes, len(differing), listOf(c.Unknown)
 	return d
 }
@@ -126,6 +131,8 @@ func (d drift) Outcome() outcome {
 		return outcome{groupHeld, "1 node out of sync"}
 	case d.Differing > 1:
 		return outcome{groupHeld, number(d.Differing) + " nodes out of sync"}
+	case len(d.Unmanaged.Items) > 0:
+		return outcome{groupHeld, "out of sync: " + number(len(d.Unmanaged.Items)+d.Unmanaged.Rest) + " not in git"}
 	case d.Synced && !d.Outdated:
 		return outcome{groupOver, "in sync"}
 	case d.Compared == 0:

@@ -107,3 +107,15 @@ func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestAClusterWithAMemberWithoutAFileIsOutOfSync(t *testing.T) {
+	t.Parallel()
+	data, member := ofTwelve(), web.UnmanagedMember{Name: "node-99", Role: "worker", Command: "provision remove node-99 --cluster k8s-prod"}
+	data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unmanaged: []web.UnmanagedMember{member}}}
+	p := serve(t, data, nil)
+	p.says("/", "out of sync: 1 not in git")
+	p.says("/clusters/k8s-prod", member.Text(), member.Command)
+	if said := p.says("/nodes/k8s-prod/node-01"); strings.Contains(said, member.Name) {
+		t.Errorf("the page of node-01 has the drift of another member: %s", said)
+	}
+}

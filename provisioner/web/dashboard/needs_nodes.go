@@ -48,8 +48,11 @@ func (n nodeRow) holdNeed() need {
 		Kind: needOnHold, Cause: cmp.Or(n.Hold.Reason, "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
 		Remedy: "release it to allow work on it again", Places: n.with(action{verb: verbRelease}),
 	}
-	if n.Hold.Removed { // a release would let the next run install it again
+	switch {
+	case n.Hold.Removed && n.Inventory != nil: // a release would let the next run install it again
 		held.Remedy, held.Places = "delete its file from the inventory, or set `install: false`", n.with(action{})
+	case n.Hold.Removed && !n.Hold.ToMaintenance: // the deletion of its file has ended the hold of a finished removal
+		held.Remedy, held.Places = "finish its removal with `provision remove "+n.Node+" --cluster "+n.Cluster+"`", n.with(action{})
 	}
 	return held
 }

@@ -1,0 +1,96 @@
+package machines
+
+import (
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// Unlisted returns the machines that no node of a whole inventory is, or may be.
+func (k *Known) Unlisted(nodes []inventory.Node) []store.Machine {
+	listed := make(map[string]bool, len(nodes))
+	for _, f := range k.FindAll(nodes) {
+		for _, m := range f.all() {
+			listed[m.ID] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(k.all), func(m store.Machine) bool { return listed[m.ID] })
+}
+
+// BeingRemoved returns the machine without a file whose removal has begun under a name.
+func (k *Known) BeingRemoved(nodes []inventory.Node, cluster, node string) (store.Machine, bool) {
+	for _, m := range k.Unlisted(nodes) {
+		if slices.ContainsFunc(k.holds, func(h store.Hold) bool { return isRemovalOf(h, m) && h.Cluster == cluster && h.Node == node }) {
+			return m, true
+		}
+	}
+	return store.Machine{}, false
+}
+
+// WasRemoved reports whether all machines that last had a name were removed from their cluster.
+func (k *Known) WasRemoved(cluster, node string) bool {
+	named := k.byTrace[cluster+"/"+node]
+	return len(named) > 0 && !slices.ContainsFunc(named, func(i int) bool { return k.all[i].Removed.IsZero() })
+}
+
+func isRemovalOf(h store.Hold, m store.Machine) bool { return h.Removed && h.MachineID() == m.ID }
+
+// Leftovers is what the state still shows of removed nodes whose files were deleted. The records of their machines are no
+// part of it, because they protect a disk that was not wiped (I2, I11). Neither is a hold that a person has set.
+type Leftovers struct {
+	Holds   []store.Hold
+	Records []store.Node
+}
+
+// FindLeftovers compares a state with a whole inventory.
+func FindLeftovers(s *store.Store, nodes []inventory.Node) (left Leftovers, err error) {
+	known, err := Load(s)
+	if err != nil || !slices.ContainsFunc(known.all, func(m store.Machine) bool { return !m.Removed.IsZero() }) {
+		return left, err
+	}
+	for _, m := range known.Unlisted(nodes) {
+		if m.Removed.IsZero() {
+			continue
+		}
+		for _, h := range known.holds {
+			if isRemovalOf(h, m) && !h.Since.After(m.Removed) { // a newer one is of a second removal, which is unfinished
+				left.Holds = append(left.Holds, h)
+			}
+		}
+		record, found, err := s.Node(m.Cluster, m.Node) // of an installation that the hold has refused
+		if err != nil {
+			return left, err
+		}
+		nameTaken := slices.ContainsFunc(nodes, func(n inventory.Node) bool { return n.ID() == m.NodeID() })
+		if found && !nameTaken && (record.Machine == m.ID || record.Machine == "") {
+			left.Records = append(left.Records, record)
+		}
+	}
+	return left, nil
+}
+
+// DeleteLeftovers deletes what FindLeftovers finds.
+func DeleteLeftovers(s *store.Store, nodes []inventory.Node) error {
+	left, err := FindLeftovers(s, nodes)
+	if err != nil {
+		return err
+	}
+	for _, r := range left.Records {
+		event := store.Event{
+			Time: time.Now().UTC(), Run: r.Run, Cluster: r.Cluster, Node: r.Name, State: string(lifecycle.Pending), Previous: r.State,
+			Message: "removed from its cluster and from the inventory",
+		}
+		if err := s.Forget(r.Cluster, r.Name, event, store.Machine{}); err != nil {
+			return err
+		}
+	}
+	for _, h := range left.Holds {
+		if _, err := s.RemoveHold(h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
