@@ -98,6 +98,7 @@ nav:
   - Replace a disk: howto/replace-a-disk.md
   - Hold or remove a node: howto/take-a-node-out.md
   - Replace a mainboard: howto/replace-a-mainboard.md
+  - Replace a dead server: howto/replace-a-dead-server.md
   - Encrypt the secrets: howto/encrypt-secrets.md
   - Add a system extension: howto/add-a-system-extension.md
   - Node labels, taints and pods on control planes: howto/labels-and-taints.md
@@ -109,6 +110,7 @@ nav:
   - Secure Boot: howto/secure-boot.md
   - Rotate BMC passwords: howto/rotate-bmc-passwords.md
   - Upgrade Talos: howto/upgrade-talos.md
+  - Update versions with Renovate: howto/renovate.md
   - Restore etcd: howto/restore-etcd.md
   - Move the controller: howto/restore-the-controller.md
   - Two controllers: howto/two-controllers.md

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -147,4 +148,23 @@ func (s *stepsSite) followGit() {
 	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != provisioner.StepDone {
 		t.Errorf("the status is %+v, %v", plan.Bootstrap, err)
 	}
+	s.retireChart(r.dir)
+	d.afterEdit(func() { r.commit("hand the CNI over to Flux", false) })
+	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
+	if err != nil || len(plan.Bootstrap) != 1 || plan.Bootstrap[0].Action != provisioner.StepDone {
+		t.Errorf("after a step was retired, the status is %+v, %v", plan.Bootstrap, err)
+	}
+	if _, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {
+		t.Errorf("after its step was retired: %v", err)
+	}
+}
+
+// retireChart deletes the step cni together with its chart, as docs/bootstrap.md says.
+func (s *stepsSite) retireChart(repository string) {
+	defaults := filepath.Join(repository, "nodes/prod/_defaults.yaml")
+	writeFile(s.t, defaults, regexp.MustCompile(`- \{name: cni.*\n`).ReplaceAllString(textOf(s.t, defaults), ""))
+	if err := os.RemoveAll(filepath.Join(repository, "charts")); err != nil {
+		s.t.Fatal(err)
+	}
+	s.command(exitDone, "inventory", "validate", "--inventory", filepath.Join(repository, "nodes"))
 }
