@@ -57,7 +57,7 @@ func newReviewedSite(t *testing.T, config fleet.Config, recipient, settings stri
 		s.git("commit", "-am", "Use the secrets of the daemon's host")
 	}
 	allow := fmt.Sprintf("%s, sops: ['*'], secretsBundle: [%s]", allowBMCFiles(a.Fleet), a.dir)
-	edit(t, a.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', path: nodes, poll: 1h, allow: {%s}, %s}\ntalos:\n", s.repository.dir, allow, settings))
+	edit(t, a.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  autoUpgrade: true\n  git: {url: 'file://%s', path: nodes, poll: 1h, allow: {%s}, %s}\ntalos:\n", s.repository.dir, allow, settings))
 	s.remoteSite = newRemoteSite(t, a.Fleet)
 	return s
 }
@@ -165,7 +165,10 @@ func plansWithoutTheKeys(t *testing.T, recipient, lack string) {
 			t.Fatalf("%T: with the daemon, the plan ends with status %d", s.pipeline, r.status)
 		}
 		const summary = "`prod`: 3 nodes upgrade, 2 nodes change their config, 3 reboots, about 17 minutes"
-		if comment := s.forge.ours(t).Body; !strings.Contains(comment, summary) || !strings.Contains(comment, "machine.sysctls changed") {
+		comment := s.forge.ours(t).Body
+		// The daemon upgrades by itself, and leaves configs to a person.
+		if !strings.Contains(comment, summary) || !strings.Contains(comment, "machine.sysctls changed") ||
+			strings.Contains(comment, "provision upgrade") || !strings.Contains(comment, "provision config apply") {
 			t.Errorf("%T: with the daemon, the comment is\n%s", s.pipeline, comment)
 		}
 	}
