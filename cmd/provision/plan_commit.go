@@ -56,5 +56,5 @@ func deletedList(p wholePlan) []risk {
 	if len(p.Deleted) == 0 {
 		return nil
 	}
-	return []risk{{"These nodes lose their files. A merge removes no node from the cluster, so run `provision remove` first", []string{foldNames(p.Deleted)}}}
+	return []risk{{"These nodes lose their files, but a merge does not remove them from the cluster", []string{foldNames(p.Deleted)}}}
 }

@@ -79,6 +79,7 @@ func planSummary(p wholePlan) string {
 		noun, text string
 	}{
 		{len(p.Deleted), "node file", "deleted"},
+		{len(p.Unmanaged), "member", "without a file"},
 		{p.Count(provisioner.ActionFail), "node", "blocked"},
 		{p.Count(provisioner.ActionHold), "node", "held for safety"},
 		{len(stepLines(p.Plan, provisioner.StepFail)), "bootstrap step", "blocked"},

@@ -29,6 +29,7 @@ func TestI14TheSummarySaysWhatAMergeDoesAndWhatIsUnknown(t *testing.T) {
 		"1 node changes its config, 1 rollout blocked":                            {Rollouts: []web.Rollout{blocked}},
 		"2 nodes install, 1 is WIPED":                                             {Plan: nodes(provisioner.PlanNode{Action: provisioner.ActionInstall, Reinstall: true}, provisioner.PlanNode{Action: provisioner.ActionConfigure})},
 		"1 node held for safety":                                                  {Plan: nodes(done, provisioner.PlanNode{Action: provisioner.ActionHold})},
+		"1 member without a file":                                                 {Unmanaged: []web.UnmanagedMember{{Name: "a"}}},
 		"1 node file deleted":                                                     {Deleted: []string{"a"}},
 		"1 node not compared":                                                     {Plan: nodes(done, provisioner.PlanNode{Action: provisioner.ActionSkip, Uncompared: "no key"})},
 		"not everything was compared":                                             {Plan: nodes(done), Uncompared: []string{"a is silent"}},

@@ -156,7 +156,9 @@ func TestADaemonNamesTheRemovalOfADeadNodeAndForgetsItWithItsFile(t *testing.T) 
 		t.Errorf("the status of node-02 is %q", row)
 	}
 	s.deleteNodeFile("node-02")
-	forgotten := func() bool { return !regexp.MustCompile(`node-0[24]`).MatchString(s.inProd("status").out + s.inProd("hold").out) }
+	forgotten := func() bool {
+		return !regexp.MustCompile(`node-0[24]`).MatchString(s.inProd("status").out + s.inProd("hold").out)
+	}
 	if !forgotten() {
 		t.Errorf("without a daemon, a removed node is still shown:\n%s", s.inProd("status").out)
 	}
