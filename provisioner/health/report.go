@@ -120,7 +120,7 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 		r.unmanaged = r.findUnmanaged(ctx)
 	}
 	results := make([]Node, 0, len(r.nodes))
-	diffs := r.diffs(ctx, func() {})
+	diffs, kubernetes := r.diffs(ctx, func() {}), r.kubernetesVersions(ctx)
 	for i, n := range r.nodes {
 		h := Node{Config: diffs[i], Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
 		seen := r.seen.Nodes[i]
@@ -129,6 +129,7 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 		}
 		if h.describe(seen, r.verdict.Findings); seen.Talos.Reached {
 			h.compareMachine(n)
+			h.differ("Kubernetes", kubernetes[i], wantedKubernetes(n))
 		}
 		if errors.Is(n.missing, machineconfig.ErrNoRole) {
 			h.drift("it is a member, and has no role in the inventory")

@@ -67,6 +67,12 @@ func (n PlanNode) next() Version {
 	return n.Stops[0]
 }
 
+// SchematicUnknown reports whether the node is compared while it boots. Talos lists its extensions some time after its API answers.
+func (n PlanNode) SchematicUnknown() bool {
+	seen := n.machine.Running
+	return seen.Reached && seen.Stage != "running" && n.Schematic == "" && n.TargetSchematic != ""
+}
+
 // Plan is what a run will do. Its JSON is stable.
 type Plan struct {
 	Cluster string `json:"cluster"`
@@ -116,7 +122,7 @@ func (p Plan) Differing() []string {
 	var names []string
 	for _, n := range p.Nodes {
 		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
-		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic
+		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic && !n.SchematicUnknown()
 		if p.Software.kind().Configures {
 			differs = len(n.Keys) > 0
 		} else if p.Software == SoftwareDefrag {
@@ -194,7 +200,7 @@ func (p planner) planNode(m Machine) PlanNode {
 	if n.TargetSchematic == "" {
 		n.TargetSchematic = m.Running.Schematic
 	}
-	if m.Running.Reached && n.TargetSchematic != n.Schematic && p.Software.kind().Version == kinds.TalosVersion {
+	if m.Running.Reached && n.TargetSchematic != n.Schematic && !n.SchematicUnknown() && p.Software.kind().Version == kinds.TalosVersion {
 		n.SchematicChange = m.schematicChange(n.TargetSchematic)
 	}
 	n.Version, _ = m.version()

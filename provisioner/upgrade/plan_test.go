@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 // goodSurvey is a cluster that nothing speaks against. cp-2 leads.
@@ -42,6 +43,19 @@ func goodSurvey(controlPlanes, workers int, running string) upgrade.Survey {
 		s.Etcd.Status["cp-1"] = upgrade.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: 1, Leader: 1}}
 	}
 	return s
+}
+
+func TestI14ANodeThatBootsIsNotKnownToRunAnotherSchematic(t *testing.T) {
+	t.Parallel()
+	for stage, differs := range map[string]bool{"booting": false, "running": true} {
+		s := goodSurvey(3, 1, "v1.13.4")
+		m := &s.Machines[3]
+		m.Schematic, m.Running.Schematic, m.Running.Stage = schematicA, "", stage
+		plan := upgrade.MakePlan(upgrade.Options{Cluster: "prod", Target: upgrade.Version{Major: 1, Minor: 13, Patch: 4}}, s)
+		if differing, unknown := plan.Differing(), cluster.Uncompared(plan); (len(differing) > 0) != differs || (len(unknown) > 0) == differs {
+			t.Errorf("%s: %v differ, and %v are unknown", stage, differing, unknown)
+		}
+	}
 }
 
 // thirdMember changes what cp-3 tells of etcd.

@@ -64,6 +64,9 @@ func Uncompared(plan upgrade.Plan) []string {
 				others = append(others, n.Node+": "+f.Text)
 			}
 		}
+		if n.Action != upgrade.ActionExclude && n.SchematicUnknown() {
+			others = append(others, n.Node+": it is booting, and has not reported its schematic yet")
+		}
 		if n.Action != upgrade.ActionExclude && n.Version == (upgrade.Version{}) {
 			silent = append(silent, n.Node)
 		}
