@@ -86,7 +86,7 @@ func (p pastRow) Outcome() outcome {
 		return outcome{groupBusy, "in progress"}
 	}
 	word, g := "finished", groupOver
-	if p.Past.Outcome == store.PastStopped {
+	if p.Past.Outcome == store.PastStopped || p.Upgrade && p.Failed > 0 { // a rollout does not go on after a failure
 		word = "stopped"
 	} else if p.Past.Outcome == store.PastFailed && p.Failed+p.Held == 0 {
 		word = "failed"

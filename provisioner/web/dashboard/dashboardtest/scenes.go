@@ -85,12 +85,13 @@ func FailedRollout(now time.Time) Data {
 // RunningRollout is Healthy during a config change that reboots the nodes, of which it has finished one.
 func RunningRollout(now time.Time) Data {
 	d := Healthy(now)
-	c := d.Comparisons[0]
+	c, left := &d.Comparisons[0], web.Rollout{Kind: "config"}
 	u := web.UpgradeInfo{ID: "upgrade-1", Cluster: c.Cluster, Software: "config", Started: now.Add(-6 * time.Minute), By: "autoConfigure", Active: true}
 	u.Progress = web.RolloutProgress{Nodes: c.Nodes, Done: 1, MinutesLeft: 24}
 	begun := []struct{ state, message string }{{"Upgraded", "machine config applied"}, {"Cordoned", "2 pods are left: default/web-7c9d8b5f4-x2x4q, monitoring/prometheus-0"}}
 	for turn := range c.Nodes {
 		n := &d.Nodes[c.Nodes-1-turn] // the workers go first
+		left.Nodes = append(left.Nodes, web.RolloutNode{Node: n.Name, Change: "machine.kernel.modules", Reboots: 1})
 		told := web.UpgradeNode{Node: n.Name, Role: n.Role, State: "Pending", From: n.TalosVersion}
 		if turn >= len(begun) {
 			u.Progress.Waiting = append(u.Progress.Waiting, told)
@@ -100,7 +101,7 @@ func RunningRollout(now time.Time) Data {
 		told.State, told.Message, told.Since, told.Target = n.State, n.Message, n.Since, n.TalosVersion
 		u.Nodes = append(u.Nodes, told)
 	}
-	d.Upgrades = []web.UpgradeInfo{u}
+	c.Rollouts, d.Upgrades = []web.Rollout{left}, []web.UpgradeInfo{u}
 	d.History = append([]store.Past{{
 		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, By: u.By, Started: u.Started, Nodes: c.Nodes, Outcome: store.PastRunning,
 		Commit: store.PastCommit{Hash: "4c1f9a07d2e6b5380a1b2c3d4e5f60718293a4b5", Author: "Alice Novak <alice@example.com>", Subject: "Load the DRBD kernel module on all nodes of k8s-prod"},
