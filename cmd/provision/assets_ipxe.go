@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/ipxe"
+	"github.com/talos-provision/provision/cmd/provision/settings"
 )
 
 func assetsIPXE(a *app) *cobra.Command {
@@ -49,7 +50,7 @@ func (a *app) installIPXE(ctx context.Context, from, out string) error {
 		return err
 	}
 	if served, _ := filepath.Abs(config.IPXEDir); served != dir {
-		a.note("machines get their iPXE from %s: set `ipxeDir: %s` in provision.yaml to change that", served, dir)
+		a.note("machines get their iPXE from %s: set `ipxeDir: %s` in %s to change that", served, dir, cmp.Or(a.configFile(), settings.DefaultFile))
 	}
 	if !asJSON {
 		return nil

@@ -65,6 +65,9 @@ func (a *app) doctor(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	for i := range found {
+		found[i].Message, found[i].Hint = a.nameSettingsFile(found[i].Message), a.nameSettingsFile(found[i].Hint)
+	}
 	report := doctorReport{doctor.Worst(found), found}
 	if err := a.printReport(report, s.asJSON); err != nil {
 		return err

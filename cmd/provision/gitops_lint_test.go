@@ -46,7 +46,7 @@ func TestTheScriptsOfTheGitOpsExamplesAreLinted(t *testing.T) {
 }
 
 // gitlabKeys are the keywords of a job that the example uses. GitLab documents them.
-var gitlabKeys = []string{"stage", "script", "rules", "environment", "parallel", "resource_group", "interruptible", "allow_failure", "artifacts", "timeout"}
+var gitlabKeys = []string{"stage", "script", "rules", "environment", "parallel", "resource_group", "variables", "interruptible", "allow_failure", "artifacts", "timeout"}
 
 // The test cannot ask GitLab whether the file is valid, so it allows only a narrow form.
 func TestTheGitLabExampleIsAPipeline(t *testing.T) {

@@ -30,7 +30,7 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 		Delivery: delivery, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
 		Upgrades: host.Upgrades{
 			Config: c.Upgrade, Factory: c.Assets.Factory, Releases: filepath.Join(c.Assets.Cache, "versions.json"), Holder: controllerName(c),
-			FactoryClient: c.Assets.Client(), Backup: c.Backups(),
+			FactoryClient: c.Assets.Client(), Backup: c.Backups(), SettingsFile: settings.Absolute(s.configFile()),
 		},
 		BMCs: s.bmcs, Password: s.password, Log: s.log,
 	}, nil

@@ -26,6 +26,8 @@ type wholePlan struct {
 	Unmanaged []web.UnmanagedMember `json:"unmanaged,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.
 	Suspensions []web.Suspension `json:"suspensions,omitempty"`
+	// Unlisted is what the working copy names, and a daemon must allow first.
+	Unlisted []string `json:"unlisted,omitempty"`
 	// Inventory is what the plan was made from.
 	Inventory inventoryRead `json:"inventory,omitzero"`
 
@@ -42,7 +44,7 @@ type wholePlan struct {
 // compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not
 // spoil the plan, and stands in it.
 func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wholePlan, error) {
-	whole := wholePlan{Plan: p}
+	whole := wholePlan{Plan: p, Unlisted: s.findUnlisted()}
 	var err error
 	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
 		whole.Uncompared = []string{"cannot tell whether the cluster is suspended: " + err.Error()}
@@ -78,6 +80,7 @@ func rolloutLists(p wholePlan) []risk {
 	for _, s := range p.Suspensions {
 		lists = append(lists, risk{heading: s.Text(), lines: []string{s.Remedy("provision resume --cluster " + p.Cluster)}})
 	}
+	lists = append(lists, unlistedList(p)...)
 	for _, r := range p.Rollouts {
 		var lines []string
 		for _, g := range grouped(r.Nodes, func(n web.RolloutNode) string { return n.Change }, func(n web.RolloutNode) string { return n.Node }) {

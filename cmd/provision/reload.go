@@ -59,6 +59,9 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 		return a.printJSON(info)
 	}
 	say(a.out, "%s: %s in %s, %d marked install: true, from %s\n", info.Generation, english.Plural(info.Nodes, "node", ""), english.Plural(info.Clusters, "cluster", ""), info.Install, info.Source)
+	if drift := info.Settings; drift != nil {
+		say(a.errOut, "warning: %s: %s\n", drift.Text(), drift.Remedy)
+	}
 	return nil
 }
 

@@ -58,6 +58,9 @@ func (a *app) serve(ctx context.Context) (err error) {
 		return err
 	}
 	if err := s.config.Works(); err != nil {
+		if named := a.nameSettingsFile(err.Error()); named != err.Error() {
+			return errors.New(named)
+		}
 		return err
 	}
 	state, err := s.openState(ctx, need{duty: daemon.Boots})
@@ -69,7 +72,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	inventory := &followed{session: s}
+	inventory := &followed{session: s, settings: s.newDaemonSettings()}
 	o.Metrics, o.Password = metrics.New(version), inventory.password
 	if o.Cache, err = s.assetCache(nil, o.Metrics); err != nil {
 		return err
@@ -79,6 +82,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 		return err
 	}
 	var admin *web.Server
+	options.SettingsDrift = inventory.settings.drift
 	options.Contact = func() kubernetes.Contact { return s.contact(admin.Addr()) }
 	d, err := daemon.New(options)
 	if err != nil {
@@ -100,7 +104,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	defer func() { _ = admin.Close() }()
 	s.restoreOwners()
 	s.tellService(admin.Addr())
-	return s.serveAll(ctx, d, inventory.src, admin, hooks)
+	return s.serveAll(ctx, d, inventory, admin, hooks)
 }
 
 // tellService prints what the service serves and where. A service that prints nothing looks as if it
@@ -112,6 +116,9 @@ func (s *session) tellService(admin net.Addr) {
 		from = "the inventory of " + c.Serve.Git.URL
 	}
 	say(s.errOut, "serving %s, with the state in %s\n", from, c.State)
+	if file := s.configFile(); file != "" {
+		say(s.errOut, "settings from %s\n", settings.Absolute(file))
+	}
 	if address, err := c.ServerAddress(); err == nil {
 		say(s.errOut, "boot services at %s: DHCP (%s), TFTP %s, HTTP %s\n", address, c.DHCP.Mode, c.TFTP.Listen, c.HTTP.Listen)
 	}
@@ -126,14 +133,14 @@ func (s *session) tellService(admin net.Addr) {
 }
 
 // serveAll runs the parts of the daemon until ctx ends or one of them fails.
-func (s *session) serveAll(ctx context.Context, d *daemon.Daemon, src daemon.Source, admin *web.Server, hooks *webhook.Sender) error {
+func (s *session) serveAll(ctx context.Context, d *daemon.Daemon, inventory *followed, admin *web.Server, hooks *webhook.Sender) error {
 	outer := ctx
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return d.Run(ctx, src) })
+	group.Go(func() error { return d.Run(ctx, inventory.src) })
 	group.Go(func() error { return admin.Run(ctx) })
 	group.Go(func() error { return hooks.Run(ctx) })
 	group.Go(func() error { return notifySystemd(ctx, d, s.log) })
-	group.Go(func() error { return s.reloadOnHUP(ctx, d, admin) })
+	group.Go(func() error { return s.reloadOnHUP(ctx, d, admin, inventory.settings) })
 	err := group.Wait()
 	if outer.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
 		return nil // a service ends by a signal
@@ -145,7 +152,7 @@ func (s *session) serveAll(ctx context.Context, d *daemon.Daemon, src daemon.Sou
 }
 
 // reloadOnHUP reads provision.yaml again at each SIGHUP, and lets the daemon read the inventory.
-func (s *session) reloadOnHUP(ctx context.Context, d *daemon.Daemon, admin *web.Server) error {
+func (s *session) reloadOnHUP(ctx context.Context, d *daemon.Daemon, admin *web.Server, file *daemonSettings) error {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
@@ -158,6 +165,7 @@ func (s *session) reloadOnHUP(ctx context.Context, d *daemon.Daemon, admin *web.
 			if err := s.reload(d, admin); err != nil {
 				s.log.Error("the configuration was not reloaded, and the previous one stays in use", "error", err)
 			} else {
+				file.noteApplied()
 				s.log.Info("the configuration was reloaded")
 			}
 			_ = d.Reload(ctx) // only sends a request, which cannot fail
@@ -192,7 +200,7 @@ func (s *session) reload(d *daemon.Daemon, admin *web.Server) error {
 func fixedDiffers(before, after settings.File) string {
 	for _, c := range []*settings.File{&before, &after} {
 		c.Power, c.Budgets, c.Serve.AutoInstall, c.Serve.AutoUpgrade = settings.Power{}, settings.Budgets{}, false, false
-		c.Serve.AutoConfigure, c.Serve.AutoDefrag = false, false
+		c.Serve.AutoConfigure, c.Serve.AutoDefrag, c.Serve.Git.Allow = false, false, nil
 		c.Serve.InstallPoweredOn, c.Serve.ProbeInterval = false, 0
 	}
 	a, b := reflect.ValueOf(before), reflect.ValueOf(after)

@@ -17,14 +17,14 @@ import (
 )
 
 // checkReach returns what a commit names on this host without permission. folder is its inventory.
-func checkReach(g settings.Git, folder string, nodes []inventory.Node) inventory.Findings {
+func checkReach(g settings.Git, remedy reach.Remedy, folder string, nodes []inventory.Node) inventory.Findings {
 	switch {
 	case g.URL == "":
 		return nil
 	case len(g.VerifyKeys) > 0:
-		return reach.Allowed(g.Allow).Misdirected(nodes)
+		return reach.Allowed(g.Allow).Misdirected(remedy, nodes)
 	}
-	return reach.Allowed(g.Allow).Refusals(repositoryOf(g, folder), folder, nodes)
+	return reach.Allowed(g.Allow).Refusals(remedy, repositoryOf(g, folder), folder, nodes)
 }
 
 // repositoryOf returns the top of the checkout whose inventory is in a folder.
@@ -61,15 +61,15 @@ func (s *session) inherited(ctx context.Context, src *source.Source) reach.Allow
 
 // password returns the password of a BMC for the daemon. A file of the commit in use replaces one of the host.
 func (f *followed) password(ctx context.Context, b inventory.BMC) (string, error) {
-	folder := f.src.Status().Good.Folder
-	if f.git.URL == "" || b.PasswordFile == "" {
+	folder, git := f.src.Status().Good.Folder, *f.git.Load()
+	if git.URL == "" || b.PasswordFile == "" {
 		return f.session.password(ctx, b)
 	}
 	// The node of a job may be from an older commit, in which the path meant another file.
-	if refused := checkReach(f.git, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
+	if refused := checkReach(git, reach.Remedy{}, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
 		return "", fmt.Errorf("%w: the commit in use no longer has the password file %s: start the job again", bmc.ErrNoAccount, b.PasswordFile)
 	}
-	if file := reach.Allowed(f.git.Allow).CommittedPassword(repositoryOf(f.git, folder), folder, b.PasswordFile); file != "" {
+	if file := reach.Allowed(git.Allow).CommittedPassword(repositoryOf(git, folder), folder, b.PasswordFile); file != "" {
 		b.PasswordFile = file
 	}
 	return f.session.password(ctx, b)

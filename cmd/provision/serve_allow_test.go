@@ -20,7 +20,7 @@ func startFollowing(t *testing.T, config string) (f *followed, commit, said stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	f = &followed{session: s}
+	f = &followed{session: s, settings: s.newDaemonSettings()}
 	if err := f.open(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,12 +15,10 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
+	"github.com/talos-provision/provision/cmd/provision/internal/generated"
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 )
-
-// serveConfigHeader marks a file that the command may replace.
-const serveConfigHeader = "# Written by `provision serve config`, which replaces this file when it runs again.\n"
 
 // autoKeys are the settings that --auto switches on.
 var autoKeys = map[string]string{"install": "serve.autoInstall", "configure": "serve.autoConfigure", "upgrade": "serve.autoUpgrade"}
@@ -40,8 +37,10 @@ func serveConfigCommand(a *app) *cobra.Command {
 		Short: "Print the provision.yaml of a daemon that follows this repository",
 		Long: `config prints your provision.yaml with absolute paths, and with serve.git for the remote
 and the branch that this clone tracks. serve.git.allow gets exactly what the inventory
-needs; its limits for BMCs and servers stay. Run it again when the inventory names
-another program or file on the host.
+needs; its limits for BMCs and servers stay. Run it again when provision.yaml has
+changed, or the inventory names another program or file on the host. It then prints a
+diff, and keeps the earlier flags and your edits of the --out file. A key that has changed
+in provision.yaml replaces an edit. The daemon reports such keys until then.
 
 It checks the last commit as the daemon will, and reports what is missing, such as a secret
 that git ignores or an SSH key. It contacts no server, and strips credentials from URLs.
@@ -57,7 +56,7 @@ Exit status: 0 done; 1 printed or written, but the daemon cannot start from it y
 	p := c.Flags()
 	p.StringSliceVar(&f.auto, "auto", nil, "what the daemon does without confirmation: install, configure, upgrade")
 	p.StringVar(&f.out, "out", "", "write to this file")
-	p.BoolVar(&f.force, "force", false, "replace a file that this command has not written")
+	p.BoolVar(&f.force, "force", false, "replace the file with its edits, even if this command has not written it")
 	p.StringVar(&f.git.URL, "url", "", "remote to follow (default: that of the clone, or else the clone itself)")
 	p.StringVar(&f.git.Branch, "branch", "", "branch to follow (default: the one that the clone tracks)")
 	p.StringVar(&f.git.Path, "path", "", "inventory directory in the repository (default: as in the clone)")
@@ -71,7 +70,8 @@ func (a *app) serveConfig(ctx context.Context, f serveConfigFlags) error {
 	if i := slices.IndexFunc(f.auto, func(what string) bool { return autoKeys[what] == "" }); i >= 0 {
 		return usageError("--auto has %q: use install, configure or upgrade, comma-separated", f.auto[i])
 	}
-	if err := f.checkOut(); err != nil {
+	earlier, err := f.readEarlier()
+	if err != nil {
 		return err
 	}
 	s, err := a.open()
@@ -82,6 +82,10 @@ func (a *app) serveConfig(ctx context.Context, f serveConfigFlags) error {
 		return err
 	}
 	d := daemonSetup{session: s, flags: f, folder: checkout.Resolved(s.config.Inventory), workdir: settings.Absolute(filepath.Dir(f.out))}
+	d.earlier, d.limits = earlier, reach.Allowed(s.config.Serve.Git.Allow).Limits()
+	if err := d.readSource(); err != nil {
+		return err
+	}
 	if err := d.findBranch(); err != nil {
 		return err
 	}
@@ -96,17 +100,6 @@ func (a *app) serveConfig(ctx context.Context, f serveConfigFlags) error {
 	return d.review(ctx)
 }
 
-func (f serveConfigFlags) checkOut() error {
-	present, err := os.ReadFile(f.out)
-	switch {
-	case f.out == "", f.force, errors.Is(err, fs.ErrNotExist), bytes.HasPrefix(present, []byte(serveConfigHeader)):
-		return nil
-	case err != nil:
-		return usageError("--out: %v", err)
-	}
-	return &statusError{exitRefused, f.out + " exists, and nothing was written: --force replaces it"}
-}
-
 // daemonSetup is the configuration of a daemon that follows the repository of the inventory.
 type daemonSetup struct {
 	*session
@@ -117,14 +110,18 @@ type daemonSetup struct {
 	git                  settings.Git
 	// hadLogin means that the clone's URL has credentials, which the daemon needs in another form.
 	hadLogin bool
+
+	// document becomes the daemon's file. limits are the source's entries that restrict where secrets are sent.
+	document settings.Document
+	origin   generated.Origin
+	limits   reach.Allowed
+	// earlier is nil unless this is a rerun.
+	earlier       *generated.File
+	earlierConfig settings.File
 }
 
 func (d *daemonSetup) allowedIn(workdir string) reach.Allowed {
-	limits := reach.Allowed(d.config.Serve.Git.Allow).Limits()
-	if len(d.git.VerifyKeys) > 0 {
-		return limits
-	}
-	return limits.With(d.needed(workdir))
+	return d.generatedIn(workdir).With(d.addedByOperator())
 }
 
 func (d *daemonSetup) needed(workdir string) reach.Allowed {
@@ -132,10 +129,7 @@ func (d *daemonSetup) needed(workdir string) reach.Allowed {
 }
 
 func (d *daemonSetup) text() ([]byte, error) {
-	document, err := settings.ReadDocument(d.configFile())
-	if err != nil {
-		return nil, err
-	}
+	document := d.document
 	values := [][2]string{
 		{"inventory", d.folder}, {"serve.git.url", d.git.URL}, {"serve.git.branch", d.git.Branch}, {"serve.git.path", d.git.Path},
 		{"serve.git.tokenFile", settings.Absolute(d.git.TokenFile)}, {"serve.git.keyFile", settings.Absolute(d.git.KeyFile)},
@@ -145,7 +139,7 @@ func (d *daemonSetup) text() ([]byte, error) {
 	if cmp.Or(d.app.flags.state, os.Getenv("PROVISION_STATE")) != "" {
 		values = append(values, [2]string{"state", settings.Absolute(d.config.State)})
 	}
-	if dir := d.ipxeDir(); dir != "" {
+	if dir := d.ipxeDir(); dir != "" && (d.earlier == nil || os.Getenv("PROVISION_IPXE_DIR") != "") {
 		values = append(values, [2]string{"ipxeDir", dir})
 	}
 	for _, v := range values {
@@ -160,8 +154,13 @@ func (d *daemonSetup) text() ([]byte, error) {
 		document.Set(autoKeys[what], &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	}
 	text, err := document.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	added := generated.DigestEntries(d.addedByOperator()) // they stay the operator's, even while the inventory needs them
+	d.origin.Allowed = slices.DeleteFunc(generated.DigestEntries(d.generatedIn(d.workdir)), func(entry string) bool { return slices.Contains(added, entry) })
 	text = bytes.Replace(text, []byte(schemaLine(configSchemaFile)), nil, 1) // its path is relative to the original
-	return append([]byte(serveConfigHeader), bytes.TrimPrefix(text, []byte(serveConfigHeader))...), err
+	return generated.Format(d.origin, text)
 }
 
 // ipxeDir returns the folder of the iPXE binaries that commands use here, unless the daemon finds binaries by itself.
@@ -184,6 +183,9 @@ func (d *daemonSetup) write(text []byte) error {
 	}
 	if err := renameio.WriteFile(d.flags.out, text, mode, renameio.WithTempDir(d.workdir)); err != nil {
 		return fmt.Errorf("write %s: %w", d.flags.out, err)
+	}
+	if d.earlier != nil {
+		return d.tellChanges(text)
 	}
 	return tell(d.out, "wrote %s\n", d.flags.out)
 }

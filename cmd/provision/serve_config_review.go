@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
+	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
@@ -50,9 +51,7 @@ func (d *daemonSetup) review(ctx context.Context) error {
 	if len(errs) > 0 {
 		return &statusError{exitFailed, strings.Join(errs, "\n")}
 	}
-	if d.flags.out != "" && settings.Absolute(d.flags.out) != settings.PackageFile {
-		say(d.out, "Next: sudo provision serve --config %s\n", shellWord(d.flags.out))
-	}
+	d.tellNext()
 	return nil
 }
 
@@ -95,7 +94,7 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	judged := d.git
 	judged.Allow = d.allowedIn(settings.Absolute("."))
-	check := inventoryCheck(c.Serve, &judged, d.log)
+	check := inventoryCheck(c.Serve, func() (settings.Git, reach.Remedy) { return judged, reach.Remedy{File: d.flags.out} }, d.log)
 	src, err := newGitSource(c.Serve.Git, dir, source.Options{Log: d.log, Check: func(folder string, nodes []inventory.Node) inventory.Findings {
 		findings := check(folder, nodes)
 		for i := range findings { // the checkout is gone when a person reads them

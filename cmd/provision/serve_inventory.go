@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -16,32 +17,61 @@ import (
 
 // followed is the inventory that a daemon follows.
 type followed struct {
-	session *session
-	src     *source.Source
-	git     settings.Git // with the inherited permissions
+	session   *session
+	src       *source.Source
+	settings  *daemonSettings
+	inherited reach.Allowed
+	// git has the newest allowlist, with the inherited permissions.
+	git atomic.Pointer[settings.Git]
 }
 
 // open makes the source of the daemon's inventory: a folder, or a branch of a git remote.
 func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 	c, log := &f.session.config, f.session.log
-	f.git = c.Serve.Git
-	options := source.Options{OnGeneration: d.Apply, OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c.Serve, &f.git, log)}
-	if f.git.URL == "" {
+	f.git.Store(new(c.Serve.Git))
+	options := source.Options{OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c.Serve, f.readAllowlist, log)}
+	options.OnGeneration = func(g source.Generation) {
+		d.Apply(g)
+		f.settings.drift(source.Status{Good: g}) // it logs a difference
+	}
+	if c.Serve.Git.URL == "" {
 		f.src, err = source.NewDirectory(source.DirectoryOptions{Options: options, Path: c.Inventory, Former: c.FormerInventory()})
 		return err
 	}
-	if f.src, err = newGitSource(f.git, c.Checkouts(), options); err != nil {
+	if f.src, err = newGitSource(c.Serve.Git, c.Checkouts(), options); err != nil {
 		return err
 	}
-	f.git.Allow = reach.Allowed(f.git.Allow).With(f.session.inherited(ctx, f.src))
+	f.inherited = f.session.inherited(ctx, f.src)
+	f.useAllowlist(c.Serve.Git.Allow)
 	return nil
 }
 
+func (f *followed) useAllowlist(allowed reach.Allowed) {
+	git := f.session.config.Serve.Git
+	git.Allow = allowed.With(f.inherited)
+	f.git.Store(&git)
+}
+
+// readAllowlist reads the settings file again for each commit, so that allowing a command interrupts no job.
+func (f *followed) readAllowlist() (settings.Git, reach.Remedy) {
+	if f.session.config.Serve.Git.URL == "" {
+		return settings.Git{}, reach.Remedy{}
+	}
+	// A file that is being written may be empty, and would then lift the limits.
+	if now, err := f.session.loadConfig(); err != nil || now.Serve.Git.URL != f.session.config.Serve.Git.URL {
+		f.session.log.Warn("the previous allowlist stays in use: the settings are invalid, or name another remote", "file", f.settings.file, "error", err)
+	} else {
+		f.useAllowlist(now.Serve.Git.Allow)
+	}
+	return *f.git.Load(), f.settings.allowRemedy()
+}
+
 // inventoryCheck returns what a daemon checks beyond the node files.
-func inventoryCheck(c settings.Serve, g *settings.Git, log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
+func inventoryCheck(c settings.Serve, allowlist func() (settings.Git, reach.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
 	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.AutoConfigure}
 	return func(folder string, nodes []inventory.Node) inventory.Findings {
-		if refused := checkReach(*g, folder, nodes); len(refused) > 0 {
+		git, remedy := allowlist()
+		if refused := checkReach(git, remedy, folder, nodes); len(refused) > 0 {
 			return refused // the other checks would read the files
 		}
 		return slices.Concat(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes), checkStepFiles(folder, nodes))

@@ -80,7 +80,7 @@ func planNotes(plan upgrade.Plan) []string {
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
 	}):
-		notes = append(notes, "No etcd snapshot is taken; backup.recipients in provision.yaml enables it.")
+		notes = append(notes, "No etcd snapshot is taken; the setting backup.recipients enables it.")
 	}
 	return notes
 }

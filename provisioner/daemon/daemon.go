@@ -77,6 +77,8 @@ type Options struct {
 	KeepEvents int
 	// Checks returns more checks for Health while the daemon leads. It may be nil.
 	Checks func() []web.Check
+	// SettingsDrift compares the settings of the daemon with those of its repository. It may be nil.
+	SettingsDrift func(source.Status) *web.SettingsDrift
 	// Link returns an error while this host has no link in the provisioning network. The daemon then
 	// leaves the lead to another controller. It is nil if there is no other.
 	Link func() error

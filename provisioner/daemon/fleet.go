@@ -110,6 +110,9 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 	}
 	status := src.Status()
 	info.Looking = status.Looking
+	if d.opts.SettingsDrift != nil {
+		info.Settings = d.opts.SettingsDrift(status)
+	}
 	if r := status.Refusal; r != nil {
 		info.Refused = &web.Refusal{Generation: r.ID, Time: r.Time, Error: r.Error(), Findings: r.Findings}
 	}

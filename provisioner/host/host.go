@@ -68,6 +68,8 @@ type Options struct {
 type Upgrades struct {
 	Config cluster.Config
 	Backup cluster.BackupConfig
+	// SettingsFile is the file that these options were read from, for messages. It may be empty.
+	SettingsFile string
 	// Factory is the URL of the Image Factory, and Releases the file with its list of versions.
 	Factory, Releases string
 	// FactoryClient sends the requests to the factory. It may be nil for a public one.

@@ -59,7 +59,7 @@ func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *prov
 	u := h.opts.Upgrades
 	return cluster.Options{
 		Config: u.Config, Backup: u.Backup, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,
-		Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
+		SettingsFile: u.SettingsFile, Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
 		Access: NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
 		Pull:    func(ctx context.Context, nodes []inventory.Node) error { return h.pull(ctx, Images(nodes)) },
 		Publish: publish, Log: h.opts.Log.With("cluster", r.Cluster),

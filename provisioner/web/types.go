@@ -121,6 +121,8 @@ type InventoryInfo struct {
 	Looking bool `json:"looking,omitempty"`
 	// Refused is nil if the newest generation is in use.
 	Refused *Refusal `json:"refused,omitempty"`
+	// Settings is nil unless the daemon's settings lag behind the repository's.
+	Settings *SettingsDrift `json:"settings,omitempty"`
 }
 
 // Commit is a commit in the inventory's repository.

@@ -59,6 +59,27 @@ func (d Document) Set(key string, value *yaml.Node) {
 	}
 }
 
+// Settings returns the settings of the document, without those of the environment.
+func (d Document) Settings() (File, error) {
+	c := Default()
+	if err := d.root.Decode(&c); err != nil {
+		return File{}, err
+	}
+	return c, c.check()
+}
+
+// Keys returns the key of each setting, such as backup.keep. A list or a map is one setting.
+func Keys() []string {
+	paths := keyPaths(reflect.TypeFor[File](), "")
+	keys := make([]string, 0, len(paths))
+	for i, path := range paths { // the keys of a section follow it
+		if isSection := i+1 < len(paths) && strings.HasPrefix(paths[i+1], path+"."); !isSection && !strings.Contains(path, "[]") {
+			keys = append(keys, path)
+		}
+	}
+	return keys
+}
+
 // Bytes returns the text.
 func (d Document) Bytes() ([]byte, error) {
 	var text bytes.Buffer

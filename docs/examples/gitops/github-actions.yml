@@ -60,6 +60,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683  # v4.2.2
         with:
           persist-credentials: false
+          fetch-depth: 0  # plan lists the commands that main does not have yet
       - name: Plan
         env:
           BMC_PASSWORD: ${{ secrets.BMC_PASSWORD }}

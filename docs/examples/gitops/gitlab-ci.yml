@@ -49,6 +49,8 @@ plan:
       - CLUSTER: [k8s-prod]
   # Open only one session per BMC at a time.
   resource_group: plan-$CLUSTER
+  variables:
+    GIT_DEPTH: "0"  # plan lists the commands that the default branch does not have yet
   interruptible: false
   # Exit statuses 1 and 3 still produce a plan, with failed or held nodes.
   allow_failure:

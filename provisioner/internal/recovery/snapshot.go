@@ -134,7 +134,7 @@ func (r *Restore) inspectSnapshot(ctx context.Context, location string) (etcdsna
 // findSnapshot prefers the backups to a file, because they say when a snapshot was taken.
 func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSnapshot, error) {
 	var found backup.Snapshot
-	err := fmt.Errorf("%w: provision.yaml has neither backup nor upgrade.snapshots", backup.ErrNotFound)
+	err := fmt.Errorf("%w: the settings have neither backup nor upgrade.snapshots", backup.ErrNotFound)
 	if r.Backups != nil {
 		found, err = r.Backups.Find(ctx, name)
 	}

@@ -21,7 +21,7 @@ func NewBackups(ctx context.Context, o Options) (*Backups, error) {
 		return nil, web.Invalid(err, "")
 	}
 	if repository == nil {
-		return nil, web.Invalid(errors.New("backups are not configured"), "set backup.recipients in provision.yaml, and restart the daemon; see "+wording.ManualURL("backups.md"))
+		return nil, web.Invalid(errors.New("backups are not configured"), "set backup.recipients in "+o.settingsFile()+", and restart the daemon; see "+wording.ManualURL("backups.md"))
 	}
 	return &Backups{backup.Etcd{Cluster: c, Repository: repository}}, nil
 }

@@ -35,6 +35,8 @@ type Options struct {
 	Config  Config
 	Backup  BackupConfig
 	Request web.UpgradeRequest
+	// SettingsFile is the file that Config and Backup were read from, for messages. It may be empty.
+	SettingsFile string
 	// MinRebootInterval is the shortest time between two power cycles of a machine (I7).
 	MinRebootInterval time.Duration
 	// Factory is the URL of the Image Factory. Releases is the file that keeps its list of versions.
@@ -64,6 +66,8 @@ type Options struct {
 
 	standIns []inventory.Node
 }
+
+func (o Options) settingsFile() string { return cmp.Or(o.SettingsFile, "provision.yaml") }
 
 // handle returns a handle on the cluster of the request.
 func (o Options) handle(ctx context.Context) *live.Cluster {

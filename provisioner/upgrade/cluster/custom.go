@@ -24,10 +24,10 @@ func (u *Upgrade) custom(limits upgrade.Timeouts) (upgrade.Custom, error) {
 		LookTimeout: checkCalls * limits.Call, Patience: limits.Gate, Poll: limits.Poll,
 	}
 	if err := set.Checks.Consistent(); err != nil {
-		return nil, fmt.Errorf("upgrade.checks of provision.yaml and of the inventory together %w", err)
+		return nil, fmt.Errorf("upgrade.checks of %s and of the inventory together %w", u.settingsFile(), err)
 	}
 	if err := set.Hooks.Consistent(); err != nil {
-		return nil, fmt.Errorf("upgrade.hooks of provision.yaml and of the inventory together %w", err)
+		return nil, fmt.Errorf("upgrade.hooks of %s and of the inventory together %w", u.settingsFile(), err)
 	}
 	return set, set.Check()
 }

@@ -32,7 +32,7 @@ func TestWhatDataMakesOfAReferenceIsJudged(t *testing.T) {
 		if err != nil || findings.HasErrors() {
 			t.Fatalf("%s: %v\n%s", text, err, findings)
 		}
-		if got := allowed.Refusals(dir, dir, tree.Nodes); len(got) != want {
+		if got := allowed.Refusals(Remedy{}, dir, dir, tree.Nodes); len(got) != want {
 			t.Errorf("%s: want %d refusals: %s", text, want, got)
 		}
 	}

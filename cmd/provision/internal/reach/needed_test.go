@@ -53,11 +53,13 @@ upgrade: {hooks: [{name: a, around: node, before: {jobFile: ../../job.yaml}}]}`,
 	repository, folder, nodes := checkedOut(t, files)
 	here, _ := os.Getwd()
 	needed := Needed(repository, folder, here, nodes)
-	if found := needed.Refusals(checkedOut(t, files)); needed.Check() != nil || len(found) > 0 || len(needed) != 3 {
+	repository, folder, nodes = checkedOut(t, files)
+	if found := needed.Refusals(Remedy{}, repository, folder, nodes); needed.Check() != nil || len(found) > 0 || len(needed) != 3 {
 		t.Errorf("%v in another checkout: %v, %v", needed, needed.Check(), found)
 	}
 	files["job.yaml"] += "\nspec: other"
-	if found := needed.Refusals(checkedOut(t, files)); len(found) != 1 || found[0].Field != "upgrade.hooks.before.jobFile" {
+	repository, folder, nodes = checkedOut(t, files)
+	if found := needed.Refusals(Remedy{}, repository, folder, nodes); len(found) != 1 || found[0].Field != "upgrade.hooks.before.jobFile" {
 		t.Errorf("with another Job: %v", found)
 	}
 }
@@ -90,7 +92,7 @@ func TestOnlyAFileWithAPasswordAloneIsTakenFromACommit(t *testing.T) {
 		}
 		repository, folder, nodes := checkedOut(t, map[string]string{"bmc": tt.committed, "nodes/prod/n1.yaml": "bmc: {passwordFile: bmc}"})
 		needs := ""
-		for _, f := range a.Refusals(repository, folder, nodes) {
+		for _, f := range a.Refusals(Remedy{}, repository, folder, nodes) {
 			needs += f.Field
 		}
 		if file := a.CommittedPassword(repository, folder, "bmc"); needs != tt.needs || (file != "") != (tt.needs == sopsField) {

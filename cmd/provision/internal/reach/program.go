@@ -79,7 +79,7 @@ func Programs(folder string, nodes []inventory.Node) inventory.Findings {
 		}
 		return plain(n.BMC.PasswordFile)
 	}})
-	findings := Allowed{}.refusals(running, string(filepath.Separator), folder, nodes)
+	findings := Allowed{}.refusals(Remedy{}, running, string(filepath.Separator), folder, nodes)
 	for i, f := range findings {
 		if f.Rule == inventory.RuleNotAllowed {
 			findings[i].Message, findings[i].Hint = fmt.Sprintf("%s needs a program, and --no-exec runs none", f.Field), "plan without --no-exec once you trust these files"

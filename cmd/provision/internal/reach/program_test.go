@@ -40,7 +40,7 @@ func TestAnAllowedProgramIsNoFileOfTheCommit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if found := (Allowed{"machineConfig.exec": {command}}).Refusals(repository, folder, tree.Nodes); found.HasErrors() == allowed {
+		if found := (Allowed{"machineConfig.exec": {command}}).Refusals(Remedy{}, repository, folder, tree.Nodes); found.HasErrors() == allowed {
 			t.Errorf("%s: %v", command, found)
 		}
 		if found := Programs(folder, tree.Nodes); len(found) != 1 || strings.Contains(found[0].Hint, "serve.git") {

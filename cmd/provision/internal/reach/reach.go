@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/secret"
@@ -37,13 +38,13 @@ type kind struct {
 }
 
 var (
-	program  = kind{name: "the program", example: "PROGRAM ARGUMENTS"}
+	program  = kind{name: "the program", example: "the whole command line"}
 	variable = kind{name: "the host's variable", example: "NAME"}
-	file     = kind{name: "the host's file", example: "/PATH/TO/FILE/OR/DIRECTORY", path: true, harmlessInside: true}
+	file     = kind{name: "the host's file", example: "its absolute path", path: true, harmlessInside: true}
 	// A file of sops says itself which server has its key, and this host's keys open the files of others too.
 	key = kind{name: "the host's keys for", example: `"*"`}
 	// A Job can read every Secret of its cluster, so it matters who wrote its manifest.
-	job = kind{name: "the Job", example: "/PATH/OF/A/COPY/ON/THE/HOST", path: true}
+	job = kind{name: "the Job", example: "its absolute path", path: true}
 	// An installer runs as root on the node, and an upgrade trusts its name for the version and the schematic.
 	registry = kind{name: "the registry", example: "HOST"}
 
@@ -81,20 +82,20 @@ func (a Allowed) Check() error {
 // Refusals returns an error for everything that the nodes name and that is not allowed. It reads no
 // file of the host. The inventory is in folder, which is in the checkout repository. A checkout has no symbolic
 // link that leads out of it, so paths can be compared as text.
-func (a Allowed) Refusals(repository, folder string, nodes []inventory.Node) inventory.Findings {
-	return a.refusals(fields, repository, folder, nodes)
+func (a Allowed) Refusals(remedy Remedy, repository, folder string, nodes []inventory.Node) inventory.Findings {
+	return a.refusals(remedy, fields, repository, folder, nodes)
 }
 
 // Misdirected is Refusals for a verified commit. It only judges where secrets are sent.
-func (a Allowed) Misdirected(nodes []inventory.Node) inventory.Findings {
-	return a.refusals(slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return !f.kind.destination }), "", "", nodes)
+func (a Allowed) Misdirected(remedy Remedy, nodes []inventory.Node) inventory.Findings {
+	return a.refusals(remedy, slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return !f.kind.destination }), "", "", nodes)
 }
 
-func (a Allowed) refusals(fields []field, repository, folder string, nodes []inventory.Node) inventory.Findings {
+func (a Allowed) refusals(remedy Remedy, fields []field, repository, folder string, nodes []inventory.Node) inventory.Findings {
 	var findings inventory.Findings
 	reported := map[inventory.Finding]bool{} // many nodes share one default
 	a.eachRefused(fields, repository, folder, nodes, func(f field, n node, v value) {
-		if refusal := f.refusal(n, v); !reported[refusal] {
+		if refusal := f.refusal(remedy, n, v); !reported[refusal] {
 			reported[refusal], findings = true, append(findings, refusal)
 		}
 	})
@@ -179,30 +180,32 @@ func within(folder, path string) bool {
 	return err == nil && filepath.IsLocal(below)
 }
 
-func (f field) refusal(n node, v value) inventory.Finding {
+func (f field) refusal(remedy Remedy, n node, v value) inventory.Finding {
 	if problem, ok := errors.AsType[*machineconfig.Problem](v.err); ok {
 		return problem.Finding
 	}
 	o := cmp.Or(v.origin, f.origin(n))
 	refusal := inventory.Finding{
 		Severity: inventory.Error, Rule: inventory.RuleNotAllowed, File: o.File, Line: o.Line, Column: o.Column, Field: f.path,
-		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, v.written),
-		Hint: fmt.Sprintf("set serve.git.verifyKeys in provision.yaml, or add `%s: [%s]` under serve.git.allow if everyone with push access may use it",
-			f.path, f.kind.example),
+		Message: fmt.Sprintf("%s names %s %q, and the commit is not verified", f.path, f.kind.name, f.shown(v)),
+		Hint:    remedy.advise(f, f.kind.example),
 	}
 	switch entry := f.kind.entry(v, n.repository, ""); {
 	case f.kind.takesDigest(entry):
-		refusal.Hint = fmt.Sprintf("set serve.git.verifyKeys in provision.yaml, or add %s to `%s` under serve.git.allow to allow this content", entry, f.path)
+		refusal.Hint = remedy.advise(f, entry)
 	case f.kind.path && v.relative && !within(n.repository, v.words[0]):
-		refusal.Hint = "move it into the repository, or name it by its absolute path and add that to `" + f.path + "` under serve.git.allow"
+		refusal.Hint = "move it into the repository, or name it by its absolute path and add that to `" + f.path + "` under serve.git.allow in " + remedy.file()
+	case f.kind.path, f.kind == key:
+	case entry == f.shown(v):
+		refusal.Hint = remedy.advise(f, strconv.Quote(entry))
 	}
 	if f.kind == program && code(v.words, v.dir, n.repository) != "" {
 		refusal.Message = fmt.Sprintf("%s names the program %q, which would run a file from the commit, and the commit is not verified", f.path, v.written)
-		refusal.Hint = "set serve.git.verifyKeys in provision.yaml, or install the script on this host and allow it by its absolute path"
+		refusal.Hint = "set serve.git.verifyKeys in " + remedy.file() + ", or install the script on this host and allow it by its absolute path"
 	}
 	if f.kind.destination {
 		refusal.Message = fmt.Sprintf("%s names %s %q, which serve.git.allow does not list", f.path, f.kind.name, v.written)
-		refusal.Hint = fmt.Sprintf("fix it, or add %s to `%s` under serve.git.allow in provision.yaml", f.kind.example, f.path)
+		refusal.Hint = "fix it, or add " + remedy.place(f, f.kind.example)
 	}
 	return refusal
 }

@@ -123,7 +123,7 @@ func refusals(t *testing.T, a Allowed, field, value string) inventory.Findings {
 	if err != nil || findings.HasErrors() {
 		t.Fatalf("%s: %v\n%s", field, err, findings)
 	}
-	return a.Refusals("/repository", "/repository/nodes", tree.Nodes)
+	return a.Refusals(Remedy{}, "/repository", "/repository/nodes", tree.Nodes)
 }
 
 func TestEachFieldNeedsAPermissionOfItsOwn(t *testing.T) {
@@ -230,7 +230,7 @@ func TestASecretOnlyGoesToAListedDestination(t *testing.T) {
 		if err := a.Check(); err != nil {
 			t.Error(err)
 		}
-		if unverified, verified := a.Refusals("/repository", "/repository/nodes", nodes), a.Misdirected(nodes); unverified.HasErrors() != tt.refused || verified.HasErrors() != tt.refused {
+		if unverified, verified := a.Refusals(Remedy{}, "/repository", "/repository/nodes", nodes), a.Misdirected(Remedy{}, nodes); unverified.HasErrors() != tt.refused || verified.HasErrors() != tt.refused {
 			t.Errorf("%s: %s with %q allowed: found %v and %v, want it refused: %t", tt.field, tt.value, tt.allowed, unverified, verified, tt.refused)
 		}
 	}
@@ -262,6 +262,20 @@ func TestARefusalDoesNotShowTheArgumentsOfAProgram(t *testing.T) {
 	}
 }
 
+func TestI9ARefusalShowsTheLineOfABootstrapStepWithoutItsSecrets(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"helm template cni chart --version 1.2.3 --include-crds":           "helm template cni chart --version 1.2.3 --include-crds",
+		"helm template --set a.b=hunter2 --set=c=hunter2 --kube-version=1": "helm template --set a.b=[hidden] --set=[hidden] --kube-version=1",
+		"flux bootstrap --token hunter2== --password=hunter2 -u a:hunter2": "flux bootstrap --token [hidden] --password=[hidden] -u [hidden]",
+		"curl https://a:hunter2@b.test https://b.test/c?sig=hunter2":       "curl [hidden] [hidden]",
+	} {
+		if got := (field{path: "bootstrap.program", kind: program}).shown(command(strings.Fields(line))[0]); got != want {
+			t.Errorf("%s is shown as %s", line, got)
+		}
+	}
+}
+
 // wholeConfig keeps a secrets bundle from needing the other values of a generated config.
 func wholeConfig(field string) string {
 	if strings.HasPrefix(field, "secretsBundle") {
@@ -286,10 +300,10 @@ func TestAFileOfSopsNeedsAPermissionWhereverItIsNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := (Allowed{}).Refusals(repository, folder, tree.Nodes); len(found) != 1 || found[0].Field != "sops" || found[0].File != "prod/n1.yaml" {
+	if found := (Allowed{}).Refusals(Remedy{}, repository, folder, tree.Nodes); len(found) != 1 || found[0].Field != "sops" || found[0].File != "prod/n1.yaml" {
 		t.Errorf("without a permission: %v", found)
 	}
-	if found := (Allowed{"sops": {anything}}).Refusals(repository, folder, tree.Nodes); len(found) > 0 {
+	if found := (Allowed{"sops": {anything}}).Refusals(Remedy{}, repository, folder, tree.Nodes); len(found) > 0 {
 		t.Errorf("with a permission: %v", found)
 	}
 }
