@@ -12,10 +12,15 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -178,4 +183,30 @@ func TestANodeThatHasLostItsConfigIsRemovedAsStatusSays(t *testing.T) {
 	printed := regexp.MustCompile("lost its machine config.*`(provision remove [^`]*)`")
 	d.until("status names a removal", func() bool { return printed.MatchString(s.inProd("status").out) })
 	s.runRemoval(printed.FindStringSubmatch(s.inProd("status").out)[1]).says(t, exitDone, "node-02 has left prod")
+}
+
+// The removal was killed after it had deleted the Node, so the cluster no longer lists the member.
+func TestI8AnInterruptedRemovalIsFinishedWithoutTheFile(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: oneAndOne})
+	s.inProd("hold", "node-02", "--reason", "creates the state").says(t, exitDone)
+	tree, _, err := inventory.Load(filepath.Join(folderOf(s.Fleet), "nodes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := store.Connect(t.Context(), (&settings.File{State: filepath.Join(folderOf(s.Fleet), "state")}).StateLocation(), store.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(machines.Remove(state, tree.Nodes[1], "me", time.Now()), state.Close(), s.machine("node-02").PowerOff(t.Context()),
+		s.Kubernetes("prod").Client.CoreV1().Nodes().Delete(t.Context(), "node-02", metav1.DeleteOptions{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.deleteNodeFile("node-02")
+	s.inProd("hold").says(t, exitDone, "node-02") // I11
+	s.runRemoval("provision remove node-02 --cluster prod").says(t, exitDone, "node-02 has left prod")
+	if r := s.inProd("hold"); strings.Contains(r.out, "node-02") {
+		t.Errorf("it is still held:\n%s", r.out)
+	}
 }

@@ -34,10 +34,8 @@ func Removed(s *store.Store, n inventory.Node, e store.Event, wiped bool) error 
 	if err != nil {
 		return err
 	}
-	m := f.Machine
-	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
+	m := asRemoved(f.Machine, e, wiped)
 	if wiped {
-		m.ConfiguredBy, m.Address, m.Role = "", "", ""
 		if err := f.EndStale(s); err != nil {
 			return err
 		}
@@ -46,6 +44,14 @@ func Removed(s *store.Store, n inventory.Node, e store.Event, wiped bool) error 
 		return err
 	}
 	return EndRemovals(s, []inventory.Node{n})
+}
+
+func asRemoved(m store.Machine, e store.Event, wiped bool) store.Machine {
+	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
+	if wiped {
+		m.ConfiguredBy, m.Address, m.Role = "", "", ""
+	}
+	return m
 }
 
 // EndRemovals releases the machines that were removed and that an inventory does not want

@@ -30,6 +30,20 @@ func (k *Known) BeingRemoved(nodes []inventory.Node, cluster, node string) (stor
 	return store.Machine{}, false
 }
 
+// RemovedUnlisted follows Removed for a node without a file, whose machine has an ID. Without the BMC's address, Removed
+// does not find a machine that is only known by a serial.
+func RemovedUnlisted(s *store.Store, id string, nodes []inventory.Node, e store.Event, wiped bool) error {
+	all, err := s.Machines()
+	i := slices.IndexFunc(all, func(m store.Machine) bool { return m.ID == id })
+	if err != nil || i < 0 {
+		return err
+	}
+	if err := s.SaveMachines(asRemoved(all[i], e, wiped)); err != nil {
+		return err
+	}
+	return DeleteLeftovers(s, nodes)
+}
+
 // WasRemoved reports whether all machines that last had a name were removed from their cluster.
 func (k *Known) WasRemoved(cluster, node string) bool {
 	named := k.byTrace[cluster+"/"+node]

@@ -40,9 +40,9 @@ type Member struct {
 	web.UnmanagedMember
 	// Removable is false if `provision remove` would not reach its machine, or would reach one that has a file.
 	Removable bool
-	// Facts identify its machine. They come from the state if Recorded, and otherwise from its Node.
-	Facts    identity.Facts
-	Recorded bool
+	// Machine is the ID of its machine in the state, or "". Facts come from there, or else from its Node.
+	Machine string
+	Facts   identity.Facts
 
 	object    kubernetes.Node // zero without a Node
 	etcd      uint64          // 0 without an etcd member
@@ -135,12 +135,12 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 		return
 	}
 	s.recall(m, unlisted)
-	if provider := m.object.ProviderID; !m.Recorded && provider != "" && !strings.HasPrefix(provider, "talos://") {
+	if provider := m.object.ProviderID; m.Machine == "" && provider != "" && !strings.HasPrefix(provider, "talos://") {
 		return // a cloud controller adds and deletes such Nodes
 	}
 	answers := m.Address != "" && s.Probe(ctx, m.Address).State != talos.Unreachable
 	switch {
-	case answers, m.object.Ready && m.Recorded:
+	case answers, m.object.Ready && m.Machine != "":
 		m.Command, m.Removable = "provision remove "+m.Name+" --cluster "+s.Cluster, true
 	case m.object.Ready:
 		m.Command, m.Note = s.deletion(*m), "no Talos responds at its address, so drain it and stop its kubelet first"
@@ -163,7 +163,7 @@ func (s Survey) recall(m *Member, unlisted []store.Machine) {
 	if i < 0 {
 		return
 	}
-	m.Recorded, m.Address = true, cmp.Or(unlisted[i].Address, m.Address) // a kubelet may use a network that this host cannot reach
+	m.Machine, m.Address = unlisted[i].ID, cmp.Or(unlisted[i].Address, m.Address) // a kubelet may use a network that this host cannot reach
 	if !unlisted[i].Facts.Empty() {
 		m.Facts = unlisted[i].Facts
 	}

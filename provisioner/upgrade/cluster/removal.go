@@ -30,10 +30,11 @@ type Removal struct {
 	by, id string
 	live   *live.Cluster
 	// u supplies the guards of the rollout loop.
-	u       *Upgrade
-	node    inventory.Node
-	options upgrade.Options // without Kubernetes until reach has run
-	failure error           // of the step that has failed
+	u        *Upgrade
+	node     inventory.Node
+	unlisted string          // the state's machine, if the node has no file
+	options  upgrade.Options // without Kubernetes until reach has run
+	failure  error           // of the step that has failed
 }
 
 // RemovalPlan contains the steps of a removal, and the reasons against it. Its JSON is stable.
@@ -87,13 +88,9 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	}
 	var known bool
 	if r.node, known = r.live.FindMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
-		standIn, err := u.standIn(ctx, request)
-		if err != nil {
+		if err := r.useStandIn(ctx); err != nil {
 			return nil, err
 		}
-		u.lost(nil)
-		r.u = newUpgrade(ctx, o.withStandIn(standIn, u.live.Nodes()[0]))
-		r.node, r.live = standIn, r.u.live
 	}
 	err := r.live.CheckAccess(r.node)
 	if err != nil {

@@ -175,7 +175,11 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 
 func (r *Removal) forget(_ context.Context, s situation) error {
 	event := r.event(upgrade.Pending, "removed from its cluster by "+r.by)
-	if err := machines.Removed(r.live.State, r.node, event, s.wiped() || r.ToMaintenance); err != nil {
+	wiped := s.wiped() || r.ToMaintenance
+	if err := machines.Removed(r.live.State, r.node, event, wiped); err != nil {
+		return err
+	}
+	if err := r.forgetUnlisted(event, wiped); err != nil {
 		return err
 	}
 	r.live.Publish(event)

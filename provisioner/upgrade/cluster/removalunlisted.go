@@ -11,38 +11,57 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/unmanaged"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// unlistedNode stands in for a deleted file. machine is the ID of its machine in the state, or "".
+type unlistedNode struct {
+	inventory.Node
+	machine string
+}
+
+// useStandIn gives the removal a handle on the cluster that has a node for the deleted file.
+func (r *Removal) useStandIn(ctx context.Context) error {
+	defer r.u.lost(nil)
+	standIn, err := r.u.standIn(ctx, r.RemovalRequest)
+	if err != nil {
+		return err
+	}
+	r.u = newUpgrade(ctx, r.u.withStandIn(standIn.Node, r.live.Nodes()[0]))
+	r.node, r.unlisted, r.live = standIn.Node, standIn.machine, r.u.live
+	return nil
+}
+
 // standIn returns a node for a member whose file was deleted, so that its removal passes the same guards. The node has no
 // BMC, because only the file knew its credentials and its certificate.
-func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (inventory.Node, error) {
+func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNode, error) {
 	_, unknown := u.Tree.Select(inventory.Selection{Cluster: r.Cluster, Nodes: []string{r.Node}}) // it suggests similar names
 	unknown = web.Invalid(cmp.Or(unknown, fmt.Errorf("the inventory has no node %s in cluster %s", r.Node, r.Cluster)), "")
 	siblings := u.live.Nodes()
 	if len(siblings) == 0 || u.live.CheckAccess(siblings[0]) != nil {
-		return inventory.Node{}, unknown
+		return unlistedNode{}, unknown
 	}
 	u.noBMC = true
 	if err := u.identify(ctx); err != nil {
-		return inventory.Node{}, err
+		return unlistedNode{}, err
 	}
 	members, err := u.findUnmanaged(ctx)
 	if err != nil {
-		return inventory.Node{}, err
+		return unlistedNode{}, err
 	}
 	i := slices.IndexFunc(members, func(m unmanaged.Member) bool { return m.Name == r.Node })
 	switch {
 	case i < 0:
 		return u.interruptedStandIn(r, unknown)
 	case r.ToMaintenance:
-		return inventory.Node{}, web.Invalid(errors.New(r.Node+" has no file in the inventory, so it could not be installed again"), "restore its file, or omit --to-maintenance")
+		return unlistedNode{}, web.Invalid(errors.New(r.Node+" has no file in the inventory, so it could not be installed again"), "restore its file, or omit --to-maintenance")
 	case !members[i].Removable:
-		return inventory.Node{}, web.Invalid(errors.New(members[i].Text()), members[i].Remedy())
+		return unlistedNode{}, web.Invalid(errors.New(members[i].Text()), members[i].Remedy())
 	}
 	m := members[i]
-	return nodeWith(r, m.Address, completeFacts(m, u.live.Talos(siblings[0]).Inspect(ctx, m.Address))), nil
+	return unlistedNode{nodeWith(r, m.Address, completeFacts(m, u.live.Talos(siblings[0]).Inspect(ctx, m.Address))), m.Machine}, nil
 }
 
 // completeFacts adds what the member's own Talos reports, because the state may only have serials that Talos cannot prove.
@@ -51,7 +70,7 @@ func completeFacts(m unmanaged.Member, seen talos.Running) identity.Facts {
 	switch {
 	case !seen.Reached || cmp.Or(seen.Kubernetes.Name, seen.Hostname) != m.Name:
 		return m.Facts
-	case !m.Recorded: // the UUID of a container's Node is that of its host
+	case m.Machine == "": // the UUID of a container's Node is that of its host
 		return seen.Facts
 	}
 	facts := m.Facts
@@ -62,15 +81,15 @@ func completeFacts(m unmanaged.Member, seen talos.Running) identity.Facts {
 }
 
 // interruptedStandIn is for a removal that has left nothing of the node in the cluster, and has not recorded that yet (I8).
-func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (inventory.Node, error) {
+func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlistedNode, error) {
 	known, err := machines.Load(u.State)
 	if err != nil {
-		return inventory.Node{}, err
+		return unlistedNode{}, err
 	}
 	if m, found := known.BeingRemoved(u.Tree.Nodes, r.Cluster, r.Node); found {
-		return nodeWith(r, cmp.Or(m.Address, m.IP), m.Facts), nil
+		return unlistedNode{nodeWith(r, cmp.Or(m.Address, m.IP), m.Facts), m.ID}, nil
 	}
-	return inventory.Node{}, unknown
+	return unlistedNode{}, unknown
 }
 
 func nodeWith(r web.RemovalRequest, address string, f identity.Facts) inventory.Node {
@@ -92,4 +111,13 @@ func (o Options) withStandIn(standIn, sibling inventory.Node) Options {
 		return access(n)
 	}
 	return o
+}
+
+// forgetUnlisted ends what the state has of the machine behind a stand-in.
+func (r *Removal) forgetUnlisted(e store.Event, wiped bool) error {
+	if r.unlisted == "" {
+		return nil
+	}
+	files := slices.DeleteFunc(slices.Clone(r.live.LoadedTree().Nodes), func(n inventory.Node) bool { return n.File == "" })
+	return machines.RemovedUnlisted(r.live.State, r.unlisted, files, e, wiped)
 }
