@@ -105,7 +105,7 @@ never changes a node's role, its cluster's secrets or a version. A change that b
 something in the running cluster, such as another endpoint, needs --allow-breaking.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (--continue resumes the run).`,
+3 refused for safety; 130 interrupted (provision resume continues the run).`,
 		Example: `  provision config apply --cluster k8s-prod --dry-run
   provision config apply --cluster k8s-prod --canary node-04`,
 		Args: cobra.NoArgs,

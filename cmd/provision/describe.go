@@ -67,6 +67,12 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 		if r := detail.Record; r != nil {
 			r.State = s.labelsOf(d).of(ctx, r.Run, r.State)
 		}
+		if err == nil {
+			detail.Condition, err = s.condition(ctx, d, cluster)
+		}
+		if c := detail.Condition; c != nil && !s.asJSON {
+			printConditions(s.out, *c)
+		}
 		switch {
 		case err != nil:
 			return err

@@ -86,15 +86,20 @@ func (f flags) propose(command string, args ...string) string {
 		{"exclude", f.exclude, selects("exclude")},
 		{"until", f.until, command == "install" || command == "plan"},
 		{"max-failures", f.maxFailures, command == "install"},
-		{"config", f.config, true},
-		{"inventory", f.inventory, true},
-		{"state", f.state, true},
-		{"server", f.server, true},
-		{"token-file", f.tokenFile, true},
 	} {
 		if kept.taken && kept.value != "" {
 			words = append(words, "--"+kept.flag, kept.value)
 		}
 	}
-	return quotedWords(words)
+	return quotedWords(append(words, f.location()...))
+}
+
+// location returns the flags that lead to the same inventory and the same daemon.
+func (f flags) location() (words []string) {
+	for _, given := range [][]string{{"--config", f.config}, {"--inventory", f.inventory}, {"--state", f.state}, {"--server", f.server}, {"--token-file", f.tokenFile}} {
+		if given[1] != "" {
+			words = append(words, given...)
+		}
+	}
+	return words
 }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -27,20 +25,4 @@ func unfinishedOf(all []web.UnfinishedRestore, cluster string) *web.UnfinishedRe
 		return &all[i]
 	}
 	return nil
-}
-
-// restoreText says how a restore stands, and has the next command.
-func restoreText(r web.UnfinishedRestore) (text, next string) {
-	if r.Active {
-		return fmt.Sprintf("The etcd restore %s of %s is running", r.ID, r.Cluster), "follow it with `provision events --follow --cluster " + r.Cluster + "`"
-	}
-	return fmt.Sprintf("The etcd restore %s of %s is UNFINISHED, and blocks its rollouts and backups", r.ID, r.Cluster),
-		"continue it with `provision cluster restore " + r.Cluster + "`"
-}
-
-func printRestores(w io.Writer, all ...web.UnfinishedRestore) {
-	for _, r := range all {
-		text, next := restoreText(r)
-		say(w, "%s\n  -> %s\n\n", text, next)
-	}
 }

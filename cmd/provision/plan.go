@@ -66,6 +66,9 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 		return err
 	}
 	p.Restore = unfinishedOf(pending.Unfinished, p.Cluster)
+	if p.Condition, err = s.condition(ctx, d, p.Cluster); err != nil {
+		return err
+	}
 	if p.Uncompared = append(uncomparedNodes(p.Plan), p.Uncompared...); p.compared {
 		p.Summary = planSummary(p)
 	}
@@ -82,8 +85,8 @@ func (s *session) printPlan(p wholePlan) error {
 		return s.printJSON(p)
 	case s.printsMarkdown():
 		return planMarkdown(s.out, p)
-	case p.Restore != nil:
-		printRestores(s.out, *p.Restore)
+	case p.Condition != nil:
+		printConditions(s.out, *p.Condition)
 	}
 	var err error
 	if !p.Inventory.Unmerged || len(p.Nodes) > 0 {

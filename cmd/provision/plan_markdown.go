@@ -27,10 +27,7 @@ func planMarkdown(w io.Writer, whole wholePlan) error {
 	whole.inComment = true
 	var text strings.Builder
 	say(&text, "### `%s`: %s\n", strings.ReplaceAll(p.Cluster, "`", ""), planSummary(whole))
-	if whole.Restore != nil {
-		state, next := restoreText(*whole.Restore)
-		say(&text, "\n**%s**: %s\n", escapeMarkdown(state), escapeMarkdown(next))
-	}
+	writeCondition(&text, whole.Condition)
 	if read := whole.Inventory.public(); read != "" {
 		say(&text, "\nInventory: %s.\n", escapeMarkdown(read))
 	}

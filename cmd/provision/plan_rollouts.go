@@ -16,6 +16,8 @@ import (
 // wholePlan is what `provision plan` shows: the installations, and how the running nodes differ.
 type wholePlan struct {
 	provisioner.Plan
+	// Condition is nil if there is no daemon, and the state has nothing to say.
+	Condition *web.Condition `json:"condition,omitempty"`
 	// Restore blocks the cluster.
 	Restore    *web.UnfinishedRestore `json:"restore,omitempty"`
 	Rollouts   []web.Rollout          `json:"rollouts,omitempty"`
@@ -74,13 +76,9 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 	return whole, ctx.Err()
 }
 
-// rolloutLists describes each suspension and each rollout of a plan by a heading and some lines.
+// rolloutLists describes each rollout of a plan by a heading and some lines.
 func rolloutLists(p wholePlan) []risk {
-	lists := make([]risk, 0, len(p.Suspensions)+len(p.Rollouts)+1)
-	for _, s := range p.Suspensions {
-		lists = append(lists, risk{heading: s.Text(), lines: []string{s.Remedy("provision resume --cluster " + p.Cluster)}})
-	}
-	lists = append(lists, unlistedList(p)...)
+	lists := unlistedList(p)
 	for _, r := range p.Rollouts {
 		var lines []string
 		for _, g := range grouped(r.Nodes, func(n web.RolloutNode) string { return n.Change }, func(n web.RolloutNode) string { return n.Node }) {

@@ -23,7 +23,7 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 	switch {
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
-	case p.inComment && !p.Inventory.Daemon:
+	case p.inComment && !p.Inventory.Daemon, p.Condition != nil && p.Condition.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerRolloutBlocked): // that has the command
 		return heading
 	}
 	return fmt.Sprintf("%s (provision %s --cluster %s)", heading, strings.TrimSpace(kind.Command+" "+kind.FromInventory), p.Cluster)

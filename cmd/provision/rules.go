@@ -61,7 +61,7 @@ var rules = map[string]rule{
 	"remove":     {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
 	"stop":       {selects: clusterFlag, uses: daemonFlags, argument: aCluster, daemons: true},
 	"suspend":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
-	"resume":     {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
+	"resume":     {selects: []string{"cluster", "exclude"}, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"status":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide", "name"), argument: clusterOrNodes, daemons: true},
 	"describe":   {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
 	"watch":      boardRule,

@@ -63,20 +63,27 @@ func TestARerunOfServeConfigKeepsChoicesAndTakesWhatTheSourceHasChanged(t *testi
 func runQuotedCommand(t *testing.T, text string) {
 	t.Helper()
 	command := regexp.MustCompile("`([^`]+)`").FindStringSubmatch(text)
-	bin := t.TempDir()
-	program, err := os.Executable()
-	if command == nil || err != nil || os.Symlink(program, filepath.Join(bin, "provision")) != nil {
-		t.Fatalf("cannot run the command of %q: %v", text, err)
+	if command == nil {
+		t.Fatalf("%q has no command", text)
 	}
 	shell := exec.CommandContext(t.Context(), "sh", "-c", command[1])
-	shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), asProvision+"=1", "PATH="+bin+":"+os.Getenv("PATH"))
+	shell.Dir, shell.Env = t.TempDir(), operatorEnv(t)
 	if out, err := shell.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", command[1], err, out)
 	}
 }
 
-func TestTheDaemonSaysHowItsSettingsFollowTheRepository(t *testing.T) {
-	t.Parallel()
+// generatedSite has a daemon whose settings `serve config` has made from shared, the provision.yaml of its repository.
+type generatedSite struct {
+	*fleet.Fleet
+	d      *daemonProcess
+	laptop bootedSite
+	shared string
+	push   func() result
+}
+
+func newGeneratedSite(t *testing.T) generatedSite {
+	t.Helper()
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	laptop, clone, remote := bootedSite{t, t.TempDir()}, bootedSite{t, t.TempDir()}, t.TempDir()
 	if err := os.Rename(filepath.Join(folderOf(f), "nodes"), laptop.path("nodes")); err != nil {
@@ -96,6 +103,13 @@ func TestTheDaemonSaysHowItsSettingsFollowTheRepository(t *testing.T) {
 		gitIn(t, laptop.dir, "push", "-q")
 		return provision(t, "reload", "--config", f.ConfigFile(), "--commit", gitIn(t, laptop.dir, "rev-parse", "HEAD"))
 	}
+	return generatedSite{f, d, laptop, shared, push}
+}
+
+func TestTheDaemonSaysHowItsSettingsFollowTheRepository(t *testing.T) {
+	t.Parallel()
+	s := newGeneratedSite(t)
+	f, d, laptop, shared, push := s.Fleet, s.d, s.laptop, s.shared, s.push
 	if drift := d.inventory().Settings; drift != nil {
 		t.Fatalf("fresh settings differ: %+v", drift)
 	}

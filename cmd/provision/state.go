@@ -201,7 +201,7 @@ func (a *app) restore(ctx context.Context, file string) error {
 func looksAt(f flags, w store.Work) string {
 	switch f.cluster = w.Cluster; w.Kind {
 	case "upgrade":
-		return f.propose("upgrade", "--continue", "--dry-run")
+		return f.propose("resume", "--dry-run")
 	case "restore":
 		return f.propose("cluster restore", "--dry-run")
 	case "removal":

@@ -26,11 +26,14 @@ func statusCommand(a *app) *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the health, the sync status and the last job of every node",
-		Long: `status shows three things for every node: its health at the daemon's last probe, whether it
+		Short: "Show the condition of every cluster, and the health, sync status and last job of its nodes",
+		Long: `status begins with the condition of each cluster: the commit in use, what is running, what
+blocks it and since when, and the next command.
+
+It then shows three things for every node: its health at the daemon's last probe, whether it
 is in sync with the inventory, and the state in which its last job left it. Without a
-daemon, health and sync are Unknown. Above the table, it names an unfinished etcd restore.
-Below, it says what to do about each failure, and why a cluster is suspended. It also gives
+daemon, health and sync are Unknown.
+Below the table, it says what to do about each failure. It also gives
 each cluster's verdict, etcd size and warnings; of several clusters, it omits the healthy
 ones without warnings. It contacts no machine.
 
@@ -127,21 +130,21 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		nodes = s.withRemovals(ctx, now.withRestores(s.withNodesNotRun(ctx, nodes, picked)))
 	}
 	if explains {
-		printRestores(a.out, now.restores.Unfinished...)
+		printConditions(a.out, now.conditions...)
 	}
 	if err := format.print(a.out, format.shows(nodes), explains); err != nil {
 		return err
 	}
 	if f.watch {
-		a.printSuspensions(a.errOut, now.suspensions)
+		if !explains {
+			printConditions(a.errOut, now.conditions...)
+		}
 		return s.watchStatus(ctx, format, picked, nodes)
 	}
 	if explains {
 		printUnprobed(a.out, nodes)
-		printRemedies(a.out, nodes)
+		printRemedies(a.out, withoutHintsOf(now.conditions, nodes))
 		printVerdicts(a.out, now.verdicts, nodes)
-		say(a.out, "%s", lines(strings.Repeat("\n", min(len(now.suspensions), 1))))
-		a.printSuspensions(a.out, now.suspensions)
 	}
 	return nil
 }
@@ -189,6 +192,7 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 // fleetStatus has the picked nodes, and what blocks the selected cluster or any.
 type fleetStatus struct {
 	nodes       []heldNode
+	conditions  []web.Condition
 	verdicts    []web.ClusterHealth
 	suspensions []web.Suspension
 	restores    web.PendingRestores
@@ -218,6 +222,9 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 		}
 		if err == nil {
 			now.verdicts, err = d.verdicts(ctx, s.flags.cluster)
+		}
+		if err == nil {
+			now.conditions, err = s.conditions(ctx, d, s.flags.cluster)
 		}
 		if err != nil {
 			return nil, err

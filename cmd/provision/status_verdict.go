@@ -42,7 +42,7 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 			size = "; etcd has " + health.Database(etcd).String()
 		}
 		say(w, "Cluster %s is %s%s\n", h.Cluster, h.Status, size)
-		for _, f := range h.Notices() {
+		for _, f := range slices.DeleteFunc(h.Notices(), func(f web.HealthIssue) bool { return f.Status == web.ClusterUnhealthy }) { // the condition has those
 			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
 			if f.Status == web.ClusterHealthy {
 				text = "warning: " + text

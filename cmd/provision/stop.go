@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,9 +15,9 @@ func stopCommand(a *app) *cobra.Command {
 		Use:   "stop",
 		Short: "Stop the job of a cluster at a point where it can be resumed",
 		Long: `stop halts the work on a cluster, whether the daemon or a command in another terminal is
-running it. Each machine is first brought to a state from which the same command can continue
-later. It also suspends the cluster until ` + "`provision resume`" + `, even if nothing runs. After a
-stopped rollout, a commit that changes its target lifts the suspension too.
+running it. Each machine is first brought to a state from which it can continue. It also
+suspends the cluster, even if nothing runs, until ` + "`provision resume`" + ` continues the work. A
+commit that withdraws every value of a stopped rollout ends it, and lifts the suspension too.
 
 Exit status: 0 stopped; 1 no daemon responds, or the state is unavailable; 2 nothing was
 active, or a usage or configuration error.`,
@@ -43,11 +42,7 @@ func (s *session) stop(ctx context.Context, d client) (err error) {
 	} else {
 		err = stopWork(ctx, d.remote, s.flags.cluster)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the daemon of a command ends with its work
-	defer cancel()
-	if all, errList := d.suspensions(ctx, s.flags.cluster); errList == nil {
-		s.printSuspensions(s.errOut, all)
-	}
+	s.tellCondition(ctx, d)
 	return err
 }
 

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"io"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,15 +23,19 @@ they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState
 		Example: `  provision suspend --cluster k8s-prod --reason "the storage is being migrated"`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withSuspender(cmd.Context(), func(ctx context.Context, d web.Suspender) error {
-				suspension, err := d.Suspend(ctx, a.flags.cluster, reason)
-				if err != nil {
+			s, err := a.openForCluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return s.withDaemon(cmd.Context(), s.needToSuspend(), func(ctx context.Context, d client) error {
+				suspension, err := d.suspender().Suspend(ctx, a.flags.cluster, reason)
+				switch {
+				case err != nil:
 					return err
-				}
-				if a.printsData() {
+				case a.printsData():
 					return a.printJSON(suspension)
 				}
-				a.printSuspensions(a.errOut, []web.Suspension{suspension})
+				s.tellCondition(ctx, d)
 				return nil
 			})
 		},
@@ -43,47 +44,12 @@ they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState
 	return c
 }
 
-func resumeCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "resume",
-		Short: "Resume automatic work on a cluster",
-		Long: `resume lifts every suspension of a cluster: by suspend, stop, an abandoned rollout, a failed
-node, a downgrade or a restore. The daemon then reconciles the cluster with its inventory, so
-check ` + "`provision plan`" + ` first. Work that was stopped or has failed still needs its own
-command. It is not an error if the cluster is not suspended.` + exitOfState,
-		Example: `  provision resume --cluster k8s-prod`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withSuspender(cmd.Context(), func(ctx context.Context, d web.Suspender) error {
-				ended, err := d.Resume(ctx, a.flags.cluster)
-				switch {
-				case err != nil:
-					return err
-				case a.printsData():
-					return a.printJSON(append([]web.Suspension{}, ended...))
-				case len(ended) == 0:
-					say(a.errOut, "%s is not suspended\n", a.flags.cluster)
-				default:
-					say(a.errOut, "%s is resumed\n", a.flags.cluster)
-				}
-				return nil
-			})
-		},
-	}
-}
-
-// withSuspender calls change with a daemon that has the inventory, by which it finds the machines of the cluster.
-func (a *app) withSuspender(ctx context.Context, change func(context.Context, web.Suspender) error) error {
-	s, err := a.openForCluster(ctx)
-	if err != nil {
-		return err
-	}
-	return s.withDaemon(ctx, s.needToSuspend(), func(ctx context.Context, d client) error { return change(ctx, d.suspender()) })
-}
-
+// needToSuspend includes the inventory, by which a daemon finds the machines of the cluster.
 func (s *session) needToSuspend() need {
 	return need{duty: daemon.Holds, read: func() (err error) {
-		s.tree, err = s.loadInventory(s.config)
+		if s.tree == nil {
+			s.tree, err = s.loadInventory(s.config)
+		}
 		return err
 	}}
 }
@@ -104,13 +70,4 @@ func (d client) suspensions(ctx context.Context, cluster string) ([]web.Suspensi
 
 func suspensionsOf(all []web.Suspension, cluster string) []web.Suspension {
 	return slices.DeleteFunc(slices.Clone(all), func(s web.Suspension) bool { return cluster != "" && s.Cluster != "" && s.Cluster != cluster })
-}
-
-// printSuspensions says why clusters are suspended, and what ends that.
-func (a *app) printSuspensions(w io.Writer, all []web.Suspension) {
-	for _, s := range all {
-		f := a.flags
-		f.cluster = cmp.Or(s.Cluster, f.cluster, "NAME")
-		say(w, "%s, since %s\n  -> %s\n", s.Text(), s.Since.Local().Format(time.DateTime), s.Remedy(f.propose("resume")))
-	}
 }

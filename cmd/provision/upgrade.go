@@ -59,15 +59,14 @@ their installers before the first node is touched. Then upgrade cordons and drai
 node, installs, reboots, and verifies the result. It checks etcd and Kubernetes before
 and after each node.
 
-The first failure stops the run. --continue resumes it, even after provision was
-killed. The target is kept, but other flags must be repeated. A flag that cannot take
-effect with --continue is refused.
+The first failure stops the run. provision resume continues it, even after provision was
+killed. --continue does so with other flags: only the target is kept, and a flag that
+cannot take effect is refused.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (--continue resumes the run).`,
+3 refused for safety; 130 interrupted (provision resume continues the run).`,
 		Example: `  provision upgrade --cluster k8s-prod --dry-run
-  provision upgrade --cluster k8s-prod --to v1.14.1 --canary node-02
-  provision upgrade --cluster k8s-prod --continue --yes`,
+  provision upgrade --cluster k8s-prod --to v1.14.1 --canary node-02`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.printsMarkdown() && !a.flags.dryRun {
@@ -136,9 +135,9 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 		return err
 	}
 	f.Cluster, f.Nodes, f.Selector, f.Exclude = a.flags.cluster, a.flags.nodes, a.flags.selector, a.flags.exclude
-	duty := daemon.Works
-	if f.Method == cluster.MethodPXE && !f.abandon {
-		duty = daemon.Boots
+	duty := dutyOf(f.UpgradeRequest)
+	if f.abandon {
+		duty = daemon.Works
 	}
 	n := need{duty: s.unlessDry(duty), read: func() error { return s.readNodes(f.Nodes) }, kubeconfig: f.kubeconfig, inUse: exitRefused}
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
@@ -153,14 +152,24 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 	})
 }
 
+func dutyOf(r web.UpgradeRequest) daemon.Duty {
+	if r.Method == cluster.MethodPXE {
+		return daemon.Boots
+	}
+	return daemon.Works
+}
+
 // rolloutJob is the jobCommand of an upgrade, a config change or a reboot.
 type rolloutJob struct {
 	s       *session
 	d       client
 	request web.UpgradeRequest
 	flags   []string // those that the operator has given
-	planned upgrade.Plan
-	ended   web.UpgradeInfo
+	// awaitsWindow leaves a closed maintenance window to the daemon.
+	awaitsWindow bool
+	planned      upgrade.Plan
+	approved     bool // for an earlier attempt
+	ended        web.UpgradeInfo
 }
 
 func (j *rolloutJob) subject() string { return "the nodes of " + j.request.Cluster }
@@ -168,7 +177,9 @@ func (j *rolloutJob) subject() string { return "the nodes of " + j.request.Clust
 // plan plans a second time if the operator wants to begin outside of the maintenance windows.
 func (j *rolloutJob) plan(ctx context.Context) (err error) {
 	r := &j.request
-	j.planned, r.Digest, err = j.d.upgradePlan(ctx, *r)
+	var answer web.UpgradePlanAnswer
+	j.planned, answer, err = j.d.upgradePlan(ctx, *r)
+	r.Digest, j.approved = answer.Digest, answer.Approved
 	if err == nil && r.Continue {
 		err = checkContinueFlags(j.planned, j.flags)
 	}
@@ -178,7 +189,7 @@ func (j *rolloutJob) plan(ctx context.Context) (err error) {
 		return err
 	case kind != "" && string(j.planned.Software) != kind: // an older daemon would upgrade Talos instead
 		return usageError("the daemon does not support this kind of rollout (%s): restart it with this version of provision", rollout.Of(kind).Noun)
-	case j.s.flags.dryRun || j.planned.Opens.IsZero():
+	case j.s.flags.dryRun || j.planned.Opens.IsZero() || j.awaitsWindow:
 		return nil
 	}
 	if err := j.s.confirmOutsideWindow(ctx, j.planned); err != nil {
@@ -222,14 +233,13 @@ func (j *rolloutJob) report() error {
 	if !j.s.asJSON {
 		j.s.tellResult(j.ended, kind.Done)
 	}
-	return outcomeStatus(j.ended.Outcome, j.ended.Error, "resume the "+kind.Noun+" with --continue")
+	return outcomeStatus(j.ended.Outcome, j.ended.Error, "continue the "+kind.Noun+" with `"+j.s.flags.resumeLine()+"`")
 }
 
-func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upgrade.Plan, digest string, err error) {
-	answer, err := d.PlanUpgrade(ctx, r)
-	if err != nil {
-		return plan, "", planError(ctx, err)
+func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upgrade.Plan, answer web.UpgradePlanAnswer, err error) {
+	if answer, err = d.PlanUpgrade(ctx, r); err != nil {
+		return plan, answer, planError(ctx, err)
 	}
 	plan, err = decode[upgrade.Plan](answer.Plan)
-	return plan, answer.Digest, err
+	return plan, answer, err
 }

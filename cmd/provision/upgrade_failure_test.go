@@ -64,7 +64,7 @@ func TestUpgradeStopsAtTheFirstFailureAndNamesIt(t *testing.T) {
 				t.Errorf("status: %+v", nodes)
 			}
 			again, _ := s.run("--single-node")
-			again.says(t, exitRefused, "is unfinished: continue it with --continue, or end it with --abandon")
+			again.says(t, exitRefused, "is unfinished", "provision resume --cluster prod")
 		})
 	}
 }

@@ -171,6 +171,6 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
 	{match: re(`provision upgrade --cluster k8s-prod --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
 	{match: re(`provision upgrade --cluster k8s-prod --canary node-02`), way: executed, as: `provision upgrade --cluster k8s-prod --canary node-04 --stops --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
-	{match: re(`provision upgrade --cluster k8s-prod( --to v1\.14\.1 --stops)? --continue`), way: elsewhere, by: "TestI8AKilledUpgradeGoesOnAndRebootsNoNodeTwice"},
+	{match: re(`provision resume --cluster k8s-prod`), way: elsewhere, by: "TestI24TheNextCommandClearsEveryBlocker"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --running-kubernetes v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},
 }

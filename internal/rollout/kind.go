@@ -147,3 +147,12 @@ func ByVersion[T any](k Kind, talos, kubernetes T) T {
 
 // Fill replaces the placeholders of a text. pairs are each placeholder, followed by its value.
 func Fill(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
+
+// VersionValue and SchematicValue spell the values that an upgrade gives a node. A suspension stores them.
+func VersionValue(version string) string { return "version=" + version }
+
+// SchematicValue is described at VersionValue.
+func SchematicValue(id string) string { return "schematic=" + id }
+
+// ResumeCommand returns the command that continues every kind of rollout, and lifts the suspensions of a cluster.
+func ResumeCommand(cluster string) string { return "provision resume --cluster " + cluster }

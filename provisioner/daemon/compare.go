@@ -95,7 +95,8 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 		plan, err := d.differenceThen(ctx, g, r, findUnmanaged)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
-	candidates = installKeysFirst(candidates)
+	candidates = installKeysFirst(d.allowRevert(ctx, g, candidates))
+	changes := make([]stopped, 0, len(candidates))
 	for _, one := range candidates {
 		plan, err := one.plan, one.err
 		c.Nodes, c.Pending = max(c.Nodes, len(plan.Nodes)), append(c.Pending, pendingNodes(plan)...)
@@ -105,8 +106,8 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 			unknown = []string{err.Error()}
 		case len(plan.Differing()) > 0:
 			r := cluster.Summary(plan)
-			r.Automatic = settings.starts(r)
-			c.Rollouts = append(c.Rollouts, r)
+			r.Selection, r.Automatic = one.request.Nodes, !d.own && settings.starts(r)
+			c.Rollouts, changes = append(c.Rollouts, r), append(changes, stoppedPlan(plan))
 		}
 		c.Unknown = append(c.Unknown, slices.DeleteFunc(unknown, func(u string) bool { return slices.Contains(c.Unknown, u) })...)
 	}
@@ -114,7 +115,7 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 	if ctx.Err() == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.comparisons[name] = c
+		d.comparisons[name], d.differing[name] = c, changes
 	}
 	return c, candidates
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -61,7 +62,7 @@ func TestASuspensionIsToldAgainAfterAnUpgradeThatHasWaited(t *testing.T) {
 			last = e
 			return true
 		}))
-		if !strings.Contains(last.Error, resumeCommand("demo")) {
+		if !strings.Contains(last.Error, rollout.ResumeCommand("demo")) {
 			t.Errorf("the last event is %+v", last)
 		}
 	})

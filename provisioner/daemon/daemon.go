@@ -115,11 +115,17 @@ type Daemon struct {
 	jobs        map[string]*job // by ID: the active ones, and the newest ended one of each cluster and kind
 	requested   map[string]*requestedUpgrade
 	comparisons map[string]web.Comparison // the newest of each cluster
+	differing   map[string][]stopped      // what the rollouts of that comparison would change
 	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
 	reloads     int                       // counts the calls of Reload
 
 	// lookups has the controller Leases by cluster. It is nil unless this is the daemon of a command that must respect them.
 	lookups map[string]*leaseLookup
+
+	// cleaning keeps `provision resume` and the daemon from cleaning up after a rollout at the same time.
+	cleaning chan struct{}
+	// blockedSince has when each blocker without a time of its own was first seen, by cluster and code.
+	blockedSince map[string]map[string]time.Time
 
 	shown    []shownPlan
 	planning map[*provisioner.Looking]string // the clusters of the plans that are being made
@@ -146,6 +152,7 @@ func New(o Options) (*Daemon, error) {
 		opts: o, settings: o.Settings, standby: "has just been started",
 		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
 		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
+		differing: map[string][]stopped{}, cleaning: make(chan struct{}, 1), blockedSince: map[string]map[string]time.Time{},
 		stored: make(chan struct{}), settled: make(chan struct{}),
 	}, nil
 }

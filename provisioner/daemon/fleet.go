@@ -114,7 +114,7 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 		info.Settings = d.opts.SettingsDrift(status)
 	}
 	if r := status.Refusal; r != nil {
-		info.Refused = &web.Refusal{Generation: r.ID, Time: r.Time, Error: r.Error(), Findings: r.Findings}
+		info.Refused = &web.Refusal{Generation: r.ID, Reason: string(r.Reason), Time: r.Time, Error: r.Error(), Findings: r.Findings}
 	}
 	return info, nil
 }

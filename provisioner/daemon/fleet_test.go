@@ -66,7 +66,7 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	upgrades, err := d.Upgrades(t.Context())
 	wantUpgrades := []web.UpgradeInfo{{
 		ID: "u1", Cluster: "demo", Target: "v1.13.9", Nodes: []web.UpgradeNode{{Node: "node-01", State: "Drained"}}, Progress: web.RolloutProgress{Nodes: 1},
-		Stopped: "the process that ran it has exited: continue it with `provision upgrade --cluster demo --continue`", // no controller holds its nodes
+		Stopped: "the process that ran it has exited: continue it with `provision resume --cluster demo`", // no controller holds its nodes
 	}}
 	if diff := cmp.Diff(wantUpgrades, upgrades); diff != "" || err != nil {
 		t.Errorf("error %v, %s", err, diff)

@@ -110,7 +110,8 @@ func (d *Daemon) carryOut(ctx context.Context, j *job) error {
 // conclude stores how a job has ended. It replaces the ended job of its kind, for which a client may have waited until now.
 func (d *Daemon) conclude(ctx context.Context, j *job, err error) {
 	defer close(j.ended)
-	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil
+	// The suspension after a failure also cancels the automatic job that has failed.
+	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil && !errors.Is(err, upgrade.ErrFailed)
 	if interrupted {
 		cause = errors.Join(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-func TestAnInterruptedRolloutNamesItsOwnCommand(t *testing.T) {
+func TestAnInterruptedRolloutNamesTheCommandThatContinuesIt(t *testing.T) {
 	t.Parallel()
 	for kind, command := range map[upgrade.Software]string{
-		"": "upgrade --cluster demo --continue", "config": "config apply --cluster demo --continue", "reboot": "reboot --cluster demo --continue", "removal": "remove",
+		"": "resume --cluster demo", "config": "resume --cluster demo", "reboot": "resume --cluster demo", "removal": "remove",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, openState(t), versions("g1", good, good), done)

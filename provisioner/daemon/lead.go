@@ -116,6 +116,7 @@ func (d *Daemon) lead(ctx context.Context, leadership *store.Leadership, work fu
 	group.Go(func() error { return d.scheduleBackups(l) })
 	group.Go(func() error { return d.watchLink(ctx) })
 	group.Go(func() error { return d.probeNodes(l) })
+	group.Go(func() error { return d.logConditions(l) })
 	group.Go(func() error { return d.renewControllerLeases(l) })
 	group.Go(func() error {
 		if leadership == nil {

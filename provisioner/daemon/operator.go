@@ -40,6 +40,7 @@ func (d *Daemon) Hold(_ context.Context, h store.Hold) error {
 	if h.Since.IsZero() {
 		h.Since = time.Now().UTC()
 	}
+	defer d.compareSoon(h.Cluster)
 	return machines.Hold(d.opts.Store, n, h)
 }
 
@@ -54,6 +55,7 @@ func (d *Daemon) Release(_ context.Context, cluster, node string) error {
 		return web.NotFound("%s/%s is not on hold", cluster, node)
 	}
 	d.retryUpgrades() // one may wait for this node
+	d.compareSoon(cluster)
 	return err
 }
 

@@ -19,6 +19,9 @@ import (
 // asks every node, so it is not short.
 const compareInterval = 15 * time.Minute
 
+// cleanupInterval takes its place while a withdrawn rollout cannot be ended.
+const cleanupInterval = time.Minute
+
 // comparison is the last comparison of a cluster with its inventory.
 type comparison struct {
 	seen    string    // the generation, and how often the cluster had changed
@@ -68,6 +71,11 @@ func (d *Daemon) reconcileCluster(l *leading, name string, c *comparison, compar
 		if c.told = ""; err != nil {
 			c.told = err.Error()
 		}
+		if errors.Is(err, errCleanup) {
+			d.mu.Lock()
+			c.next = time.Now().Add(cleanupInterval)
+			d.mu.Unlock()
+		}
 	}
 	d.mu.Lock()
 	r := d.requested[name]
@@ -95,6 +103,9 @@ func (d *Daemon) compare(ctx context.Context, name string) error {
 	old := d.requested[name]
 	d.mu.Unlock()
 	err := d.settleSuspensions(g, name)
+	if err == nil {
+		err = d.endWithdrawn(ctx, g, name)
+	}
 	_, candidates := d.differences(ctx, g, name)
 	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure && !settings.AutoDefrag {
 		return err

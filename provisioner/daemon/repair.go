@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -27,16 +26,14 @@ func (d *Daemon) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.
 	return op.plan, op.plan.Repairs()
 }
 
-// isCorrected reports whether a commit has changed every config of a failed job while that still waited for its node. A
-// suspension would name the correction as its target, and so never end (I19).
-func (o *rolloutOp) isCorrected(ctx context.Context) bool {
-	if o.d.own { // a command has one generation
+// isCorrected reports whether a commit has withdrawn the change of a failed job while that still waited for its node. A
+// suspension would wait for a commit that has been made already (I19).
+func (o *rolloutOp) isCorrected() bool {
+	g := o.d.newestGeneration()
+	defer g.Pin()()
+	run, err := o.d.lastRun(o.plan.Cluster)
+	if err != nil || !run.Follows || o.request.Config && g.ID == o.generation && o.plan.Withdrawn == "" { // an exec: patch may print anything
 		return false
 	}
-	plan, repairs := o.d.repairPlan(ctx, o.request)
-	configs := stoppedPlan(o.plan).configs
-	return repairs && !slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
-		failed, planned := configs[n.Node]
-		return planned && (n.Config == failed || n.Config == "")
-	})
+	return o.d.hasWithdrawn(g, o.plan.Cluster, stoppedPlan(o.plan).narrowToFailed(o.result.Nodes), true) || o.d.isWithdrawnRun(g, run)
 }

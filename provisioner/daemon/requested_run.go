@@ -69,6 +69,8 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	switch {
 	case !r.Automatic:
+	case request.Downgrade && !d.isRevert(d.newestGeneration(), plan): // the target has changed since the comparison
+		return d.dropNeedless(request)
 	case cluster.Admit(plan, request.Continue) != nil, !isUrgent(plan) && d.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan):
 		return blockedPlan{plan}
 	case isNeedlessDefrag(request, plan):
@@ -141,7 +143,7 @@ func (d *Daemon) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
 		return request, nil
 	case run.ID != r.Run: // a person has started or stopped it
 		kind := rollout.Of(run.Software)
-		return request, fmt.Errorf("the %s %s %w: %s, or end it with --abandon", kind.Noun, run.ID, errUnfinished, continueHint(kind, request.Cluster))
+		return request, fmt.Errorf("the %s %s %w: %s", kind.Noun, run.ID, errUnfinished, continueHint(kind, request.Cluster))
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
 	return request, nil
@@ -191,7 +193,7 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 	case err == nil:
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
 	case errors.Is(err, upgrade.ErrFailed) && r.Config:
-		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or continue with `provision config apply --cluster "+r.Cluster+" --continue`", err)
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or "+continueHint(kind, r.Cluster), err)
 	case errors.Is(err, upgrade.ErrFailed):
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon will not resume the "+kind.Noun+": check the node that failed, then "+continueHint(kind, r.Cluster), err)
 	case errors.Is(err, upgrade.ErrWithdrawn):
@@ -233,8 +235,8 @@ func kindOf(r web.UpgradeRequest) rollout.Kind {
 
 // continueHint says how to continue an unfinished rollout.
 func continueHint(kind rollout.Kind, cluster string) string {
-	if kind.Removes { // its command has no --continue
+	if kind.Removes { // a removal is only continued by a person who names the node
 		return "continue it by running the same `provision " + kind.Command + "` command again"
 	}
-	return "continue it with `provision " + kind.Command + " --cluster " + cluster + " --continue`"
+	return "continue it with `" + rollout.ResumeCommand(cluster) + "`"
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
@@ -346,7 +347,7 @@ func TestAnAbandonedUpgradeIsNotBegunAgainUntilTheVersionsChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the daemon to say why it does nothing", func() bool {
-		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return strings.Contains(e.Error, resumeCommand("demo")) })
+		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return strings.Contains(e.Error, rollout.ResumeCommand("demo")) })
 	})
 	d.Apply(versions("g2", "v1.14.2"))
 	until(t, "the next upgrade", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
@@ -419,7 +420,7 @@ func TestAnUpgradeThatAPersonStoppedStaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the daemon to name the command that continues it", func() bool {
-		return strings.Contains(d.blockedUpgrades()["demo"], "provision upgrade --cluster demo --continue")
+		return strings.Contains(d.blockedUpgrades()["demo"], "provision resume --cluster demo")
 	})
 }
 

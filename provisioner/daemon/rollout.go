@@ -20,6 +20,9 @@ type rolloutOp struct {
 	by      string
 	upgrade Upgrade
 	request web.UpgradeRequest
+	// generation is the ID of the inventory that it is planned with.
+	generation string
+	automatic  bool
 	// plan is valid if isPlanned. It is made once, because upgrade remembers what it has observed for it.
 	plan      upgrade.Plan
 	isPlanned bool
@@ -34,7 +37,8 @@ func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string
 	if err != nil {
 		return nil, err
 	}
-	u, err := d.opts.Host.Upgrade(ctx, r, d.pinned(ctx), l.controller, d.published)
+	g := d.pinned(ctx)
+	u, err := d.opts.Host.Upgrade(ctx, r, g, l.controller, d.published)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +46,7 @@ func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string
 		f.Follow(d.newestGeneration, automatic)
 	}
 	r.Digest = ""
-	return &rolloutOp{d: d, by: by, upgrade: u, request: r}, nil
+	return &rolloutOp{d: d, by: by, upgrade: u, request: r, generation: g.ID, automatic: automatic}, nil
 }
 
 // Plan implements operation.
@@ -76,7 +80,7 @@ func (o *rolloutOp) describePlan() planned {
 
 // Run implements operation.
 func (o *rolloutOp) Run(ctx context.Context) error {
-	err := o.suspendForDowngrade()
+	err := errors.Join(o.suspendForDowngrade(), o.noteStart())
 	if err == nil {
 		o.result, err = o.upgrade.Run(ctx, o.plan)
 	}
@@ -85,7 +89,7 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	} else {
 		o.stored = stored
 	}
-	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected(ctx) {
+	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
 		o.d.suspendForFailure(o.describePlan(), o.result.Nodes)
 	}
 	return err

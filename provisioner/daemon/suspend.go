@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -33,6 +34,9 @@ func (d *Daemon) suspensions() ([]web.Suspension, error) {
 		for _, name := range found.clustersOf(s) {
 			shown := shownSuspension(s, name)
 			shown.Restoring = found.records[name].Restore != nil
+			if !endsByCommit(s) {
+				shown.Kind = ""
+			}
 			all = append(all, shown)
 		}
 	}
@@ -89,7 +93,7 @@ func (d *Daemon) suspend(s store.Suspension, what stopped) (store.Suspension, er
 		}
 	}
 	if shown := shownSuspension(s, s.Cluster); !repeated {
-		d.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(resumeCommand(s.Cluster))})
+		d.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(rollout.ResumeCommand(s.Cluster))})
 	}
 	if s.Kind != "" {
 		targeted := s
@@ -99,8 +103,6 @@ func (d *Daemon) suspend(s store.Suspension, what stopped) (store.Suspension, er
 	}
 	return s, err
 }
-
-func resumeCommand(cluster string) string { return "provision resume --cluster " + cluster }
 
 // interruptAutomatic cancels the jobs of a cluster that no person has requested. They continue after the suspension.
 func (d *Daemon) interruptAutomatic(cluster string) {
@@ -166,7 +168,7 @@ type suspendedError struct{ web.Suspension }
 
 func (suspendedError) Unwrap() error { return errSuspended }
 func (s suspendedError) Error() string {
-	return s.Text() + "; " + s.Remedy(resumeCommand(s.Cluster))
+	return s.Text() + "; " + s.Remedy(rollout.ResumeCommand(s.Cluster))
 }
 
 // refuseSuspended returns an error if the daemon may not work on a cluster by itself, or cannot find out (I14).
@@ -196,7 +198,7 @@ func (d *Daemon) watchSuspensions(l *leading) {
 	d.lookAgain()
 }
 
-// settleSuspensions brings the suspensions of a cluster up to date with a generation, and ends those whose target it changes.
+// settleSuspensions brings the suspensions of a cluster up to date with a generation, and ends those whose values it withdraws.
 func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
 	defer g.Pin()()
 	found, err := d.readSuspensions(g)
@@ -210,7 +212,7 @@ func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
 		case changed:
 			done, errEnd := d.endSuspension(found, s, cluster)
 			if err = errors.Join(err, errEnd); done {
-				d.announce(cluster, "", lifecycle.Pending, "a commit changed the target, which lifted this suspension: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
+				d.announce(cluster, "", lifecycle.Pending, "the inventory no longer asks for the stopped change, which lifted this suspension: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
 				d.retryUpgrades()
 			}
 		case !sameSuspension(s, now):

@@ -13,10 +13,10 @@ import (
 )
 
 func stoppedPlan(plan upgrade.Plan) stopped {
-	what := stopped{kind: rollout.Of(plan.Software), nodes: plan.Differing(), configs: map[string]string{}}
+	what := stopped{kind: rollout.Of(plan.Software), values: map[string][]string{}}
 	for _, n := range plan.Nodes {
-		if len(n.Keys) > 0 {
-			what.configs[n.Node] = n.Config
+		if values, known := plan.ValuesOf(n); known {
+			what.values[n.Node] = values
 		}
 	}
 	return what
@@ -31,30 +31,40 @@ func (d *Daemon) suspendFor(ctx context.Context, cause, cluster string, what sto
 	return err
 }
 
+// suspendForAbandon suspends nothing for a rollout that the inventory no longer asks for, because no commit could end that.
+func (d *Daemon) suspendForAbandon(ctx context.Context, cluster string, what stopped) error {
+	g := d.newestGeneration()
+	defer g.Pin()()
+	run, err := d.lastRun(cluster)
+	if err != nil || run.unfinished() && d.isWithdrawnRun(g, run) && d.hasWithdrawn(g, cluster, what.narrowToFailed(run.records), run.failed()) {
+		return err
+	}
+	return d.suspendFor(ctx, store.SuspendedByAbandon, cluster, what)
+}
+
 // unfinishedRollout returns the rollout of a cluster that is active, waits, or was left unfinished.
 func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, err error) {
-	var run upgrade.Run
-	if found, err = d.opts.Store.UpgradeRun(cluster, &run); err != nil {
+	run, err := d.lastRun(cluster)
+	if err != nil {
 		return what, false, err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last, r := newestJobsOf[*rolloutOp](d)[cluster], d.requested[cluster]
-	switch unfinished := found && run.Finished.IsZero(); {
-	case last.job != nil && !last.refused && (last.active() || unfinished && last.past.ID == run.ID):
+	switch {
+	case last.job != nil && !last.refused && (last.active() || run.unfinished() && last.past.ID == run.ID):
 		return last.changes, true, nil
-	case unfinished:
-		what.kind = rollout.Of(run.Software)
+	case run.unfinished():
+		what = run.changes()
 	case r != nil:
-		kind, _ := r.Request.Kind() // it was checked when it was requested
-		what.kind = rollout.Of(kind)
+		what = stopped{kind: kindOf(r.Request), values: map[string][]string{}}
 	default:
 		return what, false, nil
 	}
-	for _, differs := range d.comparisons[cluster].Rollouts {
-		for _, n := range differs.Nodes {
-			if differs.Kind == what.kind.Name {
-				what.nodes = append(what.nodes, n.Node)
+	for _, compared := range d.differing[cluster] {
+		for node, values := range compared.values {
+			if compared.kind.Name == what.kind.Name && len(what.values[node]) == 0 {
+				what.values[node] = values
 			}
 		}
 	}
@@ -64,18 +74,17 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 // suspendForDowngrade is called before the first node goes back, because the daemon would upgrade it again at once.
 func (o *rolloutOp) suspendForDowngrade() error {
 	d, plan, described := o.d, o.plan, o.describePlan()
-	back := slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
-		return (n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume) && n.Version.Compare(plan.Target) > 0
-	})
-	if !o.request.Downgrade || described.refused || !back {
+	if !o.request.Downgrade || described.refused || len(downgraded(plan)) == 0 {
 		return nil
 	}
-	what := described.changes
-	_, g := d.current()
-	for _, n := range nodesIn(g, plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
+	what := stopped{kind: described.changes.kind, values: map[string][]string{}}
+	for _, n := range nodesIn(d.newestGeneration(), plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
 		if version, err := upgrade.ParseVersion(n.TalosVersion); err == nil && version.Compare(plan.Target) > 0 {
-			what.nodes = append(slices.Clip(what.nodes), n.Name)
+			what.values[n.Name] = []string{versionValue(n, what.kind)}
 		}
+	}
+	if !slices.ContainsFunc(described.touches, func(node string) bool { return what.values[node] != nil }) {
+		return nil // the inventory asks for the downgrade
 	}
 	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: o.by}, what)
 	return err
@@ -84,12 +93,12 @@ func (o *rolloutOp) suspendForDowngrade() error {
 // suspendForFailure keeps the next node from what has just failed on one. A failed installation does not count: no running
 // node was harmed, and the daemon tries it again only after its entry has changed.
 func (d *Daemon) suspendForFailure(failed planned, nodes []upgrade.Record) {
-	past := failed.past
+	past, what := failed.past, failed.changes.narrowToFailed(nodes)
 	reason := "in the " + past.What() + " " + past.ID
 	if i := slices.IndexFunc(nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
 		reason = nodes[i].Node + " (" + string(nodes[i].Verdict) + ") " + reason
 	}
-	if _, err := d.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, failed.changes); err != nil {
+	if _, err := d.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, what); err != nil {
 		d.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", past.Cluster, "run", past.ID, "error", err)
 	}
 }
@@ -126,7 +135,7 @@ func (d *Daemon) adoptDeclined(g source.Generation, cluster string, candidates [
 	adopted := map[string]string{}
 	for _, c := range candidates {
 		what := stoppedPlan(c.plan)
-		if name := declinedMark(cluster, what.kind.Configures); len(what.nodes) > 0 && marks[name] == declinedIn(g, cluster, what.kind.Configures) {
+		if name := declinedMark(cluster, what.kind.Configures); len(c.plan.Differing()) > 0 && marks[name] == declinedIn(g, cluster, what.kind.Configures) {
 			if _, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "recorded by an earlier release"}, what); err != nil {
 				return err
 			}

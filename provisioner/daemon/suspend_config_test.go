@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,11 @@ func (undoing) Fingerprint(_ source.Generation, n inventory.Node) (string, error
 	return n.MachineConfig + n.ID() + n.TalosVersion, nil
 }
 
+// AskedValues takes the parts of a config between its commas for its values.
+func (undoing) AskedValues(_ source.Generation, n inventory.Node, values []string) ([]string, error) {
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(strings.Split(n.MachineConfig, ","), v) }), nil
+}
+
 func (h undoing) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
 	return undone{&upgradeOf{h.upgrading, r, g.Tree}}, nil
 }
@@ -32,26 +38,34 @@ func (u undone) Plan(context.Context) (upgrade.Plan, error) {
 	plan := upgrade.Plan{Cluster: u.r.Cluster, Software: upgrade.SoftwareConfig}
 	for _, n := range u.tree.Nodes {
 		if u.r.Config && n.MachineConfig != "old" {
-			plan.Nodes = append(plan.Nodes, upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionUpgrade, Version: upgrade.Version{Major: 1}, Keys: []string{"a"}})
+			plan.Nodes = append(plan.Nodes, upgrade.PlanNode{
+				Node: n.Name, Action: upgrade.ActionUpgrade, Version: upgrade.Version{Major: 1}, Keys: []string{"a"}, Values: strings.ReplaceAll(n.MachineConfig, ",", " "),
+			})
 		}
 	}
 	return plan, nil
 }
 
-func (u undone) Run(_ context.Context, plan upgrade.Plan) (upgrade.Result, error) {
-	u.h.set(func() { u.h.requests = append(u.h.requests, u.r) })
+func (u undone) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
+	var run func(context.Context) error
+	u.h.set(func() { u.h.requests, run = append(u.h.requests, u.r), u.h.run })
+	if err := run(ctx); err != nil {
+		return upgrade.Result{}, err
+	}
 	return upgrade.Result{Nodes: []upgrade.Record{{Node: plan.Nodes[0].Node, State: upgrade.Failed, Verdict: upgrade.VerdictUndone}}}, upgrade.ErrFailed
+}
+
+// configs returns an inventory with a node for each machine config.
+func configs(id, version, names string) source.Generation {
+	g := versions(id, version, version, version)
+	for i, name := range strings.Fields(names) {
+		g.Tree.Nodes[i].MachineConfig = name
+	}
+	return g
 }
 
 func TestI19NoFurtherNodeGetsAnUndoneConfigUntilItChanges(t *testing.T) {
 	t.Parallel()
-	configs := func(id, version, names string) source.Generation {
-		g := versions(id, version, version, version)
-		for i, name := range strings.Fields(names) {
-			g.Tree.Nodes[i].MachineConfig = name
-		}
-		return g
-	}
 	synctest.Test(t, func(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
 		d.opts.Host, d.settings.AutoConfigure = undoing{h}, true
@@ -68,5 +82,56 @@ func TestI19NoFurtherNodeGetsAnUndoneConfigUntilItChanges(t *testing.T) {
 		s.expect("after a revert for one node", "quay failure", 0)
 		d.Apply(renamed(configs("revert", fixed, "old old old")))
 		s.expect("after the revert", "", 0)
+	})
+}
+
+func TestI19OnlyTheStoppedValuesDecideWhetherACommitEndsASuspension(t *testing.T) {
+	t.Parallel()
+	const first = "old a,b a,b,c"
+	for name, tt := range map[string]struct {
+		stop  bool
+		later string
+		ends  bool
+	}{
+		"a stop, and another value is added":                 {true, "old a,b,x a,b,c,x", false},
+		"a stop, and one of its values changes":              {true, "old a,x a,x,c", false},
+		"a stop, and all of its values change":               {true, "old x x,y", true},
+		"a failure, and another value is added":              {false, "old a,b,x a,b,c,x", false},
+		"a failure, and a value of another node changes":     {false, "old a,b a,b,x", false},
+		"a failure, and a value changes on that node only":   {false, "old a,x a,b,c", false},
+		"a failure, and one of its values changes all round": {false, "old a,x a,x,c", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				h, d := newUpgrading(t, openState(t), map[bool]func(context.Context) error{true: untilStopped, false: done}[tt.stop])
+				d.opts.Host, d.settings.AutoConfigure = undoing{h}, true
+				s := &site{t, d, h, start(t, d, configs("g1", good, first))}
+				cause := "demo failure"
+				if idle(); tt.stop {
+					must(t, d.StopUpgrade(t.Context(), "demo"))
+					cause = "demo stop"
+				}
+				s.expect("at first", cause, 1)
+				h.set(func() { h.run = untilStopped })
+				if d.Apply(configs("g2", good, tt.later)); tt.ends {
+					s.expect("after the commit", "", 1)
+				} else {
+					s.expect("after the commit", cause, 0)
+				}
+			})
+		})
+	}
+}
+
+func TestI19AnotherSchematicDoesNotEndTheStopOfAVersion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, openState(t), versions("g1", bad, bad), untilStopped)
+		must(t, s.StopUpgrade(t.Context(), "demo"))
+		g := versions("g2", bad, bad)
+		g.Tree.Nodes[0].SchematicID, g.Tree.Nodes[1].SchematicID = "other", "other"
+		s.Apply(g)
+		s.expect("after the commit", "demo stop", 1)
 	})
 }

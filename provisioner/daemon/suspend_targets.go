@@ -1,26 +1,26 @@
 package daemon
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // stopped is the rollout that a suspension interrupts. The zero value is none.
 type stopped struct {
 	kind rollout.Kind
-	// nodes names those that it was to change. If none is known, all count.
-	nodes []string
-	// configs has the digests of the machine configs that they were to get.
-	configs map[string]string
+	// values has what each node was to get, by its name. It lacks the nodes that were not compared.
+	values map[string][]string
 	// job is interrupted as soon as the suspension is stored. It may be nil.
 	job *job
 }
@@ -33,28 +33,93 @@ func (s stopped) kindName() string {
 	return ""
 }
 
-// fingerprinter is a Host that can tell whether the machine config of a node has changed.
-type fingerprinter interface {
+func (s stopped) allValues() []string {
+	all := slices.Concat(slices.Collect(maps.Values(s.values))...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// narrowToFailed keeps the values that the failed nodes got, because no other is the cause.
+func (s stopped) narrowToFailed(records []upgrade.Record) stopped {
+	var suspects []string
+	for _, r := range records {
+		if r.State == upgrade.Failed {
+			suspects = append(suspects, s.values[r.Node]...)
+		}
+	}
+	if len(suspects) == 0 {
+		return s
+	}
+	narrowed := make(map[string][]string, len(s.values))
+	for node, values := range s.values {
+		narrowed[node] = slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(suspects, v) })
+	}
+	s.values = narrowed
+	return s
+}
+
+// configReader is a Host that can tell how the machine config of a node has changed.
+type configReader interface {
 	Fingerprint(g source.Generation, n inventory.Node) (string, error)
+	AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error)
 }
 
 // unknownTarget is the digest of a config that cannot be rendered. It never counts as a change (I14).
 const unknownTarget = "unknown"
 
-// targetOf returns what a kind of rollout takes a node to.
-func (d *Daemon) targetOf(g source.Generation, n inventory.Node, kind rollout.Kind) store.StoppedTarget {
-	versions := map[string]string{rollout.TalosVersion: n.TalosVersion + " " + n.SchematicID, rollout.KubernetesVersion: n.KubernetesVersion}
+// targetOf returns what a kind of rollout takes a node to, with those of some values that it still includes.
+func (d *Daemon) targetOf(g source.Generation, n inventory.Node, kind rollout.Kind, values []string) store.StoppedTarget {
 	if !kind.Configures {
-		return store.StoppedTarget{Digest: digestOf(versions[kind.Version])}
+		asked := []string{versionValue(n, kind), rollout.SchematicValue(n.SchematicID)}
+		values = slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(asked, v) })
+		return store.StoppedTarget{Digest: digestOf(rollout.ByVersion(kind, n.TalosVersion+" "+n.SchematicID, n.KubernetesVersion)), Values: strings.Join(values, " ")}
 	}
-	// A config contains the names and the versions of its node. Neither is a correction of a patch.
-	target := store.StoppedTarget{Basis: digestOf(fmt.Sprint(n.ID(), versions)), Digest: unknownTarget}
-	if host, able := d.opts.Host.(fingerprinter); !able {
-		target.Digest = digestOf(fmt.Sprint(n.MachineConfig, n.ConfigPatches, n.ExtraConfigPatches))
-	} else if fingerprint, err := host.Fingerprint(g, n); err == nil {
-		target.Digest = digestOf(fingerprint)
+	// A config may contain the names of its node, and a rename is no correction of a patch.
+	target := store.StoppedTarget{Basis: digestOf(n.ID()), Digest: unknownTarget, Values: strings.Join(values, " ")}
+	host, able := d.opts.Host.(configReader)
+	if !able {
+		return target
+	}
+	fingerprint, err := host.Fingerprint(g, n)
+	if err == nil && len(values) > 0 {
+		values, err = host.AskedValues(g, n, values)
+	}
+	if err == nil {
+		target.Digest, target.Values = digestOf(fingerprint), strings.Join(values, " ")
 	}
 	return target
+}
+
+func versionValue(n inventory.Node, kind rollout.Kind) string {
+	version, _ := upgrade.ParseVersion(rollout.ByVersion(kind, n.TalosVersion, n.KubernetesVersion)) // the inventory was validated
+	return rollout.VersionValue(version.String())
+}
+
+// withVersion lets the inventory's version count as stopped, if the rollout had another target.
+func withVersion(target store.StoppedTarget, n inventory.Node, kind rollout.Kind) store.StoppedTarget {
+	if kind.Versioned() {
+		target.Values = cmp.Or(target.Values, versionValue(n, kind))
+	}
+	return target
+}
+
+// isWithdrawn reports whether a target lacks all of some values. After a failure, to lack one is enough: that is an attempt
+// to correct it, and the guards limit it to one node again.
+func isWithdrawn(values []string, now store.StoppedTarget, failed bool) bool {
+	left := len(strings.Fields(now.Values))
+	return left < len(values) && (left == 0 || failed)
+}
+
+// hasWithdrawn reports whether a generation asks no node for what a rollout was to give it.
+func (d *Daemon) hasWithdrawn(g source.Generation, cluster string, what stopped, failed bool) (withdrawn bool) {
+	for _, n := range nodesIn(g, cluster) {
+		if values := what.values[n.Name]; len(values) > 0 {
+			if withdrawn = isWithdrawn(values, d.targetOf(g, n, what.kind, values), failed); !withdrawn {
+				return false
+			}
+		}
+	}
+	return withdrawn
 }
 
 func digestOf(text string) string {
@@ -70,18 +135,24 @@ func untargeted(members map[string]inventory.Node) map[string]store.StoppedTarge
 	return all
 }
 
-// stoppedTargets returns the targets of the nodes that a rollout was to change, and of those that are to get the same.
+// stoppedTargets returns the targets of the nodes that a rollout was to change, and of others that are to get the same.
 func (d *Daemon) stoppedTargets(g source.Generation, members map[string]inventory.Node, what stopped) map[string]store.StoppedTarget {
-	all, wanted := make(map[string]store.StoppedTarget, len(members)), map[store.StoppedTarget]bool{}
+	all, shared, none := untargeted(members), what.allValues(), true
 	for id, n := range members {
-		all[id] = d.targetOf(g, n, what.kind)
-		if slices.Contains(what.nodes, n.Name) {
-			wanted[all[id]] = true
+		values, compared := what.values[n.Name]
+		if !compared {
+			values = shared
+		}
+		if len(values) == 0 {
+			continue
+		}
+		if target := d.targetOf(g, n, what.kind, values); target.Values != "" {
+			all[id], none = target, false
 		}
 	}
-	for id, target := range all {
-		if len(wanted) > 0 && !wanted[target] {
-			all[id] = store.StoppedTarget{}
+	for id, n := range members {
+		if none && what.kind.Versioned() {
+			all[id] = withVersion(d.targetOf(g, n, what.kind, nil), n, what.kind)
 		}
 	}
 	return all
@@ -95,9 +166,9 @@ func committed(g source.Generation) time.Time {
 	return g.Commit.Time.UTC()
 }
 
-// followSuspension returns a suspension with the names of a generation. changed is true if the generation asks none of its
-// machines for the stopped target any more. To pin only the node that has shown a fault would send the fault to the others.
-func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Suspension, cluster string) (now store.Suspension, changed bool) {
+// followSuspension returns a suspension with the names of a generation. withdrawn is true if the generation asks none of its
+// machines for the stopped values any more. To pin only the node that has shown a fault would send the fault to the others.
+func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Suspension, cluster string) (now store.Suspension, withdrawn bool) {
 	now = s
 	if len(f.clustersOf(s)) == 1 {
 		now.Cluster = cluster
@@ -111,22 +182,29 @@ func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Su
 		now.Committed = committed(g)
 	}
 	now.Machines = maps.Clone(s.Machines)
-	same := false
+	kind, asked := rollout.Of(s.Kind), false
 	for id, was := range s.Machines {
-		n := f.nodes[id]
+		n, values := f.nodes[id], strings.Fields(was.Values)
 		if was.Digest == "" || n.Cluster != cluster {
 			continue
 		}
-		switch is := d.targetOf(g, n, rollout.Of(s.Kind)); {
+		switch is := d.targetOf(g, n, kind, values); {
 		case otherSource, is.Basis != was.Basis, was.Digest == unknownTarget:
-			now.Machines[id], same = is, true
+			now.Machines[id], asked = withVersion(is, n, kind), true
 		case is.Digest == was.Digest, is.Digest == unknownTarget:
-			same = true
+			asked = true
+		case isWithdrawn(values, is, s.Cause == store.SuspendedByFailure), len(values) == 0 && kind.Versioned(): // earlier releases stored no values
+			withdrawn = true
 		default:
-			changed = true
+			asked = true
 		}
 	}
-	return now, changed && !same
+	return now, withdrawn && !asked
+}
+
+// endsByCommit reports whether a suspension knows what was stopped.
+func endsByCommit(s store.Suspension) bool {
+	return !rollout.Of(s.Kind).Configures || slices.ContainsFunc(slices.Collect(maps.Values(s.Machines)), func(t store.StoppedTarget) bool { return t.Values != "" })
 }
 
 func sameSuspension(a, b store.Suspension) bool {

@@ -28,7 +28,7 @@ func (d *Daemon) previewRollout(ctx context.Context, r web.UpgradeRequest, by st
 	}
 	plan := op.plan
 	plan.Findings = withBusy(plan.Findings, busy)
-	answer.Digest = upgradeDigest(plan)
+	answer.Digest, answer.Approved = upgradeDigest(plan), d.wasApproved(plan)
 	err = convert(plan, &answer.Plan)
 	return op, answer, err
 }
@@ -140,7 +140,7 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	}
 	what, found, err := d.unfinishedRollout(cluster)
 	if err == nil && found {
-		err = errors.Join(d.suspendFor(ctx, store.SuspendedByAbandon, cluster, what), d.dropRequested(cluster))
+		err = errors.Join(d.suspendForAbandon(ctx, cluster, what), d.dropRequested(cluster))
 	}
 	if err != nil {
 		return web.UpgradeInfo{}, err

@@ -47,6 +47,12 @@ func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) 
 	return machineconfig.Source{Inventory: g.Folder}.Fingerprint(n)
 }
 
+// AskedValues returns those values of a config change that the machine config of a node still has.
+func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error) {
+	config, _, err := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}.Read(n)
+	return config.AsksFor(values), err
+}
+
 // guards returns what protects the working nodes of a generation from a reinstallation.
 func (h *Host) guards(g source.Generation) reinstall.Source {
 	return cluster.ReinstallGuards(func(name string) cluster.Options {

@@ -13,8 +13,12 @@ func (c *Cluster) Readiness(ctx context.Context) ([]Node, error) {
 	var list struct {
 		Items []struct {
 			Metadata struct {
-				Name string `json:"name"`
+				Name        string            `json:"name"`
+				Annotations map[string]string `json:"annotations"`
 			} `json:"metadata"`
+			Spec struct {
+				Unschedulable bool `json:"unschedulable"`
+			} `json:"spec"`
 			Status struct {
 				Addresses  []corev1.NodeAddress   `json:"addresses"`
 				Conditions []corev1.NodeCondition `json:"conditions"`
@@ -32,7 +36,7 @@ func (c *Cluster) Readiness(ctx context.Context) ([]Node, error) {
 	found := make([]Node, 0, len(list.Items))
 	for _, item := range list.Items {
 		n := corev1.Node{Status: corev1.NodeStatus{Addresses: item.Status.Addresses, Conditions: item.Status.Conditions, NodeInfo: item.Status.NodeInfo}}
-		n.Name = item.Metadata.Name
+		n.Name, n.Annotations, n.Spec.Unschedulable = item.Metadata.Name, item.Metadata.Annotations, item.Spec.Unschedulable
 		found = append(found, nodeOf(&n))
 	}
 	return found, nil

@@ -43,6 +43,8 @@ type StoppedTarget struct {
 	// Digest identifies the target. Basis identifies the other inputs of Digest, such as the name in a machine config.
 	Digest string `json:"digest,omitempty"`
 	Basis  string `json:"basis,omitempty"`
+	// Values are the versions, or the fingerprints of the config values, that were stopped, separated by spaces.
+	Values string `json:"values,omitempty"`
 }
 
 // decodedSuspension is a suspension together with its stored form. It is never changed.

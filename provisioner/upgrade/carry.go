@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -98,5 +99,5 @@ func (r *Runner) Ended(ctx context.Context, records []Record) error {
 }
 
 func (r *Runner) interrupted(err error) error {
-	return fmt.Errorf("cluster %s: interrupted; continue it with --continue: %w", r.o.Cluster, err)
+	return fmt.Errorf("cluster %s: interrupted; continue it with `%s`: %w", r.o.Cluster, kinds.ResumeCommand(r.o.Cluster), err)
 }

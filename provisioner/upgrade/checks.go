@@ -15,7 +15,7 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence,
+	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.

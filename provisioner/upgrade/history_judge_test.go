@@ -86,7 +86,7 @@ var reasons = []struct {
 	}},
 	{"budgets.rebootsPerDay", func(h *history, _ difference) bool { return h.mayBeOutOfReboots() }},
 	{"provision resume", func(h *history, _ difference) bool { return h.will.mayBeSuspended }},
-	{"--continue", func(h *history, _ difference) bool { return h.unfinished() && h.run.Stopped != "" }},
+	{"provision resume", func(h *history, _ difference) bool { return h.unfinished() && h.run.Stopped != "" }},
 	{"downgrade)", func(h *history, d difference) bool {
 		return d.software != upgrade.SoftwareConfig && version(h.t, d.runs).Compare(version(h.t, d.named)) > 0
 	}},
@@ -133,7 +133,9 @@ func (h *history) judgeEnd() {
 // told returns the daemon's own events.
 func (h *history) told() (events []store.Event) {
 	err := h.state.EventsAfter(0, func(_ uint64, e store.Event) bool {
-		events = append(events, e)
+		if e.Node == "" {
+			events = append(events, e)
+		}
 		return true
 	})
 	if err != nil {

@@ -21,6 +21,8 @@ var scenes = []struct {
 	{"git excludes a node whose turn is interrupted", func(h *history) { h.interruptTurn(h.excludeByGit) }},
 	{"a permission is revoked", (*history).revoke},
 	{"an input keeps changing", (*history).flap},
+	{"another key is committed while a config is stopped", (*history).commitBesideStop},
+	{"a failed version is reverted", (*history).revertFailure},
 }
 
 func (h *history) playScene() {
@@ -154,4 +156,35 @@ func (h *history) uncordonExcluded() {
 			}
 		}
 	})
+}
+
+// commitBesideStop stops a config change at its first node, and then commits a change of the other key.
+func (h *history) commitBesideStop() {
+	commit := func(change func(*modelConfig)) {
+		next := h.newest()
+		config := configsOf(nil, next.MachineConfig).wanted
+		change(&config)
+		next.MachineConfig = config.String()
+		h.commit(next)
+	}
+	h.await(func() bool { return h.isIdle() && len(h.differences()) == 0 })
+	commit(func(c *modelConfig) { c.live += "x" })
+	if !h.await(func() bool { return h.unfinished() && h.run.Software == upgrade.SoftwareConfig }) {
+		return
+	}
+	if h.stop(); h.random.IntN(2) == 0 {
+		h.abandon()
+	}
+	commit(func(c *modelConfig) { c.late += "x" })
+	h.pause(30 * time.Minute)
+}
+
+// revertFailure lets a node fail with a new version, and then commits the former one.
+func (h *history) revertFailure() {
+	former := h.newest()
+	h.with(func() { h.anyBox().fault = []fault{rollsBack, staysUnready, drainStuck}[h.random.IntN(3)] })
+	h.commitNewerTalos()
+	h.await(func() bool { return h.unfinished() && !h.will.active })
+	h.commit(former)
+	h.pause(time.Hour)
 }

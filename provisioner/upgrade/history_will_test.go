@@ -65,7 +65,15 @@ type stop struct {
 	at    time.Time
 	// targets are what git named for the work that was stopped. A commit that changes one ends the stop.
 	targets map[upgrade.Software]string
+	// keys are those of a config that the stopped plan was to change. The stop lasts while git names one with its value.
+	keys    []string
 	pending bool
+}
+
+// keepsValue reports whether a config has a value that was stopped.
+func (s *stop) keepsValue(named string) bool {
+	was, is := configsOf(nil, s.targets[upgrade.SoftwareConfig]).wanted, configsOf(nil, named).wanted
+	return slices.Contains(s.keys, "live") && was.live == is.live || slices.Contains(s.keys, "late") && was.late == is.late
 }
 
 // turn is the task of a node. committed is when it was stored as past the point that an uncordon undoes.
@@ -87,6 +95,8 @@ const (
 	isDead     = "another node is dead"
 )
 
+const failedNode = "a failed node"
+
 // stopOf returns a stop of the work of a job. Without one, the stop is of whatever git asks for.
 func (h *history) stopOf(cause string, j *job) *stop {
 	s := &stop{cause: cause, at: time.Now(), targets: map[upgrade.Software]string{}}
@@ -95,6 +105,9 @@ func (h *history) stopOf(cause string, j *job) *stop {
 	}
 	if j != nil && j.named != "" && j.named == s.targets[j.o.Software] {
 		s.targets = map[upgrade.Software]string{j.o.Software: j.named}
+		if cause != failedNode { // after that, to change any value is an attempt to correct it
+			s.keys = j.keys
+		}
 	}
 	return s
 }
@@ -115,7 +128,7 @@ func (h *history) noteCommit() {
 	h.will.stops = slices.DeleteFunc(h.will.stops, func(s *stop) bool {
 		return slices.ContainsFunc(declared, func(d declaration) bool {
 			stopped, found := s.targets[d.software]
-			return found && stopped != d.in(h.git.Tree)
+			return found && stopped != d.in(h.git.Tree) && !s.keepsValue(d.in(h.git.Tree))
 		})
 	})
 	policy := h.git.Tree.Nodes[0].Upgrade
@@ -160,7 +173,7 @@ func (h *history) noteJob(j *job) func(error) {
 			h.uncordonLeft()
 			failed := errors.Is(err, upgrade.ErrFailed)
 			h.will.mayBeSuspended = h.will.mayBeSuspended || failed
-			if s := h.stopOf("a failed node", j); failed && !h.dead && (len(s.targets) == 1 || j.named == "") {
+			if s := h.stopOf(failedNode, j); failed && !h.dead && (len(s.targets) == 1 || j.named == "") {
 				h.noteStop(s)
 			}
 		})
@@ -228,6 +241,9 @@ func (h *history) judgeStops(call string, b *box, blame func(string, ...any)) {
 			o.downgrade.pending = false
 		}
 		return
+	}
+	if runs := version(h.t, b.version); call == "Upgrade" && runs.Compare(j.o.Target) > 0 && runs.Minor != j.o.Target.Minor {
+		blame("it is an automatic downgrade from %s to %s", runs, j.o.Target)
 	}
 	for _, s := range h.will.stops {
 		if !s.pending {

@@ -44,7 +44,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	case seen.Stage == stageUpgrading:
 		return talos.ErrUpgradeInProgress
 	case refused:
-		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: strings.Replace(f.Hint, "repeat the command", "use --continue", 1)}
+		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: strings.Replace(f.Hint, "repeat the command", "run "+resumeHint, 1)}
 	case b.needsOnlyReboot(r.Image, r.Target):
 		if o.instead = (transition{State: Upgrading, Message: b.describeReboot(r.Target)}); b.unknown {
 			n.blindReboots++

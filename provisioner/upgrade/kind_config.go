@@ -27,6 +27,8 @@ type Drift struct {
 	Observers map[machineconfig.Observer][]string
 	// Digest names the wanted config.
 	Digest string
+	// Values has the fingerprints of what the change sets and removes, separated by spaces.
+	Values string
 	// NewHost is where the node will answer, if that changes.
 	NewHost string
 	// Breaks names what the change breaks in the cluster. Accepted are those of them that a person has accepted.

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"slices"
+	"strings"
 )
 
 // talosUpgrade installs another version or schematic of Talos.
@@ -18,6 +19,7 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	for i, m := range s.Machines {
 		s.Machines[i].orderNote = notes[m.Host]
 	}
+	k.r.findBadVersions(s)
 	plan := MakePlan(k.r.o, s)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()
@@ -53,6 +55,8 @@ func (r *Runner) rebootTasks(plan Plan, complete func(PlanNode, *Record)) []Task
 		if r.o.NoDrain || len(plan.Nodes) == 1 { // with only one node, there is no other node for its pods
 			record.KubernetesName = ""
 		}
+		values, _ := plan.ValuesOf(p)
+		record.Values = strings.Join(values, " ")
 		complete(p, &record)
 		r.asRepair(p.machine, &record)
 		tasks = append(tasks, Task{Record: record, Group: r.GroupOf(p.machine, r.o.stage(p.next()).String()), Chassis: p.machine.Chassis})

@@ -65,10 +65,11 @@ func (c configs) Drift(ctx context.Context, node, host, _ string) upgrade.Drift 
 	d := upgrade.Drift{Digest: c.wanted.String()}
 	err := c.node(ctx, "Drift", host, func(b *box) error {
 		if d.Live = b.active().live != c.wanted.live; d.Live {
-			d.Keys = append(d.Keys, "live")
+			d.Keys, d.Values = append(d.Keys, "live"), "live="+c.wanted.live
 		}
 		if d.Reboot = b.active().late != c.wanted.late; d.Reboot {
 			d.Keys, d.RaisesEtcdQuota = append(d.Keys, "late"), c.wanted.late == roomy
+			d.Values += " late=" + c.wanted.late
 		}
 		if d.Keys == nil && b.stored != c.wanted {
 			d.Keys = []string{"stored"}

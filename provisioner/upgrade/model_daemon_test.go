@@ -132,6 +132,16 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 	return j, nil
 }
 
+// Fingerprint and AskedValues let the daemon follow the values of a config.
+func (*site) Fingerprint(_ source.Generation, n inventory.Node) (string, error) {
+	return n.MachineConfig, nil
+}
+
+func (*site) AskedValues(_ source.Generation, n inventory.Node, values []string) ([]string, error) {
+	wanted := configsOf(nil, n.MachineConfig).wanted
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return v != "live="+wanted.live && v != "late="+wanted.late }), nil
+}
+
 // obey takes the options from the section upgrade of an inventory.
 func (j *job) obey(tree *inventory.Tree) {
 	p := tree.Nodes[0].Upgrade
@@ -187,6 +197,8 @@ type job struct {
 	named    string
 	// excludedByGit is from the time of its plan. The exclusion of its request replaces it.
 	excludedByGit []string
+	// keys are those of the config that its plan changes.
+	keys []string
 }
 
 func (s *site) newJob(runs upgrade.Store) *job {
@@ -228,6 +240,9 @@ func (j *job) Plan(ctx context.Context) (upgrade.Plan, error) {
 	if plan.Continues != "" {
 		j.o.RunID = plan.Continues
 	}
+	for _, n := range plan.Nodes {
+		j.keys = append(j.keys, n.Keys...)
+	}
 	return plan, err
 }
 
@@ -246,6 +261,20 @@ func (j *job) Abandon(ctx context.Context) (upgrade.Result, error) {
 		return upgrade.Result{}, err
 	}
 	return j.runner.Abandon(ctx)
+}
+
+func (j *job) Withdraw(ctx context.Context, id string) (upgrade.Result, error) {
+	if err := j.prepare(); err != nil {
+		return upgrade.Result{}, err
+	}
+	return j.runner.Withdraw(ctx, id)
+}
+
+func (j *job) Uncordon(ctx context.Context, all bool) (upgrade.Result, error) {
+	if err := j.prepare(); err != nil {
+		return upgrade.Result{}, err
+	}
+	return j.runner.Uncordon(ctx, all)
 }
 
 // EndRemovalHooks is the real one.
@@ -308,4 +337,13 @@ func (s upgradeStore) SaveRun(ctx context.Context, run upgrade.Run) error {
 		s.run = run
 		return s.state.SaveUpgradeRun(run.Cluster, run)
 	})
+}
+
+// Record writes only the beginning and the end of a turn, because each write to the state is slow.
+func (s upgradeStore) Record(ctx context.Context, r upgrade.Record, e store.Event) error {
+	err := s.world.Record(ctx, r, e)
+	if err == nil && (startsTurn(e) || slices.Contains([]upgrade.State{upgrade.Failed, upgrade.Upgraded, upgrade.Pending, upgrade.Held}, r.State) || e.Previous == string(upgrade.Failed)) {
+		err = s.state.RecordUpgrade(r.Cluster, r.Node, r, e)
+	}
+	return err
 }

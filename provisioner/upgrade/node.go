@@ -82,7 +82,7 @@ func (n *node) Fail(ctx context.Context, err error) error {
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
 		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), cmp.Or(f.hint, remedies[f.verdict].hint)
 		if f.verdict == VerdictManifests && r.Config != "" && f.hint == "" { // that run has ended
-			r.Hint = strings.Replace(r.Hint, "upgrade --cluster NAME --continue", "config apply --cluster NAME", 1)
+			r.Hint = strings.Replace(r.Hint, "resume --cluster NAME", "config apply --cluster NAME", 1)
 		}
 		r.Hint = verdict.FillHint(r.Hint, r.Cluster, r.Host) + r.repairHint()
 	})

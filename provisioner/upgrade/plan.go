@@ -3,6 +3,7 @@ package upgrade
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
@@ -37,6 +38,8 @@ type PlanNode struct {
 	// Keys describe how its machine config differs, and Config is the digest of the new one, if configs are changed.
 	Keys   []string `json:"keys,omitempty"`
 	Config string   `json:"config,omitempty"`
+	// Values are those of Drift.
+	Values string `json:"-"`
 	// Pending are the keys that it has already, but that have had no effect yet.
 	Pending []machineconfig.Pending `json:"pending,omitempty"`
 	// Schematic is the one that runs. TargetSchematic is the one that will run.
@@ -135,6 +138,27 @@ func (p Plan) Differing() []string {
 	return names
 }
 
+// ValuesOf returns what the plan gives a node that the node did not have. known is false if it was not compared.
+func (p Plan) ValuesOf(n PlanNode) (values []string, known bool) {
+	switch kind := p.Software.kind(); {
+	case n.Action == ActionExclude:
+		return nil, false
+	case kind.Configures:
+		values = strings.Fields(n.Values)
+	case kind.Versioned() && n.Version != (Version{}):
+		if n.Version != p.Target || len(n.Components) > 0 {
+			values = append(values, kinds.VersionValue(p.Target.String()))
+		}
+		if n.TargetSchematic != "" && n.TargetSchematic != n.Schematic {
+			values = append(values, kinds.SchematicValue(n.TargetSchematic))
+		}
+	}
+	if len(values) == 0 { // it has them from this run, or does not answer
+		values = strings.Fields(n.machine.Last.Values)
+	}
+	return values, len(values) > 0 || n.Action == ActionDone
+}
+
 // Has says whether an action is planned for any node.
 func (p Plan) Has(action Action) bool { return len(p.with(action)) > 0 }
 
@@ -204,7 +228,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.SchematicChange = m.schematicChange(n.TargetSchematic)
 	}
 	n.Version, _ = m.version()
-	n.Keys, n.Config, n.Pending = m.Drift.Keys, m.Drift.Digest, m.Drift.Pending
+	n.Keys, n.Config, n.Pending, n.Values = m.Drift.Keys, m.Drift.Digest, m.Drift.Pending, m.Drift.Values
 	switch {
 	case p.Excludes(m):
 		n.Action = ActionExclude

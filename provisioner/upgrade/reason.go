@@ -120,7 +120,7 @@ const (
 	CodeNoSnapshot       Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
 	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
 	CodeBusy             Code = "busy"                       // another job of this controller is working on the cluster
-	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and `--continue` cannot add them
+	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and continuing it cannot add them
 	CodeNeedsUncordon    Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
 
 	// These codes only appear in an upgrade of Kubernetes.
@@ -243,13 +243,13 @@ var reasons = map[Code]reason{
 	CodeExpired:          {ScopeNote, verdict.Expired.Hint()},
 	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
 	CodeCheckFailed:      {ScopeRun, "fix what the check reports, then retry; the check is in upgrade.checks"},
-	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then use --continue"},
-	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then use --continue"},
+	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then run " + resumeHint},
+	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then run " + resumeHint + "; its --no-snapshot goes on without one"},
 	CodeNoSnapshot:       {ScopeNote, "nothing; a restore would lose all changes since the latest backup"},
-	CodeUnfinished:       {ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon"},
+	CodeUnfinished:       {ScopeRun, resumeHint + " continues it, or ends it if the inventory no longer asks for it"},
 	CodeBusy:             {ScopeRun, "wait for it to finish, or stop it with `provision stop`"},
-	CodeStillExcluded:    {ScopeNote, "finish or abandon this rollout, then start another one for these nodes"},
-	CodeNeedsUncordon:    {ScopeRun, "continue without --no-drain; or use --abandon, start again with --no-drain, and run `kubectl uncordon` afterwards"},
+	CodeStillExcluded:    {ScopeNote, "finish this rollout, then start another one for these nodes"},
+	CodeNeedsUncordon:    {ScopeRun, "continue without --no-drain"},
 
 	CodeKubernetesPath:      {ScopeRun, "upgrade to each intermediate version with --kubernetes, or through all of them with --stops"},
 	CodeKubernetesDowngrade: {ScopeRun, "choose a version that is not older than that of any node; Kubernetes cannot be downgraded"},
@@ -267,7 +267,7 @@ var reasons = map[Code]reason{
 	CodeConfigForbidden: {ScopeRun, "fix the node's role, secretsBundle or patches; only --reinstall makes such a change"},
 	CodeConfigInvalid:   {ScopeRun, "fix the config; if it needs a newer Talos, upgrade first"},
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
-	CodeConfigUndone:    {ScopeRun, "fix the patch; if the cause was elsewhere, use `provision config apply --retry`"},
+	CodeConfigUndone:    {ScopeRun, "fix the patch; if the cause was elsewhere, " + resumeHint + " tries it again"},
 	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
 	CodeHoldsVIP:        {ScopeNote, "nothing; as a canary, choose another control plane"},
 	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},

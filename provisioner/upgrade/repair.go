@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// A repair is the turn of a node that a config has broken. The health of the cluster and the user's checks do not delay
+// A repair is the turn of a node that a config or a withdrawn Talos version has broken. The health of the cluster and the user's checks do not delay
 // it, because they may fail for that very reason. Repairs go first and one at a time, and the gates hold again for every
 // other node. A hold, the approval, the window and the quorum of etcd count as always.
 
@@ -66,16 +66,49 @@ func (r Record) mayRunConfig() bool {
 	return r.applied() || r.State == Uncordoned || r.Verdict == VerdictStranded
 }
 
-// recall reads the records of the last rollout of configs, which has ended. A node that it has broken is still repaired
-// after --abandon.
+// recall reads the records of the last rollout, if that has ended and may have left a node for this one to repair.
 func (r *Runner) recall(ctx context.Context, last Run) (err error) {
-	if r.former = nil; r.o.Software.kind().Configures && last.Software == r.o.Software && !last.Finished.IsZero() {
+	if r.former = nil; (r.o.Software.kind().Configures || last.Withdrawn) && last.Software == r.o.Software && !last.Finished.IsZero() {
 		r.former, err = r.o.Store.Records(ctx, r.o.Cluster, last.ID)
 	}
 	return err
 }
 
-// findRepairs marks the nodes of a survey that are repaired. A run that has begun only repairs what its plan said (I18).
+// mayRepair reports whether the run has not begun, or its approved plan has the repair of a node (I18).
+func (r *Runner) mayRepair(m Machine) bool {
+	approved := r.currentRun().Approved
+	if approved == nil {
+		return true
+	}
+	entry, _ := approved.Find(m.Name, m.Running.Facts.UUID)
+	return slices.Contains(entry.Changes, approval.Repair)
+}
+
+// lastRecord returns the record of a node in this run, or else in the one that recall has read.
+func (r *Runner) lastRecord(m Machine) Record {
+	if i := slices.IndexFunc(r.former, func(f Record) bool { return f.Node == m.Name && sameUUID(f.UUID, m.Running.Facts.UUID) }); i >= 0 && m.Last.Node == "" {
+		return r.former[i]
+	}
+	return m.Last
+}
+
+// findBadVersions marks the nodes that have failed with the Talos of a withdrawn upgrade, and do not work with it.
+func (r *Runner) findBadVersions(s Survey) {
+	for i := range s.Machines {
+		m := &s.Machines[i]
+		last := r.lastRecord(*m)
+		replaces := last.Target != r.o.Target || m.Schematic != "" && m.Schematic != last.Schematic
+		failed := m.Last.Node == "" && last.State == Failed && last.runsTarget(m.Running)
+		m.repair = failed && replaces && m.Held == "" && (s.ails(*m) || m.unconverged()) && r.mayRepair(*m)
+	}
+}
+
+// runsTarget reports whether a node has booted the Talos of its turn.
+func (r Record) runsTarget(seen talos.Running) bool {
+	return booted(r, seen) && sameVersion(seen.Version, r.Target) && seen.Schematic == r.Schematic
+}
+
+// findRepairs marks the nodes of a survey whose config is repaired.
 func (r *Runner) findRepairs(s Survey) {
 	var differing []*Machine
 	for i := range s.Machines {
@@ -83,13 +116,10 @@ func (r *Runner) findRepairs(s Survey) {
 			differing = append(differing, m)
 		}
 	}
-	approved := r.currentRun().Approved
 	selected := len(slices.DeleteFunc(slices.Clone(s.Machines), r.o.Excludes))
 	for _, m := range differing {
-		if approved != nil {
-			if entry, _ := approved.Find(m.Name, m.Running.Facts.UUID); !slices.Contains(entry.Changes, approval.Repair) {
-				continue
-			}
+		if !r.mayRepair(*m) {
+			continue
 		}
 		// Without a record, only a person can know that the config is the cause, and says so by changing no other node.
 		// A node that is at work may not come back from a reboot with a failing controller, so it must be named.
@@ -104,10 +134,7 @@ func (r *Runner) findRepairs(s Survey) {
 // hasBroken reports whether the last turn of a node has failed with another config than the wanted one, or was a repair
 // that is not complete. A person need not wait for the failure of a turn that is interrupted.
 func (r *Runner) hasBroken(s Survey, m Machine) bool {
-	last := m.Last
-	if i := slices.IndexFunc(r.former, func(f Record) bool { return f.Node == m.Name && sameUUID(f.UUID, m.Running.Facts.UUID) }); i >= 0 && last.Node == "" {
-		last = r.former[i]
-	}
+	last := r.lastRecord(m)
 	if last.Repair && last.State != Upgraded && !m.InFlight {
 		return true
 	}
@@ -125,7 +152,7 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 		f.Hint = "" // to exclude a member would keep the alarm
 		return []Finding{f}
 	}
-	text := "this is a repair: it gets its config first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
+	text := "this is a repair: it goes first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
 	if p.NoDrain && m.Last.Cordoned {
 		text += "; with --no-drain it stays cordoned"
 	}

@@ -1,10 +1,8 @@
 package upgrade
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"time"
 )
 
 // Run returns these errors to callers who act on them.
@@ -63,32 +61,4 @@ func (r Result) Cordoned() []string {
 		}
 	}
 	return names
-}
-
-// Abandon ends the unfinished run of the cluster. Cordoned nodes stay cordoned, and Result.Cordoned names them.
-func (r *Runner) Abandon(ctx context.Context) (Result, error) {
-	result := Result{Cluster: r.o.Cluster}
-	release, err := r.o.Store.Lock(ctx, r.o.Cluster, r.o.Holder)
-	if err != nil {
-		return result, fmt.Errorf("abandon the rollout of %s: %w", r.o.Cluster, err)
-	}
-	defer func() { _ = release(context.WithoutCancel(ctx)) }()
-	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
-	switch {
-	case err != nil:
-		return result, err
-	case !found || !run.Finished.IsZero():
-		return result, fmt.Errorf("abandon the rollout of %s: %w", r.o.Cluster, ErrNothingToContinue)
-	}
-	result.Run, result.Software, result.Target = run.ID, run.Software, run.Target
-	if result.Nodes, err = r.o.Store.Records(ctx, r.o.Cluster, run.ID); err != nil {
-		return result, err
-	}
-	r.run = run
-	if result.Findings, err = r.endHooks(ctx, nil); err != nil {
-		return result, err
-	}
-	run = r.run
-	run.Finished, run.Stopped = time.Now().UTC(), "abandoned"
-	return result, r.o.Store.SaveRun(ctx, run)
 }

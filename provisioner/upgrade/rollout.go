@@ -71,12 +71,15 @@ func (e *rollout) awaitTurn(ctx context.Context) (Plan, error) {
 	var since time.Time
 	for {
 		plan, err := e.gate(ctx)
-		if err != nil || len(plan.tasks) == 0 || plan.tasks[0].Dead || plan.Repairs() {
+		if err != nil || len(plan.tasks) == 0 || plan.tasks[0].Dead {
 			return plan, err
 		}
 		var pulls []Pull
 		for _, t := range plan.tasks {
 			pulls = append(pulls, t.Pulls...)
+		}
+		if plan.Repairs() { // another node may be unable to pull until then
+			return plan, e.PullAhead(ctx, slices.DeleteFunc(pulls, func(p Pull) bool { return p.Node != plan.tasks[0].Record.Node }))
 		}
 		if err := e.PullAhead(ctx, pulls); err != nil {
 			return plan, err

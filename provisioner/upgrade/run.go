@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -83,7 +84,7 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 	case err != nil:
 		return nil, err
 	case unfinished && !r.o.Continue:
-		return nil, fmt.Errorf("cluster %s: %w: run %s to %s stopped (%s); continue it with --continue", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped)
+		return nil, fmt.Errorf("cluster %s: %w: run %s to %s stopped (%s); continue it with `%s`", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped, kinds.ResumeCommand(r.o.Cluster))
 	case unfinished && (run.Target != r.o.Target || run.Software != r.o.Software):
 		return nil, fmt.Errorf("cluster %s: %w: the target of run %s is %s, and not %s; finish it first", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), r.o.Software.At(r.o.Target))
 	case !unfinished && r.o.Continue:

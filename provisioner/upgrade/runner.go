@@ -10,7 +10,6 @@ package upgrade
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -31,7 +30,7 @@ type Runner struct {
 	// excludedInTurn are the nodes that the inventory excludes, but whose turn an earlier process has begun.
 	excludedInTurn []string
 
-	// former are the records of the last rollout of configs, if that has ended.
+	// former are the records that recall has read.
 	former []Record
 	// repairsAPI is true if the last result of Plan repairs a node while the Kubernetes API is down or takes no writes. unlocked are the locks
 	// that could not be taken then, and are taken before any other node changes.
@@ -96,8 +95,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	if kind := run.Software.kind(); other {
 		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
-		f.Hint = fmt.Sprintf("continue it with `provision %s --cluster %s --continue`, or end it with --abandon", kind.Command, run.Cluster)
-		plan.Findings = append(plan.Findings, f)
+		plan.Findings = append(plan.Findings, f.in(run.Cluster))
 	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {
 		plan.Findings = append(plan.Findings, Find(CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
 	}

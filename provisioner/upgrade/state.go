@@ -130,7 +130,9 @@ type Record struct {
 	Tried    time.Time `json:"tried,omitzero"`
 	TryEnds  time.Time `json:"tryEnds,omitzero"`
 	Previous string    `json:"previous,omitempty"`
-	// Repair is true if the turn corrects a config that has broken the node, and so does not wait for a healthy cluster.
+	// Values are those of Plan.ValuesOf, separated by spaces. They tell whether a commit has withdrawn the change.
+	Values string `json:"values,omitempty"`
+	// Repair is true if the turn corrects a config or a version that has broken the node, and so does not wait for a healthy cluster.
 	Repair bool `json:"repair,omitempty"`
 	// Relieves is true for a repair that makes room in an etcd which has raised NOSPACE.
 	Relieves bool `json:"relieves,omitempty"`
@@ -196,6 +198,8 @@ type Run struct {
 	Finished time.Time `json:"finished,omitzero"`
 	// Stopped says why the last process stopped before the end.
 	Stopped string `json:"stopped,omitempty"`
+	// Withdrawn is true if it has ended incomplete, and the inventory has stopped asking for its change.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Begun are the hooks whose step "after" must still run.
 	Begun []BegunHook `json:"begun,omitempty"`
 	// Excluded are the nodes that the run leaves out. It keeps them out when it is continued (I16).

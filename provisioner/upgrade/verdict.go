@@ -17,7 +17,7 @@ type Verdict string
 const (
 	VerdictUpgraded       Verdict = "upgraded"              // it has rebooted, runs the target with its schematic, and was running and ready three times in a row
 	VerdictRolledBack     Verdict = "rolled back"           // it rebooted, but still runs the previous version
-	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the reboot request, but did not reboot. With the legacy API, `--continue` also installs if the node has not done so
+	VerdictNeverRebooted  Verdict = "never rebooted"        // it accepted the reboot request, but did not reboot. With the legacy API, `resume` also installs if the node has not done so
 	VerdictInstaller      Verdict = "installer failed"      // the installer exited with an error; the message has its last lines
 	VerdictUnanswered     Verdict = "installer unanswered"  // the install call was interrupted several times
 	VerdictUnbooted       Verdict = "unbooted installation" // it has installed another image without booting it, so an installer would delete the version that it runs
@@ -45,36 +45,39 @@ const (
 // remedy says what to do after a failure.
 type remedy struct {
 	hint string
-	// resume is the state in which --continue resumes. Empty means the state that failed.
+	// resume is the state in which the turn resumes. Empty means the state that failed.
 	resume State
 }
 
+// resumeHint is the one command that continues every kind of rollout.
+const resumeHint = "`provision resume --cluster NAME`"
+
 // remedies are for every verdict that is a failure.
 var remedies = map[Verdict]remedy{
-	VerdictRolledBack:     {"the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; --continue installs it again", Drained},
-	VerdictNeverRebooted:  {"something prevents the shutdown: check the machine's console; --continue only reboots, and does not install again", Upgrading},
-	VerdictInstaller:      {"the last lines of the installer say why; --continue installs again", Drained},
-	VerdictUnanswered:     {"check `talosctl logs machined` of the node; --continue only installs again if the node has not installed the target", Drained},
-	VerdictUnbooted:       {"run the `talosctl` command that the failure names; --continue then installs the target", Drained},
-	VerdictMaintenance:    {"its config or its disk is lost: check the machine's console, install it with `provision install --cluster NAME`, then use --continue", Verifying},
-	VerdictGone:           {"check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; --continue waits for it again", Rebooting},
-	VerdictNotReady:       {"check `talosctl get machinestatus` and `talosctl services` of the node; --continue waits for it again", Verifying},
-	VerdictWrongVersion:   {"someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; --continue installs again in an upgrade, and otherwise accepts it", Drained},
-	VerdictWrongSchematic: {"the node got a different image from the one requested: check the registry or its mirror; --continue installs again", Drained},
-	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; --continue checks again", Verifying},
-	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; --continue checks again", Verifying},
-	VerdictCordon:         {"check the Kubernetes API; --continue retries", ""},
-	VerdictDrain:          {"the named pods were not evicted before the timeout, or the named volumes were not detached: check the PodDisruptionBudgets of the pods, or the CSI driver and `kubectl get volumeattachments`; --continue drains again", ""},
-	VerdictUncordon:       {"the change is complete, but it is still cordoned; --continue uncordons it", ""},
-	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; --continue boots it from the network again", Drained},
-	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; --continue retries", ""},
-	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; `provision upgrade --cluster NAME --continue` retries them; add --manifests skip to finish without them", ""},
+	VerdictRolledBack:     {"the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; " + resumeHint + " installs it again", Drained},
+	VerdictNeverRebooted:  {"something prevents the shutdown: check the machine's console; " + resumeHint + " only reboots, and does not install again", Upgrading},
+	VerdictInstaller:      {"the last lines of the installer say why; " + resumeHint + " installs again", Drained},
+	VerdictUnanswered:     {"check `talosctl logs machined` of the node; " + resumeHint + " only installs again if the node has not installed the target", Drained},
+	VerdictUnbooted:       {"run the `talosctl` command that the failure names; " + resumeHint + " then installs the target", Drained},
+	VerdictMaintenance:    {"its config or its disk is lost: check the machine's console, install it with `provision install --cluster NAME`, then run " + resumeHint, Verifying},
+	VerdictGone:           {"check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; " + resumeHint + " waits for it again", Rebooting},
+	VerdictNotReady:       {"check `talosctl get machinestatus` and `talosctl services` of the node; " + resumeHint + " waits for it again", Verifying},
+	VerdictWrongVersion:   {"someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; " + resumeHint + " installs again in an upgrade, and otherwise accepts it", Drained},
+	VerdictWrongSchematic: {"the node got a different image from the one requested: check the registry or its mirror; " + resumeHint + " installs again", Drained},
+	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; " + resumeHint + " checks again", Verifying},
+	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; " + resumeHint + " checks again", Verifying},
+	VerdictCordon:         {"check the Kubernetes API; " + resumeHint + " retries", ""},
+	VerdictDrain:          {"the named pods were not evicted before the timeout, or the named volumes were not detached: check the PodDisruptionBudgets of the pods, or the CSI driver and `kubectl get volumeattachments`; " + resumeHint + " drains again", ""},
+	VerdictUncordon:       {"the change is complete, but it is still cordoned; " + resumeHint + " uncordons it", ""},
+	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
+	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},
+	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; " + resumeHint + " retries them; add --manifests skip to finish without them", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
-	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch, and apply it again", ""},
-	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; --continue checks again", ""},
-	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; --continue retries", ""},
+	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch; " + resumeHint + " tries the same config again", ""},
+	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; " + resumeHint + " checks again", ""},
+	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; " + resumeHint + " retries", ""},
 	VerdictDefrag:         {"check `talosctl etcd status` and `talosctl logs etcd` of the node, and run `provision cluster defrag NAME` again", ""},
-	VerdictUnfit:          {"make the cluster healthy first; --continue checks again", ""},
+	VerdictUnfit:          {"make the cluster healthy first; " + resumeHint + " checks again", ""},
 }
 
 // failure is the error of a node whose upgrade failed.

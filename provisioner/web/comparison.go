@@ -74,8 +74,10 @@ type Rollout struct {
 	// Target is the version that the nodes will run.
 	Target string `json:"target,omitempty"`
 	// Nodes are those that differ.
-	Nodes   []RolloutNode `json:"nodes"`
-	Reboots int           `json:"reboots,omitempty"`
+	Nodes []RolloutNode `json:"nodes"`
+	// Selection names the nodes that are to run Target, unless those are all.
+	Selection string `json:"selection,omitempty"`
+	Reboots   int  `json:"reboots,omitempty"`
 	// EstimatedMinutes assumes five minutes for a reboot.
 	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
 	// Automatic means that the daemon's settings let it begin this rollout by itself.

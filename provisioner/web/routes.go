@@ -233,5 +233,15 @@ func suspensionRoutes() []route {
 	}, {
 		method: "POST", path: Prefix + "/clusters/{cluster}/resume", role: roleAdmin, handler: returns((*Server).resume),
 		id: "resume", summary: "Lift all suspensions of a cluster.", result: "The lifted suspensions.",
+	}, {
+		method: "GET", path: Prefix + "/clusters/{cluster}/resumption", role: roleRead, handler: returns((*Server).planResume),
+		id: "resumption", summary: "How a stopped or failed rollout goes on. Lifting the suspensions alone does not continue it.", result: "The request that continues it, if any.",
+	}, {
+		method: "POST", path: Prefix + "/clusters/{cluster}/cleanup", role: roleAdmin, slow: true, handler: returns((*Server).cleanUp),
+		id: "cleanup", summary: "End a rollout that the inventory no longer asks for, and uncordon the healthy nodes that provision has cordoned.", result: "What was done.",
+	}, {
+		method: "GET", path: Prefix + "/conditions", role: roleRead, handler: readsCluster(conditionsOf),
+		query: []parameter{queryParameter("cluster", "string", "Only this cluster.")},
+		id:    "conditions", summary: "The condition of every cluster: the commit in use, what is running, what blocks it, and the next command.", result: "The conditions by cluster.",
 	}}
 }

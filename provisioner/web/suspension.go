@@ -19,7 +19,7 @@ type Suspension struct {
 	Reason string    `json:"reason,omitempty"`
 	By     string    `json:"by,omitempty"`
 	Since  time.Time `json:"since"`
-	// Kind is talos, kubernetes or config if a commit that changes this target ends the suspension.
+	// Kind is talos, kubernetes or config if a commit that withdraws the stopped values ends the suspension.
 	Kind string `json:"kind,omitempty"`
 	// Restoring means that the cluster has an unfinished etcd restore, which comes before a resume.
 	Restoring bool `json:"restoring,omitempty"`
@@ -54,7 +54,7 @@ func (s Suspension) Remedy(resume string) string {
 	}
 	text := "the daemon installs, upgrades and configures nothing there until `" + resume + "`"
 	if s.Kind != "" {
-		text += ", or until a commit gives all nodes of the stopped rollout another " + cmp.Or(rollout.Of(s.Kind).Version, "machine config")
+		text += ", or until the inventory no longer asks any node for the stopped " + cmp.Or(rollout.Of(s.Kind).Version, "config values")
 	}
 	return text
 }

@@ -137,10 +137,12 @@ type Commit struct {
 
 // Refusal is a refused generation of the inventory, with the reason.
 type Refusal struct {
-	Generation string              `json:"generation,omitempty"` // empty if it could not be fetched
-	Time       time.Time           `json:"time"`
-	Error      string              `json:"error,omitempty"`
-	Findings   []inventory.Finding `json:"findings,omitempty"`
+	Generation string `json:"generation,omitempty"` // empty if it could not be fetched
+	// Reason is a source.Reason, such as invalid, unsigned or unreachable.
+	Reason   string              `json:"reason,omitempty"`
+	Time     time.Time           `json:"time"`
+	Error    string              `json:"error,omitempty"`
+	Findings []inventory.Finding `json:"findings,omitempty"`
 }
 
 // Check is the result of one health check.
@@ -209,6 +211,8 @@ type NodeDetail struct {
 	Conflict string `json:"conflict,omitempty"`
 	// Events are the newest 200 events of the node, the oldest first.
 	Events []Event `json:"events"`
+	// Condition is that of its cluster. Only `provision describe` sets it.
+	Condition *Condition `json:"condition,omitempty"`
 }
 
 // Collision is a value that several nodes share, such as the serial of a chassis with four boards.

@@ -96,6 +96,8 @@ type KindAbandoner interface {
 type UpgradePlanAnswer struct {
 	// Digest changes if the plan would do anything else.
 	Digest string `json:"digest"`
+	// Approved means that the plan changes nothing beyond the approved plan of the cluster's last rollout.
+	Approved bool `json:"approved,omitempty"`
 	// Plan has the format of `provision upgrade --dry-run -o json`.
 	Plan map[string]any `json:"plan"`
 }
@@ -130,6 +132,8 @@ type UpgradeInfo struct {
 	// checks again, such as when the next maintenance window opens.
 	Waits string    `json:"waits,omitempty"`
 	Until time.Time `json:"until,omitzero"`
+	// NeedsResume means that the daemon waits to start another rollout, and does not continue this unfinished one.
+	NeedsResume bool `json:"needsResume,omitempty"`
 	// Blocked is the problem for whose end it waits. It is empty if it only waits for a maintenance window.
 	Blocked string `json:"blocked,omitempty"`
 	// Obstacles are the findings behind Blocked, if it comes from the plan.
@@ -147,6 +151,11 @@ type UpgradeInfo struct {
 	// Abandoned is only in the answer to abandoning the upgrade. It has the format of
 	// `provision upgrade --abandon -o json`.
 	Abandoned map[string]any `json:"abandoned,omitempty"`
+}
+
+// IsStopped reports whether the rollout is unfinished, and only an operator or a commit can end that.
+func (u UpgradeInfo) IsStopped() bool {
+	return !u.Active && u.Finished.IsZero() && (u.NeedsResume || u.Stopped != "" && u.Waits == "")
 }
 
 // UpgradeNode is a node of an upgrade.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo"
@@ -26,6 +27,8 @@ type Node struct {
 	Active machineconfig.Config
 	// NewHost is where the node will answer, if the wanted config moves it.
 	NewHost string
+	// Values are those of the Drift, separated by spaces.
+	Values string
 }
 
 // Unstored is the key of a node that runs the wanted config, but would boot another one.
@@ -62,7 +65,8 @@ func compare(n inventory.Node, hostname string, active, stored []byte, wanted ma
 	if wanted, err = wanted.ForCard(n, d.Active.CardMAC()); err != nil {
 		return d, err
 	}
-	if d.Drift, err = machineconfig.Compare(d.Active.RunningAs(hostname), wanted); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
+	d.Drift, err = machineconfig.Compare(d.Active.RunningAs(hostname), wanted)
+	if d.Values = strings.Join(d.Drift.Values(), " "); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
 		return d, err
 	}
 	next, err := machineconfig.Parse(stored)

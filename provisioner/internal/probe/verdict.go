@@ -50,7 +50,7 @@ func (c *cluster) judge() map[string][]verdict.Finding {
 		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: n.vitals.Running}
 		seen.Talos.Reached = n.answers()
 		if object := n.object(); object != nil {
-			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready}
+			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Cordoned: object.Ours && !n.working}
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}

@@ -43,6 +43,25 @@ type Cluster struct {
 	Cordons []Cordon `json:"cordons,omitempty"`
 	// RolledBack has the digest of the config that a node has rolled back, by node name.
 	RolledBack map[string]string `json:"rolledBack,omitempty"`
+	// Started is the request of the newest rollout, with which `provision resume` continues it.
+	Started *StartedRollout `json:"started,omitempty"`
+	// Revert is the one downgrade that a daemon may make by itself, or nil.
+	Revert *Revert `json:"revert,omitempty"`
+}
+
+// StartedRollout has the web.UpgradeRequest of a run.
+type StartedRollout struct {
+	Run       string          `json:"run"`
+	Request   json.RawMessage `json:"request"`
+	Automatic bool            `json:"automatic,omitempty"`
+}
+
+// Revert is a Talos upgrade that a commit has withdrawn before it was complete.
+type Revert struct {
+	Run     string `json:"run"`
+	Version string `json:"version"`
+	// From has the version that each of its nodes ran before, by node name.
+	From map[string]string `json:"from"`
 }
 
 // Rename keeps the name so far among the former ones.

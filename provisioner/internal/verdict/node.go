@@ -23,6 +23,8 @@ type Object struct {
 	Name      string
 	Addresses []string
 	Ready     bool
+	// Cordoned means that it has a cordon of ours.
+	Cordoned bool
 }
 
 func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }

@@ -40,6 +40,7 @@ const (
 	Failing       Code = "controller-failing"
 	Retrying      Code = "controller-retrying"
 	Diagnostic    Code = "diagnostic"
+	Cordoned      Code = "cordoned-by-provision"
 
 	EtcdUnreachable Code = "etcd-unreachable"
 	EtcdMembers     Code = "etcd-members"
@@ -73,6 +74,7 @@ var meanings = map[Code]struct {
 	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; `talosctl logs controller-runtime --nodes HOST` has the whole error"},
 	Retrying:      {Unknown, "wait: a controller retries within 90 seconds"},
 	Diagnostic:    {Unhealthy, "`talosctl get diagnostics --nodes HOST -o yaml` has the details; if its machine config is the cause, fix it and run `provision config apply --cluster NAME`"},
+	Cordoned:      {Healthy, "if no job is changing it, `provision resume --cluster NAME` continues the stopped one, or uncordons it"},
 
 	EtcdUnreachable: {Unhealthy, "check `talosctl etcd status` and `talosctl logs etcd` on the control planes"},
 	EtcdMembers:     {Unhealthy, "only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
@@ -146,6 +148,9 @@ func Judge(o Observation) Verdict {
 	for _, n := range o.Nodes {
 		hosts[n.Name] = n.Talos.Host
 		v.Findings = append(v.Findings, n.findings(o.Listed, apiDown)...)
+		if n.Object != nil && n.Object.Cordoned {
+			v.Findings = append(v.Findings, find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name))
+		}
 		if !n.answers() { // that says it all
 			etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == n.Name })
 		}

@@ -23,7 +23,7 @@ func Admit(plan upgrade.Plan, continues bool) error {
 	case other >= 0:
 		return Refused(blocked[other].Text + ": " + blocked[other].Hint)
 	case plan.Continues != "" && !continues && !plan.Repairs():
-		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with --continue, or end it with --abandon")
+		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with `" + rollout.ResumeCommand(plan.Cluster) + "`")
 	case continues && plan.Continues == "":
 		return web.Invalid(errors.New("there is no unfinished "+rollout.Of(plan.Software).Noun+" of "+plan.Cluster+": start one without --continue"), "")
 	case continues && !slices.ContainsFunc(blocked, func(f upgrade.Finding) bool { return f.Code == CodeWrongMachine }):

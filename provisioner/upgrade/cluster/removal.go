@@ -224,6 +224,9 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	if err := r.u.lookAtCluster(ctx, r.options.Kubernetes, &s); err != nil {
 		return s, err
 	}
+	if s.unfinished != "" && r.unblocks(ctx, s.unfinished) {
+		s.unfinished = ""
+	}
 	r.lookAtVIPs(ctx, &s)
 	s.next = r.lookAtNextBoot(ctx, s)
 	return s, ctx.Err()
@@ -280,6 +283,15 @@ func (u *Upgrade) lookAtCluster(ctx context.Context, api upgrade.Kubernetes, sit
 		}
 	}
 	return nil
+}
+
+// unblocks reports whether the node is dead, and an unfinished rollout has no other in its turn. The rollout could never
+// go on with the node.
+func (r *Removal) unblocks(ctx context.Context, run string) bool {
+	records, err := runStore{r.u}.Records(ctx, r.node.Cluster, run)
+	return r.Dead && err == nil && !slices.ContainsFunc(records, func(n upgrade.Record) bool {
+		return n.Node != r.node.Name && !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Upgraded, upgrade.Held}, n.State)
+	})
 }
 
 // objectIn returns the Node object of the machine, or nil.

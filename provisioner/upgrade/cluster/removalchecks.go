@@ -26,7 +26,7 @@ var removalChecks = []struct {
 	hint   string
 	found  func(r *Removal, s situation) string
 }{
-	{CodeUnfinished, upgrade.ScopeRun, "continue it with `provision upgrade --continue`, or end it with --abandon", func(_ *Removal, s situation) string {
+	{CodeUnfinished, upgrade.ScopeRun, "`provision resume` continues it, or ends it if the inventory no longer asks for it", func(_ *Removal, s situation) string {
 		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
 	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s situation) string {

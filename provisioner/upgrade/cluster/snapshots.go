@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
@@ -61,7 +62,11 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, p
 	}
 	waived := u.asked
 	waived.NoSnapshot = true
-	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, rolloutCommand(u.kind(), waived))...)
+	command := rolloutCommand(u.kind(), waived)
+	if plan.Continues != "" || waived.Retry {
+		command = rollout.ResumeCommand(plan.Cluster) + " --no-snapshot"
+	}
+	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, command)...)
 }
 
 // snapshotFindings is checkSnapshotStorage for the removal of a living node.

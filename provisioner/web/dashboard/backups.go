@@ -21,20 +21,3 @@ func (s *snapshot) backup(cluster string) web.BackupStatus {
 	}
 	return web.BackupStatus{}
 }
-
-// addBackups adds the clusters whose backups fail or are overdue.
-func (l *needList) addBackups(now *snapshot, c commands) {
-	for _, b := range now.backups {
-		n := need{Kind: needBackup, Places: []place{{Cluster: b.Cluster, Command: c.line([]string{"cluster", "backup", "take", b.Cluster})}}}
-		switch {
-		case b.Error != "":
-			n.Cause, n.Detail, n.Since, n.alike = "the scheduled etcd snapshot is failing", b.Error, b.FailingSince, b.Error
-			n.Remedy = "fix the cause, then take a snapshot or wait for the retry"
-		case b.Overdue:
-			n.Cause, n.Remedy = "the latest etcd snapshot is more than two intervals old", "take a snapshot"
-		default:
-			continue
-		}
-		l.add(n)
-	}
-}

@@ -24,7 +24,7 @@ type formHandler func(r *http.Request, v Viewer) (next string, err error)
 var notices = map[string]string{
 	"held":        "Held. No run touches this node's power until it is released.",
 	"released":    "Released. Runs may work on this node again.",
-	"stopped":     "Stopped. To continue the run, use `provision install --cluster NAME`.",
+	"stopped":     "Stopped. To continue the run, use `provision resume --cluster NAME`.",
 	"interrupted": "Stopped. To continue, run the same command again.",
 	"reload":      "The daemon is reading the inventory now.",
 }
@@ -32,7 +32,7 @@ var notices = map[string]string{
 // noticeOf returns the message that the query of a page asks for, or "".
 func noticeOf(query url.Values) string {
 	if kind, known := rollout.Find(query.Get("kind")); known && query.Get("done") == "halted" {
-		return "Stopped. To continue the " + kind.Noun + ", use `provision " + kind.Command + " --cluster NAME --continue`."
+		return "Stopped. To continue the " + kind.Noun + ", use `" + rollout.ResumeCommand("NAME") + "`."
 	}
 	return notices[query.Get("done")]
 }

@@ -54,7 +54,7 @@ func (n nodeRow) group() group {
 		return healthGroups[n.Health.Status]
 	case job == groupFailed && n.Health.Status == lifecycle.Healthy:
 		return groupJobFailed
-	case job == groupBusy && n.Rollout != nil && stopped(*n.Rollout): // nothing is in progress, so its health counts
+	case job == groupBusy && n.Rollout != nil && n.Rollout.IsStopped(): // nothing is in progress, so its health counts
 	case job != groupDone && job != groupNew:
 		return job
 	case n.Health.Status == lifecycle.NotMember, job == groupNew && !n.Health.Member:

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/talos-provision/provision/inventory"
 )
 
 // The limits keep the first page short, whatever happens to a thousand nodes.
@@ -125,9 +123,7 @@ func needsOf(now *snapshot, c commands) []need {
 	l := &needList{at: map[[3]string]int{}}
 	l.addDaemon(now)
 	l.addVerdicts(now)
-	l.addRollouts(now, c)
-	l.addSuspensions(now, c)
-	l.addBackups(now, c)
+	l.addBlockers(now, c)
 	l.addRuns(now, c)
 	l.addNodes(now)
 	var all []need
@@ -162,17 +158,9 @@ func (l *needList) addDaemon(now *snapshot) {
 		switch {
 		case !c.OK:
 			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "check the daemon log"})
-		case c.Warns && !strings.HasPrefix(c.Name, "upgrade of "): // addRollouts says more about those
+		case c.Warns && !strings.HasPrefix(c.Name, "upgrade of "): // addBlockers says more about those
 			l.add(need{Kind: needWarning, Cause: c.Name, Detail: c.What})
 		}
-	}
-	if now.inventory != nil && now.inventory.Refused != nil {
-		r := now.inventory.Refused
-		n := need{Kind: needRefused, Cause: "the latest inventory is not used, and the last good one stays in use", Detail: r.Error, Link: "/inventory", More: "Show the errors"}
-		if i := slices.IndexFunc(r.Findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error }); i >= 0 {
-			n.Detail, n.Remedy = r.Findings[i].File+": "+r.Findings[i].Message, r.Findings[i].Hint
-		}
-		l.add(n)
 	}
 	if n := len(now.unknown); n > 0 {
 		l.add(need{Kind: needUnknown, Cause: plural(n, "machine") + " requested a boot script without being in the inventory", Link: "/unknown", More: "Their inventory files"})

@@ -67,7 +67,7 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 			Kind: needConflict, Cause: "nothing distinguishes these nodes from others", Link: "/collisions", More: "The shared values",
 			Remedy: "give each one a `boardSerial`, `uuid`, `mac` or `bmc.address` that only it has", Places: n.with(action{}),
 		}
-	case n.HeldByHold(), state == lifecycle.Failed && n.Rollout != nil && stopped(*n.Rollout): // their rows name the node
+	case n.HeldByHold(), state == lifecycle.Failed && n.Rollout != nil && n.Rollout.IsStopped(): // their rows name the node
 		return need{}
 	case state.GivenUp():
 		return n.failureNeed(now)

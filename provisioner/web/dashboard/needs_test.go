@@ -131,7 +131,9 @@ func TestASuspensionIsShownWithItsCauseAndTheCommandThatResumes(t *testing.T) {
 	t.Parallel()
 	data := prod()
 	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: store.SuspendedByRequest, By: "alice", Reason: "new switches", Since: moment}}
-	serve(t, data, nil).needs([]string{"Suspended prod is suspended on request (alice): new switches"}, []string{"provision resume --cluster prod"})
+	p := serve(t, data, nil)
+	p.needs([]string{"Suspended prod is suspended on request (alice): new switches first seen 0 s ago"}, []string{"provision resume --cluster prod"})
+	p.says("/clusters/prod", "Suspended", "new switches", "Next provision resume --cluster prod")
 }
 
 // blockedBy returns the comparison that a daemon makes of a plan with a finding.
@@ -150,32 +152,27 @@ func TestABlockedRolloutIsOneRowWithItsRemedy(t *testing.T) {
 	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem, Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	data.Health = []web.Check{{Name: "upgrade of prod", OK: true, Warns: true, What: problem}}
 	p := serve(t, data, nil)
-	p.needs([]string{"Blocked the rollout of prod: unreachable"}, []string{"provision upgrade --cluster prod --dry-run --stops --node 'n[1-2]'"})
+	p.needs([]string{"Blocked the upgrade is blocked: n4: it does not answer (twice)"}, []string{"provision upgrade --cluster prod --stops"})
 	if said := p.says("/", "n4: it does not answer (twice) What to do: "+f.Hint[:10]); strings.Count(said, "does not answer") != 1 {
 		t.Errorf("the problem is told more than once: %s", said)
 	}
 }
 
-func TestI16AStoppedRolloutIsContinuedWithItsLimitsAndWithoutItsPermissions(t *testing.T) {
+func TestI24EveryPageOfAFailedRolloutHasTheSameCommand(t *testing.T) {
 	t.Parallel()
-	for want, u := range map[string]web.UpgradeInfo{
-		"provision upgrade --cluster prod --continue --stops --selector rack=a --exclude n2 --max-unavailable 2": {Request: &web.UpgradeRequest{
-			Cluster: "prod", To: "v1.14.1", Method: "disk", Selector: "rack=a", Exclude: "n2", MaxUnavailable: "2", Stops: true, NoHealth: true, EvictBarePods: true, OutsideWindow: true,
-		}},
-		"provision upgrade --cluster prod --continue --manifests apply": {Software: "kubernetes", Request: &web.UpgradeRequest{Cluster: "prod", ToKubernetes: "inventory", Manifests: "apply"}},
-		"provision config apply --cluster prod --continue --node n1":    {Software: "config", Request: &web.UpgradeRequest{Cluster: "prod", Config: true, Nodes: "n1"}},
-		// The daemon does not know how these were limited.
-		"provision upgrade --cluster prod --continue --dry-run": {},
-		"provision reboot --cluster prod --continue --dry-run":  {Software: "reboot"},
-		"provision remove n1 --cluster prod --dry-run":          {Software: "removal"},
-	} {
-		u.ID, u.Cluster, u.Started, u.Stopped = "u1", "prod", moment, "a node failed"
-		u.Nodes = []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Error: "it runs the old version", Hint: "look at its console"}}
+	const resume = "provision resume --cluster prod"
+	for _, kind := range []string{"", "kubernetes", "config", "reboot"} {
 		data := prod(store.Node{Name: "n1", Run: "u1", State: "Failed", Message: "rolled back", Error: "it runs the old version"})
-		data.Upgrades = []web.UpgradeInfo{u}
+		data.Upgrades = []web.UpgradeInfo{{
+			ID: "u1", Cluster: "prod", Software: kind, Started: moment, Stopped: "a node failed",
+			Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Error: "it runs the old version", Cordoned: true}},
+		}}
 		p := serve(t, data, nil)
-		p.needs([]string{"Stopped the " + store.Past{Upgrade: true, Kind: u.Software}.What() + " of prod: rolled back"}, []string{want})
-		p.says("/nodes/prod/n1", want)
+		if got := found(proposals, p.get("/")); !cmp.Equal(got, []string{resume, resume}) {
+			t.Errorf("%q: the failure and the cordon have the commands %q", kind, got)
+		}
+		p.says("/clusters/prod", "n1: cordoned by provision", "Next "+resume)
+		p.says("/nodes/prod/n1", resume)
 	}
 }
 

@@ -72,8 +72,8 @@ func (d *nodeData) addCommands(now *snapshot, c commands) {
 	if places := d.Row.healthNeed().withCommands(now, c).Places; len(places) > 0 {
 		d.Cure = places[0].Command
 	}
-	if u := d.Row.Rollout; u != nil && stopped(*u) {
-		d.Command = c.toContinue(*u, false)
+	if u := d.Row.Rollout; u != nil && u.IsStopped() {
+		d.Command = now.condition(d.Cluster, c).Next
 	} else if places := d.Row.stateNeed(now).withCommands(now, c).Places; len(places) > 0 {
 		d.Command = places[0].Command
 	}

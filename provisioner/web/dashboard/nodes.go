@@ -18,21 +18,22 @@ const pageSize = 100
 
 // nodesData is the data of the page with a table of nodes.
 type nodesData struct {
-	Cluster  string // empty for all nodes
-	Rows     []nodeRow
-	Bar      bar // of all matching nodes
-	All      int // nodes without the filter
-	Matching int
-	Query    nodeQuery
-	Filters  []nodeFilter
-	States   []stateCount
-	Columns  []column
-	Pager    pager
-	Summary  string
-	Runs     []runRow // active ones of this cluster
-	History  []pastRow
-	Drift    drift
-	Backup   web.BackupStatus
+	Cluster   string // empty for all nodes
+	Rows      []nodeRow
+	Bar       bar // of all matching nodes
+	All       int // nodes without the filter
+	Matching  int
+	Query     nodeQuery
+	Filters   []nodeFilter
+	States    []stateCount
+	Columns   []column
+	Pager     pager
+	Summary   string
+	Runs      []runRow // active ones of this cluster
+	History   []pastRow
+	Condition clusterCondition
+	Drift     drift
+	Backup    web.BackupStatus
 }
 
 // nodeQuery is the query of the page's URL.
@@ -114,6 +115,8 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 			return page{}, err
 		}
 		d.History, d.Drift, d.Backup = past, driftOf(now, d.Cluster, ""), now.backup(d.Cluster)
+		d.Condition = now.condition(d.Cluster, s.opts.Flags)
+		p.parts = append(p.parts, part{template: "condition", data: d.Condition})
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
 		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift}, part{template: "backup", data: d.Backup})
 	}

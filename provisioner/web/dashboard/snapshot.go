@@ -25,7 +25,7 @@ type snapshot struct {
 	inventory   *web.InventoryInfo // nil if none is loaded
 	health      []web.Check
 	comparisons []web.Comparison
-	suspensions []web.Suspension
+	conditions  []web.Condition
 	backups     []web.BackupStatus
 	verdicts    []web.ClusterHealth
 }
@@ -127,12 +127,6 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 			return err
 		},
 		func() (err error) {
-			if keeper, able := c.(suspensionKeeper); able {
-				s.suspensions, err = keeper.Suspensions(ctx)
-			}
-			return err
-		},
-		func() (err error) {
 			if watcher, able := c.(backupWatcher); able {
 				s.backups, err = watcher.BackupStatuses(ctx)
 			}
@@ -168,7 +162,9 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 			s.clusters = append(s.clusters, n.Cluster)
 		}
 	}
-	return s, nil
+	var err error
+	s.conditions, err = readConditions(ctx, c, s.clusters)
+	return s, err
 }
 
 // seeKinds notes the kind of each known job, because records and events only have its ID.

@@ -38,6 +38,9 @@ func (s *snapshot) verdict(cluster string) (v clusterVerdict) {
 func (l *needList) addVerdicts(now *snapshot) {
 	for _, h := range now.verdicts {
 		for _, f := range h.Notices() {
+			if f.Code == string(verdict.Cordoned) { // it is a blocker
+				continue
+			}
 			l.add(need{
 				Kind: cmp.Or(findingKinds[f.Status], needUnprobed), Cause: strings.TrimPrefix(f.Node+": "+f.Text, ": "), Remedy: f.Hint,
 				Places: []place{{Cluster: h.Cluster}}, alike: f.Hint, // a remedy may name its cluster

@@ -226,7 +226,7 @@ func (d *Data) addRuns(size Size, now time.Time) {
 		ID: "upgrade-1", Cluster: clusterName(size.Clusters - 1), Target: "v1.14.1", Started: now.Add(-16 * time.Minute), Active: true, By: "user alice", Nodes: []web.UpgradeNode{
 			{Node: "node-01", Role: "controlplane", State: "Upgraded", From: "v1.13.9", Since: now.Add(-9 * time.Minute), Message: "runs v1.14.1, and the cluster is healthy"},
 			{Node: "node-02", Role: "worker", State: "Cordoned", From: "v1.13.9", Since: now.Add(-2 * time.Minute), Message: "3 pods are left: default/web-7c9d8b5f4-x2x4q, default/web-7c9d8b5f4-9nq5z, monitoring/prometheus-0"},
-			{Node: "node-03", Role: "worker", State: "Failed", From: "v1.13.9", Since: now.Add(-4 * time.Minute), Error: "it runs v1.13.9 after its reboot", Hint: "check the installer output, then resume the upgrade with --continue"},
+			{Node: "node-03", Role: "worker", State: "Failed", From: "v1.13.9", Since: now.Add(-4 * time.Minute), Error: "it runs v1.13.9 after its reboot", Hint: "check the installer output, then run `provision resume --cluster k8s-prod`"},
 		},
 	}}
 }

@@ -1,0 +1,99 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/internal/condition"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var (
+	_ web.ConditionReader = (*web.Client)(nil)
+	_ web.ConditionReader = (*Own)(nil)
+)
+
+// Conditions implements web.ConditionReader.
+func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
+	var names []string
+	switch g := d.newestGeneration(); {
+	case cluster != "":
+		names = []string{cluster}
+	case g.Tree != nil:
+		names = g.Tree.Clusters()
+	}
+	all, err := condition.Read(ctx, d, names)
+	for i := range all {
+		d.dateBlockers(&all[i])
+	}
+	return all, err
+}
+
+// dateBlockers gives a blocker that has no time of its own the time at which this daemon first saw it.
+func (d *Daemon) dateBlockers(c *web.Condition) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	known, seen := d.blockedSince[c.Cluster], map[string]time.Time{}
+	for i, b := range c.Blockers {
+		key := b.Code + " " + b.Reason
+		if !b.Since.IsZero() || d.own {
+			continue
+		}
+		if seen[key] = known[key]; seen[key].IsZero() {
+			seen[key] = time.Now().UTC()
+		}
+		if c.Blockers[i].Since = seen[key]; i == 0 {
+			c.Since = seen[key]
+		}
+	}
+	switch {
+	case len(seen) > 0:
+		d.blockedSince[c.Cluster] = seen
+	case c.Status != web.ConditionUnknown: // a comparison is under way, and may find the same
+		delete(d.blockedSince, c.Cluster)
+	}
+}
+
+// conditionInterval is the time between two looks for a change of a condition.
+const conditionInterval = 10 * time.Second
+
+// logConditions logs the condition of a cluster whenever its status or its blockers change, until the leadership ends.
+func (d *Daemon) logConditions(l *leading) error {
+	logged := map[string]string{}
+	for !d.own && d.opts.Log.Enabled(l.ctx, slog.LevelWarn) && clock.Sleep(l.ctx, conditionInterval) == nil {
+		all, err := d.Conditions(l.ctx, "")
+		if err != nil {
+			continue // the checks of Health report a state that cannot be read
+		}
+		for _, c := range all {
+			gist, level, attrs := string(c.Status), slog.LevelInfo, []any{"cluster", c.Cluster}
+			for _, b := range c.Blockers {
+				gist += fmt.Sprint(" ", b.Code, b.Reason, b.Nodes)
+			}
+			if c.Status == web.ConditionUnknown || logged[c.Cluster] == gist {
+				continue
+			}
+			if c.Running != "" {
+				attrs = append(attrs, "running", c.Running)
+			}
+			if len(c.Blockers) > 0 {
+				level, attrs = slog.LevelWarn, slices.Concat(attrs, []any{"blockers", blockerTexts(c), "next", c.Next})
+			}
+			logged[c.Cluster] = gist
+			d.opts.Log.Log(l.ctx, level, c.Headline(), attrs...)
+		}
+	}
+	return nil
+}
+
+func blockerTexts(c web.Condition) []string {
+	texts := make([]string, 0, len(c.Blockers))
+	for _, b := range c.Blockers {
+		texts = append(texts, b.Message)
+	}
+	return texts
+}

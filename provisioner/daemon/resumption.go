@@ -1,0 +1,153 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var (
+	_ web.Resumer = (*web.Client)(nil)
+	_ web.Resumer = (*Own)(nil)
+)
+
+// noteStart stores the request of a rollout for `provision resume`.
+func (o *rolloutOp) noteStart() error {
+	described, g := o.describePlan(), o.d.newestGeneration()
+	defer g.Pin()()
+	request, err := json.Marshal(o.request)
+	if err != nil || described.refused || len(nodesIn(g, o.plan.Cluster)) == 0 {
+		return err
+	}
+	_, err = o.d.registry(g).Update(o.plan.Cluster, func(c *record.Cluster) {
+		c.Started = &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic}
+		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
+			c.Revert = nil // the version is wanted again
+		}
+	})
+	return err
+}
+
+// PlanResume implements web.Resumer.
+func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resumption, err error) {
+	g := d.newestGeneration()
+	defer g.Pin()()
+	run, err := d.lastRun(cluster)
+	if plan.Continues = d.ownsRun(run); err != nil || len(nodesIn(g, cluster)) == 0 || plan.Continues {
+		return plan, err
+	}
+	if plan.Install, err = d.stoppedInstall(g, cluster); err != nil {
+		return plan, err
+	}
+	c, err := d.registry(g).Find(cluster)
+	if err != nil || c.Restore != nil {
+		return plan, err
+	}
+	started, request := record.StartedRollout{}, web.UpgradeRequest{}
+	if c.Started != nil {
+		if started, err = *c.Started, json.Unmarshal(c.Started.Request, &request); err != nil {
+			return plan, err
+		}
+	}
+	request.Cluster, request.OutsideWindow, request.Continue = cluster, false, false
+	withdrawn := d.isWithdrawnRun(g, run)
+	switch {
+	case withdrawn && !run.Withdrawn:
+		plan.Withdrawn = true
+	case run.unfinished():
+		plan.Rollout = new(continuationOf(run, request, started.Run == run.ID))
+	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
+		if started.Run != run.ID {
+			request = web.UpgradeRequest{Cluster: cluster, Config: true}
+		}
+		request.Retry, plan.Rollout = true, &request
+	case d.isBlockedBy(cluster, upgrade.CodeConfigUndone): // another rollout has replaced the records
+		plan.Rollout = &web.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
+	case started.Run != run.ID && !started.Automatic && d.wasStoppedEarly(ctx, cluster, started.Run):
+		plan.Rollout = &request
+	}
+	return plan, nil
+}
+
+// stoppedInstall returns the request for those nodes of a stopped installation that the inventory still has, or nil.
+func (d *Daemon) stoppedInstall(g source.Generation, cluster string) (*web.RunRequest, error) {
+	runs, err := d.opts.Store.Runs()
+	i := slices.IndexFunc(runs, func(r store.Run) bool { return r.Cluster == cluster && r.Stopped && r.Site == d.opts.Site })
+	if err != nil || i < 0 {
+		return nil, err
+	}
+	known, err := machines.Load(d.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, n := range known.Named(g.Tree.Nodes, cluster, runs[i].Nodes) {
+		names = append(names, n.Name)
+	}
+	if slices.Sort(names); len(names) == 0 {
+		return nil, nil
+	}
+	return &web.RunRequest{Cluster: cluster, Nodes: wording.FoldNames(names), Until: runs[i].Until, MaxFailures: runs[i].MaxFailures}, nil
+}
+
+// continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.
+func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.UpgradeRequest {
+	if !stored {
+		kind := rollout.Of(run.Software)
+		request = web.UpgradeRequest{Cluster: run.Cluster, Config: kind.Configures, Stops: kind.Versioned()}
+		request.Downgrade = run.Approved != nil && slices.Contains(run.Approved.Accepted, approval.Downgrade)
+	}
+	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored rollout has its target
+	return request
+}
+
+func (d *Daemon) isBlockedBy(cluster string, code upgrade.Code) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.comparisons[cluster].Rollouts, func(r web.Rollout) bool {
+		return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(code) })
+	})
+}
+
+// wasStoppedEarly reports whether the newest job is a rollout that was stopped before its first node, and is still suspended.
+func (d *Daemon) wasStoppedEarly(ctx context.Context, cluster, id string) bool {
+	history, err := d.History(ctx, cluster)
+	return err == nil && len(history) > 0 && history[0].ID == id && history[0].Outcome == store.PastStopped && d.refuseSuspended(cluster) != nil
+}
+
+// wasApproved reports whether the cluster's last rollout is incomplete, its request is known, and its approval has every
+// change of a plan (I18).
+func (d *Daemon) wasApproved(plan upgrade.Plan) bool {
+	run, err := d.lastRun(plan.Cluster)
+	if err != nil || !run.incomplete() || run.Approved == nil || run.Software != plan.Software || run.Target != plan.Target {
+		return false
+	}
+	if c, err := d.registry(d.newestGeneration()).Find(plan.Cluster); err != nil || c.Started == nil || c.Started.Run != run.ID {
+		return false
+	}
+	return !slices.ContainsFunc(plan.Approval().Machines, func(m approval.Machine) bool {
+		entry, _ := run.Approved.Find(m.Node, "")
+		return len(entry.Changes) == 0 || m.Target != "" && m.Target != entry.Target
+	})
+}
+
+// CleanUp implements web.Resumer.
+func (d *Daemon) CleanUp(ctx context.Context, cluster string) (web.Cleanup, error) {
+	g := d.newestGeneration()
+	defer g.Pin()()
+	if len(nodesIn(g, cluster)) == 0 {
+		return web.Cleanup{}, refuseCluster(cluster)
+	}
+	defer d.compareSoon(cluster)
+	return d.cleanUp(ctx, g, cluster, true)
+}

@@ -1,0 +1,238 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// storedRun is the newest rollout of a cluster in the state. It is zero if there is none, and has no records if it is complete.
+type storedRun struct {
+	upgrade.Run
+	records []upgrade.Record
+}
+
+func (d *Daemon) lastRun(cluster string) (run storedRun, err error) {
+	found, err := d.opts.Store.UpgradeRun(cluster, &run.Run)
+	if run.Cluster = cluster; err != nil || !found || !run.incomplete() {
+		return run, err
+	}
+	stored, err := d.readRollout(cluster, run.ID)
+	run.records = slices.Collect(maps.Values(stored.records))
+	return run, err
+}
+
+func (r storedRun) unfinished() bool { return r.ID != "" && r.Finished.IsZero() }
+
+// incomplete is also true if it was abandoned, withdrawn, or ended by a node that rolled back.
+func (r storedRun) incomplete() bool { return r.unfinished() || r.Stopped != "" || r.Withdrawn }
+
+func (r storedRun) failed() bool {
+	return slices.ContainsFunc(r.records, func(n upgrade.Record) bool { return n.State == upgrade.Failed })
+}
+
+// leftNodes reports whether it has left a node failed or in the middle of its turn.
+func (r storedRun) leftNodes() bool {
+	return slices.ContainsFunc(r.records, func(n upgrade.Record) bool {
+		return !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Upgraded, upgrade.Held}, n.State) && !slices.Contains(r.Excluded, n.Node)
+	})
+}
+
+// changes returns what it gives its nodes. Of a config change, only the nodes that it has begun with are known.
+func (r storedRun) changes() stopped {
+	what := stopped{kind: rollout.Of(r.Software), values: map[string][]string{}}
+	for _, n := range r.records {
+		if n.Values != "" {
+			what.values[n.Node] = strings.Fields(n.Values)
+		}
+	}
+	if !what.kind.Versioned() || r.Approved == nil || !r.unfinished() {
+		return what
+	}
+	shared := what.allValues()
+	if len(shared) == 0 {
+		shared = []string{rollout.VersionValue(r.Target.String())}
+	}
+	for _, m := range r.Approved.Machines {
+		if len(m.Changes) > 0 && what.values[m.Node] == nil {
+			what.values[m.Node] = shared
+		}
+	}
+	return what
+}
+
+// isWithdrawnRun reports whether an incomplete rollout took its target from the inventory, which no longer asks for it.
+func (d *Daemon) isWithdrawnRun(g source.Generation, r storedRun) bool {
+	return r.Withdrawn || r.incomplete() && r.Follows && d.hasWithdrawn(g, r.Cluster, r.changes().narrowToFailed(r.records), r.failed())
+}
+
+// ownsRun reports whether the daemon works on a rollout, or will continue it by itself.
+func (d *Daemon) ownsRun(run storedRun) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.requested[run.Cluster]
+	return hasActive[*rolloutOp](d, run.Cluster) || run.unfinished() && r != nil && r.Run == run.ID
+}
+
+// withdrawer is an Upgrade that can end the last rollout of its cluster without completing it.
+type withdrawer interface {
+	Withdraw(ctx context.Context, id string) (upgrade.Result, error)
+	Uncordon(ctx context.Context, all bool) (upgrade.Result, error)
+}
+
+var _ withdrawer = (*cluster.Upgrade)(nil)
+
+// errCleanup is wrapped by a failure to end a withdrawn rollout, which is retried soon.
+var errCleanup = errors.New("the inventory no longer asks for the last rollout")
+
+// endWithdrawn is the daemon's own cleanup. Like all automatic work, it waits for the end of every suspension (I19).
+func (d *Daemon) endWithdrawn(ctx context.Context, g source.Generation, name string) error {
+	if d.refuseSuspended(name) != nil {
+		return nil //nolint:nilerr // the comparison reports it
+	}
+	if _, err := d.cleanUp(ctx, g, name, false); err != nil {
+		return errors.Join(errCleanup, err)
+	}
+	return nil
+}
+
+// cleanUp ends the last rollout if the inventory has withdrawn it, and uncordons its healthy nodes. With all, it uncordons
+// the healthy nodes of every job that has ended.
+func (d *Daemon) cleanUp(ctx context.Context, g source.Generation, name string, all bool) (done web.Cleanup, err error) {
+	run, err := d.lastRun(name)
+	if err != nil || !all && !run.incomplete() {
+		return done, err
+	}
+	select {
+	case d.cleaning <- struct{}{}:
+		defer func() { <-d.cleaning }()
+	case <-ctx.Done():
+		return done, ctx.Err()
+	}
+	if run, err = d.lastRun(name); err != nil || d.ownsRun(run) {
+		return done, err
+	}
+	withdrawn := d.isWithdrawnRun(g, run)
+	if !all && (!withdrawn || run.Withdrawn && !run.leftNodes()) {
+		return done, nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	u, err := d.withdrawerOf(ctx, g, run)
+	if err != nil || u == nil {
+		return done, err
+	}
+	if withdrawn && !run.Withdrawn {
+		if done.Ended, err = d.withdraw(ctx, g, u, run); err != nil {
+			return done, err
+		}
+	}
+	result, err := u.Uncordon(ctx, all)
+	for _, n := range result.Nodes {
+		done.Uncordoned = append(done.Uncordoned, n.Node)
+	}
+	for _, f := range result.Findings {
+		done.Cordoned = append(done.Cordoned, web.Obstacle{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint})
+	}
+	if len(done.Uncordoned) > 0 {
+		d.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
+		d.compareSoon(name)
+	}
+	return done, err
+}
+
+// withdrawerOf returns nil for a Host that has none.
+func (d *Daemon) withdrawerOf(ctx context.Context, g source.Generation, run storedRun) (withdrawer, error) {
+	l, err := d.leader()
+	if err != nil {
+		return nil, err
+	}
+	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g, l.controller, d.published)
+	w, _ := u.(withdrawer)
+	return w, err
+}
+
+// withdraw returns the title of the rollout. Its entry in the history stays as it is.
+func (d *Daemon) withdraw(ctx context.Context, g source.Generation, u withdrawer, run storedRun) (string, error) {
+	if err := d.noteRevert(g, run); err != nil {
+		return "", err
+	}
+	if _, err := u.Withdraw(ctx, run.ID); err != nil {
+		return "", err
+	}
+	title := rollout.Fill(rollout.Of(run.Software).Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
+	if run.unfinished() {
+		d.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
+	}
+	d.retryUpgrades()
+	return title, nil
+}
+
+// compareSoon makes a new comparison and a new probe of a cluster due.
+func (d *Daemon) compareSoon(cluster string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.changes[cluster]++
+}
+
+// noteRevert stores which nodes a withdrawn Talos upgrade has begun with, because the next rollout replaces its records.
+func (d *Daemon) noteRevert(g source.Generation, run storedRun) error {
+	if run.Software != upgrade.SoftwareTalos {
+		return nil
+	}
+	revert := &record.Revert{Run: run.ID, Version: run.Target.String(), From: map[string]string{}}
+	for _, n := range run.records {
+		if n.State != upgrade.Held && n.From.Compare(run.Target) < 0 {
+			revert.From[n.Node] = n.From.String()
+		}
+	}
+	if len(revert.From) == 0 { // it was a downgrade itself, or only changed the schematic
+		return nil
+	}
+	_, err := d.registry(g).Update(run.Cluster, func(c *record.Cluster) { c.Revert = revert })
+	return err
+}
+
+// isRevert reports whether every downgrade of a plan takes back the patch release that a withdrawn upgrade has installed.
+func (d *Daemon) isRevert(g source.Generation, plan upgrade.Plan) bool {
+	c, err := d.registry(g).Find(plan.Cluster)
+	if err != nil || c.Revert == nil {
+		return false
+	}
+	return !slices.ContainsFunc(downgraded(plan), func(n upgrade.PlanNode) bool {
+		from, err := upgrade.ParseVersion(c.Revert.From[n.Node])
+		isPatch := n.Version.Major == plan.Target.Major && n.Version.Minor == plan.Target.Minor
+		return err != nil || !isPatch || n.Version.String() != c.Revert.Version || plan.Target.Compare(from) < 0
+	})
+}
+
+// downgraded returns the nodes of a Talos upgrade that are ahead of its target.
+func downgraded(plan upgrade.Plan) []upgrade.PlanNode {
+	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n upgrade.PlanNode) bool {
+		changes := n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume
+		return plan.Software != upgrade.SoftwareTalos || !changes || n.Version.Compare(plan.Target) <= 0
+	})
+}
+
+// allowRevert plans those candidates again with a downgrade that the daemon may take back by itself.
+func (d *Daemon) allowRevert(ctx context.Context, g source.Generation, candidates []candidate) []candidate {
+	settings, _ := d.current()
+	for i, c := range candidates {
+		if settings.allows(c.request) && !d.own && len(downgraded(c.plan)) > 0 && d.isRevert(g, c.plan) {
+			c.request.Downgrade = true
+			c.plan, c.err = d.difference(ctx, g, c.request)
+			candidates[i] = c
+		}
+	}
+	return candidates
+}

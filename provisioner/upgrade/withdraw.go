@@ -1,0 +1,172 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
+)
+
+// This file ends a run without completing it. Nothing here installs or reboots.
+
+// Abandon ends the unfinished run of the cluster. Cordoned nodes stay cordoned, and Result.Cordoned names them.
+func (r *Runner) Abandon(ctx context.Context) (Result, error) {
+	return r.withLastRun(ctx, "abandon", func(result *Result) error {
+		if result.Run == "" || !r.run.Finished.IsZero() {
+			*result = Result{Cluster: r.o.Cluster}
+			return ErrNothingToContinue
+		}
+		return r.endEarly(ctx, result, func(run *Run) { run.Stopped = "abandoned" })
+	})
+}
+
+// Withdraw ends a run whose change the inventory no longer asks for. It returns ErrParked while a node may still reboot
+// or roll back by itself, because the next rollout would not expect that (I13).
+func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
+	return r.withLastRun(ctx, "end", func(result *Result) error {
+		if result.Run != id {
+			return ErrNothingToContinue
+		}
+		for _, n := range result.Nodes {
+			if until := r.busyUntil(ctx, n); time.Now().Before(until) {
+				return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
+			}
+		}
+		return r.endEarly(ctx, result, func(run *Run) { run.Withdrawn = true })
+	})
+}
+
+// busyUntil returns when an interrupted turn has no further effect on its node, or the zero time.
+func (r *Runner) busyUntil(ctx context.Context, n Record) time.Time {
+	t := r.o.Timeouts
+	switch {
+	case !n.touched() || n.State == Failed:
+	case !n.TryEnds.IsZero():
+		return n.TryEnds.Add(t.Grace)
+	case n.Disruption != DisruptionReboot || !n.applied() || booted(n, r.inspect(ctx, n.Host)):
+	case n.State == Drained:
+		return n.Since.Add(t.Install + t.Reboot)
+	case n.State == Rebooting:
+		return n.Since.Add(t.Reboot)
+	}
+	return time.Time{}
+}
+
+// withLastRun locks the cluster, and calls do with its newest run. The result is empty if it has had none.
+func (r *Runner) withLastRun(ctx context.Context, verb string, do func(*Result) error) (result Result, err error) {
+	defer r.unlock(context.WithoutCancel(ctx))
+	result.Cluster = r.o.Cluster
+	if err = r.lock(ctx, r.o.Store); err == nil {
+		r.run, _, err = r.o.Store.Run(ctx, r.o.Cluster)
+	}
+	if err == nil && r.run.ID != "" {
+		result.Run, result.Software, result.Target = r.run.ID, r.run.Software, r.run.Target
+		result.Nodes, err = r.o.Store.Records(ctx, r.o.Cluster, r.run.ID)
+	}
+	if err == nil {
+		err = do(&result)
+	}
+	if err != nil {
+		return result, fmt.Errorf("%s the rollout of %s: %w", verb, r.o.Cluster, err)
+	}
+	return result, nil
+}
+
+// endEarly runs the hooks that are owed, and stores the end of the run.
+func (r *Runner) endEarly(ctx context.Context, result *Result, mark func(*Run)) (err error) {
+	if result.Findings, err = r.endHooks(ctx, nil); err != nil {
+		return err
+	}
+	return r.saveRun(ctx, func(run *Run) {
+		if mark(run); run.Finished.IsZero() {
+			run.Finished = time.Now().UTC()
+		}
+	})
+}
+
+// Uncordon returns the healthy nodes to service that the last run has left behind, and with all also those that any other
+// job has cordoned. Result.Nodes are the uncordoned ones, and Result.Findings say why others stay cordoned.
+func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
+	return r.withLastRun(ctx, "clean up after", func(result *Result) error {
+		records := result.Nodes
+		if result.Nodes = nil; result.Run != "" && r.run.Finished.IsZero() {
+			return ErrUnfinished
+		}
+		s, err := r.Survey(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range s.Machines {
+			if i := slices.IndexFunc(records, func(n Record) bool { return n.Node == m.Name }); i >= 0 {
+				m.Last = records[i]
+			}
+			left := m.Last.touched() || m.Last.State == Failed
+			if !all && (!left || slices.Contains(r.run.Excluded, m.Name)) {
+				continue
+			}
+			if err := r.returnToService(ctx, s, m, result); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, result *Result) error {
+	ours := m.Kubernetes != nil && m.Kubernetes.Ours
+	if found := s.reasonsToStayCordoned(m); len(found) > 0 {
+		if ours || m.Last.Cordoned {
+			result.Findings = append(result.Findings, found[0].in(r.o.Cluster))
+		}
+		return nil
+	}
+	n := &node{r: r, record: m.Last}
+	if ours {
+		for _, locker := range r.o.Locks[len(r.unlocks)-1:] { // the cordon may be that of another controller's rollout
+			if err := r.lock(ctx, locker); err != nil {
+				return err
+			}
+		}
+		n.record.Node, n.record.KubernetesName, n.record.Cordoned = m.Name, m.Kubernetes.Name, true
+		if err := n.uncordon(ctx); err != nil {
+			return err
+		}
+		result.Nodes = append(result.Nodes, n.record)
+	}
+	return r.closeRecord(ctx, m)
+}
+
+// reasonsToStayCordoned returns why a node is not known to be fit for pods (I14).
+func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
+	switch {
+	case m.Held != "":
+		return []Finding{m.HeldFinding()}
+	case m.Last.Cordoned && s.KubernetesErr != nil:
+		return []Finding{Find(CodeKubernetesAPI, m.Name, "the Kubernetes API does not respond: %v", s.KubernetesErr)}
+	case m.Running.Reached && m.Last.UUID != "" && !sameUUID(m.Last.UUID, m.Running.Facts.UUID):
+		return []Finding{Find(CodeWrongMachine, m.Name, "%s", describe(m.Last, VerdictOtherMachine, m.Running))}
+	}
+	found := slices.Concat(checkPresence(planner{}, m, nil), fromVerdict(verdict.Convergence(m.Name, m.Running)...))
+	if m.Kubernetes != nil {
+		found = append(found, fromVerdict(m.observed().Registration()...)...)
+	}
+	return append(found, noteUnbooted(planner{}, m, nil)...)
+}
+
+// closeRecord stores that a healthy node is no longer in a turn. A failure stays for as long as the node may run the change.
+func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
+	n, last := &node{r: r, record: m.Last}, m.Last
+	over := last.State == Failed && r.run.Withdrawn || last.State != Failed && last.touched()
+	if last.State == Failed && last.mayRunConfig() && (r.o.Configs == nil || len(r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version).Keys) > 0) {
+		over = false // it is repaired next
+	}
+	switch {
+	case over:
+		return n.enter(ctx, transition{State: Pending, Message: "in service: its rollout has ended without it", Change: func(r *Record) { r.Cordoned = false }})
+	case last.Cordoned:
+		return n.update(ctx, func(r *Record) { r.Verdict, r.Error, r.Hint, r.Cordoned = last.Verdict, last.Error, last.Hint, false })
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/wording"
+)
+
+// ConditionStatus sums up a Condition.
+type ConditionStatus string
+
+// The values of ConditionStatus.
+const (
+	// ConditionReady means healthy and in sync.
+	ConditionReady       ConditionStatus = "Ready"
+	ConditionProgressing ConditionStatus = "Progressing"
+	ConditionSuspended   ConditionStatus = "Suspended"
+	ConditionBlocked     ConditionStatus = "Blocked"
+	ConditionUnhealthy   ConditionStatus = "Unhealthy"
+	// ConditionDegraded means that the nodes work, and something else needs an operator.
+	ConditionDegraded  ConditionStatus = "Degraded"
+	ConditionOutOfSync ConditionStatus = "OutOfSync"
+	ConditionUnknown   ConditionStatus = "Unknown"
+)
+
+// Condition says how a cluster stands, and what an operator does next (I24).
+type Condition struct {
+	Cluster string          `json:"cluster"`
+	Status  ConditionStatus `json:"status"`
+	// Since is when the first blocker or the running job began.
+	Since time.Time `json:"since,omitzero"`
+	// Commit is the hash of the commit in use. It is empty if the inventory is not from git.
+	Commit string `json:"commit,omitempty"`
+	// Running describes the job that runs or waits.
+	Running string `json:"running,omitempty"`
+	// Message says what is not known, if the status is Unknown.
+	Message string `json:"message,omitempty"`
+	// Blockers are in the order in which they should be cleared.
+	Blockers []Blocker `json:"blockers,omitempty"`
+	// Next is the command of the first blocker.
+	Next string `json:"next,omitempty"`
+}
+
+// Blocker is one thing that keeps a cluster from being Ready until an operator acts.
+type Blocker struct {
+	// Code is stable. Reason is the code of the finding or the verdict behind it, or the cause of a suspension.
+	Code    string    `json:"code"`
+	Reason  string    `json:"reason,omitempty"`
+	Nodes   []string  `json:"nodes,omitempty"`
+	Message string    `json:"message"`
+	Since   time.Time `json:"since,omitzero"`
+	// Run is the job that it is about.
+	Run string `json:"run,omitempty"`
+	// Hint says what to check or fix before Command, or what can be done instead.
+	Hint string `json:"hint,omitempty"`
+	// Command is only empty for the restart of a daemon that is no systemd service.
+	Command string `json:"command,omitempty"`
+}
+
+// The values of Blocker.Code.
+const (
+	BlockerRestore        = "restore-unfinished"
+	BlockerStaleEtcd      = "stale-etcd"
+	BlockerRejected       = "inventory-rejected"
+	BlockerRemoval        = "removal-unfinished"
+	BlockerRolloutFailed  = "rollout-failed"
+	BlockerRolloutStopped = "rollout-stopped"
+	BlockerInstallStopped = "install-stopped"
+	BlockerSuspended      = "suspended"
+	BlockerUnhealthy      = "unhealthy"
+	BlockerRolloutBlocked = "rollout-blocked"
+	BlockerCordoned       = "cordoned"
+	BlockerBackup         = "backup-failing"
+	BlockerSettings       = "settings-drift"
+	BlockerUnmanaged      = "unmanaged-member"
+	BlockerOutOfSync      = "out-of-sync"
+)
+
+// Has reports whether a blocker has one of some codes.
+func (c Condition) Has(codes ...string) bool {
+	return slices.ContainsFunc(c.Blockers, func(b Blocker) bool { return slices.Contains(codes, b.Code) })
+}
+
+// Headline names the cluster, its status and the commit in use.
+func (c Condition) Headline() string {
+	text := cmp.Or(c.Cluster, "every cluster") + " is " + string(c.Status)
+	if c.Commit != "" {
+		text += " at commit " + c.Commit[:min(len(c.Commit), 8)]
+	}
+	return text
+}
+
+// Via returns the condition with flags at the end of its provision commands, such as those that lead to the daemon.
+func (c Condition) Via(flags ...string) Condition {
+	complete := func(command string) string {
+		if len(flags) == 0 || !strings.HasPrefix(command, "provision ") {
+			return command
+		}
+		return command + " " + wording.Command(flags...)
+	}
+	c.Next, c.Blockers = complete(c.Next), slices.Clone(c.Blockers)
+	for i, b := range c.Blockers {
+		c.Blockers[i].Command = complete(b.Command)
+	}
+	return c
+}
+
+// Blocker describes the suspension as part of a condition.
+func (s Suspension) Blocker() Blocker {
+	b := Blocker{Code: BlockerSuspended, Reason: s.Cause, Message: s.Text(), Since: s.Since, Command: rollout.ResumeCommand(cmp.Or(s.Cluster, "NAME"))}
+	if s.Restoring {
+		b.Hint, b.Command = "finish its etcd restore first", wording.Command("provision", "cluster", "restore", s.Cluster)
+	} else if s.Kind != "" {
+		b.Hint = "a commit that no longer asks any node for the stopped " + cmp.Or(rollout.Of(s.Kind).Version, "config values") + " also ends this"
+	}
+	return b
+}
+
+// ConditionReader is a Controller or a client that knows the conditions of clusters.
+type ConditionReader interface {
+	// Conditions returns them by cluster. An empty cluster means all.
+	Conditions(ctx context.Context, cluster string) ([]Condition, error)
+}
+
+func conditionsOf(c Controller, ctx context.Context, cluster string) ([]Condition, error) { //nolint:revive // the order of a method expression
+	if reader, able := c.(ConditionReader); able {
+		return reader.Conditions(ctx, cluster)
+	}
+	return nil, nil
+}
+
+// Conditions implements ConditionReader. Of an older daemon, it returns only the suspensions.
+func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, error) {
+	all, err := get[[]Condition](ctx, c, "/conditions", ofCluster(cluster))
+	if !errors.Is(err, ErrNotFound) {
+		return all, err
+	}
+	suspensions, err := c.Suspensions(ctx)
+	for _, s := range suspensions {
+		if b := s.Blocker(); cluster == "" || s.Cluster == cluster {
+			all = append(all, Condition{Cluster: s.Cluster, Status: ConditionSuspended, Since: s.Since, Blockers: []Blocker{b}, Next: b.Command})
+		}
+	}
+	if errors.Is(err, ErrNotFound) {
+		err = nil
+	}
+	return all, err
+}
