@@ -23,7 +23,7 @@ func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHeal
 	return all, err
 }
 
-// printVerdicts prints the verdicts on the clusters of some nodes, with the findings that printRemedies lacks.
+// printVerdicts prints the verdicts on the clusters of some nodes, with the findings that printRemedies and the conditions lack.
 // Of several clusters, it omits those that need nobody.
 func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 	shown := map[string]bool{}
@@ -42,7 +42,7 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 			size = "; etcd has " + health.Database(etcd).String()
 		}
 		say(w, "Cluster %s is %s%s\n", h.Cluster, h.Status, size)
-		for _, f := range slices.DeleteFunc(h.Notices(), func(f web.HealthIssue) bool { return f.Status == web.ClusterUnhealthy }) { // the condition has those
+		for _, f := range slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker) {
 			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
 			if f.Status == web.ClusterHealthy {
 				text = "warning: " + text

@@ -76,7 +76,7 @@ func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
 		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
 			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
 			all[i].Request = new(r.Request)
-			all[i].NeedsResume = !all[i].Started.IsZero() && all[i].Finished.IsZero() && r.Run != all[i].ID && !isHeld(holders, all[i].Cluster)
+			all[i].NeedsResume = len(all[i].Nodes) > 0 && all[i].Finished.IsZero() && r.Run != all[i].ID && !isHeld(holders, all[i].Cluster)
 			all[i].Blocked, all[i].Obstacles = r.problem, r.obstacles
 		}
 	}

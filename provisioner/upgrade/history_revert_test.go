@@ -149,6 +149,16 @@ func TestI14AWithdrawnUpgradeUncordonsOnlyAHealthyNodeThatNobodyHolds(t *testing
 	}
 }
 
+func TestI19ACommitToAnotherKeyDoesNotSendAStoppedConfig(t *testing.T) {
+	t.Parallel()
+	withDaemon(t, func(h *history) {
+		h.commitBesideStop()
+		if last := h.boxes["cp-1"]; last.tries > 0 || len(h.will.stops) == 0 {
+			t.Errorf("the last node has tried %d configs, after %d stops", last.tries, len(h.will.stops))
+		}
+	})
+}
+
 func TestI13AStoppedUpgradeDoesNotEndWhileItsNodeMayStillReboot(t *testing.T) {
 	t.Parallel()
 	withDaemon(t, func(h *history) {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 )
 
 // ClusterStatus is the health of a whole cluster. Drift is no part of it.
@@ -40,6 +42,11 @@ type HealthIssue struct {
 	Subject string `json:"subject,omitempty"`
 	Text    string `json:"text"`
 	Hint    string `json:"hint,omitempty"`
+}
+
+// IsBlocker reports whether the condition of the cluster has the issue.
+func (i HealthIssue) IsBlocker() bool {
+	return i.Status == ClusterUnhealthy || i.Code == string(verdict.Cordoned)
 }
 
 // EtcdSize is the database of one etcd member, in bytes. Quota is 0 if it is unknown or unlimited.

@@ -98,7 +98,7 @@ func (f Facts) activeJob() web.Job {
 	if i := slices.IndexFunc(f.Jobs, func(j web.Job) bool { return j.Active }); i >= 0 {
 		return f.Jobs[i]
 	}
-	if u := f.Rollout; !u.Started.IsZero() && u.Finished.IsZero() && u.Stopped == "" && u.Waits == "" {
+	if u := f.Rollout; len(u.Nodes) > 0 && u.Finished.IsZero() && u.Stopped == "" && u.Waits == "" {
 		return web.Job{Past: store.Past{ID: u.ID, Upgrade: true, Kind: u.Software, Started: u.Started}}
 	}
 	return web.Job{}

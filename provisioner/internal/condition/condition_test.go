@@ -1,0 +1,99 @@
+package condition_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/provisioner/internal/condition"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// ready returns the facts of a cluster that is healthy and in sync, a minute after its last job.
+func ready() condition.Facts {
+	now := time.Now()
+	return condition.Facts{
+		Cluster:    "prod",
+		Inventory:  web.InventoryInfo{Loaded: now.Add(-time.Hour), Commit: &web.Commit{Hash: "aaaaaaaaaaaaaaaa"}},
+		Jobs:       []web.Job{{Past: store.Past{ID: "u1", Upgrade: true, Started: now.Add(-time.Hour), Finished: now.Add(-time.Minute), Outcome: store.PastDone}}},
+		Comparison: web.Comparison{Time: now},
+		Health:     web.ClusterHealth{Status: web.ClusterHealthy, Checked: now},
+	}
+}
+
+func failed(f *condition.Facts) {
+	f.Rollout = web.UpgradeInfo{ID: "u1", Stopped: "a node failed", Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Cordoned: true}}}
+	f.Suspensions = []web.Suspension{{Cause: store.SuspendedByFailure, Kind: "talos", Since: time.Now()}}
+}
+
+func needs(r web.Rollout) func(*condition.Facts) {
+	r.Kind, r.Nodes = "talos", []web.RolloutNode{{Node: "n1"}}
+	return func(f *condition.Facts) { f.Comparison.Rollouts = []web.Rollout{r} }
+}
+
+func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
+	t.Parallel()
+	const resume = "provision resume --cluster prod"
+	type summary struct {
+		Status web.ConditionStatus
+		Codes  []string
+		Next   string
+	}
+	for name, tt := range map[string]struct {
+		change func(*condition.Facts)
+		want   summary
+	}{
+		"nothing":                  {func(*condition.Facts) {}, summary{Status: web.ConditionReady}},
+		"no probe":                 {func(f *condition.Facts) { f.Health = web.ClusterHealth{} }, summary{Status: web.ConditionUnknown}},
+		"a newer inventory":        {func(f *condition.Facts) { f.Inventory.Loaded = time.Now().Add(time.Second) }, summary{Status: web.ConditionUnknown}},
+		"a node was not compared":  {func(f *condition.Facts) { f.Comparison.Unknown = []string{"n1"} }, summary{Status: web.ConditionUnknown}},
+		"a job ended before nodes": {func(f *condition.Facts) { f.Rollout = web.UpgradeInfo{ID: "u2", Started: time.Now()} }, summary{Status: web.ConditionReady}},
+		"a running job's cordon": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Active: true, Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}
+			},
+			summary{Status: web.ConditionProgressing},
+		},
+		"a cordon that Kubernetes no longer has": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Finished: time.Now(), Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}
+			},
+			summary{Status: web.ConditionReady},
+		},
+		"a failed node": {failed, summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerCordoned}, resume}},
+		"a failed node and a rejected commit": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "invalid"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected, web.BlockerRolloutFailed, web.BlockerCordoned}, "git revert --no-edit --no-merges aaaaaaaaaaaa..bbbbbbbbbbbb && git push"},
+		},
+		"an unsigned commit": {
+			func(f *condition.Facts) {
+				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "unsigned"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected}, "provision reload"},
+		},
+		"an automatic rollout": {needs(web.Rollout{Automatic: true}), summary{Status: web.ConditionProgressing}},
+		"a canary version": {
+			needs(web.Rollout{Selection: "n1"}), summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "provision upgrade --cluster prod --node n1 --stops"},
+		},
+		"a downgrade": {
+			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
+			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},
+		},
+	} {
+		f := ready()
+		tt.change(&f)
+		c := condition.Of(f)
+		got := summary{Status: c.Status, Next: c.Next}
+		for _, b := range c.Blockers {
+			got.Codes = append(got.Codes, b.Code)
+		}
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
