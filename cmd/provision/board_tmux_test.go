@@ -415,7 +415,7 @@ func TestTheBoardShowsAnUpgrade(t *testing.T) {
 	w.run("", append(args, "--to", after)...)
 	w.await("node-02", "? help", "Rebooting", "from Talos "+before+" to "+after)
 	w.press("C-c")
-	w.await("status=130", "upgrade with --continue", "1 in progress")
+	w.await("status=130", "provision resume", "1 in progress")
 	w.isSane()
 	resume()
 	w.run("clear; ", append(args, "--continue")...)

@@ -314,7 +314,7 @@ func TestI8ARestoreSurvivesAKill(t *testing.T) {
 	plan.says(t, exitRefused)
 	s.runPrinted(status, "provision cluster restore", "--yes", "--identity", s.key).says(t, exitDone, "--accept-data-loss (from the unfinished restore)")
 	s.isRestored("backed up", 1, "node-01", "node-02")
-	s.provision("status", "--cluster", "weir").says(t, exitDone, "provision resume", "--cluster weir --node node-03 --reinstall node-03")
+	s.provision("status", "--cluster", "weir").says(t, exitDone, "suspended", "--cluster weir --node node-03 --reinstall node-03")
 }
 
 func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *testing.T) {

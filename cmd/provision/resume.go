@@ -80,6 +80,8 @@ func (r *resumption) run(ctx context.Context) (err error) {
 		return err
 	}
 	switch {
+	case r.plan.Rollout == nil && r.changes.Exclude != "":
+		return usageError("--exclude %s has no effect, because %s has no rollout to continue: omit it", r.changes.Exclude, s.flags.cluster)
 	case r.plan.Rollout != nil:
 		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
 		err = s.withDaemon(ctx, n, r.continueRollout)

@@ -96,7 +96,7 @@ func TestTheCommentOfAMergeRequestHasEveryUpgradeThatTheMergeStarts(t *testing.T
 }
 
 // I17: a commit is reverted while the hook before the second node runs.
-func TestI17ARevertEndsAnUpgradeByCommitAndAPersonTakesTheNodesBack(t *testing.T) {
+func TestI17ARevertEndsAnUpgradeByCommitAndTheDaemonTakesAPatchReleaseBack(t *testing.T) {
 	t.Parallel()
 	needs.E2E(t, "upgrades machines twice")
 	s, dir := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true}), t.TempDir()
@@ -114,14 +114,11 @@ func TestI17ARevertEndsAnUpgradeByCommitAndAPersonTakesTheNodesBack(t *testing.T
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "v1.13.9", before)
 	d.until("the revert", func() bool { return d.generation() != reverted })
 	writeFile(t, gate, "")
-	d.until("the node that is ahead to be named", func() bool { return strings.Contains(d.upgrade().Waits, "node-02") })
-	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9"}, s.running()); diff != "" || len(s.cordoned()) > 0 {
-		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
-	}
-	s.provision("status").says(t, exitDone, "warning: the rollout of prod", "node-02", "--downgrade")
-	s.command("--downgrade", "--yes").says(t, exitDone)
+	d.untilCondition("Ready", func(c web.Condition) bool { return c.Status == web.ConditionReady })
 	s.allRun(before)
-	d.until("the warning to end", func() bool { return d.upgrade().Waits == "" })
+	if diff := cmp.Diff(map[string]int{"node-01": 1, "node-02": 3}, s.boots()); diff != "" || len(s.cordoned()) > 0 {
+		t.Errorf("%q are cordoned; boots (-want +got):\n%s", s.cordoned(), diff)
+	}
 }
 
 func (d *daemonProcess) generation() string {

@@ -251,7 +251,7 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 		return // the next request fails too, and its error is printed
 	}
 	for _, check := range health.Checks {
-		if !check.Warns {
+		if !check.Warns || !a.printsData() && strings.HasPrefix(check.Name, "upgrade of ") { // the condition says that
 			continue
 		}
 		if _, told := a.warned.LoadOrStore(check.What, true); !told {

@@ -27,7 +27,7 @@ func TestStatusGivesTheVerdictsThatNeedSomebody(t *testing.T) {
 		"fine":       "\nCluster fine is Healthy; etcd has 1.0 GiB of 2.0 GiB (512 MiB in use)\n",
 		"fine other": "",
 		"fine full sick": "\nCluster full is Healthy\n  warning: cp-1: nearly full\n  -> defragment\n" +
-			"Cluster sick is Unhealthy\n  a member too many\n  -> remove it\n",
+			"Cluster sick is Unhealthy\n", // its condition has the findings
 	} {
 		var (
 			nodes []heldNode

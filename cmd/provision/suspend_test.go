@@ -78,7 +78,7 @@ func TestASuspensionLeavesTheTableOfStatusAsItIs(t *testing.T) {
 	table, wide := at("status").out, at("status", "-o", "wide").out
 	at("suspend", "--reason", "the switches of both racks are being replaced").says(t, exitDone)
 	for want, got := range map[string]string{table: at("status").out, wide: at("status", "-o", "wide").out} {
-		if below, same := strings.CutPrefix(got, want); !same || !strings.Contains(want, "node-02") || !strings.Contains(below, "both racks") {
+		if above, same := strings.CutSuffix(got, want); !same || !strings.Contains(want, "node-02") || !strings.Contains(above, "both racks") {
 			t.Errorf("before:\n%s\nafter:\n%s", want, got)
 		}
 	}

@@ -87,7 +87,7 @@ func TestAnUpgradeOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 		t.Fatalf("after stop the upgrades are %+v, error %v", u, err)
 	}
 	resume()
-	provision(t, args...).says(t, exitRefused, "--continue")
+	provision(t, args...).says(t, exitRefused, "provision resume --cluster prod")
 	provision(t, append(args, "--continue")...).says(t, exitDone)
 	s.allRun(after)
 	provision(t, "stop", "--config", s.ConfigFile(), "--cluster", "prod").says(t, exitUsage)

@@ -56,6 +56,11 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
+	if r.Automatic && !request.Continue { // a node may have recovered since the comparison, and must not stay out of service
+		if err := d.endWithdrawn(ctx, d.pinned(ctx), request.Cluster); err != nil {
+			return err
+		}
+	}
 	op, err := d.planRollout(ctx, request, r.By, r.Automatic)
 	if err != nil {
 		return err

@@ -147,6 +147,11 @@ func (d *Daemon) cleanUp(ctx context.Context, g source.Generation, name string, 
 	if len(done.Uncordoned) > 0 {
 		d.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
 		d.compareSoon(name)
+		d.mu.Lock()
+		if r := d.requested[name]; r != nil { // the cordon may have been its obstacle; if not, it says so again
+			r.waits, r.problem, r.backoff = "", "", backoff{}
+		}
+		d.mu.Unlock()
 	}
 	return done, err
 }

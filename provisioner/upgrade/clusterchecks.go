@@ -21,13 +21,21 @@ func (p planner) clusterFindings(plan Plan) []Finding {
 
 // leftCordonedFindings reports a control plane that stays cordoned by us while another one is to be drained.
 func leftCordonedFindings(plan Plan) []Finding {
-	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
-		return nil
-	}
+	drained := slices.DeleteFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role != ControlPlane || len(n.Stops) == 0 })
 	var found []Finding
-	for _, n := range slices.Concat(plan.with(ActionExclude), plan.with(ActionHold)) {
-		if k := n.machine.Kubernetes; n.Role == ControlPlane && k != nil && k.Ours && k.Unschedulable {
-			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane and is excluded, but it is still cordoned, and a second one would be drained")
+	for _, n := range plan.Nodes {
+		overtakes := func(other PlanNode) bool {
+			switch n.Action {
+			case ActionExclude, ActionHold:
+				return true
+			case ActionUpgrade: // leadingNodes puts it first, but only among those on the way to the same stop
+				return plan.Software.kind().Versioned() && other.next().Compare(n.next()) < 0
+			default:
+				return n.Action == ActionDone && n.machine.Last.Node == ""
+			}
+		}
+		if k := n.machine.Kubernetes; n.isCordonedControlPlane() && slices.ContainsFunc(drained, overtakes) {
+			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane that is still cordoned, and a second one would be drained before it is back in service")
 			f.Hint = "check the node, and then run `kubectl uncordon " + k.Name + "`"
 			found = append(found, f)
 		}

@@ -2,6 +2,7 @@ package upgrade_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -80,7 +81,9 @@ func TestI19ACommitAloneHealsAFailedUpgrade(t *testing.T) {
 				}
 				h.with(func() { b.fault, b.flips = noFault, func(b *box) { b.unready = false } }) // the version was the cause
 				h.commitTalos(tt.good)
-				h.judgeEnd()
+				if h.judgeEnd(); h.records[""].State != "" {
+					t.Errorf("a node without a turn has got a record: %+v", h.records[""])
+				}
 				past, err := h.daemon.History(t.Context(), h.o.Cluster)
 				i := slices.IndexFunc(past, func(p store.Past) bool { return p.ID == failed })
 				if left := h.blockers(); err != nil || len(left) > 0 || past[i].Outcome != store.PastFailed || past[i].Failed != 1 {
@@ -159,7 +162,7 @@ func TestI19ACommitToAnotherKeyDoesNotSendAStoppedConfig(t *testing.T) {
 	})
 }
 
-func TestI13AStoppedUpgradeDoesNotEndWhileItsNodeMayStillReboot(t *testing.T) {
+func TestI19AStoppedUpgradeDoesNotEndWhileItsNodeWouldBootTheWithdrawnVersion(t *testing.T) {
 	t.Parallel()
 	withDaemon(t, func(h *history) {
 		b, former, next := h.boxes["w-1"], h.newest(), h.newest()
@@ -169,11 +172,27 @@ func TestI13AStoppedUpgradeDoesNotEndWhileItsNodeMayStillReboot(t *testing.T) {
 		h.await(func() bool { return h.records["w-1"].State == upgrade.Rebooting })
 		h.stop()
 		h.commit(former)
-		if h.pause(2 * time.Minute); !h.unfinished() {
-			t.Error("it has ended right after the order to reboot")
+		if h.pause(time.Hour); !h.unfinished() {
+			t.Error("it has ended with the withdrawn version on a disk")
 		}
-		if h.pause(time.Hour); h.unfinished() {
-			t.Error("it never ends")
-		}
+		h.discardUnbooted()
+		h.judgeEnd()
 	})
+}
+
+func TestAControlPlaneThatIsLeftCordonedGoesBeforeTheOthersOrBlocksThem(t *testing.T) {
+	t.Parallel()
+	for runs, blocked := range map[string]bool{"v1.13.4": false, "v1.13.9": true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			b := w.boxes["cp-3"]
+			b.version, b.k.Ours, b.k.Unschedulable = runs, true, true
+			o := w.options("v1.13.9")
+			o.Canary = []string{"w-1", "cp-2"}
+			if _, err := w.upgrade(o); errors.Is(err, upgrade.ErrParked) != blocked || !blocked && err != nil {
+				t.Errorf("with %s on it: %v", runs, err)
+			}
+			w.sound()
+		})
+	}
 }

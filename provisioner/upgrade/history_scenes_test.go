@@ -3,6 +3,7 @@ package upgrade_test
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -187,4 +188,19 @@ func (h *history) revertFailure() {
 	h.await(func() bool { return h.unfinished() && !h.will.active })
 	h.commit(former)
 	h.pause(time.Hour)
+}
+
+// discardUnbooted follows the remedy for a withdrawn rollout that cannot end: `talosctl rollback`.
+func (h *history) discardUnbooted() {
+	for _, e := range h.told() {
+		h.with(func() {
+			for _, b := range h.boxes {
+				if h.unfinished() && !h.will.active && b.staged != "" && strings.Contains(e.Error, "talosctl rollback --endpoints "+b.Host+" ") {
+					b.staged, b.stagedS, b.installs = "", "", 0
+					b.boot++
+				}
+			}
+		})
+	}
+	h.pause(2 * time.Minute)
 }

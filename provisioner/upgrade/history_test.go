@@ -176,6 +176,7 @@ func (h *history) live() {
 		h.repairAll()
 		h.resume()
 		h.uncordonExcluded()
+		h.discardUnbooted()
 		h.attend()
 		if h.settle(); len(h.differences()) == 0 && !h.unfinished() && !h.isLeaving() {
 			break

@@ -286,7 +286,7 @@ func (p planner) schedule(plan *Plan) {
 		}
 	}
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
-		batches := order(byStop[stop], append(plan.repaired(), p.Canary...), p.batchSize(*plan))
+		batches := order(byStop[stop], plan.leadingNodes(p.Canary), p.batchSize(*plan))
 		if i == 0 {
 			plan.SetBatches(batches)
 		}
@@ -294,6 +294,30 @@ func (p planner) schedule(plan *Plan) {
 			plan.EstimatedMinutes += plan.minutesOf(batch)
 		}
 	}
+}
+
+// leadingNodes names those that go first, one at a time. A control plane that an earlier rollout has left cordoned comes
+// before every other one, so that two are never out of service.
+func (p Plan) leadingNodes(canaries []string) []string {
+	var cordoned []string
+	for _, n := range p.with(ActionUpgrade) {
+		if n.isCordonedControlPlane() {
+			cordoned = append(cordoned, n.Node)
+		}
+	}
+	at := slices.IndexFunc(canaries, func(name string) bool {
+		n, _ := p.node(name)
+		return n.Role == ControlPlane
+	})
+	if at < 0 {
+		at = len(canaries)
+	}
+	return slices.Concat(p.repaired(), canaries[:at], cordoned, canaries[at:])
+}
+
+func (n PlanNode) isCordonedControlPlane() bool {
+	k := n.machine.Kubernetes
+	return n.Role == ControlPlane && k != nil && k.Ours && k.Unschedulable
 }
 
 // minutesOf estimates a batch. A trial takes a minute.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/verdict"
@@ -23,7 +24,7 @@ func (r *Runner) Abandon(ctx context.Context) (Result, error) {
 }
 
 // Withdraw ends a run whose change the inventory no longer asks for. It returns ErrParked while a node may still reboot
-// or roll back by itself, because the next rollout would not expect that (I13).
+// or roll back by itself, or would boot the withdrawn Talos, because the next rollout would not expect that (I13, I19).
 func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
 	return r.withLastRun(ctx, "end", func(result *Result) error {
 		if result.Run != id {
@@ -33,9 +34,30 @@ func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
 			if until := r.busyUntil(ctx, n); time.Now().Before(until) {
 				return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
 			}
+			if err := r.requireNoUnbooted(ctx, n); err != nil {
+				return err
+			}
 		}
 		return r.endEarly(ctx, result, func(run *Run) { run.Withdrawn = true })
 	})
+}
+
+// requireNoUnbooted returns ErrParked if a node in its turn has installed Talos, and has not booted it.
+func (r *Runner) requireNoUnbooted(ctx context.Context, n Record) error {
+	if !n.touched() || r.run.Software != SoftwareTalos || !r.run.Finished.IsZero() {
+		return nil
+	}
+	notes, err := r.installOrders(ctx)
+	if err != nil {
+		return err
+	}
+	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
+	m.Last, m.orderNote = n, notes[n.Host]
+	if f, refused := m.nextBoot().refusal(n.Node, n.Host, "the inventory's version", Version{}); refused && m.Running.Reached {
+		hint := strings.Replace(f.Hint, "repeat the command", "run "+resumeHint, 1)
+		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, verdict.FillHint(hint, r.o.Cluster, n.Host))
+	}
+	return nil
 }
 
 // busyUntil returns when an interrupted turn has no further effect on its node, or the zero time.
@@ -102,8 +124,7 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 			if i := slices.IndexFunc(records, func(n Record) bool { return n.Node == m.Name }); i >= 0 {
 				m.Last = records[i]
 			}
-			left := m.Last.touched() || m.Last.State == Failed
-			if !all && (!left || slices.Contains(r.run.Excluded, m.Name)) {
+			if !all && (!m.Last.isOpen() || slices.Contains(r.run.Excluded, m.Name)) {
 				continue
 			}
 			if err := r.returnToService(ctx, s, m, result); err != nil {
@@ -113,6 +134,9 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 		return nil
 	})
 }
+
+// isOpen reports whether a node has a record, and its turn has failed or has not ended.
+func (r Record) isOpen() bool { return r.Node != "" && (r.touched() || r.State == Failed) }
 
 func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, result *Result) error {
 	ours := m.Kubernetes != nil && m.Kubernetes.Ours
@@ -158,7 +182,7 @@ func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
 // closeRecord stores that a healthy node is no longer in a turn. A failure stays for as long as the node may run the change.
 func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
 	n, last := &node{r: r, record: m.Last}, m.Last
-	over := last.State == Failed && r.run.Withdrawn || last.State != Failed && last.touched()
+	over := last.isOpen() && (last.State != Failed || r.run.Withdrawn)
 	if last.State == Failed && last.mayRunConfig() && (r.o.Configs == nil || len(r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version).Keys) > 0) {
 		over = false // it is repaired next
 	}
