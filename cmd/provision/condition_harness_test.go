@@ -22,6 +22,8 @@ type gitSite struct {
 	d *daemonProcess
 	// gate is a file. Without it, a hook keeps every node from its turn.
 	gate string
+	// backups is the folder of its snapshots, if it has one.
+	backups string
 }
 
 func newGitSite(t *testing.T, config fleet.Config, serve, more string) *gitSite {

@@ -66,7 +66,7 @@ var ofRunningCluster = []blocking[*gitSite]{
 	}},
 	{web.BlockerOutOfSync, "the released node", nil},
 	{web.BlockerBackup, "the storage was gone", func(s *gitSite) {
-		folder := filepath.Join(folderOf(s.Fleet), "state", "snapshots")
+		folder := s.backups
 		s.d.stop()
 		if err := os.RemoveAll(folder); err != nil {
 			s.t.Fatal(err)
@@ -164,8 +164,10 @@ func TestI24TheNextCommandClearsEveryBlocker(t *testing.T) {
 	needs.E2E(t, "takes clusters through every kind of trouble")
 	t.Run("a running cluster", func(t *testing.T) {
 		t.Parallel()
-		backup := "backup: {folder: state/snapshots, recipients: [" + newBackupKey(t).Recipient().String() + "]}\n"
+		folder := filepath.Join(t.TempDir(), "backups")
+		backup := "backup: {folder: " + folder + ", recipients: [" + newBackupKey(t).Recipient().String() + "]}\n"
 		s := newGitSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}}, "", backup)
+		s.backups = folder
 		for _, row := range ofRunningCluster {
 			t.Log(row.code, row.name)
 			if row.cause != nil {
