@@ -117,8 +117,9 @@ func (d *daemonSetup) addedByOperator() reach.Allowed {
 
 // tellChanges prints how a rerun has changed the file.
 func (d *daemonSetup) tellChanges(text []byte) error {
-	var secrets []string
-	for _, hook := range slices.Concat(d.earlierConfig.Webhooks, d.config.Webhooks) {
+	hooks := slices.Concat(d.earlierConfig.Webhooks, d.config.Webhooks)
+	secrets := make([]string, 0, len(hooks))
+	for _, hook := range hooks {
 		secrets = append(secrets, hook.URL)
 	}
 	diff, err := d.earlier.Diff(text, secrets)

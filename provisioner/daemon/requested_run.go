@@ -38,12 +38,7 @@ func (d *Daemon) retryUpgrades() {
 // continueUpgrade plans a requested upgrade, and executes it if nothing prevents this. After an error, the
 // upgrade has not begun.
 func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
-	request, err := d.nextRequest(r)
-	if r.Automatic && errors.Is(err, errUnfinished) {
-		if _, repairs := d.repairPlan(l.ctx, request); repairs {
-			err = nil
-		}
-	}
+	request, err := d.nextRequestOrRepair(l.ctx, r)
 	if _, g := d.current(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
 		d.announce(request.Cluster, "", lifecycle.Pending, "the waiting "+kindOf(r.Request).Noun+" was dropped, because the inventory no longer has the cluster", nil)
 		return d.dropRequested(request.Cluster)
@@ -56,12 +51,7 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	if r.Automatic && !request.Continue { // a node may have recovered since the comparison, and must not stay out of service
-		if err := d.endWithdrawn(ctx, d.pinned(ctx), request.Cluster); err != nil {
-			return err
-		}
-	}
-	op, err := d.planRollout(ctx, request, r.By, r.Automatic)
+	op, err := d.planRequested(ctx, request, r)
 	if err != nil {
 		return err
 	}
@@ -82,6 +72,27 @@ func (d *Daemon) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		return d.dropNeedless(request)
 	}
 	return d.runRequested(ctx, l, r, op, cancel)
+}
+
+// nextRequestOrRepair lets an automatic repair of a node pass the unfinished rollout that has broken it.
+func (d *Daemon) nextRequestOrRepair(ctx context.Context, r *requestedUpgrade) (web.UpgradeRequest, error) {
+	request, err := d.nextRequest(r)
+	if r.Automatic && errors.Is(err, errUnfinished) {
+		if _, repairs := d.repairPlan(ctx, request); repairs {
+			return request, nil
+		}
+	}
+	return request, err
+}
+
+// planRequested plans the next rollout of a request.
+func (d *Daemon) planRequested(ctx context.Context, request web.UpgradeRequest, r *requestedUpgrade) (*rolloutOp, error) {
+	if r.Automatic && !request.Continue { // a node may have recovered since the comparison, and must not stay out of service
+		if err := d.endWithdrawn(ctx, d.pinned(ctx), request.Cluster); err != nil {
+			return nil, err
+		}
+	}
+	return d.planRollout(ctx, request, r.By, r.Automatic)
 }
 
 // isNeedlessDefrag is true if etcd has got its room while the request waited. Unlike other plans, this one would still pause every member.

@@ -74,13 +74,18 @@ func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
 	}
 	for i := range all {
 		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
-			all[i].Waits, all[i].Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
-			all[i].Request = new(r.Request)
-			all[i].NeedsResume = len(all[i].Nodes) > 0 && all[i].Finished.IsZero() && r.Run != all[i].ID && !isHeld(holders, all[i].Cluster)
-			all[i].Blocked, all[i].Obstacles = r.problem, r.obstacles
+			r.describeWait(&all[i], holders)
 		}
 	}
 	return all, nil
+}
+
+// describeWait adds what the request waits for. The caller holds d.mu.
+func (r *requestedUpgrade) describeWait(info *web.UpgradeInfo, holders []store.Holder) {
+	info.Waits, info.Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
+	info.Request = new(r.Request)
+	info.NeedsResume = len(info.Nodes) > 0 && info.Finished.IsZero() && r.Run != info.ID && !isHeld(holders, info.Cluster)
+	info.Blocked, info.Obstacles = r.problem, r.obstacles
 }
 
 // isHeld reports whether this controller or another one works on the nodes of a cluster.

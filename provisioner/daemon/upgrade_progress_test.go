@@ -14,7 +14,7 @@ import (
 )
 
 // storeRollout stores an unfinished rollout to v1.14.1. It has these records, and node-2 to node-4 left.
-func storeRollout(t *testing.T, state *store.Store, records ...upgrade.Record) upgrade.Run {
+func storeRollout(t *testing.T, state *store.Store, records ...upgrade.Record) {
 	t.Helper()
 	run := upgrade.Run{ID: "U1", Cluster: "demo", Target: upgrade.Version{Major: 1, Minor: 14, Patch: 1}, Started: time.Now(), Remaining: &schedule.Remaining{
 		Nodes: []schedule.Node{{Name: "node-2"}, {Name: "node-4"}, {Name: "node-3"}}, Time: time.Now(), Work: 15, Begun: 5, Pace: time.Minute,
@@ -26,7 +26,6 @@ func storeRollout(t *testing.T, state *store.Store, records ...upgrade.Record) u
 		}
 		must(t, state.RecordUpgrade(r.Cluster, r.Node, r, store.Event{}))
 	}
-	return run
 }
 
 func describeProgress(p web.RolloutProgress) string {

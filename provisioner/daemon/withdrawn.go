@@ -146,14 +146,19 @@ func (d *Daemon) cleanUp(ctx context.Context, g source.Generation, name string, 
 	}
 	if len(done.Uncordoned) > 0 {
 		d.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
-		d.compareSoon(name)
-		d.mu.Lock()
-		if r := d.requested[name]; r != nil { // the cordon may have been its obstacle; if not, it says so again
-			r.waits, r.problem, r.backoff = "", "", backoff{}
-		}
-		d.mu.Unlock()
+		d.retryAfterUncordon(name)
 	}
 	return done, err
+}
+
+// retryAfterUncordon plans a waiting request again, since the cordon may have been its obstacle.
+func (d *Daemon) retryAfterUncordon(name string) {
+	d.compareSoon(name)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.requested[name]; r != nil {
+		r.waits, r.problem, r.backoff = "", "", backoff{}
+	}
 }
 
 // withdrawerOf returns nil for a Host that has none.

@@ -53,7 +53,7 @@ func TestI9AProposalLearnsNothingAboutSecretData(t *testing.T) {
 		"into whether it fails": {"p/b.tmpl", `{{ if hasPrefix "planted" .data.token }}{{ fail "" }}{{ end }}`, "template"},
 		"an invalid patch":      {"p/b.yaml", "machine: {unknown: a}", "cannot be rendered"},
 	} {
-		var answers []string
+		answers := make([]string, 0, 2)
 		for _, token := range []string{"planted-token", "another-token"} {
 			data := filepath.Join(t.TempDir(), "data.yaml")
 			write(t, data, "token: "+token+"\n")

@@ -77,7 +77,7 @@ type Rollout struct {
 	Nodes []RolloutNode `json:"nodes"`
 	// Selection names the nodes that are to run Target, unless those are all.
 	Selection string `json:"selection,omitempty"`
-	Reboots   int  `json:"reboots,omitempty"`
+	Reboots   int    `json:"reboots,omitempty"`
 	// EstimatedMinutes assumes five minutes for a reboot.
 	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
 	// Automatic means that the daemon's settings let it begin this rollout by itself.

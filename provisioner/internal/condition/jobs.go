@@ -162,7 +162,8 @@ var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade
 // rolloutCommand returns the command that carries out a rollout, with the flags that its findings ask for.
 func (f Facts) rolloutCommand(r web.Rollout) string {
 	kind := rollout.Of(r.Kind)
-	words := []string{f.command(kind.Command, "--node", r.Selection), kind.FromInventory}
+	words := make([]string, 0, 2+len(r.Findings))
+	words = append(words, f.command(kind.Command, "--node", r.Selection), kind.FromInventory)
 	for _, o := range r.Findings {
 		words = append(words, acceptingFlags[upgrade.Code(o.Code)])
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -121,11 +122,11 @@ func TestAMemberWithoutAFileGetsTheCommandThatRemovesIt(t *testing.T) {
 			s := newScene()
 			c.change(s)
 			found := Find(t.Context(), s.Survey)
-			var got []string
+			got := make([]string, 0, len(found))
 			for _, m := range found {
 				got = append(got, m.Role+": "+m.Command)
 			}
-			if diff := cmp.Diff(c.want, got); diff != "" {
+			if diff := cmp.Diff(c.want, got, cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("members (-want +got):\n%s", diff)
 			}
 			if slices.ContainsFunc(found, func(m Member) bool { return m.Removable != (m.Command == remove || m.Command == remove+" --dead") }) {
