@@ -26,7 +26,7 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	case g.Tree != nil:
 		names = g.Tree.Clusters()
 	}
-	all, err := condition.Read(ctx, d, names)
+	all, err := condition.Read(ctx, d, names, time.Now())
 	for i := range all {
 		d.dateBlockers(&all[i])
 	}

@@ -13,6 +13,7 @@ import (
 // Facts are the records and the latest observations of one cluster. What is not known is zero.
 type Facts struct {
 	Cluster     string
+	Now         time.Time
 	Inventory   web.InventoryInfo
 	Jobs        []web.Job // the newest first
 	Rollout     web.UpgradeInfo
@@ -141,7 +142,7 @@ func (f Facts) unknown() string {
 			return "it has not been probed since its last job"
 		}
 		return describeIssue(h.Findings[i])
-	case !f.isCompared() || f.Comparison.Stale(time.Now()) || len(f.Comparison.Rollouts) > 0:
+	case !f.isCompared() || f.Comparison.Stale(f.Now) || len(f.Comparison.Rollouts) > 0:
 		return "it is healthy, and has not been compared with the latest inventory yet"
 	case len(f.Comparison.Unknown) > 0:
 		return "it is healthy, but was not fully compared: " + f.Comparison.Unknown[0]

@@ -16,6 +16,7 @@ func ready() condition.Facts {
 	now := time.Now()
 	return condition.Facts{
 		Cluster:    "prod",
+		Now:        now,
 		Inventory:  web.InventoryInfo{Loaded: now.Add(-time.Hour), Commit: &web.Commit{Hash: "aaaaaaaaaaaaaaaa"}},
 		Jobs:       []web.Job{{Past: store.Past{ID: "u1", Upgrade: true, Started: now.Add(-time.Hour), Finished: now.Add(-time.Minute), Outcome: store.PastDone}}},
 		Comparison: web.Comparison{Time: now},
@@ -47,6 +48,7 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 	}{
 		"nothing":                  {func(*condition.Facts) {}, summary{Status: web.ConditionReady}},
 		"no probe":                 {func(f *condition.Facts) { f.Health = web.ClusterHealth{} }, summary{Status: web.ConditionUnknown}},
+		"an old comparison":        {func(f *condition.Facts) { f.Now = f.Now.Add(24 * time.Hour) }, summary{Status: web.ConditionUnknown}},
 		"a newer inventory":        {func(f *condition.Facts) { f.Inventory.Loaded = time.Now().Add(time.Second) }, summary{Status: web.ConditionUnknown}},
 		"a node was not compared":  {func(f *condition.Facts) { f.Comparison.Unknown = []string{"n1"} }, summary{Status: web.ConditionUnknown}},
 		"a job ended before nodes": {func(f *condition.Facts) { f.Rollout = web.UpgradeInfo{ID: "u2", Started: time.Now()} }, summary{Status: web.ConditionReady}},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -42,7 +43,7 @@ type (
 )
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension or a restore.
-func Read(ctx context.Context, src Source, clusters []string) ([]web.Condition, error) {
+func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
 	jobs := optional(src, &err, func(s web.JobManager) ([]web.Job, error) { return s.Jobs(ctx, "") })
@@ -57,7 +58,7 @@ func Read(ctx context.Context, src Source, clusters []string) ([]web.Condition, 
 	all := make([]web.Condition, 0, len(clusters))
 	for _, name := range clusters {
 		f := Facts{
-			Cluster: name, Inventory: inventory, Restores: restores,
+			Cluster: name, Now: now, Inventory: inventory, Restores: restores,
 			Jobs:        slices.DeleteFunc(slices.Clone(jobs), func(j web.Job) bool { return j.Cluster != name }),
 			Suspensions: slices.DeleteFunc(slices.Clone(suspended), func(s web.Suspension) bool { return s.Cluster != name && s.Cluster != "" }),
 			Rollout:     first(upgrades, func(u web.UpgradeInfo) bool { return u.Cluster == name && u.Active }, func(u web.UpgradeInfo) bool { return u.Cluster == name }),

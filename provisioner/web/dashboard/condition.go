@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/internal/condition"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -11,11 +12,11 @@ import (
 )
 
 // readConditions computes the conditions for a Controller that has none of its own.
-func readConditions(ctx context.Context, c Controller, clusters []string) ([]web.Condition, error) {
+func readConditions(ctx context.Context, c Controller, clusters []string, now time.Time) ([]web.Condition, error) {
 	if reader, able := c.(web.ConditionReader); able {
 		return reader.Conditions(ctx, "")
 	}
-	return condition.Read(ctx, c, clusters)
+	return condition.Read(ctx, c, clusters, now)
 }
 
 // clusterCondition is a condition whose commands lead to this daemon.

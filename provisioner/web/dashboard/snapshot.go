@@ -163,7 +163,7 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		}
 	}
 	var err error
-	s.conditions, err = readConditions(ctx, c, s.clusters)
+	s.conditions, err = readConditions(ctx, c, s.clusters, now)
 	return s, err
 }
 
