@@ -23,8 +23,8 @@ func rolloutCommand(kind rollout.Kind, r web.UpgradeRequest) string {
 		"verify-timeout": r.VerifyTimeout, "try-timeout": r.TryTimeout,
 	}, map[string]bool{
 		"stops": r.Stops, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth,
-		"single-node": r.SingleNode, "bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "downgrade": r.Downgrade,
-		"outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
+		"single-node": r.SingleNode, "bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "retry": r.Retry, "downgrade": r.Downgrade,
+		"outside-window": r.OutsideWindow, "continue": r.Continue, "no-snapshot": r.NoSnapshot,
 	})
 }
 

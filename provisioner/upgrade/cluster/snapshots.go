@@ -63,7 +63,7 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, p
 	waived := u.asked
 	waived.NoSnapshot = true
 	command := rolloutCommand(u.kind(), waived)
-	if plan.Continues != "" || waived.Retry {
+	if plan.Continues != "" {
 		command = rollout.ResumeCommand(plan.Cluster) + " --no-snapshot"
 	}
 	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, command)...)
