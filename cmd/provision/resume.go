@@ -62,7 +62,7 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
 // resumption is one `provision resume`.
 type resumption struct {
 	s *session
-	// changes has the flags that replace those of the stopped rollout, and flags their names.
+	// changes has the flags that amend those of the stopped rollout, and flags their names.
 	changes web.UpgradeRequest
 	flags   []string
 	// prints is true if the lifted suspensions go to out as data.
@@ -218,11 +218,17 @@ func (r *resumption) continueInstall(ctx context.Context) error {
 	return r.s.provision(ctx)
 }
 
-func (r *resumption) continueRollout(ctx context.Context, d client) error {
-	request, with := *r.plan.Rollout, r.changes
-	request.Exclude, request.Manifests = cmp.Or(with.Exclude, request.Exclude), cmp.Or(with.Manifests, request.Manifests)
+// amendRequest applies the flags of resume to the request of the stopped rollout.
+func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
+	request.Exclude = strings.Trim(request.Exclude+","+with.Exclude, ",") // the selection never grows (I16)
+	request.Manifests = cmp.Or(with.Manifests, request.Manifests)
 	request.OutsideWindow, request.BMCRescue = with.OutsideWindow, request.BMCRescue || with.BMCRescue
 	request.NoHealth, request.NoSnapshot = request.NoHealth || with.NoHealth, request.NoSnapshot || with.NoSnapshot
+	return request
+}
+
+func (r *resumption) continueRollout(ctx context.Context, d client) error {
+	request := amendRequest(*r.plan.Rollout, r.changes)
 	job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
 	return r.s.runJob(ctx, d, job)
 }
