@@ -58,7 +58,7 @@ func (c *Cluster) Endpoint() string { return c.endpoint }
 func (c *Cluster) ServerVersion(ctx context.Context) (string, error) {
 	body, err := c.requests.Get().AbsPath("/version").Do(ctx).Raw()
 	if err != nil {
-		return "", c.failure(ctx, "read the Kubernetes version", err)
+		return "", c.publicFailure(ctx, "read the Kubernetes version", err)
 	}
 	var info version.Info
 	if err := json.Unmarshal(body, &info); err != nil || info.GitVersion == "" {

@@ -41,7 +41,7 @@ type ControllerLease struct {
 func (c *Cluster) ControllerLeases(ctx context.Context) ([]ControllerLease, error) {
 	list, err := leases.in(c, LeaseNamespace).List(ctx, metav1.ListOptions{LabelSelector: labelState})
 	if err != nil {
-		return nil, c.failure(ctx, "list the controller Leases", err)
+		return nil, c.publicFailure(ctx, "list the controller Leases", err)
 	}
 	all := make([]ControllerLease, 0, len(list.Items))
 	for i := range list.Items {
@@ -76,7 +76,7 @@ func (c *Cluster) RenewControllerLease(ctx context.Context, l ControllerLease) e
 		_, err = leases.in(c, LeaseNamespace).Apply(ctx, name, lease, metav1.ApplyOptions{FieldManager: manager, Force: true})
 	}
 	if err != nil {
-		return c.failure(ctx, fmt.Sprintf("renew the Lease %s/%s", LeaseNamespace, name), err)
+		return c.publicFailure(ctx, fmt.Sprintf("renew the Lease %s/%s", LeaseNamespace, name), err)
 	}
 	return nil
 }

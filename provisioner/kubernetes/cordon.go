@@ -118,7 +118,7 @@ func (c *Cluster) change(ctx context.Context, what, node string, patch func(*cor
 	case conflict != nil && isTimeout(err):
 		return fmt.Errorf("%s: %w (%w)", what, ErrBusy, conflict)
 	}
-	return c.failure(ctx, what, err)
+	return c.publicFailure(ctx, what, err)
 }
 
 // isTimeout reports whether the time of the call is over. The rate limiter of the client fails earlier

@@ -28,7 +28,7 @@ const metricDeprecated = "apiserver_requested_deprecated_apis"
 func (c *Cluster) Deprecated(ctx context.Context) ([]DeprecatedKind, error) {
 	body, err := c.requests.Get().AbsPath("/metrics").Do(ctx).Raw()
 	if err != nil {
-		return nil, c.failure(ctx, "read the API server metrics", err)
+		return nil, c.publicFailure(ctx, "read the API server metrics", err)
 	}
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(body))

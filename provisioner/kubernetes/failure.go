@@ -30,8 +30,13 @@ var (
 )
 
 // failure adds to the error of a request what the request was for, and one of the errors above if it
-// applies.
+// applies. Of an answer, it only keeps fields and reasons (I9).
 func (c *Cluster) failure(ctx context.Context, what string, err error) error {
+	return c.publicFailure(ctx, what, withoutValues(err))
+}
+
+// publicFailure is failure with the whole answer. It is for a request that neither sends nor changes an object that may have a secret.
+func (c *Cluster) publicFailure(ctx context.Context, what string, err error) error {
 	switch status := apierrors.APIStatus(nil); {
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("%s: %w (%w)", what, ErrUnauthorized, err)

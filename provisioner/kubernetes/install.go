@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -21,8 +19,16 @@ import (
 // Manifest is an object to install.
 type Manifest struct {
 	Object *unstructured.Unstructured
-	// Confidential means that errors must not quote the API, whose answers can repeat values (I9). A Secret always is.
+	// Public means that the object is known to have no secret, so that messages may quote the API's answers about it.
+	// Otherwise they only have fields and reasons, because an answer can repeat values (I9). A Secret is never public.
+	Public bool
+	// Confidential overrides Public.
 	Confidential bool
+}
+
+// quotable reports whether messages may quote what the API says about the object.
+func (m Manifest) quotable() bool {
+	return m.Public && !m.Confidential && m.Object.GetKind() != "Secret"
 }
 
 // InstallOptions are the settings of Install.
@@ -41,7 +47,7 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	if _, answers := errors.AsType[*apierrors.StatusError](err); answers && !apierrors.IsUnauthorized(err) {
 		return fmt.Errorf("the API server at %s is not ready", c.endpoint) // its answer lists dozens of checks
 	} else if err != nil {
-		return c.failure(ctx, "query "+c.endpoint, err)
+		return c.publicFailure(ctx, "query "+c.endpoint, err)
 	}
 	return nil
 }
@@ -106,7 +112,7 @@ func (c *Cluster) createNamespace(ctx context.Context, o InstallOptions) error {
 	namespace.SetName(o.Namespace)
 	_, err := c.objects.Resource(schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}).Create(ctx, &namespace, metav1.CreateOptions{FieldManager: o.Manager})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return c.failure(ctx, "create the namespace "+o.Namespace, err)
+		return c.publicFailure(ctx, "create the namespace "+o.Namespace, err)
 	}
 	return nil
 }
@@ -122,7 +128,7 @@ func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o
 	}
 	applied, err := c.objects.Resource(resource).Namespace(object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: o.Manager, Force: true})
 	if err != nil {
-		return c.applyFailure(ctx, name, m.Confidential || object.GetKind() == "Secret", err)
+		return c.applyFailure(ctx, name, m.quotable(), err)
 	}
 	if object.GetKind() == kindCRD && !established(applied) {
 		return errors.New(name + " is not established")
@@ -136,33 +142,4 @@ func established(crd *unstructured.Unstructured) bool {
 		condition, _ := c.(map[string]any)
 		return condition["type"] == "Established" && condition["status"] == "True"
 	})
-}
-
-var (
-	// misfit is the answer to an object that does not fit its schema, perhaps with the field. It has status 500 and no
-	// reason (k8s.io/apimachinery, pkg/util/managedfields/internal/structuredmerge.go).
-	misfit      = regexp.MustCompile(`^failed to (?:convert new|create typed patch object(?: \([^)]*\): (?:errors:\s+)?(\.[\w.]+))?)`)
-	webhookName = regexp.MustCompile(`^(?:Internal error occurred: failed calling|admission) webhook "([\w.-]+)"`)
-)
-
-// withoutValues returns the parts of an answer that name fields and objects.
-func withoutValues(s metav1.Status) string {
-	parts := []string{cmp.Or(string(s.Reason), fmt.Sprint("status ", s.Code))}
-	if field := misfit.FindStringSubmatch(s.Message); field != nil {
-		parts = []string{cmp.Or(field[1], "a value") + " does not match the schema"}
-	}
-	if webhook := webhookName.FindStringSubmatch(s.Message); webhook != nil {
-		parts = append(parts, "webhook "+webhook[1])
-	}
-	if d := s.Details; d != nil {
-		if s.Reason == metav1.StatusReasonNotFound {
-			return strings.Join(strings.Fields(d.Kind+" "+d.Name+" not found"), " ")
-		}
-		for _, cause := range d.Causes {
-			if cause.Field != "" && !slices.Contains(parts, cause.Field) {
-				parts = append(parts, cause.Field)
-			}
-		}
-	}
-	return strings.Join(parts, ", ") + " (`kubectl apply --server-side --dry-run=server` shows the full response, which may contain secrets)"
 }

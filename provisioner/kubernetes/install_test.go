@@ -19,7 +19,7 @@ func toInstall(t *testing.T, confidential bool, texts ...string) []kubernetes.Ma
 	for _, text := range texts {
 		object := &unstructured.Unstructured{}
 		must(t, yaml.Unmarshal([]byte(text), object))
-		all = append(all, kubernetes.Manifest{Object: object, Confidential: confidential})
+		all = append(all, kubernetes.Manifest{Object: object, Public: true, Confidential: confidential})
 	}
 	return all
 }

@@ -24,7 +24,7 @@ func (c *Cluster) inventory(ctx context.Context) (*corev1.ConfigMap, error) {
 	case apierrors.IsNotFound(err):
 		return nil, nil //nolint:nilnil // Talos 1.12 and older
 	case err != nil:
-		return nil, c.failure(ctx, "read the Talos manifest inventory", err)
+		return nil, c.publicFailure(ctx, "read the Talos manifest inventory", err)
 	}
 	return list, nil
 }
@@ -53,7 +53,7 @@ func (c *Cluster) prune(ctx context.Context, known resources, inventory *corev1.
 	}
 	inventory.Data = listed
 	if _, err := configMaps.update(ctx, c, inventory.Namespace, inventory); err != nil {
-		return c.failure(ctx, "write the Talos manifest inventory", err)
+		return c.publicFailure(ctx, "write the Talos manifest inventory", err)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *Cluster) pruneObject(ctx context.Context, known resources, key string, 
 	background := metav1.DeletePropagationBackground
 	options := metav1.DeleteOptions{DryRun: o.dryRun(), PropagationPolicy: &background, Preconditions: metav1.NewUIDPreconditions(string(object.GetUID()))}
 	if err := client.Delete(ctx, name, options); err != nil && !apierrors.IsNotFound(err) {
-		return false, c.failure(ctx, "delete "+what, err)
+		return false, fmt.Errorf("%w (`kubectl delete --dry-run=server` %s)", c.failure(ctx, "delete "+what, err), showsAnswer)
 	}
 	tell(what + o.done("deleted") + ": it is no longer in the Talos manifests")
 	return true, nil

@@ -31,18 +31,24 @@ var errJobFailed = errors.New("it failed")
 
 type job struct {
 	cluster         *Cluster
-	manifest        *unstructured.Unstructured
+	manifest        Manifest
 	namespace, name string
 }
 
-// RunJob creates a Job, waits until it has succeeded, and removes it. First it removes an existing Job
-// of the same name, because an earlier process left it behind. It waits for the API if that does not
-// answer, because control planes may reboot. An error has the last lines of the Job's log.
+// RunJob is RunJobManifest for a Job that is not known to be public.
 func (c *Cluster) RunJob(ctx context.Context, manifest *unstructured.Unstructured, poll time.Duration) error {
+	return c.RunJobManifest(ctx, Manifest{Object: manifest}, poll)
+}
+
+// RunJobManifest creates a Job, waits until it has succeeded, and removes it. First it removes an existing Job
+// of the same name, because an earlier process left it behind. It waits for the API if that does not
+// answer, because control planes may reboot. If the Job is public and uses no Secret, an error has the last lines of
+// its log. Any other Job that has failed stays until the next call, so that kubectl can show its log (I9).
+func (c *Cluster) RunJobManifest(ctx context.Context, m Manifest, poll time.Duration) error {
 	// Kubernetes could remove a finished Job before we have seen how it ended. We remove it ourselves.
-	manifest = manifest.DeepCopy()
-	unstructured.RemoveNestedField(manifest.Object, "spec", "ttlSecondsAfterFinished")
-	j := job{c, manifest, cmp.Or(manifest.GetNamespace(), metav1.NamespaceDefault), manifest.GetName()}
+	m.Object = m.Object.DeepCopy()
+	unstructured.RemoveNestedField(m.Object.Object, "spec", "ttlSecondsAfterFinished")
+	j := job{c, m, cmp.Or(m.Object.GetNamespace(), metav1.NamespaceDefault), m.Object.GetName()}
 	var err error
 	for _, step := range []func(context.Context) (bool, error){j.remove, j.create, j.succeeded} {
 		if err = repeat(ctx, poll, step); err != nil {
@@ -51,11 +57,34 @@ func (c *Cluster) RunJob(ctx context.Context, manifest *unstructured.Unstructure
 	}
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+	if errors.Is(err, errJobFailed) && !j.hasPublicLog() {
+		return fmt.Errorf("run the Job %s/%s: %w; its log may contain secrets: read it with `kubectl logs --namespace %[1]s --all-containers job/%[2]s`", j.namespace, j.name, err)
+	}
 	if err != nil {
 		err = fmt.Errorf("run the Job %s/%s: %w%s", j.namespace, j.name, err, j.output(cleanup))
 	}
-	_, _ = j.remove(cleanup) // if this fails, the next RunJob removes it
+	_, _ = j.remove(cleanup) // if this fails, the next call removes it
 	return err
+}
+
+func (j job) hasPublicLog() bool {
+	return j.manifest.quotable() && !usesSecret(j.manifest.Object.Object["spec"])
+}
+
+// usesSecret reports whether a part of a spec hands a Secret to a container, in a variable or a volume. A CSI volume may
+// come from a secret store.
+func usesSecret(value any) bool {
+	switch v := value.(type) {
+	case []any:
+		return slices.ContainsFunc(v, usesSecret)
+	case map[string]any:
+		for key, child := range v {
+			if slices.Contains([]string{"secret", "secretRef", "secretKeyRef", "csi"}, key) || usesSecret(child) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // repeat calls a step until it is done, or the API refuses it.
@@ -86,11 +115,11 @@ func (j job) remove(ctx context.Context) (bool, error) {
 }
 
 func (j job) create(ctx context.Context) (bool, error) {
-	_, err := jobs.in(j.cluster, j.namespace).Create(ctx, j.manifest, metav1.CreateOptions{FieldManager: manager})
+	_, err := jobs.in(j.cluster, j.namespace).Create(ctx, j.manifest.Object, metav1.CreateOptions{FieldManager: manager})
 	if apierrors.IsAlreadyExists(err) { // the answer to an earlier attempt was lost
 		err = nil
 	}
-	return err == nil, err
+	return err == nil, describeAnswer(err, j.manifest.quotable())
 }
 
 // succeeded reports whether the Job has succeeded. These conditions are final, because Kubernetes never
@@ -130,11 +159,16 @@ func (j job) output(ctx context.Context) string {
 	container := ""
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch {
+		case s.State.Waiting != nil && s.State.Waiting.Message != "" && !j.manifest.quotable():
+			return fmt.Sprintf("; the container %s is waiting: %s", s.Name, s.State.Waiting.Reason)
 		case s.State.Waiting != nil && s.State.Waiting.Message != "":
 			return fmt.Sprintf("; the container %s is waiting: %s: %s", s.Name, s.State.Waiting.Reason, s.State.Waiting.Message)
 		case container == "" || s.State.Terminated != nil && s.State.Terminated.ExitCode != 0:
 			container = s.Name
 		}
+	}
+	if !j.hasPublicLog() {
+		return ""
 	}
 	log, err := j.cluster.requests.Get().AbsPath("/api/v1/namespaces", j.namespace, "pods", pod.Name, "log").
 		Param("container", container).Param("tailLines", logLines).Param("limitBytes", logBytes).Do(ctx).Raw()

@@ -83,7 +83,7 @@ func (c *Cluster) Lock(ctx context.Context, o LockOptions) (*Lock, error) {
 		if errors.As(err, &locked) {
 			return nil, err
 		}
-		return nil, c.failure(ctx, fmt.Sprintf("acquire the Lease %s/%s", LeaseNamespace, LeaseName), err)
+		return nil, c.publicFailure(ctx, fmt.Sprintf("acquire the Lease %s/%s", LeaseNamespace, LeaseName), err)
 	}
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l := &Lock{cluster: c, options: o, stop: stop, done: make(chan struct{}), lease: lease}

@@ -156,7 +156,7 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 	}
 	after, err := client.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true, DryRun: o.dryRun()})
 	if err != nil {
-		err = c.manifestFailure(ctx, name, object.GetKind() == "Secret", isNew, o.DryRun, err)
+		err = c.manifestFailure(ctx, name, isNew, o.DryRun, err)
 	}
 	switch {
 	case err != nil:

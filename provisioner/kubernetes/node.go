@@ -38,7 +38,7 @@ type Node struct {
 func (c *Cluster) Nodes(ctx context.Context) ([]Node, error) {
 	objects, err := nodes.list(ctx, c, "")
 	if err != nil {
-		return nil, c.failure(ctx, "list the Kubernetes nodes", err)
+		return nil, c.publicFailure(ctx, "list the Kubernetes nodes", err)
 	}
 	found := make([]Node, 0, len(objects))
 	for i := range objects {
@@ -54,7 +54,7 @@ func (c *Cluster) DeleteNode(ctx context.Context, node string) error {
 	if err == nil || apierrors.IsNotFound(err) {
 		return nil
 	}
-	return c.failure(ctx, "delete the Node object "+node, err)
+	return c.publicFailure(ctx, "delete the Node object "+node, err)
 }
 
 func nodeOf(n *corev1.Node) Node {

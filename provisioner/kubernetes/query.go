@@ -43,7 +43,7 @@ func (c *Cluster) Find(ctx context.Context, q Query) ([]unstructured.Unstructure
 		return nil
 	})
 	if err != nil {
-		return nil, c.failure(ctx, "list the objects of kind "+q.Kind, err)
+		return nil, c.publicFailure(ctx, "list the objects of kind "+q.Kind, err)
 	}
 	return found, nil
 }

@@ -31,7 +31,7 @@ func (c *Cluster) Readiness(ctx context.Context) ([]Node, error) {
 		err = json.Unmarshal(body, &list)
 	}
 	if err != nil {
-		return nil, c.failure(ctx, "list the Kubernetes nodes", err)
+		return nil, c.publicFailure(ctx, "list the Kubernetes nodes", err)
 	}
 	found := make([]Node, 0, len(list.Items))
 	for _, item := range list.Items {

@@ -21,28 +21,36 @@ func (e *RejectedError) Error() string { return strings.Join(e.Reasons, "; ") }
 // rejection is an error that another attempt would not change.
 type rejection struct{ error }
 
-// applyFailure explains why an object was not applied. The answer may quote it, so a confidential one is not shown (I9).
-func (c *Cluster) applyFailure(ctx context.Context, name string, confidential bool, err error) error {
+// showsAnswer follows the command that repeats a request whose answer is not quoted.
+const showsAnswer = "shows the full response, which may contain secrets"
+
+// describeAnswer returns an answer of the API server about an object that was sent to it.
+func describeAnswer(answer error, quotable bool) error {
+	if quotable || !errors.As(answer, new(*apierrors.StatusError)) {
+		return answer
+	}
+	return fmt.Errorf("%w (`kubectl apply --server-side --dry-run=server` %s)", withoutValues(answer), showsAnswer)
+}
+
+// applyFailure explains why an object was not applied.
+func (c *Cluster) applyFailure(ctx context.Context, name string, quotable bool, err error) error {
 	answer, answered := errors.AsType[*apierrors.StatusError](err)
 	if !answered || apierrors.IsUnauthorized(err) {
 		return c.failure(ctx, "apply "+name, err)
 	}
-	text := answer.ErrStatus.Message
-	if confidential {
-		text = withoutValues(answer.ErrStatus)
-	}
-	err = fmt.Errorf("apply %s: the Kubernetes API returned: %s", name, text)
+	err = fmt.Errorf("apply %s: the Kubernetes API returned: %s", name, describeAnswer(answer, quotable).Error())
 	if apierrors.IsInvalid(answer) || apierrors.IsBadRequest(answer) || apierrors.IsRequestEntityTooLargeError(answer) || misfit.MatchString(answer.ErrStatus.Message) {
 		return rejection{err}
 	}
 	return err
 }
 
-// manifestFailure is applyFailure for a bootstrap manifest. In a real run, "forbidden" may come from an API server that
-// has just started. In a dry run, a new object may be refused only because what it needs was not created before it.
-func (c *Cluster) manifestFailure(ctx context.Context, name string, secret, isNew, dryRun bool, answer error) error {
+// manifestFailure is applyFailure for a bootstrap manifest, which is never public: it comes from a machine config (I9).
+// In a real run, "forbidden" may come from an API server that has just started. In a dry run, a new object may be refused
+// only because what it needs was not created before it.
+func (c *Cluster) manifestFailure(ctx context.Context, name string, isNew, dryRun bool, answer error) error {
 	name = "the bootstrap manifest " + name
-	switch err := c.applyFailure(ctx, name, secret, answer); {
+	switch err := c.applyFailure(ctx, name, false, answer); {
 	case dryRun && isNew && (apierrors.IsNotFound(answer) || apierrors.IsForbidden(answer) || apierrors.IsBadRequest(answer)):
 		return nil
 	case dryRun && apierrors.IsForbidden(answer):

@@ -68,7 +68,7 @@ func (l *Lock) write(ctx context.Context, change func(*coordinationv1.Lease)) er
 		case apierrors.IsNotFound(err):
 			return errTaken
 		case !apierrors.IsConflict(err):
-			return l.cluster.failure(ctx, "renew the rollout Lease", err)
+			return l.cluster.publicFailure(ctx, "renew the rollout Lease", err)
 		}
 		// The writer may have been this process, if the answer to its last request was lost.
 		seen, err := leases.get(ctx, l.cluster, LeaseNamespace, LeaseName)
@@ -76,7 +76,7 @@ func (l *Lock) write(ctx context.Context, change func(*coordinationv1.Lease)) er
 		case apierrors.IsNotFound(err):
 			return errTaken
 		case err != nil:
-			return l.cluster.failure(ctx, "renew the rollout Lease", err)
+			return l.cluster.publicFailure(ctx, "renew the rollout Lease", err)
 		case !l.holds(seen):
 			return errTaken
 		}

@@ -66,7 +66,7 @@ func (r resources) place(ctx context.Context, object *unstructured.Unstructured,
 func (r resources) read(ctx context.Context, path string, into any) error {
 	body, err := r.cluster.requests.Get().AbsPath(path).Do(ctx).Raw()
 	if err != nil {
-		return r.cluster.failure(ctx, "read the API resources at "+path, err)
+		return r.cluster.publicFailure(ctx, "read the API resources at "+path, err)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
 		return fmt.Errorf("read the API resources at %s: %w", path, err)

@@ -28,7 +28,7 @@ func (c *Cluster) RolledOut(ctx context.Context, objects []map[string]any) error
 		resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind()) // the guess is right for both kinds
 		now, err := c.objects.Resource(resource).Namespace(o.GetNamespace()).Get(ctx, o.GetName(), metav1.GetOptions{})
 		if err != nil {
-			return c.failure(ctx, "read "+what, err)
+			return c.publicFailure(ctx, "read "+what, err)
 		}
 		status := func(name string) int64 {
 			n, _, _ := unstructured.NestedInt64(now.Object, "status", name)

@@ -27,14 +27,14 @@ func (c *Cluster) snapshot(ctx context.Context, node string) (*snapshot, error) 
 	}
 	var err error
 	if s.pods, err = pods.list(ctx, c, selector); err != nil {
-		return nil, c.failure(ctx, "list the pods", err)
+		return nil, c.publicFailure(ctx, "list the pods", err)
 	}
 	if s.budgets, err = budgets.list(ctx, c, ""); err != nil {
-		return nil, c.failure(ctx, "list the PodDisruptionBudgets", err)
+		return nil, c.publicFailure(ctx, "list the PodDisruptionBudgets", err)
 	}
 	sets, err := daemonSets.list(ctx, c, "")
 	if err != nil {
-		return nil, c.failure(ctx, "list the DaemonSets", err)
+		return nil, c.publicFailure(ctx, "list the DaemonSets", err)
 	}
 	for i := range sets {
 		s.daemonSets[nameOf(&sets[i])] = true

@@ -24,7 +24,7 @@ const labelComponent = "k8s-app"
 func (c *Cluster) StaticPods(ctx context.Context, node string) (map[string]StaticPod, error) {
 	list, err := pods.list(ctx, c, "spec.nodeName="+node+",metadata.namespace="+metav1.NamespaceSystem)
 	if err != nil {
-		return nil, c.failure(ctx, "list the static pods of the node "+node, err)
+		return nil, c.publicFailure(ctx, "list the static pods of the node "+node, err)
 	}
 	found := map[string]StaticPod{}
 	for i := range list {
@@ -43,7 +43,7 @@ func (c *Cluster) StaticPods(ctx context.Context, node string) (map[string]Stati
 func (u Upgrader) MirrorPods(ctx context.Context, node string) (map[string]string, error) {
 	list, err := pods.list(ctx, u.Cluster, "spec.nodeName="+node)
 	if err != nil {
-		return nil, u.Cluster.failure(ctx, "list the static pods of the node "+node, err)
+		return nil, u.Cluster.publicFailure(ctx, "list the static pods of the node "+node, err)
 	}
 	found := map[string]string{}
 	for i := range list {

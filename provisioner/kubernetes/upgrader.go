@@ -83,7 +83,7 @@ func (u Upgrader) DeleteNode(ctx context.Context, node string) error {
 func (u Upgrader) ProbeKubelet(ctx context.Context, node string) error {
 	c := u.Cluster
 	if err := c.requests.Get().AbsPath("/api/v1/nodes", node, "proxy/healthz").MaxRetries(0).Do(ctx).Error(); err != nil {
-		return c.failure(ctx, "call the kubelet of "+node, err)
+		return c.publicFailure(ctx, "call the kubelet of "+node, err)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (c *Cluster) Attached(ctx context.Context, node string) ([]string, error) {
 	}
 	attachments, err := volumeAttachments.list(ctx, c, "")
 	if err != nil {
-		return nil, c.failure(ctx, "list the VolumeAttachments", err)
+		return nil, c.publicFailure(ctx, "list the VolumeAttachments", err)
 	}
 	var volumes []string
 	for i := range attachments {
@@ -53,7 +53,7 @@ func (c *Cluster) volumesInUse(ctx context.Context, node string) (map[string]boo
 				continue
 			}
 			if err != nil {
-				return nil, c.failure(ctx, "read the PersistentVolumeClaim "+pod.Namespace+"/"+name, err)
+				return nil, c.publicFailure(ctx, "read the PersistentVolumeClaim "+pod.Namespace+"/"+name, err)
 			}
 			inUse[claim.Spec.VolumeName] = true
 		}

@@ -17,7 +17,7 @@ func (c *Cluster) CheckWrite(ctx context.Context) error {
 	const object = " the Lease " + LeaseNamespace + "/" + writeCheckName
 	remove := func() error {
 		if err := leases.in(c, LeaseNamespace).Delete(ctx, writeCheckName, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return c.failure(ctx, "delete"+object, err)
+			return c.publicFailure(ctx, "delete"+object, err)
 		}
 		return nil
 	}
@@ -29,7 +29,7 @@ func (c *Cluster) CheckWrite(ctx context.Context) error {
 		TypeMeta:   metav1.TypeMeta{APIVersion: coordinationv1.SchemeGroupVersion.String(), Kind: "Lease"},
 		ObjectMeta: metav1.ObjectMeta{Namespace: LeaseNamespace, Name: writeCheckName},
 	}); err != nil {
-		return c.failure(ctx, "create"+object, err)
+		return c.publicFailure(ctx, "create"+object, err)
 	}
 	return remove()
 }

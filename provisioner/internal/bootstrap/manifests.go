@@ -88,7 +88,7 @@ func parse(name string, text []byte, confidential bool) ([]kubernetes.Manifest, 
 			return nil, fmt.Errorf("%s, line %d: %w", name, line+len(document)-len(strings.TrimLeft(document, "\n")), err)
 		}
 		for _, object := range objects {
-			manifests = append(manifests, kubernetes.Manifest{Object: object, Confidential: confidential})
+			manifests = append(manifests, kubernetes.Manifest{Object: object, Public: !confidential, Confidential: confidential})
 		}
 		line += strings.Count(document, "\n")
 	}

@@ -11,6 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
 // jobFile is a file with the manifest of a Job, in YAML or JSON.
@@ -70,7 +72,7 @@ func (j jobFile) run(ctx context.Context, s *Set, step, node string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.RunJob(ctx, manifest, s.Poll)
+	return cluster.RunJobManifest(ctx, kubernetes.Manifest{Object: manifest, Public: true}, s.Poll)
 }
 
 // setEnvironment adds variables to the environment of each container.
