@@ -1,6 +1,5 @@
 //go:build linux
 
-// Package s3server runs SeaweedFS on loopback, as a real S3 server for tests.
 package s3server
 
 import (
@@ -23,13 +22,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/e2e/needs"
-)
-
-// The server has this account, and this bucket.
-const (
-	AccessKeyID = "provision"
-	SecretKey   = "canary-s3-secret-key" //nolint:gosec // only the server of a test accepts it
-	Bucket      = "backups"
 )
 
 // Server is a running S3 server.

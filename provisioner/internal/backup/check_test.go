@@ -104,7 +104,7 @@ func TestTheCheckOfABucketRecognisesAQuota(t *testing.T) {
 	defer server.Close()
 	b := bucket{config: S3{Endpoint: server.URL, Bucket: "etcd", Region: "here", AccessKeyID: "me", SecretKeyFile: filepath.Join(t.TempDir(), "key")}}
 	must(0, os.WriteFile(b.config.SecretKeyFile, []byte("secret"), 0o600))
-	if err := b.check(t.Context(), 1, 0); err == nil || !strings.Contains(err.Error(), "backup.keep") {
+	if err := b.check(t.Context(), 1, 0); !isFull(err) {
 		t.Errorf("with nothing to prune: %v", err)
 	}
 	if err := b.check(t.Context(), 1, 1); err != nil || aborted.Load() != 2 {

@@ -68,7 +68,7 @@ func explainWrite(err error) error {
 	switch {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: the daemon's user must own the directory, and provision.service needs it in ReadWritePaths=", err)
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case isFull(err):
 		return fmt.Errorf("%w: %s", err, fullHint)
 	}
 	return err

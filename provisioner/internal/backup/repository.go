@@ -18,6 +18,7 @@ var ErrNotFound = errors.New("no such snapshot")
 const (
 	uploadTimeout = 20 * time.Minute
 	listTimeout   = 30 * time.Second
+	abortTimeout  = 5 * time.Second
 )
 
 // storage has the files under one cluster name.

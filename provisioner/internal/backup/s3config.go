@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -26,7 +25,7 @@ type S3 struct {
 	Bucket string `yaml:"bucket"`
 	// Prefix is the path in the bucket below which each cluster has its directory.
 	Prefix string `yaml:"prefix"`
-	// Region is the bucket's region. Without it and `AWS_REGION`, the server is asked.
+	// Region is the bucket's region. Without it, that of an R2 or B2 endpoint is used, or `AWS_REGION`, or the server is asked.
 	Region string `yaml:"region"`
 	// AccessKeyID is the access key. Without it, the credentials come from `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`
 	// and `AWS_SESSION_TOKEN`.
@@ -137,7 +136,5 @@ func (c S3) client(ctx context.Context) (*minio.Client, error) {
 			return nil, err
 		}
 	}
-	return minio.New(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: secure, Transport: transport, Region: cmp.Or(c.Region, os.Getenv("AWS_REGION")), MaxRetries: attempts,
-	})
+	return c.clientFor(*endpoint, &minio.Options{Creds: keys, Secure: secure, Transport: transport, MaxRetries: attempts})
 }
