@@ -57,8 +57,8 @@ func (k *checker) foretell(rule inventory.Rule, hint, format string, args ...any
 }
 
 func (k *checker) report(severity inventory.Severity, rule inventory.Rule, hint, format string, args ...any) {
-	message := fmt.Sprintf("the machine config of %s ", k.node.ID()) + k.withoutSecretData(fmt.Sprintf(format, args...))
-	k.findings = append(k.findings, findingAt(k.node, "machineConfig", severity, rule, message, k.withoutSecretData(hint)))
+	message := fmt.Sprintf("the machine config of %s ", k.node.ID()) + k.of().recipe.withoutSecretData(fmt.Sprintf(format, args...))
+	k.findings = append(k.findings, findingAt(k.node, "machineConfig", severity, rule, message, k.of().recipe.withoutSecretData(hint)))
 }
 
 // atLeast reports whether the node gets this minor version of Talos or a newer one.

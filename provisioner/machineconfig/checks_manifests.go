@@ -49,7 +49,7 @@ func (c Config) checkManifests(n inventory.Node, parts []part) (findings invento
 	for _, m := range c.manifestMistakes() {
 		findings = append(findings, m.finding(n, parts, inventory.Warning))
 	}
-	return findings
+	return c.of().recipe.hideSecretData(findings...)
 }
 
 // checkChangedManifests refuses the mistakes that the running config does not have.
@@ -60,7 +60,7 @@ func (c Config) checkChangedManifests(n inventory.Node, parts []part, running Co
 			findings = append(findings, m.finding(n, parts, inventory.Error))
 		}
 	}
-	return findings
+	return c.of().recipe.hideSecretData(findings...)
 }
 
 // finding is at the line on which the manifest begins. It is found by its text, because a JSON patch has it at another place.

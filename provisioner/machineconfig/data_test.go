@@ -3,6 +3,7 @@ package machineconfig_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -107,10 +108,25 @@ func TestI9AnErrorHasNoSecretData(t *testing.T) {
 		`{{ regexMatch (print "(" .data.s) "" }}`, `{{ .data.s }}`, `machine: {type: {{ .data.s }}}`, `debug: {{ .data.s }}`, `machine: {install: {disk: /dev/a, image: {{ .data.s }}}}`,
 		`machine: {network: {hostname: {{ .data.s }}}}`, `cluster: {network: {podSubnets: [{{ .data.s }}]}}`, `machine: {install: {disk: {{ .data.s }}}}`,
 		`machine: {network: {interfaces: [{interface: {{ .data.s }}, addresses: [{{ .data.s }}]}]}}`, `cluster: {controlPlane: {endpoint: {{ .data.s }}}}`,
+		`machine: { {{ .data.s }}: a}`, `machine: { {{ .data.s | upper }}: a}`, `machine: {install: { {{ .data.s | b64enc }}: {a: b}}}`, `[{op: add, path: /machine/{{ .data.s }}, value: a}]`,
+		`machine: {nodeLabels: { {{ .data.s }}: {$patch: delete}}}`, `machine: {nodeLabels: { {{ .data.s | upper }}: "${A}"}}`, `machine: {nodeLabels: { {{ .data.s | upper }}: "a b"}}`,
+		`{apiVersion: v1alpha1, kind: {{ .data.s }}}`, `{apiVersion: v1alpha1, kind: LinkConfig, name: a, {{ .data.s }}: a}`,
+		`cluster: {inlineManifests: [{name: {{ .data.s }}, contents: "a: [b"}]}`,
 	} {
 		s := withPatches(t, "v1.13", map[string]string{"defaults": withDataFile, "p/private.data": "s: hunter2", "p/a.tmpl": template})
-		if text := s.check(t).String(); strings.Contains(text, "hunter2") {
+		if text := s.check(t).String(); regexp.MustCompile(`(?i)hunter2|aHVudGVy`).MatchString(text) {
 			t.Errorf("%s: %s", template, text)
+		}
+	}
+}
+
+func TestI9AnUnknownKeyOfASecretPatchIsOnlyNamedIfTheRepositoryShowsIt(t *testing.T) {
+	keys := needs.Sops(t)
+	patch := map[string]string{"a.yaml": "machine:\n  registries: {config: {a.example: {auth: {username: me, password: abc,hunter2}}}}\n"}
+	for _, way := range []string{"command", "ignored", "absolute", "sops"} {
+		text := siteFrom(t, way, keys, patch).check(t).String()
+		if !strings.Contains(text, "unknown keys: machine.registries.config.") || strings.Contains(text, "hunter2") != (way == "sops") {
+			t.Errorf("%s: %s", way, text)
 		}
 	}
 }

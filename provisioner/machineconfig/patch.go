@@ -65,6 +65,7 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 			return nil, err
 		}
 		p.relative = s.fromInventory(r, l)
+		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
 		loaded, err := configpatcher.LoadPatch(p.data)
 		if err != nil {
 			if c := p.invisible(); c != nil {
@@ -72,9 +73,8 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 				return nil, o.problem(n, c.Hint, "%s%s", o.where(), c.Message)
 			}
 			o, hint := p.unreadable(err)
-			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err)))
+			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err, p)))
 		}
-		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
 		next, err := used.steps(n, p, loaded)
 		if err != nil {
 			return nil, err
@@ -144,7 +144,7 @@ func (p patch) refuse(n inventory.Node, err error) error {
 		}
 		return o.problem(n, p.deletionHint(o), "%s deletes %s, which the machine config of %s does not have", p.name(), m[1], n.ID())
 	}
-	return refuseUnfilled(n, p.part, p.subjectOf(err.Error()).problem(n, patchHint(err), "%s cannot be applied to the machine config: %w", p.name(), redacted(err)))
+	return refuseUnfilled(n, p.part, p.subjectOf(err.Error()).problem(n, patchHint(err), "%s cannot be applied to the machine config: %w", p.name(), redacted(err, p.part)))
 }
 
 func join(documents []document) []byte {
@@ -165,11 +165,11 @@ func patchHint(err error) string {
 }
 
 // redacted removes the values from an error of the library. It contains an unknown key with
-// everything below it.
-func redacted(err error) error {
+// everything below it. about are the files from which the library may have it.
+func redacted(err error, about ...part) error {
 	message := err.Error()
 	if _, listing, unknown := strings.Cut(message, unknownKeys); unknown {
-		return fmt.Errorf("unknown keys: %s", strings.Join(keyPaths(listing), ", "))
+		return fmt.Errorf("unknown keys: %s", strings.Join(keyPaths(listing, about...), ", "))
 	}
 	if m := wrongType.FindStringSubmatch(message); m != nil {
 		return fmt.Errorf("the value in line %s has the wrong type", m[1])
@@ -181,8 +181,8 @@ const unknownKeys = "unknown keys found during decoding:\n"
 
 var wrongType = regexp.MustCompile(`line (\d+): cannot (?:unmarshal|construct)`)
 
-// keyPaths returns the dotted paths of the keys in a YAML text, without values.
-func keyPaths(listing string) []string {
+// keyPaths returns the dotted paths of the keys in a YAML text, without values, and without the keys that one of the files hides.
+func keyPaths(listing string, about ...part) []string {
 	var root yaml.Node
 	if err := yaml.Unmarshal([]byte(listing), &root); err != nil || len(root.Content) == 0 {
 		return []string{"…"}
@@ -193,7 +193,11 @@ func keyPaths(listing string) []string {
 		switch {
 		case node.Kind == yaml.MappingNode && len(node.Content) > 0:
 			for i := 0; i+1 < len(node.Content); i += 2 {
-				walk(node.Content[i+1], strings.TrimPrefix(path+"."+node.Content[i].Value, "."))
+				key := node.Content[i].Value
+				if slices.ContainsFunc(about, func(p part) bool { return p.hidesKey(key) }) {
+					key = hiddenName
+				}
+				walk(node.Content[i+1], strings.TrimPrefix(path+"."+key, "."))
 			}
 		case node.Kind == yaml.SequenceNode && len(node.Content) > 0:
 			for _, item := range node.Content {

@@ -1,6 +1,8 @@
 package machineconfig
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -9,6 +11,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/secret"
 )
 
 // Label describes the config for logs and events, without any content.
@@ -45,6 +49,20 @@ var quoted = regexp.MustCompile("(?s)\"[^\"]*\"|`[^`]*`|'[^']*'|\"[^\"]*$|`[^`]*
 func withoutValues(message string) string {
 	first, _, _ := strings.Cut(message, "\n")
 	return quoted.ReplaceAllString(first, "…")
+}
+
+// hidesKey reports whether a key may be a secret of the file. A missing quote or space turns a value into a key, as in
+// {password:abc,def}. The words of Talos are no secret, and neither is a key that sops has left readable.
+func (p part) hidesKey(key string) bool {
+	if !p.protected || !bytes.Contains(p.data, []byte(key)) {
+		return false
+	}
+	o, _ := p.first(func(e entry) bool { return e.isKey && e.node.Value == key }) // a JSON patch has it in a path
+	if isField(place{cmp.Or(o.kind, mainKind), []string{key}}) {
+		return false
+	}
+	stored, _ := readFile(p.file) // a command has no file
+	return !secret.Encrypted(stored) || !bytes.Contains(stored, []byte(key))
 }
 
 // values are the values of a config. Each of them may be secret.

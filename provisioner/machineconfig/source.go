@@ -28,6 +28,7 @@ type Source struct {
 	base     Config    // set while the patches for this config are read
 	fence    *fence    // set for an untrusted commit
 	data     *nodeData // set while the files of a node are read
+	filled   *[]part   // the templates among those files
 }
 
 // Render returns the config of a node, ready to be sent. It is the config from Read with the inventory's version of
@@ -82,6 +83,8 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	if !n.GeneratesConfig() && n.MachineConfig == "" {
 		return Config{}, nil, nil
 	}
+	s.filled = new([]part)
+	defer func() { err = s.withoutSecretData(err) }()
 	data, err := s.readData(n)
 	switch s.data = &data; {
 	case err != nil:
@@ -177,6 +180,8 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
 	case err != nil:
 		return p, p.syntaxProblem(n, inventory.RuleConfigTemplate, err)
+	case s.filled != nil:
+		*s.filled = append(*s.filled, p)
 	}
 	return p, encryptedFile(n, field, p.file, p.data)
 }

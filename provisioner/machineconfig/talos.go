@@ -42,7 +42,8 @@ type part struct {
 
 // verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes
 // alone, because Talos' words about its text would lead elsewhere.
-func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings) inventory.Findings {
+func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings) (findings inventory.Findings) {
+	defer func() { findings = c.of().recipe.hideSecretData(findings...) }()
 	unfilled := c.unfilled(n, parts)
 	if unfilled.HasErrors() {
 		return unfilled
@@ -88,7 +89,7 @@ func (c Config) askTalos(n inventory.Node) (provider config.Provider, errs []err
 	}
 	provider, err := configloader.NewFromBytes(data)
 	if err != nil {
-		return nil, []error{redacted(err)}, nil
+		return nil, []error{redacted(err, cmp.Or(c.of().recipe, &recipe{}).parts...)}, nil
 	}
 	warnings, err = provider.ValidateAsClient(metal{installs: installable(n)})
 	return provider, eachOf(err), warnings

@@ -2,23 +2,28 @@ package machineconfig
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/talos-provision/provision/inventory"
 )
 
 // dataFiles is the field of the ingredients that hold secret data.
 const dataFiles = "dataFiles"
 
 // withoutSecretData hides the secret data, and what templates have made of it, in a message about the config (I9).
-func (c Config) withoutSecretData(message string) string {
-	if r := c.of().recipe; r == nil || !slices.ContainsFunc(r.data, func(source dataSource) bool { return source.file != "" }) {
+// r may be nil.
+func (r *recipe) withoutSecretData(message string) string {
+	if r == nil || !slices.ContainsFunc(r.data, func(source dataSource) bool { return source.file != "" }) {
 		return message
 	}
 	var texts []string
-	for _, in := range c.ingredients() {
+	for _, in := range r.ingredients() {
 		if in.field == dataFiles {
-			texts = slices.AppendSeq(texts, maps.Keys(in.index().texts))
+			texts = append(slices.AppendSeq(texts, maps.Keys(in.index().texts)), in.index().madeKeys...)
 		}
 	}
 	slices.SortFunc(texts, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
@@ -26,6 +31,30 @@ func (c Config) withoutSecretData(message string) string {
 		message = strings.ReplaceAll(message, text, hiddenName)
 	}
 	return message
+}
+
+// hideSecretData is withoutSecretData for findings.
+func (r *recipe) hideSecretData(findings ...inventory.Finding) inventory.Findings {
+	for i, f := range findings {
+		findings[i].Message, findings[i].Hint = r.withoutSecretData(f.Message), r.withoutSecretData(f.Hint)
+	}
+	return findings
+}
+
+// withoutSecretData is for an error that has ended the reading of a config, so that only some templates were filled in.
+func (s Source) withoutSecretData(err error) error {
+	p, isProblem := errors.AsType[*Problem](err)
+	if !isProblem || len(*s.filled) == 0 {
+		return err
+	}
+	r := &recipe{folder: s.Inventory, parts: *s.filled, data: *s.data}
+	r.ingredients = sync.OnceValue(r.rate)
+	hidden := *p // nodes may share the error
+	if hidden.Finding = r.hideSecretData(p.Finding)[0]; hidden.Finding == p.Finding {
+		return err
+	}
+	hidden.cause = errors.New(hidden.Finding.Message)
+	return &hidden
 }
 
 // rateData returns the secret files of a node's data as ingredients, and which of its sources they are.
@@ -57,8 +86,13 @@ func (in ingredient) divide(d nodeData, isSecret []bool) (known, rest ingredient
 	}
 	var texts []string
 	for key := range whole.keys {
-		if !plain.keys[key] {
-			secret.keys[key], texts = true, append(texts, splitPlace(key).last())
+		if plain.keys[key] {
+			continue
+		}
+		p := splitPlace(key)
+		secret.keys[key], texts = true, append(texts, p.last())
+		if len(p.last()) >= shortestText && !isField(p) {
+			secret.madeKeys = append(secret.madeKeys, p.last())
 		}
 	}
 	for l := range whole.leaves {

@@ -25,6 +25,8 @@ type index struct {
 	texts map[string]bool
 	// phrases are its values of one line that are long enough to be recognized inside of others.
 	phrases []string
+	// madeKeys are the keys that a template has made of secret data.
+	madeKeys []string
 	// partial means that it could not be read to its end.
 	partial bool
 	steps   int
