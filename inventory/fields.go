@@ -138,7 +138,9 @@ var fields = []field{
 		doc: "Timeout for each boot stage of this machine, including POST. Overrides budgets.bootTimeout in provision.yaml.",
 	}, {
 		path: bootstrapPath, kind: steps, example: "[{name: cni, manifests: cni.yaml}]", set: func(n *Node, v value) { n.Bootstrap = v.steps },
-		doc: "Steps that run once in a new cluster. Set them in its _defaults.yaml. Each has a name, manifests (with an optional namespace) or program, and an optional timeout.",
+		doc: "Steps that run once in a new cluster. Set them in its _defaults.yaml. Each has a name, which identifies it in the state, either manifests or a program, " +
+			"and a timeout (default 10m). With manifests, namespace is for objects without one, and is created if it is missing (default: the --namespace of helm template). " +
+			"fieldManager names the tool that takes them over (default: helm for helm template, otherwise kubectl-provision-NAME).",
 	},
 
 	{

@@ -140,6 +140,8 @@ type Plan struct {
 	Etcd *PlanEtcd `json:"etcd,omitempty"`
 	// Bootstrap are the cluster's bootstrap steps. It is empty if none is due and the state knows nothing about them.
 	Bootstrap []PlanStep `json:"bootstrap,omitempty"`
+	// BootstrapConflicts are only searched for a request for bootstrap steps.
+	BootstrapConflicts []StepConflict `json:"bootstrapConflicts,omitempty"`
 
 	cluster record.Cluster
 	steps   plannedSteps
@@ -250,6 +252,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := c.judgeSteps(ctx, &plan); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
+	c.judgeConflicts(ctx, &plan, c.observer(known))
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

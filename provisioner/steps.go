@@ -166,6 +166,8 @@ func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, tar
 	var untold error
 	failure := s.Run(ctx, target, func(obstacle string) {
 		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
+	}, func(warning string) {
+		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+": warning: "+warning))
 	})
 	if failure != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -173,7 +175,7 @@ func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, tar
 	_, err := c.opts.Store.UpdateCluster(target.ID, func(c *record.Cluster) {
 		steps := map[string]record.StepResult{}
 		maps.Copy(steps, c.Bootstrap.Steps)
-		steps[s.Name] = record.StepResult{Run: r.ID, Time: time.Now().UTC(), Done: failure == nil}
+		steps[s.Name] = record.StepResult{Run: r.ID, Time: time.Now().UTC(), Done: failure == nil, Digest: s.Digest}
 		c.Bootstrap.Steps = steps
 		c.Bootstrap.Open = c.Bootstrap.Open && !bootstrap.Record(c.Bootstrap).Finished(r.steps.all)
 	})

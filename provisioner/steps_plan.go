@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
 // StepAction is what a run would do with a bootstrap step.
@@ -27,6 +31,14 @@ type PlanStep struct {
 	Action StepAction `json:"action"`
 	Does   string     `json:"does"`
 	Reason string     `json:"reason"`
+}
+
+// StepConflict is a set of fields that another field manager owns, and that a bootstrap step would change or remove.
+type StepConflict struct {
+	Step    string   `json:"step"`
+	Object  string   `json:"object"`
+	Manager string   `json:"manager"`
+	Fields  []string `json:"fields"`
 }
 
 // CheckBootstrap returns what is wrong with the bootstrap steps of an inventory in a folder, as far as that needs no cluster.
@@ -83,6 +95,9 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 			entry = p.add(ctx, s, entry, plan.request)
 		case record.Steps[s.Name].Done:
 			entry.Action = StepDone
+			if ran := record.Steps[s.Name].Digest; plan.request.Bootstrap && ran != "" && s.DiffersFrom(ctx, ran) {
+				entry.Reason += "; the step or its files differ from what was applied: rerun it with --step " + s.Name
+			}
 		}
 		p.mayBringCNI = p.mayBringCNI || entry.Action != StepSkip || !record.Known()
 		listed = append(listed, entry)
@@ -92,6 +107,35 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 	}
 	plan.refuseForSteps()
 	return ctx.Err()
+}
+
+// conflictsTimeout limits the search for conflicts, which takes two requests for each object.
+const conflictsTimeout = time.Minute
+
+// judgeConflicts adds the fields that requested steps would take from other field managers (I16). A cluster that does not
+// answer is left to the run, which waits for it.
+func (c *Controller) judgeConflicts(ctx context.Context, plan *Plan, observer *observation.Observer) {
+	ctx, cancel := context.WithTimeout(ctx, conflictsTimeout)
+	defer cancel()
+	target := bootstrap.Target{Name: plan.Cluster}
+	reach := sync.OnceValue(func() error { return c.reachAPI(ctx, observer, &target) })
+	for i, entry := range plan.Bootstrap {
+		s := plan.steps.all[i]
+		if !plan.request.Bootstrap || entry.Action != StepRun || s.Manifests == "" {
+			continue
+		}
+		var conflicts []kube.Conflict
+		err := reach()
+		if err == nil {
+			conflicts, err = s.Conflicts(ctx, target.API)
+		}
+		if err != nil { // I14
+			plan.Bootstrap[i].Reason += "; it may overwrite fields of other managers, which could not be checked: " + err.Error()
+		}
+		for _, conflict := range conflicts {
+			plan.BootstrapConflicts = append(plan.BootstrapConflicts, StepConflict{Step: s.Name, Object: conflict.Object, Manager: conflict.Manager, Fields: conflict.Fields})
+		}
+	}
 }
 
 // add makes a step a part of the run.

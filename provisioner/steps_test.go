@@ -32,6 +32,7 @@ type stepsSim struct {
 	apiDelay time.Duration
 	// installing is called for each object before it is applied. It may be nil.
 	installing func(ctx context.Context, name string) error
+	conflicts  []kube.Conflict
 
 	objects sync.Mutex
 	applied []string
@@ -100,7 +101,11 @@ func (s *stepsSim) Ready(context.Context) error {
 	return nil
 }
 
-func (s *stepsSim) Install(ctx context.Context, manifests []kube.Manifest, _ kube.InstallOptions, _ func(string)) error {
+func (s *stepsSim) Conflicts(context.Context, []kube.Manifest, kube.InstallOptions) ([]kube.Conflict, error) {
+	return s.conflicts, nil
+}
+
+func (s *stepsSim) InstallWithWarnings(ctx context.Context, manifests []kube.Manifest, _ kube.InstallOptions, _, _ func(string)) error {
 	name := manifests[0].Object.GetName()
 	if err := s.Ready(ctx); err != nil {
 		return err
@@ -325,4 +330,43 @@ func TestAClusterThatIsBootstrappedAnewGetsItsStepsAgain(t *testing.T) {
 		s.bootstrapped, s.applied = time.Time{}, nil // as after `talosctl reset` of EPHEMERAL
 		s.expect(Request{AcceptDataLoss: true}, "run", false, "cni")
 	}, "cni")
+}
+
+func TestAPlanSaysThatAFinishedStepDiffersFromWhatWasApplied(t *testing.T) {
+	withSteps(t, func(t *testing.T, s *stepsSim) {
+		s.expect(Request{}, "run run", false, "cni", "flux")
+		s.write("flux", "{apiVersion: v1, kind: ConfigMap, metadata: {name: flux}, data: {a: b}}")
+		differing := func(r Request) (names []string) {
+			plan, _, _ := s.command(t.Context(), r)
+			for _, step := range plan.Bootstrap {
+				if strings.Contains(step.Reason, "--step "+step.Name) {
+					names = append(names, step.Name)
+				}
+			}
+			return names
+		}
+		if diff := cmp.Diff([]string{"flux"}, differing(Request{Bootstrap: true})); diff != "" {
+			t.Errorf("steps that differ (-want +got):\n%s", diff)
+		}
+		s.expect(Request{Bootstrap: true, Steps: []string{"flux"}}, "done run", false, "cni", "flux", "flux")
+		if names := differing(Request{Bootstrap: true}); names != nil {
+			t.Errorf("after the rerun, %v differ", names)
+		}
+	}, "cni", "flux")
+}
+
+func TestI16APlanNamesTheFieldsThatARerunTakesFromOtherManagers(t *testing.T) {
+	withSteps(t, func(t *testing.T, s *stepsSim) {
+		s.expect(Request{}, "run run", false, "cni", "flux")
+		s.conflicts = []kube.Conflict{{Object: "ConfigMap cni", Manager: "helm", Fields: []string{".data.mode"}}}
+		plan, _, _ := s.command(t.Context(), Request{Bootstrap: true, Steps: []string{"cni"}})
+		want := []StepConflict{{Step: "cni", Object: "ConfigMap cni", Manager: "helm", Fields: []string{".data.mode"}}}
+		if diff := cmp.Diff(want, plan.BootstrapConflicts); diff != "" {
+			t.Errorf("conflicts (-want +got):\n%s", diff)
+		}
+		s.apiDelay = time.Since(s.bootstrapped) + time.Minute
+		if plan, _, _ = s.command(t.Context(), Request{Bootstrap: true, Steps: []string{"cni"}}); !strings.Contains(plan.Bootstrap[0].Reason, errSilent.Error()) {
+			t.Errorf("I14: without an answer of the API, the plan says %q", plan.Bootstrap[0].Reason)
+		}
+	}, "cni", "flux")
 }

@@ -221,7 +221,11 @@ func (a stepsAPI) Ready(context.Context) error {
 	return nil
 }
 
-func (a stepsAPI) Install(ctx context.Context, _ []kube.Manifest, _ kube.InstallOptions, _ func(string)) error {
+func (stepsAPI) Conflicts(context.Context, []kube.Manifest, kube.InstallOptions) ([]kube.Conflict, error) {
+	return nil, nil
+}
+
+func (a stepsAPI) InstallWithWarnings(ctx context.Context, _ []kube.Manifest, _ kube.InstallOptions, _, _ func(string)) error {
 	if err := a.Ready(ctx); err != nil {
 		return err
 	}

@@ -24,6 +24,10 @@ func clusterBootstrapCommand(a *app) *cobra.Command {
 		Long: `bootstrap shows the status of the steps in the cluster's _defaults.yaml and, after
 confirmation, runs those that are not done. It touches neither machines nor etcd. A new
 cluster does not need it, because install runs the steps.
+
+It first names the fields that a step would take from other field managers, such as Helm
+or Flux. It also says if a finished step or its files have changed since it ran. The output
+of an exec: command is not compared.
 See ` + wording.ManualURL("bootstrap.md") + `
 
 Exit status: 0 done; 1 a step failed, or cannot run; 2 usage, configuration or inventory
@@ -49,6 +53,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	read := func() error { return s.readNodes("") }
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
 		s.tellInventory(ctx, d, false)
+		s.tellLooking(d, "the bootstrap steps of "+request.Cluster)
 		answer, err := d.Plan(ctx, request)
 		if err != nil {
 			return err
@@ -80,7 +85,17 @@ func (s *session) stepsTable(plan provisioner.Plan) error {
 	for _, step := range plan.Bootstrap {
 		rows = append(rows, []string{step.Name, string(step.Action), step.Does, step.Reason})
 	}
-	return table(s.out, []string{"STEP", "ACTION", "WHAT", "STATUS"}, rows)
+	if err := table(s.out, []string{"STEP", "ACTION", "WHAT", "STATUS"}, rows); err != nil || len(plan.BootstrapConflicts) == 0 {
+		return err
+	}
+	say(s.out, "\nThese fields belong to other field managers, and WILL BE OVERWRITTEN or removed:\n")
+	rows = nil
+	for _, c := range plan.BootstrapConflicts {
+		for _, field := range c.Fields {
+			rows = append(rows, []string{c.Step, c.Object, c.Manager, field})
+		}
+	}
+	return table(s.out, []string{"STEP", "OBJECT", "MANAGER", "FIELD"}, rows)
 }
 
 // runSteps starts a confirmed run without nodes, and prints its events.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
@@ -98,6 +99,7 @@ func TestBootstrapStepsTakeAClusterWithoutACNIToReady(t *testing.T) {
 	s.wantRuns(2)
 	s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "flux", "--yes")
 	s.wantRuns(3)
+	s.takeFieldBack()
 	if diff := cmp.Diff([]int{1, 1}, powerOns(s.Fleet)); diff != "" {
 		t.Errorf("power-ons (-want +got):\n%s", diff)
 	}
@@ -108,6 +110,20 @@ func TestBootstrapStepsTakeAClusterWithoutACNIToReady(t *testing.T) {
 	s.command(exitDone, "events", "prod", "-o", "json")
 	if text := s.printed.String(); strings.Contains(text, "hunter2") || strings.Contains(text, "client-key-data") {
 		t.Errorf("I9: a secret was printed:\n%s", text)
+	}
+}
+
+// takeFieldBack reruns a step after somebody has edited one of its objects.
+func (s *stepsSite) takeFieldBack() {
+	err := s.Kubernetes("prod").Client.AppsV1().RESTClient().Patch(types.MergePatchType).Namespace("kube-system").Resource("daemonsets").Name("cni").
+		Param("fieldManager", "kubectl-edit").Body([]byte(`{"spec": {"template": {"spec": {"volumes": [{"name": "config", "hostPath": {"path": "/etc/cni/net.d/"}}]}}}}`)).Do(s.t.Context()).Error()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for i, flag := range []string{"--dry-run", "--yes"} { // a run names it in its plan, and in an event
+		if r := s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "cni", flag); strings.Count(r.out+r.err, ".hostPath.path") != i+1 {
+			s.t.Errorf("%s does not name the field:\n%s%s", flag, r.out, r.err)
+		}
 	}
 }
 

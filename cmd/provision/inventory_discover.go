@@ -47,8 +47,16 @@ With --complete, a new node also gets a role, the next free address of the clust
 range, and the network, NIC and install disk that its siblings have. It needs no state.
 A node whose disk cannot be determined stops in maintenance mode, and discover reports it.
 
-Credentials come from the flags. Without them, they come from the node with that
-bmc.address, or from _defaults.yaml.
+Credentials and TLS settings come from the flags. Without them, they come from the node
+with that bmc.address, or from _defaults.yaml. Settings that the defaults lack are saved
+in the new files, except passwords.
+
+Writes are atomic per file, and never overwrite concurrent edits. Nothing is written if
+the resulting inventory would be invalid.
+
+-o json prints one document: bmcs (address, system, status, facts, node, file, action,
+reason), chassis (serials, nodes, toldApartBy, values), files (file, new, diff), written
+and stopped.
 
 Exit status: 0 done; 1 no BMC responded, one rejected the credentials, or the scan was
 stopped; 2 usage, configuration or inventory error; 3 some machines are in conflict

@@ -21,15 +21,22 @@ type BootstrapStep struct {
 	Name string `yaml:"name" json:"name"`
 	// Manifests is a file, a folder, or `exec:` and a command that prints them.
 	Manifests string `yaml:"manifests" json:"manifests,omitempty"`
-	// Namespace is for manifests without one. It is created if it is missing.
+	// Namespace is for manifests without one. It is created if it is missing. The default is the `--namespace` of `helm template`.
 	Namespace string `yaml:"namespace" json:"namespace,omitempty"`
+	// FieldManager is the field manager of the tool that takes the manifests over, such as `helm-controller` for a HelmRelease
+	// of Flux. The default is `helm` for `helm template`, and otherwise `kubectl-provision-NAME`, which a Kustomization of
+	// Flux takes over.
+	FieldManager string `yaml:"fieldManager" json:"fieldManager,omitempty"`
 	// Program is a list of a program on this host and its arguments, instead of `manifests`.
 	Program Program `yaml:"program" json:"program,omitempty"`
 	// Timeout is how long the step may take. The default is 10 minutes.
 	Timeout Timeout `yaml:"timeout" json:"timeout,omitzero"`
 }
 
-var dnsLabel = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+var (
+	dnsLabel    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	managerName = regexp.MustCompile(`^[[:graph:]]{1,128}$`)
+)
 
 // Consistent says what is wrong with the values of a step together.
 func (s BootstrapStep) Consistent() error {
@@ -45,6 +52,10 @@ func (s BootstrapStep) Consistent() error {
 		return errors.New("has a namespace, which is only for manifests: write it into the arguments of the program")
 	case s.Namespace != "" && !dnsLabel.MatchString(s.Namespace):
 		return fmt.Errorf("has the invalid namespace %q: %s", Shortened(s.Namespace), label)
+	case s.FieldManager != "" && s.Manifests == "":
+		return errors.New("has a fieldManager, which is only for manifests: remove it")
+	case s.FieldManager != "" && !managerName.MatchString(s.FieldManager):
+		return fmt.Errorf("has the invalid fieldManager %q: write at most 128 characters without spaces, such as helm-controller", Shortened(s.FieldManager))
 	}
 	return nil
 }

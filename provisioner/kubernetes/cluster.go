@@ -42,8 +42,7 @@ func connect(kubeconfig []byte, timeout time.Duration, adjust func(*rest.Config)
 	config.UserAgent = manager
 	// A drain waits for all pods of a node at the same time. There may be 110.
 	config.QPS, config.Burst = 50, 200
-	// Otherwise warnings go to standard error, and disturb the board of the command.
-	config.WarningHandler = rest.NoWarnings{}
+	config.WarningHandlerWithContext = warningCollector{}
 	requests, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", ErrKubeconfig)

@@ -35,6 +35,9 @@ func (m Manifest) quotable() bool {
 type InstallOptions struct {
 	// Manager is the field manager.
 	Manager string
+	// Step names the bootstrap step in an annotation of each object. With it, a rerun tells the step's fields from those of
+	// a successor that has the same Manager, and moves them if Manager has changed. It may be empty.
+	Step string
 	// Namespace is for objects that need one and have none. It is created if it is missing.
 	Namespace string
 	// Retry is the pause between two attempts.
@@ -56,12 +59,17 @@ func (c *Cluster) Ready(ctx context.Context) error {
 // established. It retries what may succeed later, such as an object whose CRD or webhook an operator has yet to start, until
 // ctx ends. tell gets each new reason to wait.
 func (c *Cluster) Install(ctx context.Context, manifests []Manifest, o InstallOptions, tell func(string)) error {
+	return c.InstallWithWarnings(ctx, manifests, o, tell, func(string) {})
+}
+
+// InstallWithWarnings is Install. warn gets the API's warnings, and the fields of other managers that were overwritten.
+func (c *Cluster) InstallWithWarnings(ctx context.Context, manifests []Manifest, o InstallOptions, tell, warn func(string)) error {
 	left := slices.SortedStableFunc(slices.Values(manifests), func(a, b Manifest) int {
 		return cmp.Compare(stageOf(a.Object.GetKind()), stageOf(b.Object.GetKind()))
 	})
 	var reason error
 	for {
-		next, obstacle := c.installOnce(ctx, left, o)
+		next, obstacle := c.installOnce(ctx, left, o, warn)
 		switch _, final := errors.AsType[rejection](obstacle); {
 		case obstacle == nil, final:
 			return obstacle
@@ -78,7 +86,7 @@ func (c *Cluster) Install(ctx context.Context, manifests []Manifest, o InstallOp
 
 // installOnce returns what is left to apply, and the first reason. It goes on after an object that has to wait, because
 // a later one may be what it waits for.
-func (c *Cluster) installOnce(ctx context.Context, manifests []Manifest, o InstallOptions) (left []Manifest, first error) {
+func (c *Cluster) installOnce(ctx context.Context, manifests []Manifest, o InstallOptions, warn func(string)) (left []Manifest, first error) {
 	if err := c.createNamespace(ctx, o); err != nil {
 		return manifests, err
 	}
@@ -87,7 +95,7 @@ func (c *Cluster) installOnce(ctx context.Context, manifests []Manifest, o Insta
 		if len(left) > 0 && isDefinition(left[0]) && !isDefinition(m) {
 			return append(left, manifests[i:]...), first
 		}
-		err := c.installOne(ctx, known, m, o)
+		err := c.installOne(ctx, known, m, o, warn)
 		if _, final := errors.AsType[rejection](err); final || errors.Is(err, ErrUnreachable) || err != nil && ctx.Err() != nil {
 			return append(left, manifests[i:]...), err
 		}
@@ -117,21 +125,33 @@ func (c *Cluster) createNamespace(ctx context.Context, o InstallOptions) error {
 	return nil
 }
 
-func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o InstallOptions) error {
-	object := m.Object.DeepCopy()
-	name := object.GetKind() + " " + object.GetName()
-	resource, err := known.place(ctx, object, o.Namespace)
+func (c *Cluster) installOne(ctx context.Context, known resources, m Manifest, o InstallOptions, warn func(string)) error {
+	p, err := c.prepare(ctx, known, m, o)
 	if apierrors.IsNotFound(err) {
-		return fmt.Errorf("%s needs a CRD for %s that the cluster does not have", name, object.GetAPIVersion())
+		return fmt.Errorf("%s needs a CRD for %s that the cluster does not have", p.name, m.Object.GetAPIVersion())
 	} else if err != nil {
-		return fmt.Errorf("apply %s: %w", name, err)
+		return err
 	}
-	applied, err := c.objects.Resource(resource).Namespace(object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: o.Manager, Force: true})
+	conflicts, unchecked := c.conflictsOf(ctx, p)
+	if err := c.migrateManager(ctx, p); err != nil {
+		return err
+	}
+	var warnings []string
+	applied, err := p.client.Apply(context.WithValue(ctx, warningsKey{}, &warnings), p.object.GetName(), p.object, metav1.ApplyOptions{FieldManager: o.Manager, Force: true})
 	if err != nil {
-		return c.applyFailure(ctx, name, m.quotable(), err)
+		return c.applyFailure(ctx, p.name, p.quotable, err)
 	}
-	if object.GetKind() == kindCRD && !established(applied) {
-		return errors.New(name + " is not established")
+	if unchecked != nil {
+		warn("fields of other managers may have been overwritten: " + unchecked.Error())
+	}
+	for _, conflict := range conflicts {
+		warn(conflict.String())
+	}
+	for _, text := range warnings {
+		warn(describeWarning(p.name, text, p.quotable))
+	}
+	if p.object.GetKind() == kindCRD && !established(applied) {
+		return errors.New(p.name + " is not established")
 	}
 	return nil
 }

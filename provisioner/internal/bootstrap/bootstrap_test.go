@@ -65,6 +65,7 @@ func TestI12AMistakeInAStepIsFoundAtItsLineWithoutACluster(t *testing.T) {
 		"nothing":           {"", "", "valid step"},
 		"both":              {"{name: a, program: [sh], manifests: a}", "", "either"},
 		"a bad namespace":   {"{name: a, manifests: a, namespace: A}", "", "invalid namespace"},
+		"a bad manager":     {"{name: a, manifests: a, fieldManager: a b}", "", "invalid fieldManager"},
 		"a bad timeout":     {"{name: a, program: [sh], timeout: 5}", "", "duration"},
 		"no file":           {"{name: a, manifests: b.yaml}", "", "b.yaml"},
 		"no folder":         {"{name: a, manifests: b/}", "", "prod/b"},
@@ -167,7 +168,7 @@ func TestI9AProgramHasItsKubeconfigOnlyWhileItRuns(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(temporary, "provision-kubeconfig-prod-1-killed"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	err := s.Run(t.Context(), Target{Name: "prod", ID: "1", Kubeconfig: []byte("hunter2")}, nil)
+	err := s.Run(t.Context(), Target{Name: "prod", ID: "1", Kubeconfig: []byte("hunter2")}, nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "status 4") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("the step ends with %v", err)
 	}
@@ -182,7 +183,7 @@ func TestI9AProgramHasItsKubeconfigOnlyWhileItRuns(t *testing.T) {
 func TestAProgramEndsAtItsTimeout(t *testing.T) {
 	t.Parallel()
 	s := loaded(t, "{name: a, program: [sleep, '3600'], timeout: 10ms}", nil)
-	if err := s.Run(t.Context(), Target{Name: "prod", ID: "timeout"}, nil); err == nil || !strings.Contains(err.Error(), "10ms") {
+	if err := s.Run(t.Context(), Target{Name: "prod", ID: "timeout"}, nil, nil); err == nil || !strings.Contains(err.Error(), "10ms") {
 		t.Errorf("the step ends with %v", err)
 	}
 }

@@ -16,7 +16,8 @@ import (
 // API is the Kubernetes API of a cluster. kubernetes.Cluster implements it.
 type API interface {
 	Ready(context.Context) error
-	Install(ctx context.Context, manifests []kubernetes.Manifest, o kubernetes.InstallOptions, tell func(string)) error
+	InstallWithWarnings(ctx context.Context, manifests []kubernetes.Manifest, o kubernetes.InstallOptions, tell, warn func(string)) error
+	Conflicts(ctx context.Context, manifests []kubernetes.Manifest, o kubernetes.InstallOptions) ([]kubernetes.Conflict, error)
 }
 
 // requestTimeout is that of the API server itself, within which its webhooks must answer.
@@ -40,16 +41,24 @@ type Target struct {
 	Retry time.Duration
 }
 
-// Run carries out a step that was loaded. tell gets each new reason to wait.
-func (s *Step) Run(ctx context.Context, t Target, tell func(string)) (err error) {
+// Conflicts returns the fields of other managers that a run of a loaded step would overwrite.
+func (s *Step) Conflicts(ctx context.Context, api API) ([]kubernetes.Conflict, error) {
+	manifests, options := s.handover()
+	return api.Conflicts(ctx, manifests, options)
+}
+
+// Run carries out a step that was loaded. tell gets each new reason to wait. warn gets the API's warnings, and the fields
+// of other managers that were overwritten.
+func (s *Step) Run(ctx context.Context, t Target, tell, warn func(string)) (err error) {
 	limit := s.Timeout.Or(defaultTimeout)
 	timed, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if len(s.Program) > 0 {
 		err = s.runProgram(timed, t)
 	} else {
-		// With one manager for all steps, a step would remove what an earlier one has set in the same object.
-		err = t.API.Install(timed, s.manifests, kubernetes.InstallOptions{Manager: "provision-bootstrap-" + s.Name, Namespace: s.Namespace, Retry: t.Retry}, tell)
+		manifests, options := s.handover()
+		options.Retry = t.Retry
+		err = t.API.InstallWithWarnings(timed, manifests, options, tell, warn)
 	}
 	if err != nil && timed.Err() != nil {
 		return fmt.Errorf("timed out after %s: %w", limit, err)

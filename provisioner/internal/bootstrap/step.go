@@ -82,9 +82,19 @@ var errNotRun = errors.New("needs a program, and programs are not run here")
 // Load checks everything that needs no cluster (I12), and keeps the manifests in memory.
 func (s *Step) Load(ctx context.Context) error { return s.load(ctx, false) }
 
+// DiffersFrom reports whether the step or its files have changed since they had a digest. It runs no program.
+func (s *Step) DiffersFrom(ctx context.Context, digest string) bool {
+	current := *s
+	_ = current.load(ctx, true) // a file that cannot be read differs
+	return current.Digest != digest
+}
+
 func (s *Step) load(ctx context.Context, noExec bool) (err error) {
 	sum := sha256.New()
 	_, _ = fmt.Fprintf(sum, "%q %q %q\n", s.Manifests, s.Namespace, s.Program)
+	if s.FieldManager != "" { // stored approvals have the digests of steps without it
+		_, _ = fmt.Fprintf(sum, "fieldManager %q\n", s.FieldManager)
+	}
 	defer func() { s.Digest = hex.EncodeToString(sum.Sum(nil)[:16]) }()
 	if len(s.Program) > 0 {
 		return s.findProgram(noExec)

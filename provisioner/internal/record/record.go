@@ -134,6 +134,8 @@ type StepResult struct {
 	Run  string    `json:"run"`
 	Time time.Time `json:"time"`
 	Done bool      `json:"done"`
+	// Digest is that of the step and its files. Earlier builds stored none.
+	Digest string `json:"digest,omitempty"`
 }
 
 // Restore is an unfinished etcd restore. It is stored before each step that it describes (I8).

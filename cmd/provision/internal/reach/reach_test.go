@@ -30,7 +30,7 @@ var harmless = strings.Fields(`
 	schematic.customization.meta.key schematic.customization.meta.value
 	schematic.customization.secureboot.enrollKeys schematic.customization.secureboot.includeWellKnownCertificates
 	schematic.customization.systemExtensions.officialExtensions
-	bootstrap.name bootstrap.namespace bootstrap.timeout
+	bootstrap.name bootstrap.namespace bootstrap.fieldManager bootstrap.timeout
 	upgrade.windows.cron upgrade.windows.duration upgrade.windows.timeZone
 	upgrade.bmcRescue upgrade.canary upgrade.evictBarePods upgrade.exclude upgrade.manifests upgrade.maxUnavailable
 	upgrade.powercycle upgrade.singleNode

@@ -1,0 +1,1 @@
+config: {mode: vxlan, debug: "true"}
