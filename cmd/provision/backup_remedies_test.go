@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/doctor"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -49,6 +50,33 @@ func TestARolloutIsRefusedWithoutBackupStorageAndItsPrintedCommandGoesOn(t *test
 	boots["node-04"]++
 	if diff := cmp.Diff(boots, s.boots()); diff != "" {
 		t.Errorf("boots (-want +got):\n%s", diff)
+	}
+}
+
+func TestARolloutNeedsRoomForTodaysDatabaseAndDisplacesNoScheduledSnapshot(t *testing.T) {
+	t.Parallel()
+	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+	edit(t, s.Fleet, "provision.yaml", "interval: 0s", "interval: 0s, keep: 1")
+	reboot := []string{"reboot", "--cluster", "prod", "--node", "node-03", "--no-drain", "--yes"}
+	s.SetEtcdSize("prod", 1<<60, 1<<20)
+	s.provision(reboot...).says(t, exitRefused, "snapshot-failed", "1.0 EiB needed")
+	s.SetEtcdSize("prod", 1<<20, 1<<20)
+	s.provision(append(reboot, "--no-health")...).says(t, exitDone)
+	if all := s.files("prod/etcd-*"); len(all) != 2 {
+		t.Errorf("the snapshots are %q, want the scheduled one and that of the rollout", all)
+	}
+	s.provision("cluster", "backup", "list", "prod").says(t, exitDone, "-rollout")
+}
+
+func TestDoctorChecksTheFolderOfPlainSnapshots(t *testing.T) {
+	t.Parallel()
+	var c settings.File
+	c.Upgrade.Snapshots = t.TempDir()
+	if err := os.WriteFile(filepath.Join(c.Upgrade.Snapshots, "stage"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if found := checkBackupStorage(t.Context(), &c, []string{"prod", "stage"}); len(found) != 2 || found[0].Result != doctor.OK || found[1].Result != doctor.Fail {
+		t.Errorf("doctor finds %+v", found)
 	}
 }
 

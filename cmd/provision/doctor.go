@@ -174,8 +174,12 @@ func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, cluster
 // checkBackupStorage ends at the first problem, because the clusters share the storage.
 func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string) (found []doctor.Finding) {
 	backups := c.Backups()
+	check := backups.CheckStorage
+	if !backups.Enabled() {
+		check = c.Upgrade.CheckStorage
+	}
 	for _, name := range clusters {
-		location, err := backups.CheckStorage(ctx, name)
+		location, err := check(ctx, name)
 		finding := doctor.Finding{Check: "backups", Subject: location, Result: doctor.OK, Message: "accepts etcd snapshots"}
 		switch {
 		case errors.Is(err, fs.ErrPermission):

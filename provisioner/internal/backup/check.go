@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +12,29 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 )
 
+// Both are short, because a person waits for the plan.
 const (
-	// checkTimeout is short, because a person waits for the plan.
 	checkTimeout = 10 * time.Second
-	fullHint     = "free up space, or lower backup.keep and restart the daemon"
+	sizeTimeout  = 2 * time.Second
 )
 
 // Check returns why Save would fail for a snapshot as large as the newest one. It stores and removes nothing.
-func (r *Repository) Check(ctx context.Context) error {
+func (r *Repository) Check(ctx context.Context) error { return r.checkFor(ctx, 0) }
+
+// CheckStorage is Repository.Check for a snapshot as large as etcd's database is now, if a control plane tells that in time.
+func (e Etcd) CheckStorage(ctx context.Context) error {
+	asking, cancel := context.WithTimeout(ctx, sizeTimeout)
+	defer cancel()
+	for _, n := range e.Cluster.LikelyControlPlanes() {
+		if status, err := e.Cluster.Talos(n).EtcdStatus(asking, n.IP); err == nil {
+			return e.Repository.checkFor(ctx, status.DBSize)
+		}
+	}
+	return e.Repository.Check(ctx)
+}
+
+// checkFor takes the size of the newest snapshot for a size of 0.
+func (r *Repository) checkFor(ctx context.Context, size int64) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	owner, err := r.identify()
@@ -29,18 +45,19 @@ func (r *Repository) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var size, freed int64 = 1, 0
-	if newest, exists := found.newest(); exists {
-		size = max(newest.Size, size)
-	}
-	if own := found.only(Own); len(own) > 0 {
-		_, surplus := r.retain(own, slices.MinFunc(own, byProgress).Generation)
-		for _, s := range surplus {
+	newest, _ := found.newest()
+	id := cmp.Or(owner.ID, newest.clusterID) // without the state, that is the best guess
+	own := slices.DeleteFunc(found.only(Own, Unknown), func(s Snapshot) bool { return id == "" || s.clusterID != id })
+	var freed int64
+	if len(own) > 0 {
+		kept, surplus := r.retain(own, slices.MinFunc(own, byProgress).Generation)
+		_, spared := r.spare(kept)
+		for _, s := range slices.Concat(surplus, spared) {
 			freed += s.Size
 		}
 	}
-	if err := r.storage.check(ctx, size, freed); err != nil {
-		return storageError{fmt.Errorf("write to %s: %w", r.Location(), explainWrite(err))}
+	if err := r.storage.check(ctx, cmp.Or(size, newest.Size, 1), freed); err != nil {
+		return storageError{fmt.Errorf("write to %s: %w", r.Location(), r.explainWrite(err))}
 	}
 	return nil
 }
@@ -48,7 +65,16 @@ func (r *Repository) Check(ctx context.Context) error {
 // CheckStorage is Repository.Check for a caller without the state. It returns the location that it has checked, or "" if backups
 // are off. The error is an fs.ErrPermission if only this user may lack access.
 func (c *Config) CheckStorage(ctx context.Context, cluster string) (location string, _ error) {
-	r, err := New(*c, Plain{}, cluster, func() (Owner, error) { return Owner{}, nil })
+	return checkWithoutState(ctx, *c, Plain{}, cluster)
+}
+
+// CheckStorage is like that of Config.
+func (p Plain) CheckStorage(ctx context.Context, cluster string) (location string, _ error) {
+	return checkWithoutState(ctx, Config{}, p, cluster)
+}
+
+func checkWithoutState(ctx context.Context, c Config, plain Plain, cluster string) (location string, _ error) {
+	r, err := New(c, plain, cluster, func() (Owner, error) { return Owner{}, nil })
 	if r == nil {
 		return "", err
 	}

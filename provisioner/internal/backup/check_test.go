@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"filippo.io/age"
 	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/provisioner/internal/restore"
@@ -83,6 +85,19 @@ func TestTheCheckOfAFolderCountsWhatWouldBePruned(t *testing.T) {
 	r.keep = 1
 	if err := r.Check(t.Context()); err != nil || len(must(r.List(t.Context()))) != 2 {
 		t.Errorf("with one snapshot to prune: %v", err)
+	}
+	for keep, full := range map[int]bool{1: false, 2: true} {
+		c := Config{Folder: filepath.Join(dir, "new"), Keep: keep, Recipients: []string{must(age.GenerateX25519Identity()).Recipient().String()}}
+		if _, err := c.CheckStorage(t.Context(), "prod"); isFull(err) != full {
+			t.Errorf("without the state, and with keep %d: %v", keep, err)
+		}
+	}
+	if err := r.checkFor(t.Context(), math.MaxInt64); !isFull(err) {
+		t.Errorf("for a database that has grown: %v", err)
+	}
+	r.keep = 2
+	if err := r.checkFor(t.Context(), 1); err != nil {
+		t.Errorf("for a database that has shrunk: %v", err)
 	}
 }
 

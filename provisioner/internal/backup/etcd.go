@@ -72,7 +72,9 @@ func (e Etcd) TakeBeforeRollout(ctx context.Context) (Saved, error) {
 		if status.Leader == 0 {
 			status.RaftIndex = 0 // it may be behind that of the last snapshot
 		}
-		return e.admitMember(ctx, n, status)
+		source, err := e.admitMember(ctx, n, status)
+		source.beforeRollout = true
+		return source, err
 	})
 }
 

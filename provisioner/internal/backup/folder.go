@@ -64,12 +64,9 @@ func (f folder) sync() error {
 	return nil
 }
 
-func explainWrite(err error) error {
-	switch {
-	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission):
+func explainAccess(err error) error {
+	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: the daemon's user must own the directory, and provision.service needs it in ReadWritePaths=", err)
-	case isFull(err):
-		return fmt.Errorf("%w: %s", err, fullHint)
 	}
 	return err
 }

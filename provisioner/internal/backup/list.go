@@ -19,7 +19,7 @@ func (r *Repository) List(ctx context.Context) ([]Snapshot, error) {
 }
 
 // Newest returns the time from which the schedule counts, or the zero time. A snapshot from the future, which a wrong
-// clock has named, must not suspend the schedule.
+// clock has named, must not suspend the schedule. Neither must those before rollouts, which would leave a gap in the history.
 func (r *Repository) Newest(ctx context.Context) (time.Time, error) {
 	owner, err := r.identify()
 	if err != nil {
@@ -27,7 +27,7 @@ func (r *Repository) Newest(ctx context.Context) (time.Time, error) {
 	}
 	found, err := r.scan(ctx, owner, r.root, r.encrypts())
 	for _, s := range found.only(Own) {
-		if !s.fromFuture() {
+		if !s.fromFuture() && (!s.beforeRollout || !r.hasSchedule) {
 			return s.Taken, nil
 		}
 	}

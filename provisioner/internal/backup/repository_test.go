@@ -285,6 +285,7 @@ func TestI9AnInvalidSettingIsNamedWithoutItsSecret(t *testing.T) {
 func FuzzOnlyANameThatWeWriteIsASnapshot(f *testing.F) {
 	f.Add("etcd-20261227T202202.000Z-g2-i48213.snapshot.age")
 	f.Add("etcd-20261227T202202.000Z.snapshot")
+	f.Add("etcd-20261227T202202.000Z-0123456789abcdef-g2-i48213-rollout.snapshot.age")
 	f.Add("etcd-20261227T202202.000Z-0123456789abcdef-g2-i48213.snapshot.age")
 	f.Add("etcd-20261227T202202.000Z-0123456789abcdef.snapshot")
 	f.Add("etcd-20261399T202202.000Z-g01-i9999999999999999999.snapshot.age")

@@ -32,9 +32,12 @@ type Source struct {
 	Alarm string
 	// withoutQuorum means that no other member vouches for its data, so that its snapshot displaces none.
 	withoutQuorum bool
+	// beforeRollout means that it is no part of the scheduled history.
+	beforeRollout bool
 }
 
 // Save stores a snapshot. The newest ones of the cluster's own, as many as are kept, stay until it is complete (I22).
+// It calls write a second time if it could make room in a full storage.
 func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer) error) (Saved, error) {
 	owner, err := r.identify()
 	if err != nil {
@@ -60,7 +63,16 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 	// Both come first, because a full storage may need the space.
 	kept, surplus := r.retain(older, saved.Generation)
 	swept, pruned := r.sweep(ctx), removeAll(ctx, surplus)
-	if saved.Size, err = r.put(ctx, saved.Name, write); err != nil {
+	saved.Size, err = r.put(ctx, saved.Name, write)
+	if protected, spared := r.spare(kept); errors.Is(err, ErrStorage) && isFull(err) && len(spared) > 0 {
+		kept, pruned = protected, cmp.Or(pruned, removeAll(ctx, spared))
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s was full, so older snapshots from before rollouts were pruned", r.Location()))
+		saved.Size, err = r.put(ctx, saved.Name, write)
+	}
+	if isFull(err) {
+		err = errors.Join(err, pruned) // it may be the reason
+	}
+	if err != nil {
 		return Saved{}, err
 	}
 	if !from.withoutQuorum {
@@ -81,6 +93,7 @@ func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
 	}
 	if s.Encrypted {
 		s.Generation, s.raftIndex = last.Generation, cmp.Or(from.RaftIndex, last.raftIndex)
+		s.beforeRollout = from.beforeRollout && s.clean() // a plain folder has no schedule
 	}
 	if s.raftIndex < last.raftIndex {
 		s.Generation++
@@ -88,35 +101,6 @@ func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
 	s.Name = s.fileName()
 	s.Location = r.storage.location(s.Name)
 	return s
-}
-
-// retain applies the retention to one generation of snapshots, which are newest first. So those of a cluster that was
-// bootstrapped empty never displace those with its data. Snapshots under an alarm are counted apart, so they never displace a
-// clean one.
-func (r *Repository) retain(own []Snapshot, generation int) (kept, surplus []Snapshot) {
-	newer := map[bool]int{} // by whether they are clean
-	for _, s := range own {
-		switch {
-		case s.Generation != generation:
-		case newer[true] >= r.keep || newer[s.clean()] >= r.keep:
-			surplus = append(surplus, s)
-		default:
-			kept = append(kept, s)
-			newer[s.clean()]++
-		}
-	}
-	return kept, surplus
-}
-
-func removeAll(ctx context.Context, snapshots []Snapshot) error {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	for _, s := range snapshots {
-		if err := s.storage.remove(ctx, s.Name); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (r *Repository) sweep(ctx context.Context) error {
@@ -160,7 +144,7 @@ func (r *Repository) put(ctx context.Context, name string, write func(io.Writer)
 	case source != nil:
 		return 0, source
 	}
-	return 0, storageError{fmt.Errorf("write %s: %w", r.storage.location(name), explainWrite(err))}
+	return 0, storageError{fmt.Errorf("write %s: %w", r.storage.location(name), r.explainWrite(err))}
 }
 
 // meter counts what is written, and remembers why a write failed.

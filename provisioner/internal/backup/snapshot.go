@@ -26,6 +26,8 @@ type Snapshot struct {
 	// clusterID is "" in a name from before clusters had IDs.
 	clusterID string
 	raftIndex uint64
+	// beforeRollout is only set if it is encrypted and clean.
+	beforeRollout bool
 	// storage has the file.
 	storage storage
 }
@@ -33,7 +35,7 @@ type Snapshot struct {
 // A name has all that retention needs, so that it works without the private key and without the state. Plain snapshots
 // have neither a generation nor a Raft index.
 var (
-	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:-g(\d{1,9})-i(\d{1,19}))?(?:-(nospace|corrupt))?\.snapshot(?:\.age)?$`)
+	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:-g(\d{1,9})-i(\d{1,19}))?(?:-(nospace|corrupt)|-(rollout))?\.snapshot(?:\.age)?$`)
 	// ownUpload matches the start of the names that this package writes, also with the dot of a temporary file.
 	ownUpload = regexp.MustCompile(`^\.?(?:etcd|remains)-(\d{8}T\d{6}\.\d{3}Z)`)
 )
@@ -59,6 +61,9 @@ func (s Snapshot) fileName() string {
 	if s.Alarm != "" {
 		name += "-" + strings.ToLower(s.Alarm)
 	}
+	if s.beforeRollout && s.Encrypted {
+		name += "-rollout"
+	}
 	return name + extension
 }
 
@@ -68,7 +73,7 @@ func parseName(name string) (Snapshot, bool) {
 	if parts == nil {
 		return Snapshot{}, false
 	}
-	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != "", Alarm: strings.ToUpper(parts[5])}
+	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != "", Alarm: strings.ToUpper(parts[5]), beforeRollout: parts[6] != ""}
 	s.Taken, _ = time.Parse(stampLayout, parts[1]) // an error fails the comparison below
 	s.Generation, _ = strconv.Atoi(parts[3])
 	s.raftIndex, _ = strconv.ParseUint(parts[4], 10, 64)

@@ -18,9 +18,18 @@ type BackupConfig = backup.Config
 // DefaultBackupConfig returns the defaults.
 func DefaultBackupConfig() BackupConfig { return backup.DefaultConfig() }
 
+func (c *Config) plainFolder() backup.Plain {
+	return backup.Plain{Folder: c.Snapshots, Keep: c.KeepSnapshots}
+}
+
+// CheckStorage returns why the directory Snapshots would not accept a snapshot of a cluster. location is "" without one.
+func (c *Config) CheckStorage(ctx context.Context, cluster string) (location string, _ error) {
+	return c.plainFolder().CheckStorage(ctx, cluster)
+}
+
 // repository returns the cluster's repository, or nil if neither backup nor upgrade.snapshots is configured.
 func (o Options) repository(c *live.Cluster) (*backup.Repository, error) {
-	return backup.New(o.Backup, backup.Plain{Folder: o.Config.Snapshots, Keep: o.Config.KeepSnapshots}, c.Name, backup.OwnerOf(c))
+	return backup.New(o.Backup, o.Config.plainFolder(), c.Name, backup.OwnerOf(c))
 }
 
 // snapshots takes the snapshot before a rollout.
@@ -42,7 +51,11 @@ func (u *Upgrade) storageFindings(ctx context.Context, o upgrade.Options, comman
 	if !configured {
 		return nil
 	}
-	err := s.etcd.Repository.Check(ctx)
+	check := s.etcd.CheckStorage
+	if u.noBMC { // the disk of a pipeline says nothing about the daemon's
+		check = s.etcd.Repository.Check
+	}
+	err := check(ctx)
 	if err == nil {
 		return nil
 	}
