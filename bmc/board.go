@@ -59,6 +59,34 @@ func (c *Client) boxBoard(ctx context.Context, v vendor, _ []*chassisDocument) (
 	return "", ""
 }
 
+// cardBoard returns a search for the board's serial at a card below the system's own chassis. It also
+// follows the system's links, because the chassis itself may answer 404.
+func (c *Client) cardBoard(sys *systemDocument) func(context.Context, vendor, []*chassisDocument) (string, string) {
+	return func(ctx context.Context, v vendor, chassis []*chassisDocument) (serial, where string) {
+		if v.boardCard == "" {
+			return "", ""
+		}
+		var cards []string
+		add := func(path string) {
+			if card := strings.TrimSuffix(strings.TrimRight(path, "/"), "/"+v.boardCard) + "/" + v.boardCard; !slices.Contains(cards, card) {
+				cards = append(cards, card)
+			}
+		}
+		for _, d := range chassis {
+			add(d.path)
+		}
+		for _, l := range sys.Links.value.Chassis {
+			add(string(l))
+		}
+		for _, card := range cards[:min(len(cards), maxChassis)] {
+			if serial, where := c.serialAt(ctx, card); serial != "" {
+				return serial, where
+			}
+		}
+		return "", ""
+	}
+}
+
 // serialAt returns the SerialNumber of a resource, or "".
 func (c *Client) serialAt(ctx context.Context, path string) (serial, where string) {
 	var raw json.RawMessage

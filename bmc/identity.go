@@ -112,7 +112,7 @@ func (c *Client) describe(ctx context.Context, sys *systemDocument) (Identity, e
 	if value, where := find(slices.Concat(v.chassis, []source{{in: inChassis, keys: []string{"SerialNumber"}}}), sys, enclosures); value != "" {
 		id.Facts.ChassisSerial, id.Sources["chassisSerial"] = value, where
 	}
-	for _, search := range []func(context.Context, vendor, []*chassisDocument) (string, string){c.vendorBoard, c.genericBoard, c.boxBoard} {
+	for _, search := range []func(context.Context, vendor, []*chassisDocument) (string, string){c.vendorBoard, c.genericBoard, c.boxBoard, c.cardBoard(sys)} {
 		if id.Facts.BoardSerial != "" {
 			break
 		}

@@ -140,8 +140,13 @@ func TestSerialsAreFoundWhereOlderBMCsHaveThem(t *testing.T) {
 			map[string]string{chassis + "1": `{"SerialNumber":"01234567890123456789AB","Oem":{"GBTChassisOemProperty":{"Board Serial Number":"GB001"}}}`},
 			identity.Facts{BoardSerial: "GB001"},
 		},
-		"Intel S2600BP": {
-			`{"Manufacturer":"Intel Corporation"` + linked,
+		"Intel S2600BP whose chassis answers 404": {
+			`{"Manufacturer":"Intel Corporation","Links":{"Chassis":[{"@odata.id":"/redfish/v1/Chassis/StandAlone"}]}}`,
+			map[string]string{chassis + "StandAlone/Baseboard": `{"ChassisType":"Card","SerialNumber":"QS001"}`},
+			identity.Facts{BoardSerial: "QS001"},
+		},
+		"Intel S2600BP that links to its card": {
+			`{"Manufacturer":"Intel Corporation","Links":{"Chassis":[{"@odata.id":"/redfish/v1/Chassis/RackMount/Baseboard"}]}}`,
 			map[string]string{chassis + "RackMount/Baseboard": `{"ChassisType":"Card","SerialNumber":"QS001"}`},
 			identity.Facts{BoardSerial: "QS001"},
 		},

@@ -117,6 +117,9 @@ func boardPlaces() string {
 		for _, member := range v.boards.members {
 			places = append(places, resource("Chassis/*/"+v.boards.path+"/"+member))
 		}
+		if v.boardCard != "" {
+			places = append(places, resource("Chassis/*/"+v.boardCard))
+		}
 		for _, box := range v.boardBox {
 			places = append(places, resource("Chassis/"+box))
 		}

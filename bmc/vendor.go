@@ -23,6 +23,8 @@ type vendor struct {
 	serial, board, chassis []source
 	// boards is a collection that contains the serial of the board.
 	boards boardCollection
+	// boardCard is the name of the board below the system's own chassis.
+	boardCard string
 	// boardBox are names of chassis that represent the board and have no link to a system.
 	boardBox []string
 	// enclosureBox are names of chassis that contain the machine, but to which the system has no

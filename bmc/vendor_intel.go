@@ -7,6 +7,6 @@ func intel() vendor {
 		name: "Intel Corporation",
 		// Newer boards have the firmware of AMI or OpenBMC, whose habits count then.
 		resembles: func(s *systemDocument) bool { return s.Manufacturer == "Intel Corporation" },
-		boardBox:  []string{"RackMount/Baseboard"},
+		boardCard: "Baseboard",
 	}
 }

@@ -99,6 +99,8 @@ func TestSerialsOfOtherProfiles(t *testing.T) {
 		{redfishtest.NVIDIA(), "NVIDIA", "ZM000S000001"},
 		{redfishtest.OpenBMC(), "Contoso", "ZM000S000001"},
 		{redfishtest.DellIDRAC10(), "Dell", "ZM000S000001"},
+		{redfishtest.Intel("RackMount"), "Intel Corporation", "ZM000S000001"},
+		{redfishtest.Intel("StandAlone"), "Intel Corporation", "ZM000S000001"},
 	} {
 		t.Run(tt.profile.Name, func(t *testing.T) {
 			t.Parallel()
