@@ -69,7 +69,7 @@ func backupListCommand(a *app) *cobra.Command {
 		Use:   "list",
 		Short: "List the stored etcd snapshots, newest first",
 		Long: `list shows the complete snapshots of a cluster, including those in upgrade.snapshots and
-under former names. The generation increases when etcd is bootstrapped again or restored.
+under former names. A generation starts when the Raft index decreases, as after a restore.
 The ownership is unknown if the name has no cluster ID, or one that the state does not know.
 No node has to be reachable.
 

@@ -121,6 +121,9 @@ func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semapho
 			}
 			return newest, err
 		},
+		Scheduled: func(ctx context.Context) (time.Time, error) {
+			return withBackups(ctx, d, name, (*cluster.Backups).NewestScheduled)
+		},
 		Take: func(ctx context.Context) (time.Time, error) {
 			if err := slots.Acquire(ctx, 1); err != nil {
 				return time.Time{}, err

@@ -13,7 +13,7 @@ type Config struct {
 	Recipients []string `yaml:"recipients"`
 	// Interval is the time between the daemon's snapshots of a cluster. `0s` turns the schedule off.
 	Interval time.Duration `yaml:"interval"`
-	// Keep is how many snapshots of each cluster are kept.
+	// Keep is how many snapshots of each cluster are kept. Those before rollouts count separately, and a full storage drops them first.
 	Keep int `yaml:"keep"`
 	// Folder is where snapshots are stored. Without it and `backup.s3`, it is `backups` in the state directory.
 	Folder string `yaml:"folder"`

@@ -18,16 +18,25 @@ func (r *Repository) List(ctx context.Context) ([]Snapshot, error) {
 	return found.only(Own, Unknown), found.inconclusive()
 }
 
-// Newest returns the time from which the schedule counts, or the zero time. A snapshot from the future, which a wrong
-// clock has named, must not suspend the schedule. Neither must those before rollouts, which would leave a gap in the history.
+// Newest returns the time of the newest own snapshot, or the zero time. A snapshot from the future, which a wrong
+// clock has named, must not suspend the schedule.
 func (r *Repository) Newest(ctx context.Context) (time.Time, error) {
+	return r.newestTime(ctx, func(Snapshot) bool { return true })
+}
+
+// NewestScheduled is Newest without the snapshots before rollouts, which would leave a gap in the history.
+func (r *Repository) NewestScheduled(ctx context.Context) (time.Time, error) {
+	return r.newestTime(ctx, func(s Snapshot) bool { return !s.beforeRollout })
+}
+
+func (r *Repository) newestTime(ctx context.Context, counts func(Snapshot) bool) (time.Time, error) {
 	owner, err := r.identify()
 	if err != nil {
 		return time.Time{}, err
 	}
 	found, err := r.scan(ctx, owner, r.root, r.encrypts())
 	for _, s := range found.only(Own) {
-		if !s.fromFuture() && (!s.beforeRollout || !r.hasSchedule) {
+		if !s.fromFuture() && counts(s) {
 			return s.Taken, nil
 		}
 	}

@@ -28,7 +28,7 @@ func (r keyed) defaultsTo(want string) {
 
 func (r keyed) schedulesFrom(want time.Time) {
 	r.t.Helper()
-	if got := must(r.Newest(r.t.Context())); !got.Equal(want) {
+	if got := must(r.NewestScheduled(r.t.Context())); !got.Equal(want) {
 		r.t.Errorf("the schedule counts from %v, want %v", got, want)
 	}
 }

@@ -52,10 +52,9 @@ type Repository struct {
 	root    root
 	storage storage
 	// plain is the folder of upgrade.snapshots if root is another, or nil.
-	plain       root
-	recipients  []age.Recipient // none if root is plain
-	keep        int
-	hasSchedule bool
+	plain      root
+	recipients []age.Recipient // none if root is plain
+	keep       int
 }
 
 // Plain is the unencrypted folder of upgrade.snapshots. It is written only if backups are not configured.
@@ -74,7 +73,7 @@ func New(c Config, plain Plain, cluster string, identify func() (Owner, error)) 
 		if r.recipients, err = parseRecipients(c.Recipients); err != nil {
 			return nil, err
 		}
-		r.root, r.keep, r.hasSchedule = folder(c.Folder), max(c.Keep, 1), c.Interval > 0
+		r.root, r.keep = folder(c.Folder), max(c.Keep, 1)
 		if c.S3.configured() {
 			r.root = bucket{c.S3, keyPrefix(c.S3.Prefix)}
 		}

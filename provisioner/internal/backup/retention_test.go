@@ -26,13 +26,16 @@ func (r keyed) saveBeforeRollouts(texts ...string) (saved Saved) {
 func TestSnapshotsBeforeRolloutsNeitherDisplaceNorPostponeScheduledOnes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2, Interval: time.Hour}, Plain{}, "prod")
+		r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
 		r.save(1, "monday")
 		tuesday := r.save(1, "tuesday")
-		r.saveBeforeRollouts("rollout 1", "rollout 2", "rollout 3")
+		last := r.saveBeforeRollouts("rollout 1", "rollout 2", "rollout 3")
 		r.holds("rollout 3", "rollout 2", "tuesday", "monday")
 		r.defaultsTo("rollout 3")
 		r.schedulesFrom(tuesday.Taken)
+		if newest := must(r.Newest(t.Context())); !newest.Equal(last.Taken) {
+			t.Errorf("the newest snapshot is of %v, want %v", newest, last.Taken)
+		}
 		r.save(1, "wednesday")
 		r.holds("wednesday", "rollout 3", "rollout 2", "tuesday")
 		r.save(1, "thursday")
@@ -44,7 +47,7 @@ func TestWithoutAScheduleSnapshotsBeforeRolloutsAreTheHistory(t *testing.T) {
 	t.Parallel()
 	r := newKeyed(t, Config{Folder: t.TempDir(), Keep: 2}, Plain{}, "prod")
 	r.saveUnder(talos.AlarmNoSpace, "alarm")
-	r.schedulesFrom(r.saveBeforeRollouts("one", "two", "three").Taken)
+	r.saveBeforeRollouts("one", "two", "three")
 	r.holds("three", "two")
 	r.storage = quota{r.storage, 2}
 	if _, err := r.Save(t.Context(), Source{RaftIndex: 1, beforeRollout: true}, writing("four")); !isFull(err) {

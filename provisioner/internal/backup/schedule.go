@@ -16,13 +16,15 @@ const (
 	relist = 5 * time.Minute
 )
 
-// Schedule takes a snapshot of one cluster whenever the newest stored one is an interval old. It stores nothing of its
+// Schedule takes a snapshot of one cluster whenever the newest scheduled one is an interval old. It stores nothing of its
 // own, so a restart or a new leader neither skips nor repeats one.
 type Schedule struct {
 	// Interval is 0 if it only watches.
 	Interval time.Duration
 	// Newest returns the time of the newest snapshot, or the zero time.
 	Newest func(context.Context) (time.Time, error)
+	// Scheduled is like Newest for the snapshots from which the interval counts.
+	Scheduled func(context.Context) (time.Time, error)
 	// Take returns the time of a new one.
 	Take func(context.Context) (time.Time, error)
 	// Changed gets the first error after a success, and nil at the first success after an error.
@@ -62,15 +64,20 @@ func (s *Schedule) Run(ctx context.Context) {
 // step returns the time until the next one.
 func (s *Schedule) step(ctx context.Context) time.Duration {
 	newest, err := s.Newest(ctx)
+	from := newest
+	if err == nil && s.Interval > 0 && time.Since(newest) < s.Interval {
+		from, err = s.Scheduled(ctx)
+	}
 	if err != nil {
 		newest = s.Status().Newest
+		from = newest
 	}
-	due := s.Interval > 0 && time.Since(newest) >= s.Interval
+	due := s.Interval > 0 && time.Since(from) >= s.Interval
 	if err == nil && due {
 		s.update(func(status *Status) { status.Newest = newest })
 		var taken time.Time
 		if taken, err = s.Take(ctx); err == nil {
-			newest = taken
+			newest, from = taken, taken
 		}
 	}
 	switch {
@@ -87,7 +94,7 @@ func (s *Schedule) step(ctx context.Context) time.Duration {
 	if s.Interval == 0 {
 		return relist
 	}
-	return min(time.Until(newest.Add(s.Interval)), relist)
+	return min(time.Until(from.Add(s.Interval)), relist)
 }
 
 // update returns the status before the change.

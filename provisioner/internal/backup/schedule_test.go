@@ -13,6 +13,7 @@ import (
 // scheduled is a cluster with its storage. The times are since its start.
 type scheduled struct {
 	start, newest    time.Time
+	rollouts         bool // one has always just taken a snapshot
 	listErr, takeErr error
 	attempts         []time.Duration
 	changes          []error
@@ -31,8 +32,12 @@ func (c *scheduled) run(t *testing.T, interval, lasts time.Duration, meanwhile .
 			for _, change := range meanwhile {
 				change()
 			}
+			if c.rollouts {
+				return time.Now(), c.listErr
+			}
 			return c.newest, c.listErr
 		},
+		Scheduled: func(context.Context) (time.Time, error) { return c.newest, c.listErr },
 		Take: func(context.Context) (time.Time, error) {
 			if c.attempts = append(c.attempts, time.Since(c.start)); c.takeErr == nil {
 				c.newest = time.Now()
@@ -65,6 +70,18 @@ func TestARestartNeitherSkipsNorRepeatsASnapshot(t *testing.T) {
 		time.Sleep(20 * time.Hour) // one snapshot makes up for three
 		c.run(t, 6*time.Hour, 7*time.Hour)
 		c.attempted(t, time.Hour, 0, 6, 12, 33, 39)
+	})
+}
+
+func TestRolloutsDoNotPostponeTheScheduleButCountAsTheNewestSnapshot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := scheduled{rollouts: true}
+		c.run(t, time.Hour, 152*time.Minute)
+		c.attempted(t, time.Hour, 0, 1, 2)
+		if age := time.Since(c.schedule.Status().Newest); age > relist {
+			t.Errorf("the newest snapshot is %v old", age)
+		}
 	})
 }
 

@@ -33,7 +33,12 @@ func describeSnapshot(s backup.Snapshot) web.Snapshot {
 	}
 }
 
-// Newest returns the time from which the schedule counts, or the zero time.
+// NewestScheduled returns the time from which the schedule counts, or the zero time.
+func (b *Backups) NewestScheduled(ctx context.Context) (time.Time, error) {
+	return b.etcd.Repository.NewestScheduled(ctx)
+}
+
+// Newest returns the time of the cluster's newest snapshot, or the zero time.
 func (b *Backups) Newest(ctx context.Context) (time.Time, error) {
 	return b.etcd.Repository.Newest(ctx)
 }
