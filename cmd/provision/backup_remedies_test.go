@@ -58,14 +58,13 @@ func TestARolloutNeedsRoomForTodaysDatabaseAndDisplacesNoScheduledSnapshot(t *te
 	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
 	edit(t, s.Fleet, "provision.yaml", "interval: 0s", "interval: 0s, keep: 1")
 	reboot := []string{"reboot", "--cluster", "prod", "--node", "node-03", "--no-drain", "--yes"}
-	s.SetEtcdSize("prod", 1<<60, 1<<20)
-	s.provision(reboot...).says(t, exitRefused, "snapshot-failed", "1.0 EiB needed")
-	s.SetEtcdSize("prod", 1<<20, 1<<20)
-	s.provision(append(reboot, "--no-health")...).says(t, exitDone)
+	s.provision(reboot...).says(t, exitDone)
 	if all := s.files("prod/etcd-*"); len(all) != 2 {
 		t.Errorf("the snapshots are %q, want the scheduled one and that of the rollout", all)
 	}
 	s.provision("cluster", "backup", "list", "prod").says(t, exitDone, "-rollout")
+	s.SetEtcdSize("prod", 1<<60, 1<<20)
+	s.provision(reboot...).says(t, exitRefused, "snapshot-failed", "1.0 EiB needed")
 }
 
 func TestDoctorChecksTheFolderOfPlainSnapshots(t *testing.T) {
