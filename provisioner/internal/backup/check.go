@@ -45,7 +45,7 @@ func (r *Repository) checkFor(ctx context.Context, size int64) error {
 	if err != nil {
 		return err
 	}
-	newest, _ := found.newest()
+	newest := found.newest()
 	id := cmp.Or(owner.ID, newest.clusterID) // without the state, that is the best guess
 	own := slices.DeleteFunc(found.only(Own, Unknown), func(s Snapshot) bool { return id == "" || s.clusterID != id })
 	var freed int64

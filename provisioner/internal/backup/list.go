@@ -98,12 +98,12 @@ func (l listing) only(ownerships ...Ownership) (selected []Snapshot) {
 	return newestFirst(selected)
 }
 
-// newest returns the newest own snapshot, or else the newest unknown one.
-func (l listing) newest() (_ Snapshot, exists bool) {
+// newest returns the newest own snapshot, or else the newest unknown one, or the zero value.
+func (l listing) newest() Snapshot {
 	if all := slices.Concat(l.only(Own), l.only(Unknown)); len(all) > 0 {
-		return all[0], true
+		return all[0]
 	}
-	return Snapshot{}, false
+	return Snapshot{}
 }
 
 // inconclusive returns an error if the cluster's only snapshots may be in an unreadable folder (I14).

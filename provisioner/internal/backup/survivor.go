@@ -53,7 +53,7 @@ func (e Etcd) FindSurvivor(ctx context.Context, controlPlanes []inventory.Node) 
 		return Survivor{}, false
 	}
 	stored, err := e.Repository.search(ctx)
-	newest, _ := stored.newest()
+	newest := stored.newest()
 	return best, err == nil && best.source.RaftIndex > newest.raftIndex
 }
 
