@@ -66,7 +66,7 @@ func (l *Loader) Reload() (tree *Tree, findings Findings, changed []string, err 
 		findings = append(findings, l.files[f.path].findings...)
 		findings = append(findings, l.files[f.path].judged...)
 	}
-	findings = slices.Concat(once(findings), duplicates(tree.Nodes), vipsFree(tree.Nodes), policyAgrees(tree.Nodes), folderNames(tree.Nodes))
+	findings = slices.Concat(once(findings), duplicates(tree.Nodes), UsedAddresses(tree.Nodes).Conflicts(tree.Nodes...), policyAgrees(tree.Nodes), folderNames(tree.Nodes))
 	if len(tree.Nodes) == 0 && len(findings) == 0 {
 		findings = append(findings, Finding{
 			Severity: Warning, Rule: RuleNoNodes, File: ".", Message: "the inventory has no nodes",

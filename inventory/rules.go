@@ -129,6 +129,7 @@ const (
 const (
 	RuleSameName        Rule = "duplicate-hostname"
 	RuleSameIP          Rule = "duplicate-ip"
+	RuleAddressTaken    Rule = "address-taken"
 	RuleSameSerial      Rule = "duplicate-serial"
 	RuleSameBoardSerial Rule = "duplicate-board-serial"
 	RuleSameUUID        Rule = "duplicate-uuid"
@@ -243,6 +244,7 @@ var ruleInfos = []RuleInfo{
 	{RuleBootstrapUnread, Warning, "A bootstrap step was not checked, because of --no-exec, or because this host is missing its program or the sops key."},
 	{RuleSameName, Error, "Two nodes of a cluster have the same hostname."},
 	{RuleSameIP, Error, "Two nodes have the same ip."},
+	{RuleAddressTaken, Warning, "A node's ip, or an address in its machine config, also belongs to another node, its BMC, a VIP, or a Kubernetes API endpoint that the node does not serve."},
 	{RuleSameSerial, Error, "Nodes share a serial and nothing distinguishes them."},
 	{RuleSameBoardSerial, Error, "Two nodes have the same board serial."},
 	{RuleSameUUID, Error, "Two nodes have the same UUID."},

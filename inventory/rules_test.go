@@ -122,6 +122,9 @@ var ruleCases = map[inventory.Rule]ruleCase{
 
 	inventory.RuleSameName: {broken: map[string]string{"c/a/n1.yaml": "", "c/b/n1.yaml": ""}, sound: map[string]string{"c/a/n1.yaml": "", "d/b/n1.yaml": ""}},
 	inventory.RuleSameIP:   {broken: pair("ip: 10.0.0.1\n", "ip: 10.0.0.1\n"), sound: pair("ip: 10.0.0.1\n", "ip: 10.0.0.2\n")},
+	inventory.RuleAddressTaken: {
+		broken: pair("ip: 10.0.0.1\n", "bmc: {address: 10.0.0.1}\n"), sound: pair("ip: 10.0.0.1\nbmc: {address: 10.0.0.1}\n", ""),
+	},
 	inventory.RuleSameSerial: {
 		broken: pair("serial: S1\n", "serial: s1\n"), sound: pair("serial: S1\nboardSerial: B1\n", "serial: s1\nboardSerial: B2\n"),
 	},

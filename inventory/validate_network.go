@@ -73,30 +73,6 @@ func vipFits(n Node, w Network) Findings {
 	return nil
 }
 
-// vipsFree reports a virtual IP that a node or another cluster has too.
-func vipsFree(nodes []Node) Findings {
-	var findings Findings
-	owners := map[string]Node{}
-	for _, n := range nodes {
-		vip := canonicalIP(n.VIP)
-		switch owner, taken := owners[vip]; {
-		case vip == "":
-		case !taken:
-			owners[vip] = n
-		case owner.Cluster != n.Cluster:
-			findings = append(findings, n.report(RuleVIPTaken, "vip", "give each cluster its own",
-				"the VIP %s of the cluster %s is also used by %s (%s)", n.VIP, n.Cluster, owner.Cluster, owner.Origin("vip"))...)
-		}
-	}
-	for _, n := range nodes {
-		if owner, taken := owners[canonicalIP(n.IP)]; taken {
-			findings = append(findings, n.report(RuleVIPTaken, "ip", "give the node or vip another address",
-				"%s has the VIP %s (%s) as its own address", n.Name, n.IP, owner.Origin("vip"))...)
-		}
-	}
-	return once(findings)
-}
-
 // cardMACs returns the MACs among cards that are given by their name or their MAC.
 func cardMACs(cards ...string) []string {
 	return mapped(cards, func(card string) string { return network.Card(card).MAC() })

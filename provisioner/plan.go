@@ -253,6 +253,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
 	c.judgeConflicts(ctx, &plan, c.observer(known))
+	c.judgeAddresses(ctx, &plan, known)
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

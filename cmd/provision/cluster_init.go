@@ -67,7 +67,7 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	p := c.Flags()
 	addQuestionFlags(p, clusterQuestions)
 	addSopsFlag(p)
-	p.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL, such as that of a load balancer (default: the VIP, or else the first control plane)")
+	p.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL, such as that of a load balancer; the first free address of --addresses means the first control plane (default: the VIP, or else the first control plane)")
 	p.StringVar(&f.talos, "talos-version", "", "Talos version (default: talosVersion of the cluster's nodes)")
 	p.StringVar(&f.kubernetes, "kubernetes-version", "", "Kubernetes version (default: one that the Talos version supports)")
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
@@ -157,10 +157,15 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	if err != nil {
 		return nil, err
 	}
+	site, err := s.layoutSite(ctx, name)
+	if err != nil {
+		return nil, err
+	}
 	l := layout.New(s.tree, name, records)
 	inputs := layout.OpenInputs(configs, l, s.config.Inventory)
+	site.Used = append(site.Used, inventory.EndpointUse(name, cmp.Or(f.endpoint, configs.From.Endpoint)))
 	c := &clusterAnswers{
-		Layout: l, inputs: inputs, site: s.layoutSite(),
+		Layout: l, inputs: inputs, site: site,
 		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag), asked: s.terminal,
 	}
 	c.SetImage(f.talos, f.schematic)
@@ -175,17 +180,6 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	c.Record(machineconfig.Source{Inventory: s.config.Inventory})
 	f.endpoint = cmp.Or(f.endpoint, c.Endpoint())
 	return c, err
-}
-
-// layoutSite returns the addresses that no node may get.
-func (s *session) layoutSite() layout.Site {
-	site := layout.Site{Subnets: s.config.DHCP.Subnets}
-	for _, prefixes := range ports() {
-		for _, p := range prefixes {
-			site.Host = append(site.Host, p.Addr())
-		}
-	}
-	return site
 }
 
 // initCluster writes the cluster's files, and then the inventory that names them. Everything that can be

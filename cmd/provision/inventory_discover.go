@@ -44,7 +44,9 @@ what it would write.
 See ` + wording.ManualURL("discover.md") + `
 
 With --complete, a new node also gets a role, the next free address of the cluster's
-range, and the network, NIC and install disk that its siblings have. It needs no state.
+range, and the network, NIC and install disk that its siblings have. An address is free
+unless the inventory, an API endpoint, a machine config, provision.yaml or this host has it,
+or the state, if there is one, knows an installed machine there.
 A node whose disk cannot be determined stops in maintenance mode, and discover reports it.
 
 Credentials and TLS settings come from the flags. Without them, they come from the node
@@ -123,7 +125,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
-	if err := f.completion.prepare(s, f.changed); err != nil {
+	if err := f.completion.prepare(ctx, s, f.changed); err != nil {
 		return err
 	}
 	seen, fields, stopped, err := s.scanBMCs(ctx, f)

@@ -34,7 +34,7 @@ func (c *completion) addFlags(p *pflag.FlagSet) {
 }
 
 // prepare checks what can be checked before any BMC is asked.
-func (c *completion) prepare(s *session, changed func(flag string) bool) error {
+func (c *completion) prepare(ctx context.Context, s *session, changed func(flag string) bool) error {
 	l := layout.New(s.tree, s.flags.cluster, nil)
 	text := cmp.Or(c.addresses, l.RecordedPool())
 	switch {
@@ -49,7 +49,10 @@ func (c *completion) prepare(s *session, changed func(flag string) bool) error {
 	case text == "":
 		return usageError("the inventory has no address range for %s: pass --addresses FIRST-LAST once, and it is saved", l.Name)
 	}
-	site := s.layoutSite()
+	site, err := s.layoutSite(ctx, l.Name)
+	if err != nil {
+		return err
+	}
 	pool, err := l.ParsePool(text, site)
 	if err != nil {
 		return usageError("address range %s: %v", text, err)

@@ -30,17 +30,10 @@ type occupiedRange struct {
 // this host.
 func occupiedRanges(c *settings.File, nodes []inventory.Node, own ...netip.Addr) []occupiedRange {
 	var found []occupiedRange
+	owners := host.OwnersWith(nodes, settingsAddresses(c, own...))
 	for i, s := range c.DHCP.Subnets {
 		if !s.Range.First.IsValid() {
 			continue
-		}
-		owners := host.Owners(nodes)
-		for _, ip := range s.DNS {
-			owners[ip] = "a DNS server"
-		}
-		owners[s.Gateway] = "a gateway"
-		for _, ip := range append(own, c.Network.Address) {
-			owners[ip] = "this host"
 		}
 		r := occupiedRange{subnet: i, Range: s.Range}
 		var taken []string

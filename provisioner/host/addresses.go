@@ -6,24 +6,22 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 // Owners names the owner of each address in the inventory. No other machine may get these addresses.
-func Owners(nodes []inventory.Node) map[netip.Addr]string {
-	owners := map[netip.Addr]string{}
-	for _, n := range nodes {
-		bmc, _, _ := strings.Cut(n.BMC.Key(), " ")
-		for _, a := range []struct{ text, owner string }{
-			{n.Gateway, "a gateway"}, {n.DNS0, "a DNS server"}, {n.DNS1, "a DNS server"}, {n.NTP, "an NTP server"},
-			{n.VIP, "the VIP of " + n.Cluster}, {bmc, "the BMC of " + n.ID()}, {n.IP, n.ID()},
-		} {
-			if ip, err := netip.ParseAddr(a.text); err == nil {
-				owners[ip] = a.owner
-			}
+func Owners(nodes []inventory.Node) map[netip.Addr]string { return OwnersWith(nodes, nil) }
+
+// OwnersWith is Owners with the addresses of other sources. It leaves out API endpoints, because one may be the lease of a
+// control plane or a load balancer, which must be able to renew it.
+func OwnersWith(nodes []inventory.Node, others []inventory.AddressUse) map[netip.Addr]string {
+	used, owners := inventory.UsedAddresses(nodes, others...), map[netip.Addr]string{}
+	for _, address := range used.Addresses() {
+		uses := slices.DeleteFunc(used.Uses(address), func(u inventory.AddressUse) bool { return u.Kind == inventory.AddressEndpoint })
+		if len(uses) > 0 {
+			owners[address] = uses[0].String()
 		}
 	}
 	return owners

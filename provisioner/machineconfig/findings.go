@@ -44,6 +44,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 		m.peer, m.exposure = c.Peer(n), c.exposure()
 	}
 	m.traits = c.traits(n, parts)
+	m.addresses, m.incomplete = c.AddressUses(n), err != nil || s.leftOut != nil && s.leftOut.patches
 	faults, err := s.checkTalosconfig(&m, c)
 	if !s.leftOut.skips(err) {
 		faults = append(findingOf(err), faults...)
@@ -70,6 +71,9 @@ type member struct {
 	exposure exposure
 	unnamed  bool // its config has no hostname
 	traits   traits
+	// addresses may lack some if the config is incomplete.
+	addresses  []inventory.AddressUse
+	incomplete bool
 }
 
 // sameCluster compares the authorities of the Talos API. If a node has another one than the

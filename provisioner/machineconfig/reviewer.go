@@ -98,7 +98,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 		ofNodes.add(one.member.node, one.findings)
 		clusters[one.member.node.Cluster] = append(clusters[one.member.node.Cluster], one.member)
 	}
-	findings := ofNodes.merged()
+	findings := append(ofNodes.merged(), r.addressConflicts(nodes)...)
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 		findings = append(findings, unlikeSiblings(clusters[name])...)

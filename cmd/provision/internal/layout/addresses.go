@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/inventory"
 )
 
 // Site has the addresses that are in use beside those of the inventory.
 type Site struct {
 	Subnets []settings.Subnet
-	// Host has the addresses of this host.
-	Host []netip.Addr
+	// Used has those of this host, the settings, the machine configs and the state.
+	Used []inventory.AddressUse
 }
 
 // Pool is a range of addresses for nodes, and their network.
@@ -94,33 +95,35 @@ func (l *Layout) ParsePool(text string, site Site) (Pool, error) {
 	return p, nil
 }
 
-// free returns up to count addresses of a pool that nothing is known to have.
-func (l *Layout) free(p Pool, site Site, count int) []netip.Addr {
-	taken := map[netip.Addr]bool{p.Network.Addr(): true}
-	take := func(texts ...string) {
-		for _, text := range texts {
-			taken[address(text)] = true
-		}
-	}
-	for _, n := range l.tree.Nodes {
-		bmc, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(n.BMC.Address, "ipmi://"), "https://"), ":")
-		take(n.IP, n.VIP, n.Gateway, n.DNS0, n.DNS1, n.NTP, strings.TrimSuffix(bmc, "/"))
-	}
+// used returns the addresses of the site and the inventory, with the values that the cluster is going to have.
+func (l *Layout) used(site Site) inventory.AddressSet {
+	nodes := slices.Clone(l.tree.Nodes)
 	for _, n := range l.Nodes {
-		take(n.VIP, n.Gateway)
+		nodes = append(nodes, n.Node)
 	}
+	return inventory.UsedAddresses(nodes, site.Used...)
+}
+
+// free returns an address of a pool for each of some nodes, as long as there are unused ones. If all control planes are
+// among them, the first may be that of the cluster's endpoint, which then means the first control plane.
+func (l *Layout) free(p Pool, site Site, nodes []*Node) []netip.Addr {
+	used, planes := l.used(site), l.Where((*Node).IsControlPlane)
+	mayBeEndpoint := len(planes) > 0 && !slices.ContainsFunc(planes, func(n *Node) bool { return !slices.Contains(nodes, n) })
 	var found []netip.Addr
-	// The last address of a network is that of its broadcasts.
-	for a := p.First; contains(p.Range, a) && p.Network.Contains(a.Next()) && len(found) < count; a = a.Next() {
-		if !taken[a] && !site.uses(a) {
+	// The first address of a network is its own, and the last that of its broadcasts.
+	for a := p.First; contains(p.Range, a) && p.Network.Contains(a.Next()) && len(found) < len(nodes); a = a.Next() {
+		taken := slices.ContainsFunc(used.Uses(a), func(u inventory.AddressUse) bool {
+			return !mayBeEndpoint || len(found) > 0 || u.Kind != inventory.AddressEndpoint || u.Cluster != l.Name
+		})
+		if !taken && a != p.Network.Addr() && !site.leases(a) {
 			found = append(found, a)
 		}
 	}
 	return found
 }
 
-func (s Site) uses(a netip.Addr) bool {
-	return slices.Contains(s.Host, a) || slices.ContainsFunc(s.Subnets, func(n settings.Subnet) bool { return contains(n.Range, a) })
+func (s Site) leases(a netip.Addr) bool {
+	return slices.ContainsFunc(s.Subnets, func(n settings.Subnet) bool { return contains(n.Range, a) })
 }
 
 // LacksAddress reports whether the node is to be installed and has no address.
@@ -129,19 +132,19 @@ func (n *Node) LacksAddress() bool { return n.IsPending() && n.IP == "" }
 // LikelyPool returns a range for the nodes without an address, or "". It leaves the first ten
 // addresses of the network to routers and the like.
 func (l *Layout) LikelyPool(site Site) string {
-	known, count := l.networks(site), len(l.Where((*Node).LacksAddress))
-	if len(known) == 0 || count == 0 {
+	known, lacking := l.networks(site), l.Where((*Node).LacksAddress)
+	if len(known) == 0 || len(lacking) == 0 {
 		return ""
 	}
 	p := Pool{Range: settings.Range{First: known[0].Addr(), Last: address("255.255.255.255")}, Network: known[0]}
 	for range 11 {
 		p.First = p.First.Next()
 	}
-	free := l.free(p, site, count)
-	if len(free) < count {
+	free := l.free(p, site, lacking)
+	if len(free) < len(lacking) {
 		return ""
 	}
-	return fmt.Sprintf("%s-%s", free[0], free[count-1])
+	return fmt.Sprintf("%s-%s", free[0], free[len(free)-1])
 }
 
 // RecordedPool returns the range that the inventory has for the cluster, or "".
@@ -157,8 +160,8 @@ func (l *Layout) RecordedPool() string {
 // PoolWithRoom returns the recorded range, if it has an address for each node that lacks one.
 func (l *Layout) PoolWithRoom(site Site) (p Pool, found bool) {
 	p, err := l.ParsePool(l.RecordedPool(), site)
-	count := len(l.Where((*Node).LacksAddress))
-	return p, err == nil && len(l.free(p, site, count)) == count
+	lacking := l.Where((*Node).LacksAddress)
+	return p, err == nil && len(l.free(p, site, lacking)) == len(lacking)
 }
 
 // Assign records the pool, and gives one of its addresses to each node that is to be installed and has none of
@@ -187,7 +190,7 @@ func (l *Layout) recordPool(p Pool) {
 func (l *Layout) assign(p Pool, site Site, nodes []*Node) error {
 	isWorker := func(n *Node) bool { return !n.IsControlPlane() }
 	nodes = slices.Concat(slices.DeleteFunc(slices.Clone(nodes), isWorker), slices.DeleteFunc(slices.Clone(nodes), (*Node).IsControlPlane))
-	free := l.free(p, site, len(nodes))
+	free := l.free(p, site, nodes)
 	if len(free) < len(nodes) {
 		return fmt.Errorf("%s-%s has %d free addresses, and %d nodes need one: pass a larger range with --addresses", p.First, p.Last, len(free), len(nodes))
 	}
@@ -229,14 +232,23 @@ func (l *Layout) SetVIP(text string, p Pool, site Site) error {
 		if err := p.CheckShared(text); err != nil {
 			return err
 		}
-		if site.uses(address(text)) || slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.Gateway == text || n.DNS0 == text }) {
-			return fmt.Errorf("%s belongs to this host, its DHCP range, the gateway or the DNS server: choose a free address", text)
+		if site.leases(address(text)) {
+			return fmt.Errorf("%s is in the DHCP range: choose a free address", text)
+		}
+		if uses := slices.DeleteFunc(l.used(site).Uses(address(text)), l.yieldsToVIP); len(uses) > 0 && !slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.before.VIP == text }) {
+			return fmt.Errorf("%s is the address of %s: choose a free one", text, uses[0])
 		}
 	}
 	for _, n := range l.Nodes {
 		n.VIP = text
 	}
 	return nil
+}
+
+// yieldsToVIP reports whether the cluster's VIP may have the address of a use. Assign moves a node that is not installed.
+func (l *Layout) yieldsToVIP(u inventory.AddressUse) bool {
+	moves := u.Kind == inventory.AddressIP && slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.Name == u.Node && n.IsPending() })
+	return u.Cluster == l.Name && (moves || u.Node == "")
 }
 
 // CheckVIP returns an error if a new control plane could not have the virtual IP, which may stem from
