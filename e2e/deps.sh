@@ -76,6 +76,10 @@ dosfstools mkfs.vfat
 mtools mcopy
 xz-utils xz
 zstd zstd
+zip zip
+unzip unzip
+bzip2 bzip2
+gpg gpg
 cpio cpio
 kmod depmod
 squashfs-tools mksquashfs

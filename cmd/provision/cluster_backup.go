@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -104,41 +106,63 @@ func snapshotRow(s web.Snapshot) []string {
 }
 
 func backupVerifyCommand(a *app) *cobra.Command {
-	var name, keyFile string
+	var request web.VerifyRequest
+	var keyFile string
 	c := &cobra.Command{
 		Use:   "verify",
 		Short: "Check that an etcd snapshot can be restored",
 		Long: `verify decrypts a whole snapshot, checks etcd's checksum, and compares the Kubernetes CA in
-it with that of the control planes. The daemon gets the age key for this request, and
-neither stores nor logs it.
+it with that of the control planes. It takes every file that restore takes. The daemon gets
+an unprotected age key for this request, and neither stores nor logs it. SSH keys, passphrases
+and plugins stay with this command, which sends only the key of the one file.
 
 Exit status: 0 intact, and from this cluster (checked if a control plane responds);
 1 corrupt, wrong key, or from another cluster; 2 usage, configuration or inventory error;
 130 interrupted.`,
-		Example: `  provision cluster backup verify k8s-prod --identity backup-key.txt`,
-		Args:    cobra.NoArgs,
+		Example: `  provision cluster backup verify k8s-prod --identity backup-key.txt
+  provision cluster backup verify k8s-prod --snapshot ./etcd.snap.zst.age --identity id_ed25519`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			identities, err := a.readIdentities(keyFile)
+			keys, err := a.readIdentities(cmd.Context(), keyFile)
 			if err != nil {
 				return err
 			}
-			return a.withBackups(cmd.Context(), "verifying an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) error {
-				verified, err := d.VerifySnapshot(ctx, a.flags.cluster, web.VerifyRequest{Name: name, Identities: web.Identities(identities)})
-				switch {
-				case err != nil:
-					return err
-				case a.printsData():
-					return a.printJSON(verified)
-				case !verified.OwnerChecked:
-					return tell(a.out, "%s is intact; whether it belongs to %s was not checked, because no control plane responds\n", verified.Location, a.flags.cluster)
-				}
-				return tell(a.out, "%s is intact, and belongs to %s\n", verified.Location, a.flags.cluster)
-			})
+			request.Name = snapshotLocation(request.Name)
+			return a.verifySnapshot(cmd.Context(), keys, request)
 		},
 	}
-	c.Flags().StringVar(&name, "snapshot", "", "the snapshot's `name` (default: the one that a restore would use)")
+	c.Flags().StringVar(&request.Name, "snapshot", "", "`name` of a backup, or a snapshot file on the controller (default: the one that a restore would use)")
+	addSkipHashCheck(c, &request.SkipHashCheck)
 	addIdentity(c, &keyFile)
 	return c
+}
+
+func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, request web.VerifyRequest) (err error) {
+	var verified web.VerifiedSnapshot
+	a.unlocking(ctx, keys, func(identities web.Identities) (locked []web.AgeHeader) { // no progress line may cross a prompt
+		request.Identities = identities
+		err = a.withBackups(ctx, "verifying an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) (err error) {
+			verified, err = d.VerifySnapshot(ctx, a.flags.cluster, request)
+			if refusal, is := errors.AsType[*web.Error](err); is {
+				locked = refusal.Locked
+			}
+			return err
+		})
+		return locked
+	})
+	state := "is intact"
+	if verified.HashSkipped {
+		state = "has all its pages, but no checksum"
+	}
+	switch {
+	case err != nil:
+		return err
+	case a.printsData():
+		return a.printJSON(verified)
+	case !verified.OwnerChecked:
+		return tell(a.out, "%s %s; whether it belongs to %s was not checked, because no control plane responds\n", verified.Location, state, a.flags.cluster)
+	}
+	return tell(a.out, "%s %s, and belongs to %s\n", verified.Location, state, a.flags.cluster)
 }
 
 // withBackups calls command with the daemon. If that takes a while, it says what it is doing to the cluster.

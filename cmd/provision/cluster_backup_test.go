@@ -257,8 +257,8 @@ func TestI9TheKeysOfSopsAreNotSentToAnotherHostUnasked(t *testing.T) {
 	}{{"", "", true}, {"https://provision.example", "", false}, {"https://provision.example", key.file, true}} {
 		a := &app{errOut: io.Discard}
 		a.flags.config, a.flags.server = config, c.server
-		if keys, err := a.readIdentities(c.identity); err != nil || strings.Contains(keys, key.String()) != c.sent {
-			t.Errorf("%+v: %d bytes of keys, %v", c, len(keys), err)
+		if keys, err := a.readIdentities(t.Context(), c.identity); err != nil || strings.Contains(keys.Shared(), key.String()) != c.sent {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -38,6 +39,10 @@ for confirmation. Then it saves each control plane's old database, wipes the etc
 one control plane from the snapshot, and waits for the others to join. Everything that Kubernetes
 stored after the snapshot is lost. Workers are not touched.
 
+A snapshot may be wrapped in age, zstd, gzip and zip, in any order: up to 8 layers and 16 GiB.
+The old databases are encrypted to backup.recipients, and read back before the wipe. So the
+restore needs the private key of a recipient even if the snapshot does not.
+
 An unreachable control plane must be powered off, or named with --lost. If the restore
 is interrupted after its first wipe, run it again to continue. The daemon never starts or
 continues one.
@@ -57,6 +62,8 @@ safety; 130 interrupted.`,
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "restore even if etcd has quorum")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", "user volumes and hostPath directories on EPHEMERAL that may be lost, comma-separated")
 	p.BoolVar(&f.NoSave, "no-save", false, "wipe the old databases without saving them")
+	p.StringArrayVar(&f.SaveRecipients, "save-recipient", nil, "age or SSH public `key` to encrypt the old databases to, instead of backup.recipients; repeatable")
+	addSkipHashCheck(c, &f.SkipHashCheck)
 	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished restore; no node is touched")
 	a.addYes(c, "wipe the etcd data without confirmation")
 	a.addIgnoreController(c)
@@ -72,16 +79,11 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	if err != nil {
 		return err
 	}
-	identities, err := a.readIdentities(f.identity)
+	keys, err := a.readIdentities(ctx, f.identity)
 	if err != nil {
 		return err
 	}
-	f.Cluster, f.Identities = a.flags.cluster, web.Identities(identities)
-	if _, err := os.Stat(f.Snapshot); err == nil { // the daemon has another working directory
-		if f.Snapshot, err = filepath.Abs(f.Snapshot); err != nil {
-			return err
-		}
-	}
+	f.Cluster, f.Snapshot = a.flags.cluster, snapshotLocation(f.Snapshot)
 	read := func() error {
 		err := s.readNodes("")
 		s.selected = nil // a restore boots no node
@@ -90,7 +92,7 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}, func(ctx context.Context, d client) error {
 		r, _ := d.Client.(restorer)
 		if !f.abandon {
-			return s.runJob(ctx, d, &restoreJob{s: s, restorer: r, request: f.RestoreRequest})
+			return s.runJob(ctx, d, &restoreJob{s: s, restorer: r, keys: keys, request: f.RestoreRequest})
 		}
 		info, err := r.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
@@ -100,12 +102,27 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	})
 }
 
+// snapshotLocation makes the path of a file absolute, because the daemon has another working directory.
+func snapshotLocation(name string) string {
+	if _, err := os.Stat(name); err == nil {
+		if path, err := filepath.Abs(name); err == nil {
+			return path
+		}
+	}
+	return name
+}
+
+func addSkipHashCheck(c *cobra.Command, skip *bool) {
+	c.Flags().BoolVar(skip, "skip-hash-check", false, "accept a database without a checksum, such as a copy of member/snap/db")
+}
+
 var _, _ restorer = (*web.Client)(nil), (*daemon.Own)(nil)
 
 // restoreJob is the jobCommand of an etcd restore.
 type restoreJob struct {
 	s        *session
 	restorer restorer
+	keys     *agekeys.Unlocker
 	request  web.RestoreRequest
 	planned  web.RestorePlan
 	ended    web.RestoreInfo
@@ -116,7 +133,11 @@ func (j *restoreJob) subject() string {
 }
 
 func (j *restoreJob) plan(ctx context.Context) (err error) {
-	j.planned, err = j.restorer.PlanRestore(ctx, j.request)
+	j.s.unlocking(ctx, j.keys, func(identities web.Identities) []web.AgeHeader {
+		j.request.Identities = identities
+		j.planned, err = j.restorer.PlanRestore(ctx, j.request)
+		return j.planned.Locked
+	})
 	j.request.Snapshot, j.request.Digest = j.planned.Snapshot.Location, j.planned.Digest // a newer backup may arrive meanwhile
 	return err
 }
@@ -163,7 +184,11 @@ func (s *session) tellRestore(plan web.RestorePlan) error {
 		say(out, "  taken %s (%s)\n", taken.Local().Format(time.DateTime), humanize.Time(taken))
 	}
 	if plan.Snapshot.Size > 0 {
-		say(out, "  %s, checksum verified\n", humanize.IBytes(uint64(plan.Snapshot.Size)))
+		checksum := "checksum verified"
+		if plan.Snapshot.HashSkipped {
+			checksum = "without a checksum"
+		}
+		say(out, "  %s, %s\n", humanize.IBytes(uint64(plan.Snapshot.Size)), checksum)
 	}
 	if plan.Continues != "" {
 		say(out, "  continues the unfinished restore %s\n", plan.Continues)

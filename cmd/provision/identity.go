@@ -1,41 +1,110 @@
 package main
 
 import (
-	"errors"
-	"io/fs"
+	"bufio"
+	"context"
+	"encoding/hex"
+	"io"
 	"os"
 	"strings"
 
+	agelib "filippo.io/age"
+	"filippo.io/age/plugin"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/sops"
+	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // addIdentity adds --identity to a command that decrypts a snapshot.
 func addIdentity(c *cobra.Command, file *string) {
-	c.Flags().StringVar(file, "identity", "", "age key `file` that decrypts the snapshot (default: the key that sops uses, unless --server, client.server or PROVISION_SERVER is set)")
+	c.Flags().StringVar(file, "identity", "", "`file` with age keys, plugin identities or an SSH key, as for age -d -i; - is standard input "+
+		"(default: the keys that sops uses, unless --server, client.server or PROVISION_SERVER is set)")
 }
 
-// readIdentities returns the text of the key file that --identity names, or else the keys that sops would use. There may
-// be none, because a plain snapshot needs none. The text must reach no log and no state (I9).
-func (a *app) readIdentities(file string) (string, error) {
-	if strings.Contains(file, "AGE-SECRET-KEY-") { // the error of ReadFile would quote it
-		return "", usageError("--identity takes a file name, not the key itself")
+// readIdentities returns the identities of the file that --identity names, or else those that sops would use. There may be none,
+// because a plain snapshot needs none. They must reach no log and no state (I9).
+func (a *app) readIdentities(ctx context.Context, file string) (*agekeys.Unlocker, error) {
+	if strings.Contains(file, "AGE-SECRET-KEY-") || strings.Contains(file, "AGE-PLUGIN-") || strings.Contains(file, "PRIVATE KEY-") { // an error would quote it
+		return nil, usageError("--identity takes a file name, not the key itself")
 	}
-	named := file != ""
-	keys := ""
-	if !named {
-		// The keys of sops may open much more than this snapshot, so they do not leave the host unasked.
-		if config, err := a.loadConfig(); err != nil || config.Client.Server != "" {
-			return "", err
+	keys := a.newUnlocker(ctx)
+	if file != "" {
+		content, err := a.readKeyFile(file)
+		if err != nil {
+			return nil, usageError("read the age key: %v; name its file with --identity FILE", err)
 		}
-		keys = os.Getenv("SOPS_AGE_KEY") + "\n"
-		file, _ = sops.KeyFile() // without a home folder, there is no such file
+		if err := keys.Add(file, content); err != nil { // the snapshot may need no key
+			say(a.errOut, "warning: %v\n", err)
+		}
+		return keys, nil
 	}
-	text, err := os.ReadFile(file) //nolint:gosec // the user names it
-	if err != nil && (named || !errors.Is(err, fs.ErrNotExist)) {
-		return "", usageError("read the age key: %v; name its file with --identity FILE", err)
+	// The keys of sops may open much more than this snapshot, so they do not leave the host unasked.
+	if config, err := a.loadConfig(); err != nil || config.Client.Server != "" {
+		return keys, err
+	}
+	for _, source := range sops.KeySources() {
+		if err := a.addKeySource(ctx, keys, source); err != nil && !source.Optional { // like sops, go on with the others
+			say(a.errOut, "warning: read an age key of sops: %v\n", err)
+		}
+	}
+	return keys, nil
+}
+
+func (a *app) addKeySource(ctx context.Context, keys *agekeys.Unlocker, source sops.KeySource) (err error) {
+	var content []byte
+	if source.Read != nil {
+		content, err = source.Read(ctx)
+	} else {
+		content, err = a.readKeyFile(source.Name)
+	}
+	if err != nil {
+		return err
+	}
+	return keys.Add(source.Name, content)
+}
+
+// readKeyFile returns the bytes of an identity file. One with a passphrase is binary.
+func (a *app) readKeyFile(file string) ([]byte, error) {
+	if file == "-" {
+		return io.ReadAll(io.LimitReader(a.in, 1<<20))
 	}
 	a.warnOfMode(file)
-	return keys + string(text), nil
+	return os.ReadFile(file) //nolint:gosec // the user names it
+}
+
+func (a *app) newUnlocker(ctx context.Context) *agekeys.Unlocker {
+	report := func(format string, values ...any) { say(a.errOut, format+"\n", values...) }
+	keys := &agekeys.Unlocker{Plugins: plugin.NewTerminalUI(report, report)}
+	if a.terminal {
+		keys.Ask = func(prompt string) (string, error) { return a.ask(ctx, prompt, true, "", bufio.NewReader(a.in)) }
+	}
+	return keys
+}
+
+// maxUnlocks is more than the layers that a snapshot can have.
+const maxUnlocks = 10
+
+// unlocking repeats a request for as long as it returns age headers that an identity of this command unwraps.
+func (a *app) unlocking(ctx context.Context, keys *agekeys.Unlocker, request func(web.Identities) (locked []web.AgeHeader)) {
+	warned := map[string]bool{}
+	for round, again := 0, true; again && round < maxUnlocks; round++ {
+		again = false
+		for _, locked := range request(web.Identities(keys.Shared())) {
+			var header agekeys.Header
+			for _, stanza := range locked.Stanzas {
+				body, _ := hex.DecodeString(stanza.Body) // no identity unwraps an invalid one
+				header = append(header, &agelib.Stanza{Type: stanza.Type, Args: stanza.Args, Body: body})
+			}
+			found, err := keys.Unlock(header)
+			if ctx.Err() != nil {
+				return
+			}
+			if again = again || found; err != nil && !warned[err.Error()] {
+				warned[err.Error()] = true
+				say(a.errOut, "warning: %v\n", err)
+			}
+		}
+	}
 }

@@ -36,7 +36,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	return c
 }
 
-const wipeVolumesUsage = "user volumes that may be LOST, by the names that the plan shows: archive,scratch"
+const wipeVolumesUsage = "user volumes and hostPath directories that may be LOST, by the names that the plan shows: archive,/var/lib/longhorn"
 
 // runFlags adds the flags that only a run has.
 func (a *app) runFlags(cmd *cobra.Command) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -26,12 +27,28 @@ type backupHost interface {
 	Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error)
 }
 
+// fileVerifier is a Host that can verify a snapshot without a backup storage.
+type fileVerifier interface {
+	VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r web.VerifyRequest) (web.VerifiedSnapshot, error)
+}
+
 // withBackups calls use with the backups of a cluster of the newest inventory.
 func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
 	host, able := d.opts.Host.(backupHost)
 	if !able {
 		return none, web.NotFound("this daemon keeps no etcd backups")
 	}
+	return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (T, error) {
+		backups, err := host.Backups(ctx, name, g)
+		if err != nil {
+			return none, err
+		}
+		return use(backups, ctx)
+	})
+}
+
+// withCluster calls use with the newest inventory, if that has the cluster.
+func withCluster[T any](ctx context.Context, d *Daemon, name string, use func(context.Context, source.Generation) (T, error)) (none T, _ error) {
 	g := d.newestGeneration()
 	if g.Tree == nil || !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
 		return none, web.NotFound("the inventory has no cluster %s", name)
@@ -39,11 +56,7 @@ func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*c
 	defer g.Pin()()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	backups, err := host.Backups(ctx, name, g)
-	if err != nil {
-		return none, err
-	}
-	value, err := use(backups, ctx)
+	value, err := use(ctx, g)
 	if _, classified := errors.AsType[*web.Error](err); err != nil && !classified && ctx.Err() == nil {
 		err = web.Unavailable(err, "") // the storage or the cluster has failed, not the daemon
 	}
@@ -57,6 +70,11 @@ func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, er
 
 // VerifySnapshot implements web.BackupKeeper.
 func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
+	if host, able := d.opts.Host.(fileVerifier); able && filepath.IsAbs(r.Name) {
+		return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
+			return host.VerifySnapshotFile(ctx, name, g, r)
+		})
+	}
 	return withBackups(ctx, d, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
 }
 

@@ -15,3 +15,8 @@ func (h *Host) BackupConfig() cluster.BackupConfig { return h.opts.Upgrades.Back
 func (h *Host) Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error) {
 	return cluster.NewBackups(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
 }
+
+// VerifySnapshotFile verifies a snapshot that need not be among the backups of its cluster.
+func (h *Host) VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
+	return cluster.VerifyFile(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil), r)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -21,6 +22,7 @@ var (
 )
 
 // HostData returns the directories in EPHEMERAL that have content, and that are neither a volume nor known to be disposable.
+// A parent that its disk cannot list counts as one, because it may have any content (I14).
 func (a Admin) HostData(ctx context.Context, host string) (found []string, err error) {
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
 		volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
@@ -34,6 +36,10 @@ func (a Admin) HostData(ctx context.Context, host string) (found []string, err e
 		}
 		for _, parent := range dataParents {
 			files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: parent, Recurse: true, RecursionDepth: 2}))
+			if err != nil && strings.Contains(err.Error(), "input/output error") { // a failed disk must not block its own replacement
+				found = append(found, parent)
+				break
+			}
 			if err != nil && !isMissingFile(err) {
 				return callError(ctx, "listing "+parent, host, err)
 			}

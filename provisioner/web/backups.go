@@ -36,10 +36,28 @@ type Identities string
 // String implements fmt.Stringer.
 func (Identities) String() string { return "[secret]" }
 
+// AgeHeader is that of a file for which the request had no native identity. The daemon takes no SSH key or passphrase, and runs
+// no plugin. A client that can unwrap the file key repeats its request with the line AGE-FILE-KEY-ID-KEY in its identities. ID is
+// the SHA-256 of the first stanza's body, and both parts are in lower-case hex.
+type AgeHeader struct {
+	Stanzas []AgeStanza `json:"stanzas"`
+}
+
+// AgeStanza is the file key, wrapped for one recipient.
+type AgeStanza struct {
+	Type string   `json:"type"`
+	Args []string `json:"args,omitempty"`
+	// Body is in hex.
+	Body string `json:"body,omitempty"`
+}
+
 // VerifyRequest names a snapshot, or the newest one by no name.
 type VerifyRequest struct {
+	// Name is that of a backup, or the absolute path of a file on the daemon's host.
 	Name       string     `json:"name,omitempty"`
 	Identities Identities `json:"identities,omitempty"`
+	// SkipHashCheck accepts a database without a checksum, such as a copy of member/snap/db.
+	SkipHashCheck bool `json:"skipHashCheck,omitempty"`
 }
 
 func (VerifyRequest) check() error { return nil }
@@ -49,6 +67,8 @@ type VerifiedSnapshot struct {
 	Snapshot
 	// SHA256 is the checksum with which etcd has ended it.
 	SHA256 string `json:"sha256"`
+	// HashSkipped means that it has no checksum, so that SHA256 proves nothing.
+	HashSkipped bool `json:"hashSkipped,omitempty"`
 	// OwnerChecked is false if no control plane has answered, so that it may be of another cluster.
 	OwnerChecked bool `json:"ownerChecked"`
 }

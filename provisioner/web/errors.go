@@ -53,6 +53,8 @@ type Error struct {
 	Plan *PlanAnswer `json:"plan,omitempty"`
 	// Busy are the runs that have the nodes. It belongs to CodeBusy.
 	Busy []Busy `json:"busy,omitempty"`
+	// Locked has the age headers of a snapshot for which the request had no key.
+	Locked []AgeHeader `json:"locked,omitempty"`
 
 	cause error
 }

@@ -36,6 +36,10 @@ type RestoreRequest struct {
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
 	// NoSave wipes the old databases without a copy.
 	NoSave bool `json:"noSave,omitempty"`
+	// SaveRecipients are the public keys to which the old databases are encrypted, instead of backup.recipients.
+	SaveRecipients []string `json:"saveRecipients,omitempty"`
+	// SkipHashCheck accepts a database without a checksum, such as a copy of member/snap/db.
+	SkipHashCheck bool `json:"skipHashCheck,omitempty"`
 	// Digest names the confirmed plan. A start requires it.
 	Digest string `json:"digest,omitempty"`
 }
@@ -59,6 +63,8 @@ type RestorePlan struct {
 	// Refusals forbid the restore. Notes do not.
 	Refusals []Obstacle `json:"refusals"`
 	Notes    []string   `json:"notes,omitempty"`
+	// Locked has the age headers for which the request had no key.
+	Locked []AgeHeader `json:"locked,omitempty"`
 	// Digest changes if the restore would use another snapshot or destroy anything else.
 	Digest string `json:"digest,omitempty"`
 }
@@ -80,6 +86,8 @@ type RestoreSnapshot struct {
 	// Size is in bytes. Checksum is etcd's SHA-256, and is missing unless the snapshot is intact.
 	Size     int64  `json:"size,omitempty"`
 	Checksum string `json:"checksum,omitempty"`
+	// HashSkipped means that the file has no checksum, so that Checksum only identifies it.
+	HashSkipped bool `json:"hashSkipped,omitempty"`
 }
 
 // RestorePlane is a control plane in a plan.

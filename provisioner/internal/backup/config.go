@@ -9,7 +9,7 @@ import (
 
 // Config is the section backup of provision.yaml.
 type Config struct {
-	// Recipients are the age public keys, `age1…`, to which snapshots are encrypted. Without them, backups are off.
+	// Recipients are the public keys, `age1…`, `ssh-ed25519 …` or `ssh-rsa …`, to which snapshots are encrypted. Without them, backups are off.
 	Recipients []string `yaml:"recipients"`
 	// Interval is the time between the daemon's snapshots of a cluster. `0s` turns the schedule off.
 	Interval time.Duration `yaml:"interval"`

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
@@ -14,9 +13,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/store"
 )
-
-// verifyTimeout limits the download of a snapshot.
-const verifyTimeout = 15 * time.Minute
 
 // Etcd takes and verifies the snapshots of a running cluster. It asks no BMC.
 type Etcd struct {
@@ -120,27 +116,24 @@ type Verified struct {
 	Snapshot
 	// Sum is etcd's checksum.
 	Sum string
+	// HashSkipped means that it is a database without a checksum.
+	HashSkipped bool
 	// OwnerChecked is false if no control plane could confirm that it is the cluster's.
 	OwnerChecked bool
 }
 
-// Verify reads a whole snapshot, and checks its encryption, etcd's checksum, and that it is this cluster's. name and identities
-// are those of Repository.Open.
-func (e Etcd) Verify(ctx context.Context, name, identities string) (Verified, error) {
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
-	defer cancel()
-	s, err := e.Repository.Find(ctx, name)
+// Verify reads a whole snapshot, and checks its layers, etcd's checksum, and that it is this cluster's. name is that of Reader.Find.
+func (e Etcd) Verify(ctx context.Context, reader Reader, name string) (Verified, error) {
+	s, err := reader.Find(ctx, name)
 	if err != nil {
 		return Verified{}, err
 	}
-	stream, err := e.Repository.Open(ctx, s.Location, identities)
-	if err != nil {
-		return Verified{}, err
-	}
-	defer func() { _ = stream.Close() }()
-	contents, err := etcdsnapshot.Inspect(stream)
+	contents, err := reader.Read(ctx, s.Location, etcdsnapshot.Discard)
 	if err != nil {
 		return Verified{}, fmt.Errorf("%s cannot be restored: %w", s.Location, err)
+	}
+	if s.storage == nil {
+		s.Size, s.Encrypted = fileSize(s.Location), reader.Keys.Used()
 	}
 	if err := e.Cluster.Identify(ctx, live.NoBMC); err != nil {
 		return Verified{}, err
@@ -149,5 +142,5 @@ func (e Etcd) Verify(ctx context.Context, name, identities string) (Verified, er
 	if err != nil && !errors.Is(err, ErrOwnerUnchecked) {
 		return Verified{}, fmt.Errorf("%s is intact, but %w", s.Location, err)
 	}
-	return Verified{Snapshot: s, Sum: contents.Sum, OwnerChecked: err == nil}, nil
+	return Verified{Snapshot: s, Sum: contents.Sum, HashSkipped: contents.HashSkipped, OwnerChecked: err == nil}, nil
 }

@@ -54,6 +54,7 @@ type Repository struct {
 	// plain is the folder of upgrade.snapshots if root is another, or nil.
 	plain      root
 	recipients []age.Recipient // none if root is plain
+	publicKeys []string        // the text of recipients
 	keep       int
 }
 
@@ -70,6 +71,7 @@ func New(c Config, plain Plain, cluster string, identify func() (Owner, error)) 
 	switch {
 	case c.Enabled():
 		var err error
+		r.publicKeys = c.Recipients
 		if r.recipients, err = parseRecipients(c.Recipients); err != nil {
 			return nil, err
 		}
@@ -94,8 +96,8 @@ func (r *Repository) Location() string { return r.storage.location("") }
 
 func (r *Repository) encrypts() bool { return len(r.recipients) > 0 }
 
-// Open returns the decrypted stream of what Find finds. identities is the text of an age key file.
-func (r *Repository) Open(ctx context.Context, name, identities string) (io.ReadCloser, error) {
+// Open returns what Find finds, as it is stored.
+func (r *Repository) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	s, err := r.Find(ctx, name)
 	if err != nil {
 		return nil, err
@@ -104,13 +106,5 @@ func (r *Repository) Open(ctx context.Context, name, identities string) (io.Read
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", s.Location, err)
 	}
-	plain, err := Decrypt(stored, identities)
-	if err != nil {
-		_ = stored.Close()
-		return nil, fmt.Errorf("decrypt %s: %w", s.Location, err)
-	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{plain, stored}, nil
+	return stored, nil
 }

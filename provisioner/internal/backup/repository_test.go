@@ -18,6 +18,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
+	"github.com/talos-provision/provision/provisioner/internal/unpack"
 )
 
 func must[T any](value T, err error) T {
@@ -64,11 +67,15 @@ func (r keyed) save(raftIndex uint64, text string) Saved {
 }
 
 func (r keyed) read(name string) (string, error) {
-	stream, err := r.Open(r.t.Context(), name, r.key)
+	stored, err := r.Open(r.t.Context(), name)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = stream.Close() }()
+	defer func() { _ = stored.Close() }()
+	stream, err := unpack.Open(stored, agekeys.NewKeyring(r.key))
+	if err != nil {
+		return "", err
+	}
 	text, err := io.ReadAll(stream)
 	return string(text), err
 }
@@ -115,7 +122,7 @@ func storageContract(t *testing.T, c Config, rubbish func(keyed) int) {
 		}
 		sealed := must(r.storage.open(t.Context(), filepath.Base(remains)))
 		defer func() { _ = sealed.Close() }()
-		if text := must(io.ReadAll(must(age.Decrypt(sealed, parseIdentities(r.key)...)))); string(text) != "remains" {
+		if text := must(io.ReadAll(must(age.Decrypt(sealed, agekeys.NewKeyring(r.key))))); string(text) != "remains" {
 			t.Errorf("the remains are %q", text)
 		}
 	})
@@ -145,7 +152,7 @@ func storageContract(t *testing.T, c Config, rubbish func(keyed) int) {
 			t.Error("the snapshot differs")
 		}
 		for _, key := range []string{"", must(age.GenerateX25519Identity()).String()} {
-			if _, err := r.Open(t.Context(), saved.Name, key); !errors.Is(err, ErrWrongKey) {
+			if _, err := (Reader{Backups: r.Repository, Keys: agekeys.NewKeyring(key)}).Read(t.Context(), saved.Name, etcdsnapshot.Discard); !errors.Is(err, unpack.ErrWrongKey) {
 				t.Errorf("with another key: %v", err)
 			}
 		}
@@ -243,7 +250,7 @@ func TestADamagedOrTruncatedFileDoesNotDecrypt(t *testing.T) {
 	flipped[100_000] ^= 1
 	for _, bad := range [][]byte{flipped, good[:len(good)-1], good[:40]} {
 		must(0, os.WriteFile(saved.Location, bad, 0o600))
-		if _, err := r.read(saved.Name); err == nil || errors.Is(err, ErrWrongKey) {
+		if _, err := r.read(saved.Name); !errors.Is(err, etcdsnapshot.ErrDamaged) {
 			t.Errorf("%d bytes: %v", len(bad), err)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/internal/s3server"
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 )
@@ -151,8 +152,8 @@ func BenchmarkASnapshotOf2GB(b *testing.B) {
 					}
 					return err
 				}))
-				stream := must(r.Open(b.Context(), saved.Name, r.key))
-				if n := must(etcdsnapshot.Inspect(stream)).Size; n != size+sha256.Size || stream.Close() != nil {
+				reader := Reader{Backups: r.Repository, Keys: agekeys.NewKeyring(r.key)}
+				if n := must(reader.Read(b.Context(), saved.Name, etcdsnapshot.Discard)).Size; n != size+sha256.Size {
 					b.Fatalf("%d bytes came back", n)
 				}
 			}

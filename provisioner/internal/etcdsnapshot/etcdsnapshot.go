@@ -7,17 +7,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/pem"
-	"errors"
 	"hash"
-	"io"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
-
-// ErrDamaged means that a stream does not end with its own SHA-256, as every snapshot does
-// (etcd-io/etcd, server/etcdserver/api/v3rpc/maintenance.go).
-var ErrDamaged = errors.New("it is truncated, corrupt or not an etcd snapshot: its checksum does not match")
 
 // Contents describes an intact snapshot.
 type Contents struct {
@@ -26,20 +20,13 @@ type Contents struct {
 	Sum string
 	// CAs are the fingerprints of the Kubernetes CAs that the cluster has published in it.
 	CAs []string
+	// HashSkipped means that it had no checksum, and that Sum and Size are those of the snapshot that was made of it.
+	HashSkipped bool
 }
 
 // HasCA reports whether the snapshot was taken from a cluster with one of these PEM certificates as a Kubernetes CA.
 func (c Contents) HasCA(certificates []byte) bool {
 	return slices.ContainsFunc(fingerprints(certificates), func(f string) bool { return slices.Contains(c.CAs, f) })
-}
-
-// Inspect reads a snapshot to its end.
-func Inspect(r io.Reader) (Contents, error) {
-	s := NewScanner()
-	if _, err := io.Copy(s, r); err != nil {
-		return Contents{}, err
-	}
-	return s.Finish()
 }
 
 // rootCA is the ConfigMap in which kube-controller-manager publishes the CA of the API server.
@@ -57,6 +44,7 @@ const (
 // Scanner is an io.Writer for a snapshot. Its memory does not depend on the snapshot's size.
 type Scanner struct {
 	hash    hash.Hash
+	head    []byte
 	pending []byte
 	found   Contents
 }
@@ -67,21 +55,24 @@ func NewScanner() *Scanner { return &Scanner{hash: sha256.New()} }
 // Write implements io.Writer.
 func (s *Scanner) Write(p []byte) (int, error) {
 	s.found.Size += int64(len(p))
+	s.head = append(s.head, p[:min(len(p), headSize-len(s.head))]...)
 	if s.pending = append(s.pending, p...); len(s.pending) >= 8*lookahead {
 		s.consume(len(s.pending) - lookahead)
 	}
 	return len(p), nil
 }
 
-// Finish returns ErrDamaged unless all of a snapshot was written.
+// Finish returns an error unless all of a snapshot was written.
 func (s *Scanner) Finish() (Contents, error) {
 	s.consume(max(len(s.pending)-sha256.Size, 0))
 	if s.found.Size <= sha256.Size || !bytes.Equal(s.hash.Sum(nil), s.pending) {
-		return Contents{}, ErrDamaged
+		return Contents{}, s.diagnose()
 	}
 	s.found.Sum = hex.EncodeToString(s.pending)
 	return s.found, nil
 }
+
+func (s *Scanner) diagnose() error { return diagnose(s.head, uint64(max(s.found.Size, 0))) }
 
 // consume hashes the first n pending bytes, and reads the records that begin in them.
 func (s *Scanner) consume(n int) {

@@ -5,10 +5,14 @@ import (
 	"crypto/sha256"
 	"encoding/pem"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/iotest"
 
+	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -34,20 +38,82 @@ func TestTheCAIsFoundAtAnyOffsetAndOnlyInTheClustersOwnConfigMap(t *testing.T) {
 	own, rotated, foreign := certificate("own"), certificate("rotated"), certificate("foreign")
 	for _, offset := range []int{0, 7*lookahead - 500, 7*lookahead - 20, 7 * lookahead, 8*lookahead - 20, 30 * lookahead} {
 		data := sealed(make([]byte, offset), record(rootCA, slices.Concat(own, rotated)), record("/registry/configmaps/capi/kube-root-ca.crt", foreign), make([]byte, 2*lookahead))
-		c, err := Inspect(iotest.HalfReader(bytes.NewReader(data)))
+		c, err := Read(iotest.HalfReader(bytes.NewReader(data)), false, Discard)
 		if err != nil || c.Size != int64(len(data)) || !c.HasCA(own) || !c.HasCA(rotated) || c.HasCA(foreign) {
 			t.Errorf("offset %d: %+v, %v", offset, c, err)
 		}
 	}
 }
 
-func TestATruncatedOrChangedSnapshotIsDamaged(t *testing.T) {
-	whole := sealed(make([]byte, 9*lookahead))
-	flipped := slices.Clone(whole)
-	flipped[lookahead]++
-	for name, data := range map[string][]byte{"empty": nil, "only a checksum": sealed(), "truncated": whole[:len(whole)-1], "changed": flipped, "longer": append(slices.Clone(whole), 0)} {
-		if _, err := Inspect(bytes.NewReader(data)); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: %v", name, err)
+// database returns a file of the real bbolt. Like etcd's, it is longer than its pages.
+func database(t *testing.T, pageSize int) (file []byte, used int) {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(name, 0o600, &bbolt.Options{PageSize: pageSize, NoSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		bucket, err := tx.CreateBucket([]byte("key"))
+		if err != nil {
+			return err
+		}
+		return bucket.Put([]byte("1"), append(record(rootCA, certificate("own")), make([]byte, 9*lookahead)...))
+	})
+	err = errors.Join(err, db.View(func(tx *bbolt.Tx) error { used = int(tx.Size()); return nil }), db.Close())
+	file, unread := os.ReadFile(name)
+	if err != nil || unread != nil {
+		t.Fatal(err, unread)
+	}
+	return file, used
+}
+
+func flip(data []byte, offsets ...int) []byte {
+	data = slices.Clone(data)
+	for _, at := range offsets {
+		data[at]++
+	}
+	return data
+}
+
+func TestOnlyADamagedSnapshotIsCalledCorrupt(t *testing.T) {
+	for _, pageSize := range []int{4096, 64 << 10} {
+		file, used := database(t, pageSize)
+		whole := sealed(file[:used])
+		for name, tt := range map[string]struct {
+			data []byte
+			want error
+		}{
+			"a snapshot":             {whole, nil},
+			"empty":                  {nil, ErrUnknownFormat},
+			"only a checksum":        {sealed(), ErrUnknownFormat},
+			"an error page":          {[]byte("<Error><Code>AccessDenied</Code></Error>"), ErrUnknownFormat},
+			"a byte short":           {whole[:len(whole)-1], ErrDamaged},
+			"a page short":           {whole[:used-pageSize], ErrDamaged},
+			"less than a meta page":  {whole[:40], ErrDamaged},
+			"changed":                {flip(whole, 3*pageSize), ErrDamaged},
+			"changed in its magic":   {flip(whole, magicAt), ErrDamaged},
+			"longer":                 {append(slices.Clone(whole), 0), ErrDamaged},
+			"a database":             {file, ErrNoChecksum},
+			"with one torn meta":     {flip(file, pageSize+txidAt), ErrNoChecksum},
+			"with two invalid metas": {flip(file, txidAt, pageSize+txidAt), ErrDamaged},
+		} {
+			if _, err := Read(bytes.NewReader(tt.data), false, Discard); !errors.Is(err, tt.want) {
+				t.Errorf("%s with pages of %d: %v, want %v", name, pageSize, err, tt.want)
+			}
+			// The flag accepts a missing checksum, and nothing else.
+			var passed []byte
+			c, err := Read(bytes.NewReader(tt.data), true, func(r io.Reader) (err error) {
+				passed, err = io.ReadAll(iotest.HalfReader(r))
+				return err
+			})
+			want, skipped := tt.data, errors.Is(tt.want, ErrNoChecksum)
+			if skipped {
+				want, tt.want = sealed(tt.data), nil
+			}
+			if !errors.Is(err, tt.want) || c.HashSkipped != skipped || !bytes.Equal(passed, want) || c.HasCA(certificate("own")) != (err == nil) {
+				t.Errorf("%s with pages of %d and the flag: %+v, %v", name, pageSize, c, err)
+			}
 		}
 	}
 }
@@ -56,7 +122,7 @@ func FuzzEveryStreamThatEndsWithItsChecksumIsIntact(f *testing.F) {
 	f.Add(record(rootCA, certificate("own")))
 	f.Add(marker)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if c, err := Inspect(bytes.NewReader(sealed([]byte{0}, data))); err != nil || c.Size != int64(1+len(data)+sha256.Size) {
+		if c, err := Read(bytes.NewReader(sealed([]byte{0}, data)), false, Discard); err != nil || c.Size != int64(1+len(data)+sha256.Size) {
 			t.Fatal(c, err)
 		}
 	})

@@ -24,26 +24,13 @@ type Admin interface {
 	upgrade.EtcdAPI
 }
 
-// VolumeLister is an Admin that can read the volumes of a node. Without that, they stay unknown.
-type VolumeLister interface {
-	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
-}
-
-// diskLister is an Admin that can read the disks of a node.
-type diskLister interface {
-	Disks(ctx context.Context, host string) ([]talos.Disk, error)
-}
-
 // memberLister is an Admin that can ask a cluster for its members.
 type memberLister interface {
 	Endpoints() []string
 	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
 }
 
-var (
-	_ VolumeLister = talos.Admin{}
-	_ memberLister = talos.Admin{}
-)
+var _ memberLister = talos.Admin{}
 
 // Identify asks the BMC of a node for its machine.
 type Identify func(context.Context, inventory.Node) (bmc.Identity, error)
@@ -231,13 +218,4 @@ func (o *Observer) identifiedWithoutBMC(n inventory.Node, seen []sighting) bool 
 	}
 	o.Fleet.Learn(n.ID(), stored.Facts)
 	return true
-}
-
-func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
-	if lister, lists := o.Admin(m.Node).(VolumeLister); lists && m.System == Configured {
-		m.Volumes, m.VolumesErr = lister.Volumes(ctx, m.Host)
-	}
-	if lister, lists := o.Admin(m.Node).(diskLister); lists && m.System == Configured && m.VolumesErr == nil && talos.IsArray(m.SystemDisk) {
-		m.Disks, m.VolumesErr = lister.Disks(ctx, m.Host) // a wipe of the array names its members
-	}
 }

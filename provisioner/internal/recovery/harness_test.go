@@ -100,6 +100,8 @@ type site struct {
 	events           []store.Event
 	// atStep is called at each event, and after each order. It may be nil.
 	atStep func()
+	// duringCopy is called while a database is copied. It may be nil.
+	duringCopy func()
 }
 
 func must(t *testing.T, err error) {

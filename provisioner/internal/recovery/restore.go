@@ -13,17 +13,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -44,6 +45,7 @@ type Restore struct {
 	Options
 	id      string
 	cluster *live.Cluster
+	keys    *agekeys.Keyring
 	// record has the flags and the progress. begun is true once this process has stored it.
 	record restore.Record
 	begun  bool
@@ -70,8 +72,7 @@ type restoreClient interface {
 	backup.Snapshotter
 	preflight.VolumeResetter
 	preflight.Recoverer
-	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
-	HostData(ctx context.Context, host string) ([]string, error)
+	observation.VolumeLister
 	EtcdHasData(ctx context.Context, host string) (bool, error)
 	EtcdEmpty(ctx context.Context, host string) (bool, error)
 	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
@@ -89,6 +90,11 @@ func (r *Restore) client(n inventory.Node) restoreClient {
 func New(cluster *live.Cluster, o Options) (*Restore, error) {
 	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster, unsuspend: func() error { return nil }}
 	r.connect = func(ctx context.Context) (kubernetesAPI, error) { return cluster.Kubernetes(ctx) }
+	if len(o.Request.SaveRecipients) > 0 {
+		if _, err := agekeys.ParseRecipients("--save-recipient", o.Request.SaveRecipients); err != nil {
+			return nil, web.Invalid(err, "")
+		}
+	}
 	nodes := cluster.Nodes()
 	if len(nodes) == 0 {
 		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
@@ -118,7 +124,7 @@ const (
 
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
-	r.planned = false
+	r.planned, r.keys = false, agekeys.NewKeyring(string(r.Request.Identities))
 	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err
 	}
@@ -130,7 +136,7 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 	if r.planes, err = r.survey(ctx); err != nil {
 		return plan, err
 	}
-	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Accepted: r.acceptedRisks(), Steps: []string{}}
+	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Steps: []string{}}
 	refusals, err := r.refusals(ctx, r.planes)
 	if err != nil {
 		return plan, err
@@ -139,8 +145,16 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 	if err != nil {
 		return plan, err
 	}
-	plan.Snapshot, plan.Refusals = snapshot, append(append([]web.Obstacle{}, unusable...), refusals...)
 	r.record.Snapshot, r.record.Approved.Target, r.record.Approved.Machines = snapshot.Location, snapshot.Checksum, nil
+	unreadable, err := r.checkRemainsKey()
+	if err != nil {
+		return plan, err
+	}
+	if len(unusable) > 0 { // the right key usually ends both, so --no-save must not be offered yet
+		unreadable = nil
+	}
+	plan.Snapshot, plan.Accepted, plan.Locked = snapshot, r.acceptedRisks(snapshot), LockedHeaders(r.keys)
+	plan.Refusals = append([]web.Obstacle{}, slices.Concat(unusable, refusals, unreadable)...)
 	digest := sha256.New()
 	for _, p := range r.planes {
 		shown := web.RestorePlane{Node: p.Node.Name, State: string(p.state)}
@@ -167,6 +181,7 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
 	_, _ = fmt.Fprintf(digest, "%q %q %v", plan.Cluster, snapshot.Checksum, r.record.NoSave)
+	_, _ = io.WriteString(digest, strings.Join(r.Request.SaveRecipients, "\n"))
 	plan.Notes, plan.Digest = append(r.notes(), r.snapshotNotes...), hex.EncodeToString(digest.Sum(nil)[:16])
 	r.planned = true
 	return plan, nil

@@ -9,7 +9,7 @@ import (
 )
 
 // acceptedRisks lists the flags that are in effect, including those of an unfinished restore.
-func (r *Restore) acceptedRisks() (risks []web.RestoreRisk) {
+func (r *Restore) acceptedRisks(snapshot web.RestoreSnapshot) (risks []web.RestoreRisk) {
 	add := func(flag, text string, requested bool) {
 		risks = append(risks, web.RestoreRisk{Flag: "--" + flag, Text: text, Remembered: !requested})
 	}
@@ -19,6 +19,9 @@ func (r *Restore) acceptedRisks() (risks []web.RestoreRisk) {
 			text = "etcd is wiped although it has a quorum, as reported by " + planeNames(leaders)
 		}
 		add(string(approval.DataLoss), text, r.Request.AcceptDataLoss)
+	}
+	if snapshot.HashSkipped {
+		add("skip-hash-check", "the snapshot has no checksum, so damage inside it cannot be detected", r.Request.SkipHashCheck)
 	}
 	if r.record.NoSave {
 		add("no-save", "the old databases are wiped without a copy", r.Request.NoSave)

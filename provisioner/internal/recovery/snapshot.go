@@ -5,22 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
+	"github.com/talos-provision/provision/provisioner/internal/unpack"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const codeSnapshotAmbiguous = "snapshot-ambiguous"
-
-// readTimeout limits one pass over a snapshot.
-const readTimeout = 20 * time.Minute
 
 // verifySnapshot reads the whole snapshot, unless it has been restored already.
 func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
@@ -37,12 +32,12 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	}
 	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.Request.Cluster)
 	contents, err := r.inspectSnapshot(ctx, snapshot.Location)
-	if errors.Is(err, backup.ErrWrongKey) {
+	if errors.Is(err, unpack.ErrWrongKey) || errors.Is(err, unpack.ErrUnsupported) || errors.Is(err, etcdsnapshot.ErrNoChecksum) { // each has its remedy
 		return refuse(codeSnapshotUnusable, err, "")
 	} else if err != nil {
 		return refuse(codeSnapshotUnusable, err, another)
 	}
-	snapshot.Size, snapshot.Checksum = contents.Size, contents.Sum
+	snapshot.Size, snapshot.Checksum, snapshot.HashSkipped = contents.Size, contents.Sum, contents.HashSkipped
 	if stored.Checksum != "" && stored.Checksum != contents.Sum {
 		return refuse(codeUnfinished, fmt.Errorf("the unfinished restore %s uses %s", r.record.Run, stored.Location), "continue it without --snapshot, or "+r.startOver())
 	}
@@ -124,25 +119,20 @@ func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSna
 	return nil, ctx.Err()
 }
 
-func (r *Restore) inspectSnapshot(ctx context.Context, location string) (etcdsnapshot.Contents, error) {
-	return r.readSnapshot(ctx, location, func(from io.Reader) error {
-		_, err := io.Copy(io.Discard, from)
-		return err
-	})
+// reader accepts a database without a checksum also if a restore continues, because its plan has pinned the content.
+func (r *Restore) reader() backup.Reader {
+	return backup.Reader{Backups: r.Backups, Keys: r.keys, SkipHashCheck: r.Request.SkipHashCheck || r.record.Approved.Target != ""}
 }
 
-// findSnapshot prefers the backups to a file, because they say when a snapshot was taken.
+func (r *Restore) inspectSnapshot(ctx context.Context, location string) (etcdsnapshot.Contents, error) {
+	return r.reader().Read(ctx, location, etcdsnapshot.Discard)
+}
+
 func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSnapshot, error) {
-	var found backup.Snapshot
-	err := fmt.Errorf("%w: the settings have neither backup nor upgrade.snapshots", backup.ErrNotFound)
-	if r.Backups != nil {
-		found, err = r.Backups.Find(ctx, name)
-	}
+	found, err := r.reader().Find(ctx, name)
 	switch {
 	case err == nil:
 		return web.RestoreSnapshot{Location: found.Location, Taken: found.Taken}, nil
-	case filepath.IsAbs(name):
-		return web.RestoreSnapshot{Location: name}, nil
 	case errors.Is(err, backup.ErrNotFound):
 		hint := fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.Request.Cluster)
 		if name == "" {
@@ -151,47 +141,4 @@ func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSna
 		return web.RestoreSnapshot{}, web.Invalid(err, hint)
 	}
 	return web.RestoreSnapshot{}, err
-}
-
-// readSnapshot passes the decrypted snapshot to use, and then says what it was.
-func (r *Restore) readSnapshot(ctx context.Context, location string, use func(io.Reader) error) (etcdsnapshot.Contents, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	plain, stored, err := r.openSnapshot(ctx, location)
-	if err != nil {
-		return etcdsnapshot.Contents{}, err
-	}
-	defer func() { _ = stored.Close() }()
-	scanner := etcdsnapshot.NewScanner()
-	if err := use(io.TeeReader(plain, scanner)); err != nil {
-		return etcdsnapshot.Contents{}, err
-	}
-	return scanner.Finish()
-}
-
-func (r *Restore) openSnapshot(ctx context.Context, location string) (io.Reader, io.Closer, error) {
-	if !filepath.IsAbs(location) {
-		plain, err := r.Backups.Open(ctx, location, string(r.Request.Identities)) // findSnapshot has found it there
-		return plain, plain, err
-	}
-	if info, err := os.Stat(location); err != nil || !info.Mode().IsRegular() {
-		return nil, nil, fmt.Errorf("the controller cannot read it: %w", cmp.Or(err, errors.New("it is not a regular file")))
-	}
-	file, err := os.Open(location) //nolint:gosec // an administrator names it, and only a snapshot of this cluster has an effect
-	if err != nil {
-		return nil, nil, err
-	}
-	plain, err := backup.Decrypt(file, string(r.Request.Identities))
-	if err != nil {
-		return nil, nil, errors.Join(err, file.Close())
-	}
-	return plain, file, nil
-}
-
-// remains returns where the old databases are saved. Without backups, that is a folder beside the snapshot's file.
-func (r *Restore) remains() (*backup.Repository, error) {
-	if r.Backups != nil {
-		return r.Backups, nil
-	}
-	return backup.New(backup.Config{}, backup.Plain{Folder: filepath.Dir(r.record.Snapshot)}, r.Request.Cluster, backup.OwnerOf(r.cluster))
 }

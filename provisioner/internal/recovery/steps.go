@@ -32,9 +32,9 @@ type restoreStep struct {
 // steps returns the steps that are left.
 func (r *Restore) steps() (steps []restoreStep) {
 	old := planesThat(r.planes, r.wipes)
-	unsaved := planesThat(old, func(p plane) bool { return r.record.Saved[p.Node.Name] == "" })
+	unsaved := r.unsaved()
 	to := "the backups"
-	if repository, err := r.remains(); err == nil {
+	if repository, err := r.remainsRepository(); err == nil {
 		to = repository.Location()
 	}
 	all, first := r.taking(), r.first().Node.Name
@@ -42,7 +42,7 @@ func (r *Restore) steps() (steps []restoreStep) {
 		due bool
 		restoreStep
 	}{
-		{len(unsaved) > 0 && !r.record.NoSave, restoreStep{lifecycle.Pending, "save the old database of " + planeNames(unsaved) + " to " + to, r.saveRemains}},
+		{len(unsaved) > 0, restoreStep{lifecycle.Pending, "save the old database of " + planeNames(unsaved) + " to " + to + ", and read it back", r.saveRemains}},
 		{len(old) > 0, restoreStep{lifecycle.Rebooting, "wipe etcd's data on " + planeNames(old) + ", with a reboot", r.wipe}},
 		{r.record.First == "", restoreStep{lifecycle.Rebooting, "wait until etcd has no data on " + planeNames(all), r.awaitEmpty}},
 		{!r.recovered(), restoreStep{lifecycle.Upgrading, "recover etcd from the snapshot on " + first, r.recoverFirst}},
@@ -60,11 +60,11 @@ func (r *Restore) steps() (steps []restoreStep) {
 
 // saveRemains stores each database in the format of a snapshot, so that another restore can go back to it.
 func (r *Restore) saveRemains(ctx context.Context) error {
-	repository, err := r.remains()
+	remains, err := r.remains()
 	if err != nil {
 		return err
 	}
-	for _, p := range planesThat(r.planes, func(p plane) bool { return r.wipes(p) && r.record.Saved[p.Node.Name] == "" }) {
+	for _, p := range r.unsaved() {
 		client, name := r.client(p.Node), p.Node.Name
 		copies := []func(context.Context, string, io.Writer) error{client.EtcdDatabase}
 		if p.Running.Etcd.State == "Running" { // its file may change during a copy
@@ -72,7 +72,7 @@ func (r *Restore) saveRemains(ctx context.Context) error {
 		}
 		var location string
 		for _, copyTo := range copies {
-			location, err = repository.SaveRemains(ctx, name, func(w io.Writer) error { return copyTo(ctx, p.Host, w) })
+			location, err = remains.Save(ctx, name, func(w io.Writer) error { return copyTo(ctx, p.Host, w) })
 			if err == nil || errors.Is(err, backup.ErrStorage) {
 				break
 			}
@@ -265,7 +265,7 @@ func (r *Restore) recoverFirst(ctx context.Context) error {
 	}) == nil {
 		return nil
 	}
-	contents, err := r.readSnapshot(ctx, r.record.Snapshot, func(from io.Reader) error { return client.EtcdUpload(ctx, first.Host, from) })
+	contents, err := r.reader().Read(ctx, r.record.Snapshot, func(from io.Reader) error { return client.EtcdUpload(ctx, first.Host, from) })
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (r *Restore) classify(ctx context.Context, m *observation.Machine) plane {
 			p.state = planeRebooting
 		default: // also if it cannot tell (I14)
 			p.state, p.quorum = planeHasData, r.hasLeader(ctx, m)
-			m.Volumes, m.VolumesErr = r.volumes(ctx, m)
+			m.Volumes, m.VolumesErr = observation.ReadVolumes(ctx, r.client(m.Node), m.Host)
 		}
 	case !m.RunsConfig() && slices.Contains(r.record.Lost, name):
 		p.state = planeLost
@@ -117,21 +117,6 @@ func (r *Restore) hasLeader(ctx context.Context, m *observation.Machine) bool {
 	}
 	status, err := r.client(m.Node).EtcdStatus(ctx, m.Host)
 	return status.Leader != 0 || err != nil && m.Running.Etcd.Healthy
-}
-
-// volumes counts the directories that workloads have filled as user volumes, because etcd may share EPHEMERAL with them.
-// With storage such as Longhorn on the control planes, a restore would wipe all replicas at once.
-func (r *Restore) volumes(ctx context.Context, m *observation.Machine) ([]talos.Volume, error) {
-	volumes, err := r.client(m.Node).Volumes(ctx, m.Host)
-	i := slices.IndexFunc(volumes, func(v talos.Volume) bool { return v.Kind == talos.SystemVolume && v.Name == "EPHEMERAL" })
-	if err != nil || i < 0 {
-		return volumes, err
-	}
-	directories, err := r.client(m.Node).HostData(ctx, m.Host)
-	for _, name := range directories {
-		volumes = append(volumes, talos.Volume{Name: name, Kind: talos.UserVolume, Disk: volumes[i].Disk, Device: volumes[i].Device})
-	}
-	return volumes, err
 }
 
 const splitHint = "with its old data it could form a second cluster: power it off, or name it with --lost %s if it will not come back"

@@ -98,6 +98,9 @@ func (a talosAPI) EtcdSnapshot(ctx context.Context, host string, to io.Writer) e
 		if c.refuses == "copy" {
 			return 0, errors.New("input/output error")
 		}
+		if a.site.duringCopy != nil {
+			a.site.duringCopy()
+		}
 		return to.Write(snapshotOf(c.Cluster, c.data))
 	})
 	return err

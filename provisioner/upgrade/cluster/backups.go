@@ -5,8 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/internal/backup"
+	"github.com/talos-provision/provision/provisioner/internal/recovery"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -24,6 +26,16 @@ func NewBackups(ctx context.Context, o Options) (*Backups, error) {
 		return nil, web.Invalid(errors.New("backups are not configured"), "set backup.recipients in "+o.settingsFile()+", and restart the daemon; see "+wording.ManualURL("backups.md"))
 	}
 	return &Backups{backup.Etcd{Cluster: c, Repository: repository}}, nil
+}
+
+// VerifyFile is Backups.Verify for a request with an absolute path. It needs no backup storage.
+func VerifyFile(ctx context.Context, o Options, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
+	c := o.handle(ctx)
+	repository, err := o.repository(c)
+	if err != nil {
+		return web.VerifiedSnapshot{}, web.Invalid(err, "")
+	}
+	return (&Backups{backup.Etcd{Cluster: c, Repository: repository}}).Verify(ctx, r)
 }
 
 func describeSnapshot(s backup.Snapshot) web.Snapshot {
@@ -69,9 +81,16 @@ func describeSaved(saved backup.Saved, err error) (web.TakenSnapshot, error) {
 
 // Verify reads a whole snapshot, and checks its encryption, etcd's checksum, and that it is this cluster's.
 func (b *Backups) Verify(ctx context.Context, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
-	verified, err := b.etcd.Verify(ctx, r.Name, string(r.Identities))
+	keys := agekeys.NewKeyring(string(r.Identities))
+	verified, err := b.etcd.Verify(ctx, backup.Reader{Backups: b.etcd.Repository, Keys: keys, SkipHashCheck: r.SkipHashCheck}, r.Name)
 	if errors.Is(err, backup.ErrNotFound) && r.Name != "" {
 		err = web.NotFound("%v; `provision cluster backup list %s` shows the names", err, b.etcd.Cluster.Name)
 	}
-	return web.VerifiedSnapshot{Snapshot: describeSnapshot(verified.Snapshot), SHA256: verified.Sum, OwnerChecked: verified.OwnerChecked}, err
+	if locked := recovery.LockedHeaders(keys); err != nil && len(locked) > 0 {
+		refusal := web.Unavailable(err, "")
+		refusal.Locked, err = locked, refusal
+	}
+	return web.VerifiedSnapshot{
+		Snapshot: describeSnapshot(verified.Snapshot), SHA256: verified.Sum, HashSkipped: verified.HashSkipped, OwnerChecked: verified.OwnerChecked,
+	}, err
 }

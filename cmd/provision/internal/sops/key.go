@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/owner"
+	"github.com/talos-provision/provision/internal/agekeys"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -77,6 +78,10 @@ func KeyFile() (string, error) {
 	if file := callersKeyFile(); file != "" {
 		return file, nil
 	}
+	return defaultKeyFile()
+}
+
+func defaultKeyFile() (string, error) {
 	if dir := os.Getenv("XDG_CONFIG_HOME"); dir != "" {
 		return filepath.Abs(filepath.Join(dir, keyPath))
 	}
@@ -87,15 +92,8 @@ func KeyFile() (string, error) {
 	return keyFileIn(home), nil
 }
 
-// recipientIn returns the public key of the first identity in a text, or "". The errors of age may quote a key (I9).
-func recipientIn(keys string) string {
-	for word := range strings.FieldsSeq(keys) {
-		if identity, err := age.ParseX25519Identity(word); err == nil {
-			return identity.Recipient().String()
-		}
-	}
-	return ""
-}
+// recipientIn returns the public key of the first identity in a text, or "".
+func recipientIn(keys string) string { return agekeys.NewKeyring(keys).PublicKey() }
 
 // recipient returns the user's public key. It creates a key if there is none.
 func (r Repository) recipient() (string, error) {
@@ -113,7 +111,7 @@ func (r Repository) recipient() (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("read the age key: %w", err)
 	case recipient == "":
-		return "", fmt.Errorf("%s has no X25519 age key: add a rule for %s with your recipient to %s", file, pathRegex, rulesFile)
+		return "", fmt.Errorf("%s has no unprotected age key: add a rule for %s with your recipient to %s", file, pathRegex, rulesFile)
 	default:
 		return recipient, nil
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"filippo.io/age"
 )
 
 func TestARuleIsAddedLastAndEverythingElseStays(t *testing.T) {
@@ -60,5 +62,14 @@ func TestUnderSudoTheKeyIsThatOfTheCaller(t *testing.T) {
 	var stat syscall.Stat_t
 	if UseCallersKey(); syscall.Stat(keyFileIn(home), &stat) != nil || stat.Uid != 65534 || os.Getenv(keyFileEnv) != keyFileIn(home) {
 		t.Errorf("the key belongs to %d, and sops is given %q", stat.Uid, os.Getenv(keyFileEnv))
+	}
+}
+
+func TestARetiredKeyInACommentIsNotTheUsersKey(t *testing.T) {
+	retired, _ := age.GenerateX25519Identity()
+	current, _ := age.GenerateX25519Identity()
+	t.Setenv(keyEnv, "# retired: "+retired.String()+"\r\n"+current.String()+"\r\n")
+	if got, err := (Repository{}).recipient(); got != current.Recipient().String() {
+		t.Errorf("the recipient is %s, %v", got, err)
 	}
 }
