@@ -153,6 +153,8 @@ type Faults struct {
 	// EtcdCrash and KubeletCrash, if set, are the last log line of that service, which then exits at
 	// every start.
 	EtcdCrash, KubeletCrash string
+	// CrashedAt, if set, is the time of the last crash of a service. Otherwise it has just crashed.
+	CrashedAt time.Time
 	// PodsCrash means that static pods with a new image never become ready.
 	PodsCrash bool
 	// NoStaticPods means that the kubelet never starts the static pods. Talos calls the node ready.

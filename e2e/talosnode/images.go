@@ -93,7 +93,8 @@ func mirrorError(cfg config.Provider, image string) (err error) {
 			return nil
 		}
 		if err = bad; bad == nil {
-			err = fmt.Errorf("failed to resolve reference %q: failed to do request: dial tcp: lookup %s: no such host", image, u.Hostname())
+			request := &url.Error{Op: "Head", URL: u.JoinPath("v2", image).Redacted(), Err: fmt.Errorf("dial tcp: lookup %s: no such host", u.Hostname())}
+			err = fmt.Errorf("failed to resolve reference %q: failed to do request: %w", image, request)
 		}
 	}
 	return err

@@ -59,7 +59,7 @@ func (s *machineService) ServiceList(context.Context, *emptypb.Empty) (*machine.
 	defer s.system.mu.Unlock()
 	list := &machine.ServiceList{}
 	for _, one := range s.system.services() {
-		list.Services = append(list.Services, one.info(s.system.since))
+		list.Services = append(list.Services, one.info(s.system.since, s.system.node.cfg.Faults.CrashedAt))
 	}
 	return &machine.ServiceListResponse{Messages: []*machine.ServiceList{list}}, nil
 }

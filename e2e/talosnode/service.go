@@ -1,6 +1,7 @@
 package talosnode
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -65,10 +66,13 @@ func (s *system) services() []service {
 	return append(all, up("udevd"))
 }
 
-func (s service) info(since time.Time) *machine.ServiceInfo {
-	stamp := timestamppb.New(since)
+func (s service) info(since, crashed time.Time) *machine.ServiceInfo {
+	stamp, loops := timestamppb.New(since), strings.Contains(s.message, "going to restart")
+	if loops {
+		stamp = timestamppb.New(cmp.Or(crashed, time.Now()))
+	}
 	events := []*machine.ServiceEvent{{State: s.state, Msg: s.message, Ts: stamp}}
-	if strings.Contains(s.message, "going to restart") { // as after half a minute, with a restart every five seconds
+	if loops { // as after half a minute, with a restart every five seconds
 		events = slices.Repeat([]*machine.ServiceEvent{{State: stateRunning, Msg: "Started task " + s.id, Ts: stamp}, events[0]}, 6)
 	}
 	return &machine.ServiceInfo{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -117,6 +118,11 @@ func flagError(extra map[string][]string) string {
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
 		if strings.HasPrefix(name, UnknownFlagPrefix) {
 			return "unknown flag: --" + name
+		}
+	}
+	for _, value := range extra["max-pods"] { // the words are those of spf13/pflag, errors.go
+		if _, err := strconv.ParseInt(value, 0, 32); err != nil {
+			return fmt.Sprintf("invalid argument %q for %q flag: %v", value, "--max-pods", err)
 		}
 	}
 	return ""

@@ -3,6 +3,7 @@ package talos_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
 
@@ -34,6 +35,26 @@ func TestI9CrashesAreReadInTalosWordsWithoutSecrets(t *testing.T) {
 	} {
 		if got := r.Crashes[i]; got.Service != want.Service || !strings.HasSuffix(got.Message, want.Message) {
 			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestI9NeitherAnEarlierConfigNorAMirrorIsQuoted(t *testing.T) {
+	t.Parallel()
+	for host, version := range map[string]string{"127.77.3.62": "v1.12.11", "127.77.3.63": "v1.13.9"} {
+		made := newCluster(t)
+		data := append(made.config(t, machinetype.TypeControlPlane),
+			"---\n{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: '*', skipFallback: true, endpoints: [{url: 'https://a.invalid/hunter'}]}\n"...)
+		cfg, admin := fromDisk(host, version, data, 0, new(talosnode.Clusters)), made.admin(t)
+		cfg.Faults = talosnode.Faults{KubeletCrash: "cannot use hunter2", CrashedAt: time.Now().Add(-time.Minute)}
+		startNode(t, talosnode.Start, cfg)
+		r := inspectUntil(t, admin, host, func(r talos.Running) bool { return len(r.Crashes) == 1 })
+		if got := r.Crashes[0].Message; !strings.HasSuffix(got, `task "kubelet" failed: exit code 1 (last log "[hidden]")`) {
+			t.Errorf("%s: the crash is %s", version, got)
+		}
+		err := admin.Pull(t.Context(), host, "registry.example.test/installer:"+version, nil)
+		if err == nil || strings.Contains(err.Error(), "hunter") || !strings.Contains(err.Error(), "no such host") {
+			t.Errorf("%s: the pull ends with %v", version, err)
 		}
 	}
 }

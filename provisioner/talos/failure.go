@@ -19,9 +19,10 @@ var kinds = map[codes.Code]error{
 	codes.Unimplemented:    ErrNotSupported,
 }
 
-// callError explains a failed call. It contains the node's message, so calls with a machine config
-// must not use it (I9).
+// callError explains a failed call. It contains the node's message, so a call that sends a machine config, or acts on
+// its values, must pass the error through a redactor first (I9).
 func callError(ctx context.Context, what, host string, err error) error {
+	err = rewriteStatus(err, withoutCredentials)
 	s := status.Convert(err)
 	switch kind := kinds[s.Code()]; {
 	case ctx.Err() != nil:
@@ -46,4 +47,12 @@ func changeError(ctx context.Context, what, host string, err error) error {
 		return fmt.Errorf("%s of %s: %w; check the node before retrying: %w", what, host, ErrOutcomeUnknown, err)
 	}
 	return callError(ctx, what, host, err)
+}
+
+// rewriteStatus changes the message of a node's error, and keeps its code.
+func rewriteStatus(err error, change func(string) string) error {
+	if s, fromNode := status.FromError(err); fromNode && change(s.Message()) != s.Message() {
+		return status.Error(s.Code(), change(s.Message()))
+	}
+	return err
 }

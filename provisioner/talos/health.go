@@ -78,9 +78,9 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 				return healthError(ctx, host, last, err)
 			}
 			if text := message.GetMetadata().GetError(); text != "" { //nolint:staticcheck // old nodes report errors here
-				return fmt.Errorf("%w, as reported by %s: %s", ErrUnhealthy, host, text)
+				return fmt.Errorf("%w, as reported by %s: %s", ErrUnhealthy, host, withoutServiceLog(text))
 			}
-			last = strings.TrimSpace(message.GetMessage())
+			last = withoutServiceLog(strings.TrimSpace(message.GetMessage()))
 			if progress != nil && last != "" {
 				progress(last)
 			}
@@ -89,6 +89,16 @@ func (a Admin) Health(ctx context.Context, host string, request HealthRequest, p
 			}
 		}
 	})
+}
+
+// withoutServiceLog hides the quoted text in the last event of a service (pkg/cluster/check/service.go). The event may be
+// that of any node, and repeat its config (I9).
+func withoutServiceLog(line string) string {
+	const event = "current state ["
+	if before, after, found := strings.Cut(line, event); found {
+		return before + event + unknownConfig(append(coreServices(), "Running")...).clean(after)
+	}
+	return line
 }
 
 // endsAt reports whether the caller needs no more of the check after a line, and with which result.
@@ -108,7 +118,7 @@ func (r HealthRequest) endsAt(line, host string) (bool, error) {
 func healthError(ctx context.Context, host, last string, err error) error {
 	switch s := status.Convert(err); {
 	case ctx.Err() == nil && (s.Code() == codes.Unknown || s.Code() == codes.DeadlineExceeded):
-		return fmt.Errorf("%w, as reported by %s: %s: %s", ErrUnhealthy, host, s.Message(), last)
+		return fmt.Errorf("%w, as reported by %s: %s: %s", ErrUnhealthy, host, withoutServiceLog(s.Message()), last)
 	case last != "":
 		return fmt.Errorf("%w (last check: %q)", callError(ctx, "checking the cluster", host, err), last)
 	}

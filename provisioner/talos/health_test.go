@@ -93,3 +93,16 @@ func TestHealthEndsBeforeItComparesNodesThatDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestI9TheHealthCheckDoesNotRepeatTheLogOfAService(t *testing.T) {
+	t.Parallel()
+	const line = `waiting for kubelet to be healthy: 10.0.0.2: service "kubelet" not in expected state "Running": current state [Waiting] ` +
+		`Error running Containerd(kubelet), going to restart forever: task "kubelet" failed: exit code 1 (last log "invalid argument \"hunter2\"")`
+	ca := newCA(t)
+	node := &checker{err: errors.New("context deadline exceeded"), lines: []string{line}, request: make(chan *clusterapi.HealthCheckRequest, 1)}
+	var told string
+	err := adminOf(t, ca, (&fake{ca: ca, cluster: node}).start(t)).Health(t.Context(), "127.0.0.1", talos.HealthRequest{}, func(line string) { told += line })
+	if err == nil || strings.Contains(told+err.Error(), "hunter2") || !strings.Contains(err.Error(), `task "kubelet" failed: exit code 1`) {
+		t.Errorf("it tells %q, and ends with %v", told, err)
+	}
+}

@@ -30,7 +30,7 @@ func upgradeLegacy(ctx context.Context, c *session, host string, request Upgrade
 		client.WithUpgradePreserve(request.Preserve),
 	)
 	if err != nil {
-		return legacyError(ctx, host, request.Image, err)
+		return legacyError(ctx, c, host, request.Image, err)
 	}
 	for _, message := range answer.GetMessages() {
 		result.Ack, result.ActorID = message.GetAck(), message.GetActorId()
@@ -46,7 +46,7 @@ var etcdRefusals = []string{
 
 // legacyError recognises refusals by their text, because their codes only belong to the underlying
 // error. The prefixes are those of Talos 1.9 to 1.14 (v1alpha1_server.go).
-func legacyError(ctx context.Context, host, image string, err error) error {
+func legacyError(ctx context.Context, c *session, host, image string, err error) error {
 	s := status.Convert(err)
 	if ctx.Err() != nil {
 		return changeError(ctx, "the upgrade", host, err)
@@ -58,9 +58,9 @@ func legacyError(ctx context.Context, host, image string, err error) error {
 	}
 	switch invalid := strings.Contains(s.Message(), "error validating installer image"); {
 	case invalid && imageAbsent(s):
-		return imageNotFound(host, image, s)
+		return pullError(ctx, c, host, image, err)
 	case invalid:
-		return fmt.Errorf("upgrading %s: the node returned: %s; check its connection to the registry", host, s.Message())
+		return fmt.Errorf("upgrading %s: the node returned: %s; check its connection to the registry", host, redactorFor(ctx, c, image).clean(s.Message()))
 	case s.Code() == codes.FailedPrecondition && strings.Contains(s.Message(), "not installed"):
 		return fmt.Errorf("upgrading %s: the node returned: %s: %w; install it first", host, s.Message(), ErrNotInstalled)
 	}

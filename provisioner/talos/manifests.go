@@ -3,6 +3,7 @@ package talos
 import (
 	"context"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,7 +19,7 @@ import (
 // others may still be wanted.
 type MissingManifestsError struct {
 	Host string
-	// Names are those of the config. A URL is without its credentials and its query.
+	// Names are those of the config. A URL is without its credentials, its folders and its query.
 	Names []string
 	// Unparsable are the inline manifests among them that only another config can repair.
 	Unparsable []string
@@ -92,6 +93,9 @@ func manifestName(m k8s.ExtraManifest) string {
 	u, err := url.Parse(m.URL)
 	if err != nil || u.Host == "" {
 		return "one with an invalid URL"
+	}
+	if folder, file := path.Split(u.Path); len(folder) > 1 { // the path of an unlisted file is its password
+		return u.Scheme + "://" + u.Host + "/…/" + file
 	}
 	return u.Scheme + "://" + u.Host + u.Path
 }

@@ -57,6 +57,7 @@ func TestI9AMissingManifestIsNamedWithoutItsToken(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"https://mei:secret@example.test/cni.yaml?token=secret": "https://example.test/cni.yaml",
+		"https://example.test/raw/secret/cni.yaml":              "https://example.test/…/cni.yaml",
 		"mei:secret@example.test":                               "one with an invalid URL",
 	} {
 		if got := talos.ManifestName(url); got != want {

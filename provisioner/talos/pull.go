@@ -59,7 +59,7 @@ func (a Admin) pull(ctx context.Context, host, image string, where *common.Conta
 func pullImage(ctx context.Context, c *session, host, image string, where *common.ContainerdInstance, progress func(string)) (string, error) {
 	stream, err := c.ImageClient.Pull(ctx, &machine.ImageServicePullRequest{Containerd: where, ImageRef: image})
 	if err != nil {
-		return "", pullError(ctx, host, image, err)
+		return "", pullError(ctx, c, host, image, err)
 	}
 	told := map[string]string{}
 	for {
@@ -68,7 +68,7 @@ func pullImage(ctx context.Context, c *session, host, image string, where *commo
 			return "", fmt.Errorf("pulling %s on %s: the node did not return the image name; retry", image, host)
 		}
 		if err != nil {
-			return "", pullError(ctx, host, image, err)
+			return "", pullError(ctx, c, host, image, err)
 		}
 		if name := answer.GetName(); name != "" {
 			return name, nil
@@ -86,7 +86,7 @@ func pullImage(ctx context.Context, c *session, host, image string, where *commo
 func pullLegacy(ctx context.Context, c *session, host, image string, where *common.ContainerdInstance) error {
 	//nolint:staticcheck // older versions have no other
 	if err := c.ImagePull(ctx, where.GetNamespace(), image); err != nil {
-		return pullError(ctx, host, image, err)
+		return pullError(ctx, c, host, image, err)
 	}
 	return nil
 }
@@ -127,10 +127,12 @@ func imageAbsent(s *status.Status) bool {
 	return false
 }
 
-func pullError(ctx context.Context, host, image string, err error) error {
-	s := status.Convert(err)
-	if ctx.Err() == nil && s.Code() != codes.Unimplemented && imageAbsent(s) {
-		return imageNotFound(host, image, s)
+// pullError removes the config's values, because containerd names the URL of the mirror (I9).
+func pullError(ctx context.Context, c *session, host, image string, err error) error {
+	if s := status.Convert(err); ctx.Err() == nil && s.Code() != codes.Unimplemented {
+		if err = rewriteStatus(err, redactorFor(ctx, c, image).clean); imageAbsent(s) {
+			return imageNotFound(host, image, status.Convert(err))
+		}
 	}
 	return callError(ctx, "the pull of "+image, host, err)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -74,7 +75,7 @@ func plain(value string) bool {
 }
 
 // piecesOf returns the forms in which a value may be quoted: the whole value, each line, the text
-// after a ':' or '=', the same without base64, and escaped.
+// after a ':' or '=', each word that looks like a token, the same without base64, and escaped.
 func piecesOf(value string) []string {
 	pieces := []string{strings.TrimSpace(value)}
 	for line := range strings.Lines(value) {
@@ -91,7 +92,38 @@ func piecesOf(value string) []string {
 			pieces = append(pieces, strings.TrimSpace(line))
 		}
 	}
+	for _, word := range longWord.FindAllString(value, -1) {
+		if strings.ContainsFunc(word, unicode.IsDigit) && strings.ContainsFunc(word, unicode.IsLetter) && !innocent.MatchString(word) {
+			pieces = append(pieces, word)
+		}
+	}
+	for _, piece := range pieces {
+		for range 2 { // Talos quotes the last line of a log, in which a program has quoted the value
+			escaped := strconv.Quote(piece)
+			if escaped = escaped[1 : len(escaped)-1]; escaped != piece {
+				pieces, piece = append(pieces, escaped), escaped
+			}
+		}
+	}
 	return slices.DeleteFunc(pieces, func(p string) bool { return p == "" })
+}
+
+var (
+	// longWord matches an item of a list or a part of a URL, which a program may repeat without the rest of its value.
+	longWord = regexp.MustCompile(`[^\s"'=:,;@/?&()\[\]{}<>]{8,}`)
+	// urlLogin and urlQuery match the parts of a URL that may be credentials, whichever key or redirect it came from.
+	urlLogin = regexp.MustCompile(`(://)[^/\s"]+(@)`)
+	urlQuery = regexp.MustCompile(`(://[^\s"?]+\?)[^\s"\\]+`)
+)
+
+// withoutCredentials is for every message of a node.
+func withoutCredentials(text string) string {
+	return urlQuery.ReplaceAllString(urlLogin.ReplaceAllString(text, "${1}"+hidden+"${2}"), "${1}"+hidden)
+}
+
+// unknownConfig returns the redactor for a message about a config that is not at hand. It hides all quoted text but some words.
+func unknownConfig(harmless ...string) *redactor {
+	return &redactor{strict: true, harmless: setOf(strings.Join(harmless, " "))}
 }
 
 // quoted matches quoted text: `…`, "…", '…'.
@@ -103,7 +135,7 @@ func (r *redactor) clean(text string) string {
 	for _, piece := range r.pieces {
 		text = strings.ReplaceAll(text, piece, hidden)
 	}
-	text = quoted.ReplaceAllStringFunc(text, func(q string) string {
+	text = quoted.ReplaceAllStringFunc(withoutCredentials(text), func(q string) string {
 		inner := q[1 : len(q)-1]
 		if r.mayShow(inner) {
 			return q

@@ -23,6 +23,8 @@ cluster:
   id: clusterid-secret=
   endpoint: https://10.0.0.10:6443
   short: abc
+  list: first,t0ken-in-a-list
+  odd: back\slash"quote
   blob: |
     user=admin
     password=Correct-Horse
@@ -36,6 +38,9 @@ cluster:
 		`value 'env-secret' in "env"`:                                   `value '[hidden]' in "env"`,
 		`'abc' is too short, abc is not`:                                `'[hidden]' is too short, abc is not`,
 		"bad line: password=Correct-Horse":                              "bad line: [hidden]",
+		"bad item t0ken-in-a-list":                                      "bad item [hidden]",
+		`last log "bad \"back\\\\slash\\\"quote\""`:                     `last log "bad \"[hidden]\""`,
+		`Get "https://me:pw@a.example/b?token=c": EOF`:                  `Get "https://[hidden]@a.example/b?[hidden]": EOF`,
 		"bad password Correct-Horse":                                    "bad password [hidden]",
 		"a\x1b[31mred\x00 word":                                         "a[31mred word",
 		"unknown keys found during decoding:\nmachine:\n    x: aa.bb\n": "unknown keys found during decoding:\nmachine:\n    x:",

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
@@ -31,14 +33,16 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 	if err != nil || len(answer.GetMessages()) == 0 {
 		return nil, nil, err
 	}
-	var redact *redactor
+	// The time is read last. So a message is only shown if the redactor has the config that it may quote (I9).
+	active := sync.OnceValues(func() (*redactor, time.Time) { return redactorFor(ctx, c, ""), readConfigTime(ctx, c) })
 	for _, s := range answer.GetMessages()[0].GetServices() { // there is one message for each node that was asked
 		message, crashed := lastEvent(s)
 		if crashed {
-			if redact == nil {
-				redact = redactorFor(ctx, c, "")
+			redact, configured := active()
+			if crashedBefore(s, configured) { // perhaps with a config that has been rolled back
+				redact = unknownConfig(append(coreServices(), s.GetId())...)
 			}
-			message = redact.clean(message) // a log may repeat parts of the config (I9)
+			message = redact.clean(message)
 			crashes = append(crashes, Crash{Service: s.GetId(), Message: message})
 		}
 		health := s.GetHealth()
@@ -66,6 +70,18 @@ func (r *Running) readServices(ctx context.Context, c *session) error {
 	return err
 }
 
+// coreServices are the names of services and their states that Talos quotes in events.
+func coreServices() []string { return []string{"apid", "cri", "etcd", "kubelet", "up"} }
+
+// crashedBefore reports whether the newest crash of a service is older than a time.
+func crashedBefore(s *machine.ServiceInfo, t time.Time) bool {
+	return !slices.ContainsFunc(s.GetEvents().GetEvents(), func(e *machine.ServiceEvent) bool { return isCrash(e) && !e.GetTs().AsTime().Before(t) })
+}
+
+func isCrash(e *machine.ServiceEvent) bool {
+	return e.GetState() == "Failed" || strings.Contains(e.GetMsg(), "going to restart")
+}
+
 // lastEvent returns the crash from which a service has not recovered, or else its newest event.
 func lastEvent(s *machine.ServiceInfo) (message string, crashed bool) {
 	if crashes := crashesOf(s); len(crashes) > 0 {
@@ -82,7 +98,7 @@ func lastEvent(s *machine.ServiceInfo) (message string, crashed bool) {
 // internal/app/machined/pkg/system/runner/restart).
 func crashesOf(s *machine.ServiceInfo) (messages []string) {
 	for _, e := range slices.Backward(s.GetEvents().GetEvents()) {
-		if e.GetState() == "Failed" || strings.Contains(e.GetMsg(), "going to restart") {
+		if isCrash(e) {
 			messages = append(messages, e.GetMsg())
 		} else if e.GetState() != "Running" || e.GetMsg() == "Health check successful" {
 			break

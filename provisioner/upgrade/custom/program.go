@@ -1,12 +1,13 @@
 package custom
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -55,9 +56,13 @@ func environmentOf(cluster, node string) []string {
 }
 
 const (
-	// maxOutput is how many bytes of a program's output are kept, and maxLines how many lines an error contains.
+	// An error has at most maxOutput bytes and maxLines lines of a program's output.
 	maxOutput = 4 << 10
 	maxLines  = 5
+	// maxKept is larger, because a secret is only recognised as a whole.
+	maxKept = 64 << 10
+	// shortestSecret is the length below which a value is in unrelated text by chance.
+	shortestSecret = 6
 )
 
 // tail keeps the end of what is written to it.
@@ -66,15 +71,46 @@ type tail struct{ kept []byte }
 // Write accepts everything, because an error would stop the program.
 func (t *tail) Write(p []byte) (int, error) {
 	t.kept = append(t.kept, p...)
-	t.kept = t.kept[max(len(t.kept)-maxOutput, 0):]
+	t.kept = t.kept[max(len(t.kept)-maxKept, 0):]
 	return len(p), nil
 }
 
 // lastLines returns the last lines for the end of an error.
 func (t *tail) lastLines() string {
-	lines := strings.FieldsFunc(string(bytes.ToValidUTF8(t.kept, nil)), func(r rune) bool { return r == '\n' || r == '\r' })
+	text := withoutEnvironment(string(t.kept), os.Environ())
+	lines := strings.FieldsFunc(strings.ToValidUTF8(text[max(len(text)-maxOutput, 0):], ""), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) == 0 {
 		return ""
 	}
 	return ": " + strings.Join(lines[max(len(lines)-maxLines, 0):], "; ")
+}
+
+// withoutEnvironment replaces the values of variables with their names (I9). A program gets its arguments from the inventory,
+// which is public, but it inherits the passwords and keys of this process, and `sh -x` prints them.
+func withoutEnvironment(text string, environment []string) string {
+	var pairs [][2]string
+	for _, variable := range environment {
+		name, value, _ := strings.Cut(variable, "=")
+		if slices.Contains([]string{"USER", "LOGNAME", "HOSTNAME"}, name) || isFile(value) {
+			continue
+		}
+		for line := range strings.Lines(value) {
+			if line = strings.TrimSpace(line); len(line) >= shortestSecret {
+				pairs = append(pairs, [2]string{line, "$" + name})
+			}
+		}
+	}
+	slices.SortStableFunc(pairs, func(a, b [2]string) int { return len(b[0]) - len(a[0]) })
+	for _, pair := range pairs {
+		text = strings.ReplaceAll(text, pair[0], pair[1])
+	}
+	return text
+}
+
+func isFile(value string) bool {
+	if !filepath.IsAbs(value) {
+		return false
+	}
+	_, err := os.Lstat(value)
+	return err == nil
 }

@@ -117,3 +117,14 @@ func TestAHookRunsItsHalves(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestI9TheOutputOfAProgramHasNoValueOfTheEnvironment(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("BMC_PASSWORD", "hunter2")
+	t.Setenv("SOME_KEY", "first-hunter\nsecond-hunter")
+	t.Setenv("SOME_FOLDER", dir)
+	s := set(t, `checks: [{name: traced, program: [sh, -c, 'echo $PROVISION_NODE $BMC_PASSWORD $SOME_KEY $SOME_FOLDER; exit 1']}]`)
+	if got := seen(t, s, "node-1")["traced"]; got != "sh exited with status 1: node-1 $BMC_PASSWORD $SOME_KEY $SOME_KEY "+dir {
+		t.Error(got)
+	}
+}
