@@ -32,6 +32,11 @@ var (
 		return kubePrismPort(c.before) != "" && kubePrismPort(c.before) != kubePrismPort(c.after)
 	}}
 
+	restartsCRI = &condition{"the node runs Talos 1.14 or later", func(c comparison, _ difference) bool {
+		v, known := parseVersion(c.before.of().facts.observedVersion)
+		return known && !v.less(version{1, 14, 0})
+	}}
+
 	otherWorkerTaints = &condition{"the value changes on a worker", func(c comparison, _ difference) bool {
 		return !c.after.ControlPlane() && taints(c.before) != taints(c.after)
 	}}

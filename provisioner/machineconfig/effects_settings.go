@@ -174,6 +174,14 @@ func (c Config) RunningAs(hostname string) Config {
 	return Config{&own}
 }
 
+// RunningOn returns the config of a node that is known to run a version of Talos. Without it, Compare assumes the
+// version that needs the most reboots.
+func (c Config) RunningOn(talosVersion string) Config {
+	own := *c.of()
+	own.facts.observedVersion = talosVersion
+	return Config{&own}
+}
+
 // renames reports whether the Node may get another name. A name that no config states is unknown, so it is only the
 // same if it is made in the same way (I14).
 func (c comparison) renames() bool {

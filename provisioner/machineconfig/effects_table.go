@@ -54,8 +54,12 @@ var machineRules = []rule{
 		source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module, and ignores the parameters of one that is already loaded.",
 	},
 	{
+		keys: "machine.registries.config RegistryAuthConfig", when: restartsCRI, effect: EffectNow, observer: ObservePull,
+		source: "files/cri_config.go cri/service.go", note: "The container runtime restarts.",
+	},
+	{
 		keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, observer: ObservePull,
-		source: "cri/registries_config.go", note: "containerd reads credentials only when it starts.",
+		source: "cri/registries_config.go", note: "Before Talos 1.14: containerd reads credentials only when it starts.",
 	},
 	{
 		keys:   "TrustedRootsConfig",

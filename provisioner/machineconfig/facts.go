@@ -22,8 +22,8 @@ type facts struct {
 	plugin      plugin
 	late        late
 	newKeys     []newKey
-	// observedHostname is not from the config: see Config.RunningAs.
-	observedHostname string
+	// These are not from the config: see Config.RunningAs and Config.RunningOn.
+	observedHostname, observedVersion string
 }
 
 // Install is what a config says about the installation.

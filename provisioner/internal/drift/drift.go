@@ -43,9 +43,13 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 	if err != nil {
 		return Node{}, err
 	}
-	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(wanted.Provenance()), []byte(n.ID())), func() (Node, error) { return compare(n, "", active, stored, wanted) })
-	if name := d.unstatedHostname(ctx, r, host); err == nil && name != "" {
-		d, err = compare(n, name, active, stored, wanted)
+	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(wanted.Provenance()), []byte(n.ID())), func() (Node, error) { return compare(n, observed{}, active, stored, wanted) })
+	if err != nil {
+		return d, err
+	}
+	seen, err := d.observe(ctx, r, host)
+	if err == nil && seen != (observed{}) {
+		d, err = compare(n, seen, active, stored, wanted)
 	}
 	if err == nil && len(d.Keys) > 0 {
 		if err := wanted.Lacks(n, d.Active, ""); err != nil {
@@ -56,7 +60,7 @@ func Of(ctx context.Context, r Reader, host string, n inventory.Node, wanted mac
 	return d, err
 }
 
-func compare(n inventory.Node, hostname string, active, stored []byte, wanted machineconfig.Config) (d Node, err error) {
+func compare(n inventory.Node, seen observed, active, stored []byte, wanted machineconfig.Config) (d Node, err error) {
 	if slices.Equal(active, wanted.Data()) { // as on most nodes, and parsing is dear
 		d.Active = wanted
 	} else if d.Active, err = machineconfig.Parse(active); err != nil {
@@ -65,7 +69,7 @@ func compare(n inventory.Node, hostname string, active, stored []byte, wanted ma
 	if wanted, err = wanted.ForCard(n, d.Active.CardMAC()); err != nil {
 		return d, err
 	}
-	d.Drift, err = machineconfig.Compare(d.Active.RunningAs(hostname), wanted)
+	d.Drift, err = machineconfig.Compare(d.Active.RunningAs(seen.hostname).RunningOn(seen.version), wanted)
 	if d.Values = strings.Join(d.Drift.Values(), " "); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
 		return d, err
 	}

@@ -35,3 +35,35 @@ func TestAHostnameMayOnlyBePinnedToTheOneThatTheNodeReports(t *testing.T) {
 		}
 	}
 }
+
+// release is a node that runs a version of Talos.
+type release struct {
+	leased
+	version string
+}
+
+func (r release) Inspect(context.Context, string) talos.Running {
+	return talos.Running{Version: r.version}
+}
+
+func TestARegistryLoginOnlyNeedsARebootBeforeTalos114(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"machine: {type: worker, registries: {config: {a.example: {auth: {username: me}}}}}",
+		"machine: {type: worker}\n---\n{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: a.example, username: me}",
+	} {
+		wanted, err := machineconfig.Parse([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for version, reboots := range map[string]bool{"v1.13.9": true, "v1.14.0": false, "v1.15.1": false} {
+			d, err := drift.Of(t.Context(), release{version: version}, "node", inventory.Node{}, wanted)
+			if err != nil || len(d.Keys) != 1 || d.NeedsReboot() != reboots || (d.Live.Data() == nil) != reboots {
+				t.Errorf("%s: %+v, %v", version, d.Keys, err)
+			}
+		}
+		if _, err := drift.Of(t.Context(), release{}, "node", inventory.Node{}, wanted); err == nil {
+			t.Error("an unknown version is no error")
+		}
+	}
+}

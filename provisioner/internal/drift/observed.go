@@ -1,0 +1,42 @@
+package drift
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// inspector is a Reader that can ask a node about itself.
+type inspector interface {
+	Inspect(ctx context.Context, host string) talos.Running
+}
+
+// observed is what the effect of a change may depend on, although no config states it.
+type observed struct{ hostname, version string }
+
+// observe only asks the node if a difference depends on it: the wanted config pins a hostname where the active one has
+// none, or it changes a registry, which newer versions of Talos do without a reboot.
+func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
+	pins := d.Active.Hostname() == "" && d.Whole.Hostname() != "" && slices.Contains(d.Breaks(), machineconfig.BreaksHostname)
+	versioned := slices.ContainsFunc(d.Keys, func(k machineconfig.Key) bool {
+		return k.Reboot && slices.Contains(d.Observers[machineconfig.ObservePull], k.Path)
+	})
+	node, able := r.(inspector)
+	if !able || !pins && !versioned {
+		return seen, nil
+	}
+	running := node.Inspect(ctx, host)
+	if versioned && running.Version == "" { // otherwise a plan and its rollout could disagree about the reboot (I14)
+		return seen, fmt.Errorf("read its Talos version: %w", cmp.Or(running.Err, errors.New("it reports none")))
+	}
+	if seen.version = running.Version; pins {
+		seen.hostname = strings.TrimSuffix(running.Hostname+"."+running.Domain, ".")
+	}
+	return seen, nil
+}
