@@ -16,7 +16,10 @@ type RejectedError struct {
 	Reasons []string
 }
 
-func (e *RejectedError) Error() string { return strings.Join(e.Reasons, "; ") }
+func (e *RejectedError) Error() string {
+	text := strings.Join(e.Reasons, "; ")
+	return strings.Replace(text, applyHint, "", strings.Count(text, applyHint)-1) // once is enough
+}
 
 // rejection is an error that another attempt would not change.
 type rejection struct{ error }
@@ -24,12 +27,14 @@ type rejection struct{ error }
 // showsAnswer follows the command that repeats a request whose answer is not quoted.
 const showsAnswer = "shows the full response, which may contain secrets"
 
+const applyHint = " (`kubectl apply --server-side --dry-run=server` " + showsAnswer + ")"
+
 // describeAnswer returns an answer of the API server about an object that was sent to it.
 func describeAnswer(answer error, quotable bool) error {
 	if quotable || !errors.As(answer, new(*apierrors.StatusError)) {
 		return answer
 	}
-	return fmt.Errorf("%w (`kubectl apply --server-side --dry-run=server` %s)", withoutValues(answer), showsAnswer)
+	return fmt.Errorf("%w%s", withoutValues(answer), applyHint)
 }
 
 // applyFailure explains why an object was not applied.
