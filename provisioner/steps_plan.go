@@ -96,7 +96,7 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 		case record.Steps[s.Name].Done:
 			entry.Action = StepDone
 			if ran := record.Steps[s.Name].Digest; plan.request.Bootstrap && ran != "" && s.DiffersFrom(ctx, ran) {
-				entry.Reason += "; the step or its files differ from what was applied: rerun it with --step " + s.Name
+				entry.Reason += "; the step or its files differ from what was applied: to apply it again, run `provision cluster bootstrap " + plan.Cluster + " --step " + s.Name + "`"
 			}
 		}
 		p.mayBringCNI = p.mayBringCNI || entry.Action != StepSkip || !record.Known()

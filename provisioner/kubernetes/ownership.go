@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -138,7 +137,7 @@ func fieldsOf(object *unstructured.Unstructured, owner metav1.ManagedFieldsEntry
 	fields := fieldpath.NewSet()
 	for _, e := range object.GetManagedFields() {
 		if e.Manager == owner.Manager && e.Operation == owner.Operation && e.APIVersion == owner.APIVersion && e.Subresource == owner.Subresource && e.FieldsV1 != nil {
-			_ = fields.FromJSON(bytes.NewReader(e.FieldsV1.Raw)) // the API server has encoded it with the same library
+			_ = fields.FromJSON(e.FieldsV1.GetRawReader()) // the API server has encoded it with the same library
 		}
 	}
 	return fields

@@ -139,7 +139,7 @@ func (r release) want(pairs ...string) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	var data, env []string
+	data, env := make([]string, 0, len(pairs)), make([]string, 0, len(pairs))
 	for key, value := range r.config().Data {
 		data = append(data, key+"="+value)
 	}
