@@ -27,7 +27,7 @@ func TestConfigMistakesAreExplained(t *testing.T) {
 		"no password":          {func(c *Config) { c.Password = "" }, "bmc.passwordEnv"},
 		"an unknown boot mode": {func(c *Config) { c.BootMode = "csm" }, "uefi or legacy"},
 		"no such CA file":      {func(c *Config) { c.CAFile = "/nonexistent/ca.pem" }, "bmc.caFile"},
-		"an empty CA file":     {func(c *Config) { c.CAFile = empty }, "no PEM certificate"},
+		"an empty CA file":     {func(c *Config) { c.CAFile = empty }, "is empty"},
 	} {
 		cfg := good
 		tt.change(&cfg)

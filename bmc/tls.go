@@ -8,8 +8,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // tlsConfig configures the trust in this BMC only.
@@ -31,13 +32,9 @@ func tlsConfig(cfg Config) (*tls.Config, error) {
 	if cfg.CAFile == "" {
 		return out, nil
 	}
-	pem, err := os.ReadFile(cfg.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("read bmc.caFile: %w; fix the path or remove it", err)
-	}
-	out.RootCAs = x509.NewCertPool()
-	if !out.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("bmc.caFile %s contains no PEM certificate; point it to the CA certificate", cfg.CAFile)
+	var err error
+	if out.RootCAs, _, err = input.ReadCA(cfg.CAFile); err != nil {
+		return nil, fmt.Errorf("read bmc.caFile: %w", err)
 	}
 	return out, nil
 }

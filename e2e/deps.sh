@@ -21,6 +21,7 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sops/          sops, from conda-forge or built from deploy/image/sops/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/helm/          Helm, from conda-forge or built from its Go module
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kubectl/       kubectl, from conda-forge
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/weed/          SeaweedFS, an S3 server, from conda-forge
 set -eu
 
@@ -49,6 +50,7 @@ SOPS_MODULE=$(cd "$(dirname "$0")/.." && pwd)/deploy/image/sops
 SOPS_VERSION=$(sed -n 's|^.*github.com/getsops/sops/v3 v\([0-9.]*\).*$|\1|p' "$SOPS_MODULE/go.mod")
 HELM=$CACHE/helm/helm
 HELM_VERSION=4.2.0
+KUBECTL=$CACHE/kubectl/kubectl
 WEED=$CACHE/weed/weed
 WEED_VERSION=4.18
 
@@ -168,6 +170,10 @@ helm_good() {
 	"$HELM" version --template '{{ .Version }}' 2>/dev/null | cut -d + -f 1 | grep -qxF "v$HELM_VERSION"
 }
 
+kubectl_good() {
+	"$KUBECTL" version --client 2>/dev/null | grep -qF "v$KUBE_CONDA_VERSION"
+}
+
 # weed_good succeeds if SeaweedFS exists and has its version.
 weed_good() {
 	"$WEED" version 2>/dev/null | grep -qF " $WEED_VERSION "
@@ -180,7 +186,7 @@ kernel_good() {
 }
 
 unpacked_good() {
-	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good && weed_good
+	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good && kubectl_good && weed_good
 }
 
 report() {
@@ -341,6 +347,11 @@ fetch_helm() {
 	fetch_conda "kubernetes-helm=$HELM_VERSION" "${HELM%/*}" helm && helm_good
 }
 
+fetch_kubectl() {
+	fetch_conda "kubernetes-client=$KUBE_CONDA_VERSION" "${KUBECTL%/*}" kubectl || true
+	kubectl_good || fail "cannot download kubectl $KUBE_CONDA_VERSION: install micromamba, or put the program into ${KUBECTL%/*}"
+}
+
 fetch_weed() {
 	fetch_conda "seaweedfs=$WEED_VERSION" "${WEED%/*}" weed || true
 	weed_good || fail "cannot download SeaweedFS $WEED_VERSION: install micromamba, or put its program weed into ${WEED%/*}"
@@ -401,6 +412,7 @@ main() {
 	kube_good || fetch_kube || build_kube
 	sops_good || fetch_sops || build_sops
 	helm_good || fetch_helm || build_helm
+	kubectl_good || fetch_kubectl
 	weed_good || fetch_weed
 	report
 }

@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -17,9 +18,6 @@ const (
 	dataPath      = "data"
 	dataFilesPath = "dataFiles"
 )
-
-// maxDataDepth limits how deep data is nested.
-const maxDataDepth = 32
 
 // Data are the user's own values for templates: mappings, lists, strings, numbers and booleans. Nodes share them, so do
 // not change them.
@@ -115,7 +113,11 @@ func (v *values) dataLeaf(key string) *leaf {
 // ParseData reads one of the dataFiles. The findings have its keys, but none of its values, which may be secret (I9).
 func ParseData(file string, content []byte) (Data, Findings) {
 	p, l := &parser{file: file}, leaf{}
-	p.readFile(content, func(p *parser, root *yaml.Node) { p.readData(root, &l) })
+	if text, err := input.Data.Decode(file, content); err != nil {
+		p.drop(inputFinding(err))
+	} else {
+		p.readText(text, func(p *parser, root *yaml.Node) { p.readData(root, &l) })
+	}
 	return l.value.data, p.findings
 }
 
@@ -124,55 +126,41 @@ func (p *parser) readData(val *yaml.Node, l *leaf) bool {
 		p.drop(at(val, RuleWrongType, dataPath, "data must be a mapping", "write its keys below it, indented"))
 		return false
 	}
-	r := dataReader{parser: p, left: maxFile}
-	l.value.data = r.mapping(val, dataPath, 0)
-	if r.left < 0 {
-		p.drop(at(val, RuleAliases, dataPath, fmt.Sprintf("data exceeds 1 MiB with aliases expanded, or %d levels of nesting", maxDataDepth), "make it smaller"))
-	}
-	return r.left >= 0
+	l.value.data = p.dataMapping(val, dataPath)
+	return true
 }
 
-type dataReader struct {
-	*parser
-	left int // bytes
-}
-
-func (r *dataReader) value(node *yaml.Node, path string, depth int) any {
+func (p *parser) dataValue(node *yaml.Node, path string) any {
 	node = resolve(node)
-	if r.left -= len(node.Value); r.left < 0 || depth > maxDataDepth {
-		r.left = -1
-		return nil
-	}
 	switch {
 	case node.Kind == yaml.MappingNode:
-		return r.mapping(node, path, depth)
+		return p.dataMapping(node, path)
 	case node.Kind == yaml.SequenceNode:
 		items := make([]any, 0, len(node.Content))
 		for _, item := range node.Content {
-			items = append(items, r.value(item, path, depth+1))
+			items = append(items, p.dataValue(item, path))
 		}
 		return items
-	case isNull(node) || !r.isText(path, node):
+	case isNull(node) || !p.isText(path, node):
 		return nil
 	}
 	return scalarOf(node)
 }
 
-func (r *dataReader) mapping(node *yaml.Node, path string, depth int) Data {
+func (p *parser) dataMapping(node *yaml.Node, path string) Data {
 	values := make(Data, len(node.Content)/2)
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := resolve(node.Content[i])
 		below := path + "." + clip(key.Value)
-		r.left -= len(key.Value)
 		switch _, twice := values[key.Value]; {
 		case key.Kind != yaml.ScalarNode:
-			r.drop(at(key, RuleSyntax, path, "a key is not a string", "write lines like \"subnet: 10.20.0.0/24\""))
+			p.drop(at(key, RuleSyntax, path, "a key is not a string", "write lines like \"subnet: 10.20.0.0/24\""))
 		case key.ShortTag() == "!!merge":
-			r.drop(at(key, RuleUnknownKey, below, "unknown key "+below, suggestKey("", "<<")))
+			p.drop(at(key, RuleUnknownKey, below, "unknown key "+below, suggestKey("", "<<")))
 		case twice:
-			r.drop(at(key, RuleKeyTwice, below, below+" is set twice", "remove one of them"))
+			p.drop(at(key, RuleKeyTwice, below, below+" is set twice", "remove one of them"))
 		default:
-			values[key.Value] = r.value(node.Content[i+1], below, depth+1)
+			values[key.Value] = p.dataValue(node.Content[i+1], below)
 		}
 	}
 	return values

@@ -41,7 +41,7 @@ func TestMistakesInDataAreReportedOnce(t *testing.T) {
 		"data: {a: &x {}, b: {<<: *x}}":   "merge keys",
 		"data: {a: [!vault x]}":           "has the tag !vault",
 		"dataFiles: ['exec:cat secrets']": "cannot be a command",
-		"data: {a: " + strings.Repeat("[", 40) + strings.Repeat("]", 40) + "}":                       "32 levels",
+		"data: {a: " + strings.Repeat("[", 70) + strings.Repeat("]", 70) + "}":                       "64 levels",
 		"data: {a: &x " + strings.Repeat("x", 10_000) + ", b: [" + strings.Repeat("*x,", 200) + "]}": "1 MiB",
 		"ip: ENC[AES256_GCM,data:x,type:str]\ninstall: true\nsops: {version: 3.9.0}\n":               "dataFiles",
 	} {

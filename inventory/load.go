@@ -3,20 +3,18 @@ package inventory
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Tree is a loaded inventory.
 type Tree struct {
 	Nodes []Node
 }
-
-// maxFile limits a file, in bytes. Real ones have some hundred bytes.
-const maxFile = 1 << 20
 
 // Load reads the inventory below a folder. Each .yaml or .yml file is a node, and _defaults.yaml
 // applies to all nodes of its folder and below. Files and folders whose names begin with "_" or "."
@@ -45,13 +43,15 @@ func read(root *os.Root, name string, settling time.Duration) ([]byte, stamp, *F
 	}
 	s := stampOf(info)
 	s.settled = s.olderThan(before.Add(-settling))
-	content, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	content, err := input.Inventory.ReadFrom(name, f)
 	switch {
+	case errors.Is(err, input.ErrTooLarge):
+		finding := inputFinding(err)
+		finding.File, finding.Line, finding.Hint = name, 0, "a node needs a few lines; remove the rest"
+		return nil, s, &finding
 	case err != nil:
-		finding := unreadable(name, err)
+		finding := unreadable(name, errors.Unwrap(err))
 		return nil, stamp{}, &finding
-	case len(content) > maxFile:
-		return nil, s, &Finding{Rule: RuleTooLarge, File: name, Message: "the file is larger than 1 MiB", Hint: "a node needs a few lines; remove the rest"}
 	}
 	return content, s, nil
 }

@@ -205,9 +205,9 @@ func TestBrokenYAMLIsOneFindingAndTheRestIsLoaded(t *testing.T) {
 	says(t, findings,
 		"c/n1.yaml:2: error: the file is not valid YAML: did not find expected ',' or ']'; … indent with spaces, not tabs",
 		"c/n3.yaml:2: error: the file is not valid YAML: found a tab character that violates indentation; … indent with spaces, not tabs",
-		"c/n4.yaml:3: error: the file is not valid YAML: … second document … above …; indent with spaces, not tabs",
+		"c/n4.yaml:3: error: the file has … second document; merge the two, or remove one",
 		"c/n5.yaml:1:1: error: the file is not a mapping; write lines like \"serial: ABC123\"",
-		"c/n6.yaml:1: error: the file is not valid YAML: unknown anchor 'nowhere' referenced; … indent with spaces, not tabs",
+		"c/n6.yaml:1: error: the file is not valid YAML: an alias has no anchor; … begins with *",
 	)
 	if !findings.HasErrors() {
 		t.Error("no errors")
@@ -234,7 +234,7 @@ func TestFilesThatDoNotBelong(t *testing.T) {
 		"c/real.yaml":         "serial: A1\n",
 		"c/large.yaml":        "serial: A2\n# " + strings.Repeat("x", 1<<20),
 		"c/latin.yaml":        "serial: A3\nntp: caf\xe9\n",
-		"c/utf16.yaml":        "\xff\xfes\x00:\x00",
+		"c/utf16.yaml":        "\xff\xfes\x00:",
 		"c/nul.yaml":          "serial: \"A\x00\"\n",
 		"c/_default.yaml":     "ntp: a\n",
 		"d/_defaults.yaml":    "ntp: a\n",
@@ -261,7 +261,7 @@ func TestFilesThatDoNotBelong(t *testing.T) {
 		"c/latin.yaml:2: error: the file is not UTF-8 text; save it as UTF-8",
 		"c/loop.yaml: error: cannot be read: too many levels of symbolic links; … readable",
 		"c/lost.yaml: error: cannot be read: no such file or directory; … readable",
-		"c/nul.yaml:1: error: the file is not valid YAML: control characters are not allowed; … indent with spaces, not tabs",
+		"c/nul.yaml:1: error: the file is not UTF-8 text; save it as UTF-8",
 		"c/out.yaml: error: … outside …; copy the file into the inventory",
 		"c/pipe.yaml: error: is not a regular file; remove it from the inventory",
 		"c/real.yaml:1:9: error: serial A1 … (c/in.yaml:1); … boardSerial, uuid, mac or bmc.address, …",
@@ -285,8 +285,8 @@ func TestAnchorBombIsAFinding(t *testing.T) {
 		"c/fine.yaml": "serial: &s ABC\nlabels: {asset: *s}\n",
 	}))
 	says(t, findings,
-		"c/bomb.yaml:1:1: error: … aliases …; write the values out",
-		"c/self.yaml:1:1: error: … aliases …; write the values out",
+		"c/bomb.yaml:5: error: … aliases …; write the values out",
+		"c/self.yaml:1: error: … alias …; write the values out",
 	)
 	if got := node(t, loaded, "fine").Labels["asset"]; got != "ABC" {
 		t.Errorf("alias gives %q", got)

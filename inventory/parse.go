@@ -1,13 +1,12 @@
 package inventory
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // leaf is one value in one file.
@@ -42,7 +41,7 @@ type parser struct {
 // parse reads one file. It keeps the text of scalars, so "0123", "1e5" and "0x1F" do not change.
 func parse(file string, content []byte, schematics SchematicReader) (layer, Findings) {
 	p := &parser{file: file, schematics: schematics}
-	if secret.Encrypted(content) {
+	if input.Encrypted(content) {
 		p.drop(Finding{
 			Rule: RuleUnreadable, Line: 1, Message: "the file is encrypted with sops, but inventory files must be plaintext",
 			Hint: "run `sops decrypt --in-place` on it, and move its secrets into an encrypted file listed in dataFiles, outside of the inventory or with a name that starts with _",
@@ -54,20 +53,13 @@ func parse(file string, content []byte, schematics SchematicReader) (layer, Find
 }
 
 // root returns the mapping of a file. It is nil for an empty file, and after an error.
-func (p *parser) root(content []byte) *yaml.Node {
-	if at := invalidUTF8(content); at >= 0 {
-		line := 1 + bytes.Count(content[:at], []byte("\n"))
-		p.drop(Finding{Rule: RuleNotUTF8, Line: line, Message: "the file is not UTF-8 text", Hint: "save it as UTF-8"})
-		return nil
-	}
-	switch root, err := document(content); {
+func (p *parser) root(text input.Text) *yaml.Node {
+	switch root, err := text.Root(); {
 	case err != nil:
-		p.drop(syntaxFinding(err))
-	case root == nil || isNull(root):
+		p.drop(inputFinding(err))
+	case root == nil:
 	case root.Kind != yaml.MappingNode:
 		p.drop(at(root, RuleSyntax, "", "the file is not a mapping", "write lines like \"serial: ABC123\""))
-	case bytes.IndexByte(content, '*') >= 0 && expandsTooFar(root): // an alias begins with *
-		p.drop(at(root, RuleAliases, "", "the file's aliases expand to too many values", "write the values out"))
 	default:
 		return root
 	}

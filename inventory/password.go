@@ -7,8 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"gopkg.in/yaml.v3"
-
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -18,7 +17,7 @@ var ErrNoPassword = errors.New("no password is configured: specify " + waysToPas
 // waysToPassword says how to give a password without writing it into the inventory.
 const waysToPassword = "bmc.passwordEnv, the name of an environment variable, bmc.passwordFile, the path of a file, or bmc.passwordCommand, a program that prints it"
 
-// Secrets are the sources of passwords. nil functions mean os.Getenv, os.ReadFile and
+// Secrets are the sources of passwords. nil functions mean os.Getenv, the file system and
 // RunPasswordCommand.
 type Secrets struct {
 	Getenv   func(name string) string
@@ -53,39 +52,42 @@ func (b BMC) password(ctx context.Context, from Secrets) (string, error) {
 		if content, err = decryptPassword(ctx, b.PasswordFile, content); err != nil {
 			return "", err
 		}
-		password := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
-		if password == "" {
-			return "", fmt.Errorf("file %s is empty: write the password to it", b.PasswordFile)
-		}
-		return password, nil
+		return strings.TrimSuffix(string(content), "\n"), nil
 	case len(b.PasswordCommand) > 0:
 		output, err := from.Run(ctx, b.PasswordCommand)
 		if err != nil {
 			return "", err
 		}
-		return firstLine(b.PasswordCommand[0], string(output))
+		text, err := input.Credential.DecodeOutput("the output of "+b.PasswordCommand[0], output)
+		if err != nil && !errors.Is(err, input.ErrEmpty) {
+			return "", err
+		}
+		return firstLine(b.PasswordCommand[0], string(text.Data))
 	}
 	return "", ErrNoPassword
 }
 
 // decryptPassword returns the password in a file of sops: the value of its key password, or else all of it.
 func decryptPassword(ctx context.Context, file string, content []byte) ([]byte, error) {
-	if !secret.Encrypted(content) {
-		return content, nil
+	text, err := input.Password.Decode(file, content)
+	if err != nil || !text.Encrypted {
+		return text.Data, err
 	}
-	plain, err := secret.Decrypt(ctx, file, content)
+	if text, err = secret.Open(ctx, text); err != nil {
+		return nil, err
+	}
 	var keys struct{ Password string }
-	if yaml.Unmarshal(plain, &keys) == nil && keys.Password != "" {
+	if root, _ := text.Root(); root != nil && root.Decode(&keys) == nil && keys.Password != "" {
 		return []byte(keys.Password), nil
 	}
-	return plain, err
+	return text.Data, nil
 }
 
 // firstLine returns the password in a program's output.
 func firstLine(program, output string) (string, error) {
 	const longest = 1024
 	line, _, _ := strings.Cut(output, "\n")
-	switch line = strings.TrimSuffix(line, "\r"); {
+	switch {
 	case line == "":
 		return "", fmt.Errorf("passwordCommand %s printed nothing on its first line: it must print the password there", program)
 	case len(line) > longest:
@@ -99,7 +101,7 @@ func (s Secrets) orSystem() Secrets {
 		s.Getenv = os.Getenv
 	}
 	if s.ReadFile == nil {
-		s.ReadFile = os.ReadFile
+		s.ReadFile = input.Password.ReadBytes
 	}
 	if s.Run == nil {
 		s.Run = RunPasswordCommand

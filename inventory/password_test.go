@@ -29,7 +29,7 @@ func TestPassword(t *testing.T) {
 		"file from Windows": {inventory.BMC{PasswordFile: "/run/crlf"}, "hunter2", ""},
 		"spaces belong":     {inventory.BMC{PasswordFile: "/run/space"}, " hunter2 ", ""},
 		"empty environment": {inventory.BMC{Address: "bmc-1", PasswordEnv: "OTHER"}, "", "password of BMC bmc-1: the environment variable OTHER is not set: export it"},
-		"empty file":        {inventory.BMC{Address: "bmc-1", PasswordFile: "/run/empty"}, "", "password of BMC bmc-1: file /run/empty is empty: write the password to it"},
+		"empty file":        {inventory.BMC{Address: "bmc-1", PasswordFile: "/run/empty"}, "", "password of BMC bmc-1: /run/empty is empty; fix whatever generates it"},
 		"no file": {
 			inventory.BMC{Address: "bmc-1", PasswordFile: "/run/none"}, "",
 			"password of BMC bmc-1: open /run/none: file does not exist: … bmc.passwordFile",

@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -26,21 +25,7 @@ func SchematicsOf(dir string) SchematicReader {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(dir, name)
 		}
-		info, err := os.Stat(name)
-		switch {
-		case err != nil:
-			return nil, err
-		case !info.Mode().IsRegular(): // opening a named pipe would block
-			return nil, errors.New("it is not a regular file")
-		case info.Size() > maxFile:
-			return nil, errors.New("it is larger than 1 MiB")
-		}
-		f, err := os.Open(name) //nolint:gosec // the inventory names it
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = f.Close() }()
-		return io.ReadAll(io.LimitReader(f, info.Size()))
+		return input.Inventory.ReadBytes(name)
 	}
 }
 
@@ -110,15 +95,18 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 	content, err := p.schematics(name)
 	p.layer.schematics = map[string][]byte{name: content}
 	if err != nil {
-		if withPath, ok := errors.AsType[*fs.PathError](err); ok {
-			err = withPath.Err
+		problem := "cannot be read: " + err.Error()
+		if e, ok := errors.AsType[*input.Error](err); ok {
+			problem = e.Problem
+		} else if withPath, ok := errors.AsType[*fs.PathError](err); ok {
+			problem = "cannot be read: " + withPath.Err.Error()
 		}
-		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s cannot be read: %v", clip(val.Value), err),
+		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s %s", clip(val.Value), problem),
 			"create the file, or fix the path: a relative path is resolved from the file that contains it"))
 		return false
 	}
 	file := &parser{file: name}
-	if secret.Encrypted(content) {
+	if input.Encrypted(content) {
 		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory receives it unchanged"})
 	} else {
 		file.readFile(content, func(p *parser, root *yaml.Node) { p.readSchematic(root, l) })

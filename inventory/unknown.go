@@ -53,27 +53,3 @@ func dropPunctuation(r rune) rune {
 	}
 	return r
 }
-
-// expandsTooFar reports whether the aliases expand to more values than any real file has, or are
-// endless.
-func expandsTooFar(root *yaml.Node) bool {
-	const most = 100_000
-	sizes := make(map[*yaml.Node]int)
-	var size func(*yaml.Node) int
-	size = func(node *yaml.Node) int {
-		if known, ok := sizes[node]; ok {
-			return known
-		}
-		sizes[node] = most + 1 // an alias to a node around it is endless
-		total := 1
-		for _, child := range node.Content {
-			total = min(total+size(child), most+1)
-		}
-		if node.Alias != nil {
-			total = min(total+size(node.Alias), most+1)
-		}
-		sizes[node] = total
-		return total
-	}
-	return size(root) > most
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -36,11 +37,14 @@ func (i *imageFlags) id(cache *assets.Cache) (string, error) {
 	if _, err := os.Stat(i.schematic); err != nil && !strings.ContainsAny(i.schematic, "./") {
 		return i.schematic, nil
 	}
-	text, err := os.ReadFile(i.schematic)
+	text, err := input.Inventory.Piped().Read(i.schematic)
+	if err == nil {
+		_, err = text.Root() // for the limits
+	}
 	if err != nil {
 		return "", usageError("--schematic: %v", err)
 	}
-	s, err := schematic.Parse(text)
+	s, err := schematic.Parse(text.Data)
 	if err != nil {
 		return "", usageError("--schematic %s: %v", i.schematic, err)
 	}

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -87,14 +87,11 @@ func (f adoptFlags) reader(ctx context.Context, progress io.Writer) (adopt.Reade
 			return r, usageError("--members: %q is not a valid IP address", address)
 		}
 	}
-	data, err := os.ReadFile(f.talosconfig)
-	if err == nil {
-		data, err = secret.Decrypt(ctx, f.talosconfig, data)
-	}
+	text, err := secret.Read(ctx, input.Config.Piped(), f.talosconfig)
 	if err != nil {
 		return r, usageError("--talosconfig: %v", err)
 	}
-	access, err := talos.ReadAccess(f.talosconfig, data, "")
+	access, err := talos.ReadAccess(f.talosconfig, text.Data, "")
 	if err != nil {
 		return r, usageError("%v", err)
 	}

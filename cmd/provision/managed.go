@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
@@ -102,7 +102,7 @@ func (s *session) contact(admin net.Addr) kubernetes.Contact {
 // listens on loopback, where another host would reach something else.
 func serverURL(c settings.Admin, admin net.Addr, hostname string) string {
 	address, listens := admin.(*net.TCPAddr)
-	pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	pair, err := input.ReadKeyPair(c.CertFile, c.KeyFile)
 	if !listens || err != nil {
 		return ""
 	}

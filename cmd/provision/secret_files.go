@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
 )
@@ -24,7 +24,7 @@ func checkSecretFile(file string) (problem, fix string) {
 	}
 	mode := info.Mode() & (readable | writable)
 	if mode&readable != 0 {
-		if data, _ := os.ReadFile(file); secret.Encrypted(data) { // as git checks it out
+		if data, _ := input.Password.ReadBytes(file); input.Encrypted(data) { // as git checks it out
 			mode &^= readable
 		}
 	}
@@ -54,7 +54,7 @@ func (a *app) warnOfMode(file string) {
 func (a *app) password(ctx context.Context, b inventory.BMC) (string, error) {
 	password, err := b.Password(ctx, inventory.Secrets{ReadFile: func(file string) ([]byte, error) {
 		a.warnOfMode(file)
-		return os.ReadFile(file)
+		return input.Password.ReadBytes(file)
 	}})
 	if err != nil {
 		err = fmt.Errorf("%w: %w", bmc.ErrNoAccount, cmp.Or(errors.Unwrap(err), err))

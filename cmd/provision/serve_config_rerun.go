@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/internal/generated"
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // readEarlier returns the file of an earlier run whose choices are kept, or nil.
@@ -35,7 +36,7 @@ func (d *daemonSetup) readSource() (err error) {
 	}
 	var text []byte
 	if d.configFile() != "" {
-		if text, err = os.ReadFile(d.configFile()); err != nil {
+		if text, err = input.Settings.ReadBytes(d.configFile()); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,13 +15,11 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/internal/generated"
 	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// maxSettingsSize limits what is read of a commit's settings file.
-const maxSettingsSize = 1 << 20
 
 // daemonSettings compares the settings file of a daemon with the repository's, and with what the daemon has read.
 type daemonSettings struct {
@@ -162,7 +159,7 @@ func (d *daemonSettings) outdatedKeys(f generated.File, status source.Status) []
 		return nil
 	}
 	defer func() { _ = committed.Close() }()
-	text, err := io.ReadAll(io.LimitReader(committed, maxSettingsSize))
+	text, err := input.Settings.ReadFrom(f.Origin.Source, committed)
 	if err != nil {
 		return nil
 	}

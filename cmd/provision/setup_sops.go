@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/cmd/provision/internal/sops"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -75,7 +75,7 @@ func (s *setup) encryptPassword(ctx context.Context, e *encryption) (err error) 
 	case s.PasswordFile != "":
 		given := inventory.Secrets{ReadFile: func(file string) ([]byte, error) {
 			data, err := os.ReadFile(file)
-			s.encrypted = secret.Encrypted(data) && isRegular(file)
+			s.encrypted = input.Encrypted(data) && isRegular(file)
 			return data, err
 		}}
 		if password, err = (inventory.BMC{PasswordFile: s.PasswordFile}).Password(ctx, given); err != nil {

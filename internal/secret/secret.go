@@ -1,17 +1,15 @@
-// Package secret is the one reader of secrets. It decrypts the files of sops in memory, and runs the
+// Package secret decrypts the files of sops in memory, and runs the
 // commands that print secrets. It writes nothing to a disk, and its errors contain no secret (I9).
 package secret
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"time"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/memo"
 )
 
@@ -29,47 +27,33 @@ type unavailable struct{ error }
 
 func (u unavailable) Unwrap() []error { return []error{u.error, ErrUnavailable} }
 
-var sopsSection = regexp.MustCompile(`(?m)^sops:`)
-
-// formatOf returns the name that sops has for the format of a file, or "" if sops has not encrypted it.
-// The content decides, because a pipe or a template has no telling name.
-func formatOf(data []byte) string {
-	if !bytes.Contains(data, []byte("ENC[AES256_GCM,")) {
-		return ""
-	}
-	var keys map[string]json.RawMessage
-	switch isJSON := json.Unmarshal(data, &keys) == nil; {
-	case isJSON && keys["sops"] != nil && keys["data"] != nil && len(keys) == 2:
-		return "binary"
-	case isJSON && keys["sops"] != nil:
-		return "json"
-	case !isJSON && sopsSection.Match(data):
-		return "yaml"
-	}
-	return ""
-}
-
-// Encrypted reports whether sops has encrypted a file.
-func Encrypted(data []byte) bool { return formatOf(data) != "" }
-
 var decrypted = memo.Table[string]{Keep: time.Hour, KeepFailure: keepFailure, Size: 4096}
 
-// Decrypt returns the text of a file that sops has encrypted, and any other file as it is. The program
-// sops does the work, so every source of keys that it knows can be used. name is for errors.
-func Decrypt(ctx context.Context, name string, data []byte) ([]byte, error) {
-	format := formatOf(data)
-	if format == "" {
-		return data, nil
+// Read returns the plaintext of a file of a kind that sops may have encrypted.
+func Read(ctx context.Context, kind input.Kind, path string) (input.Text, error) {
+	text, err := kind.Read(path)
+	if err != nil {
+		return text, err
 	}
-	text, err := decrypted.Get(memo.KeyOf(data), func() (string, error) {
+	return Open(ctx, text)
+}
+
+// Open decrypts a text that sops has encrypted, and returns any other as it is. The program
+// sops does the work, so every source of keys that it knows can be used.
+func Open(ctx context.Context, t input.Text) (input.Text, error) {
+	if !t.Encrypted {
+		return t, nil
+	}
+	plain, err := decrypted.Get(memo.KeyOf(t.Data), func() (string, error) {
+		format := input.SopsFormat(t.Data)
 		words := []string{"sops", "--decrypt", "--input-type", format, "--output-type", format, "/dev/stdin"}
-		output, err := Command{Words: words, Stdin: data, Timeout: timeout}.Run(ctx)
+		output, err := Command{Words: words, Stdin: t.Data, Timeout: timeout}.Run(ctx)
 		return string(output), err
 	})
 	if err != nil {
-		return nil, explain(name, err)
+		return input.Text{Name: t.Name}, explain(t.Name, err)
 	}
-	return []byte(text), nil
+	return t.Decrypted([]byte(plain))
 }
 
 // The exit statuses of sops (cmd/sops/codes).

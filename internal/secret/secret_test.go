@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -74,8 +75,11 @@ func TestAFileThatWasChangedWithoutSopsIsWrongAndNotUnavailable(t *testing.T) {
 	}
 	sops.Encrypt(t, file)
 	data, _ := os.ReadFile(file)
-	plain, err := secret.Decrypt(t.Context(), file, []byte(strings.Replace(string(data), "b_unencrypted: c", "b_unencrypted: d", 1)))
-	if plain != nil || err == nil || errors.Is(err, secret.ErrUnavailable) {
-		t.Errorf("%q, %v", plain, err)
+	if err := os.WriteFile(file, []byte(strings.Replace(string(data), "b_unencrypted: c", "b_unencrypted: d", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	text, err := secret.Read(t.Context(), input.Config, file)
+	if strings.Contains(string(text.Data), "hunter2") || err == nil || errors.Is(err, secret.ErrUnavailable) {
+		t.Errorf("%q, %v", text.Data, err)
 	}
 }

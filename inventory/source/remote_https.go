@@ -1,9 +1,7 @@
 package source
 
 import (
-	"bytes"
 	"context"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -17,13 +15,13 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing/transport"
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 const (
 	connectTimeout = 15 * time.Second
 	answerTimeout  = time.Minute
-	// maxSecret limits a file with a token, certificates or keys, in bytes.
-	maxSecret = 1 << 20
 )
 
 // httpsClient connects to a server by https.
@@ -82,11 +80,10 @@ func (c *httpsClient) token() (string, error) {
 	var token string
 	switch {
 	case c.options.TokenFile != "":
-		content, err := readSmall(c.options.TokenFile)
-		if err != nil {
-			return "", fmt.Errorf("read the token: %w; write it to that file", err)
+		var err error
+		if token, err = input.ReadToken(c.options.TokenFile); err != nil {
+			return "", fmt.Errorf("read the token: %w", err)
 		}
-		token = strings.TrimSpace(string(content))
 	case c.options.TokenEnv != "":
 		token = strings.TrimSpace(os.Getenv(c.options.TokenEnv))
 	default:
@@ -103,12 +100,9 @@ func (c *httpsClient) certificates() ([]byte, error) {
 	if c.options.CAFile == "" {
 		return nil, nil
 	}
-	content, err := readSmall(c.options.CAFile)
+	_, content, err := input.ReadCA(c.options.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the CA file: %w; fix its path", err)
-	}
-	if !x509.NewCertPool().AppendCertsFromPEM(content) {
-		return nil, fmt.Errorf("the CA file %s contains no certificate: add PEM certificates to it", c.options.CAFile)
+		return nil, fmt.Errorf("read the CA file: %w", err)
 	}
 	return content, nil
 }
@@ -148,20 +142,4 @@ func clean(text string, secrets []string) string {
 		text = strings.ToValidUTF8(text[:longest], "") + "…"
 	}
 	return text
-}
-
-// readSmall reads a file with secrets or keys. Its errors name the file.
-func readSmall(file string) ([]byte, error) {
-	info, err := os.Stat(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, cause(err))
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxSecret {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", file, maxSecret)
-	}
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, cause(err))
-	}
-	return bytes.TrimPrefix(content, []byte("\xef\xbb\xbf")), nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/transport"
 	gitssh "github.com/go-git/go-git/v5/plumbing/transport/ssh"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // sshClient connects to a server by ssh. It does not use go-git's client, which waits for a silent
@@ -47,18 +49,20 @@ func (c *sshClient) connect(ctx context.Context) (session, error) {
 }
 
 func (c *sshClient) config() (*ssh.ClientConfig, error) {
-	content, err := readSmall(c.options.KeyFile)
+	text, err := input.Credential.Read(c.options.KeyFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the SSH key: %w; fix its path", err)
+		return nil, fmt.Errorf("read the SSH key: %w", err)
 	}
-	key, err := ssh.ParsePrivateKey(content)
+	key, err := ssh.ParsePrivateKey(text.Data)
 	if err != nil {
 		return nil, fmt.Errorf("the SSH key in %s cannot be parsed: use a private key without a passphrase", c.options.KeyFile)
 	}
-	if _, err := readSmall(c.options.KnownHosts); err != nil {
-		return nil, fmt.Errorf("read the known hosts file: %w; write the key of %s to it", err, c.where.host)
+	hosts, remove, err := input.Credential.PlainCopy(c.options.KnownHosts)
+	if err != nil {
+		return nil, fmt.Errorf("read the known hosts file, which needs the key of %s: %w", c.where.host, err)
 	}
-	known, err := gitssh.NewKnownHostsDb(c.options.KnownHosts)
+	defer remove()
+	known, err := gitssh.NewKnownHostsDb(hosts)
 	if err != nil {
 		return nil, fmt.Errorf("read the known hosts file %s: %w; fix that line", c.options.KnownHosts, err)
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // shelf is the folder with the checked-out generations:
@@ -71,7 +73,7 @@ func (s shelf) open() (string, error) {
 // read returns the description of a checkout. It is not ok if it is incomplete, or of another remote
 // or branch.
 func (s shelf) read(hash string) (m meta, ok bool) {
-	content, err := readSmall(filepath.Join(s.generation(hash), metaFile))
+	content, err := input.Inventory.ReadBytes(filepath.Join(s.generation(hash), metaFile))
 	ok = err == nil && json.Unmarshal(content, &m) == nil && m.Remote == s.remote && m.Branch == s.branch
 	return m, ok
 }

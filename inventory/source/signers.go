@@ -8,6 +8,8 @@ import (
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // signers are the keys that may sign.
@@ -36,11 +38,11 @@ const (
 func readSigners(files []string) (signers, error) {
 	var all signers
 	for _, file := range files {
-		content, err := readSmall(file)
+		text, err := input.Credential.Read(file)
 		if err != nil {
-			return signers{}, fmt.Errorf("read the trusted keys: %w; fix its path", err)
+			return signers{}, fmt.Errorf("read the trusted keys: %w", err)
 		}
-		s, err := parseSigners(string(content))
+		s, err := parseSigners(string(text.Data))
 		if err != nil {
 			return signers{}, fmt.Errorf("read the trusted keys in %s: %w", file, err)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
-	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
@@ -26,8 +25,8 @@ var errTwoEncryptions = errors.New("has both aescbcencryptionsecret and secretbo
 func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
 	bundle, err := bundles.Get(memo.KeyOf(data), func() (*secrets.Bundle, error) {
 		bundle := &secrets.Bundle{Clock: secrets.NewClock()}
-		root, err := anyYAML(data)
-		if err != nil || root == nil || root.Kind != yaml.MappingNode {
+		root, err := parse(data)
+		if err != nil || root == nil {
 			return nil, errors.Join(err, errors.ErrUnsupported)
 		}
 		if err := root.Decode(bundle); err != nil {

@@ -61,12 +61,13 @@ func (s Source) readDataFile(n inventory.Node, r inventory.Reference, into *data
 		return err
 	}
 	into.part, err = s.load(n, r.Field, l)
+	if err == nil {
+		err = requireContent(n, r, into.part)
+	}
 	if errors.Is(err, secret.ErrUnavailable) { // sops leaves the keys readable
 		encrypted, _ := readFile(l.Path)
 		into.values, _ = inventory.ParseData(l.Path, encrypted)
 		into.locked = errors.Unwrap(err)
-	} else if p, is := errors.AsType[*Problem](err); is && p.Finding.Rule == inventory.RuleConfigSecret && p.Finding.Hint != "" {
-		p.Finding.Hint = "decrypt it, or encrypt the whole file with sops" // the usual hint offers a command
 	}
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -53,13 +54,16 @@ func (s Source) DiskOrigin(n inventory.Node) string {
 
 // lineOf returns the last line in which a config or patch sets a key in a kind of document, or 0.
 func (p part) lineOf(kind string, key []string) (line int) {
-	if root, _ := anyYAML(p.data); root != nil && root.Kind == yaml.SequenceNode { // a JSON patch
-		for _, operation := range root.Content {
+	for d := range input.Documents(p.data) {
+		if d.Err != nil || d.Root.Kind != yaml.SequenceNode {
+			break
+		}
+		for _, operation := range d.Root.Content { // a JSON patch
 			path := strings.Split(strings.TrimPrefix(scalar(operation, "path"), "/"), "/")
 			shared := min(len(path), len(key))
 			value := find(find(operation, "value"), key[shared:]...)
 			if value != nil && scalar(operation, "op") != "test" && slices.Equal(path[:shared], key[:shared]) {
-				line = value.Line
+				line = d.Before + value.Line
 			}
 		}
 		return line

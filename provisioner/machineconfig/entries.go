@@ -1,13 +1,14 @@
 package machineconfig
 
 import (
-	"bytes"
 	"iter"
 	"slices"
 	"strconv"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // entry is a key or a value somewhere in a config or a patch.
@@ -29,12 +30,10 @@ func (p place) String() string {
 // entriesOf returns the keys and values of a text in their order. It leaves out invalid documents.
 func entriesOf(data []byte) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
-		before := 0
-		for _, text := range split(data) {
-			if root, _ := anyYAML(text); root != nil && !walkEntries(place{kind: kindOf(root)}, root, before, yield) {
+		for d := range input.Documents(data) {
+			if d.Err == nil && !walkEntries(place{kind: kindOf(d.Root)}, d.Root, d.Before, yield) {
 				return
 			}
-			before += bytes.Count(text, []byte("\n")) + 1
 		}
 	}
 }

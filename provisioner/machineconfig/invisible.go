@@ -5,6 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/internal/yamlhint"
 )
@@ -21,7 +22,7 @@ func (p part) invisible() *yamlhint.Character {
 }
 
 func loadErrors(text []byte) []string {
-	_, err := measure(text) // a syntax error may have hidden the rest of the file from the limits
+	_, err := input.MeasureConfig("", text) // a syntax error may have hidden the rest of the file from the limits
 	if err == nil {
 		_, err = configpatcher.LoadPatch(text)
 	}

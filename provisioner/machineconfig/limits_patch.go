@@ -7,15 +7,19 @@ import (
 	jsonpatch "github.com/evanphx/json-patch"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
+
+// maxPatches limits the patches of one node.
+const maxPatches = 256
 
 // maxCopies limits the copy operations in the JSON patches of a node, because each can double the config.
 const maxCopies = 16
 
 // allowance is what the patches of one node have used of the limits, which hold for their sum too.
 type allowance struct {
-	extent
+	extent          input.Extent
 	patches, copies int
 }
 
@@ -25,12 +29,18 @@ func (a *allowance) take(n inventory.Node, p part) error {
 	if err != nil {
 		return err
 	}
-	a.extent, a.patches = a.plus(e), a.patches+1
+	a.extent, a.patches = a.extent.Plus(e), a.patches+1
 	if a.patches > maxPatches {
 		return overLimit(n, p, fmt.Errorf("is one of more than %d patches", maxPatches))
 	}
-	p.file += ", together with the patches before it,"
-	return overLimit(n, p, a.check())
+	if err := input.Config.Check(p.file+", together with the patches before it,", a.extent); err != nil {
+		return inputProblem(n, p.field, err)
+	}
+	return nil
+}
+
+func overLimit(n inventory.Node, p part, err error) error {
+	return problem(n, p.field, inventory.RuleConfigLimit, input.LimitHint(), "%s %w", p.file, err)
 }
 
 // steps returns what to apply for a patch. The config is measured after each step that may take it beyond a limit: each
@@ -38,7 +48,7 @@ func (a *allowance) take(n inventory.Node, p part) error {
 func (a *allowance) steps(n inventory.Node, p part, loaded configpatcher.Patch) (patch, error) {
 	operations, isJSON := loaded.(jsonpatch.Patch)
 	if !isJSON {
-		return patch{part: p, steps: []configpatcher.Patch{loaded}, measured: a.values > maxKeys}, nil
+		return patch{part: p, steps: []configpatcher.Patch{loaded}, measured: a.extent.MayExceedAMapping()}, nil
 	}
 	var steps []configpatcher.Patch
 	for len(operations) > 0 {

@@ -1,7 +1,6 @@
 package machineconfig
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -41,7 +41,17 @@ func (s Source) unreadable(n inventory.Node, field string, l Location, err error
 	if hint := commitHints[field]; hint != "" && errors.Is(err, fs.ErrNotExist) && s.isIgnored(l.Path) {
 		return problem(n, field, inventory.RuleConfigFile, hint, "%w", leftBehind{fmt.Errorf("git ignores this secret: %w", err)})
 	}
-	return problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+	return inputProblem(n, field, err)
+}
+
+// requireContent returns an error for an empty patch or data file that no commit shows, because a failed command leaves one
+// behind (I20).
+func requireContent(n inventory.Node, r inventory.Reference, p part) error {
+	empty, isEmpty := errors.AsType[*input.Error](input.Text{Name: p.file, Data: p.data}.RequireContent())
+	if !isEmpty || p.refill != nil || !p.protected && !filepath.IsAbs(r.Written) {
+		return nil
+	}
+	return problem(n, r.Field, inventory.RuleConfigMissing, empty.Hint, "%w", incomplete{fmt.Errorf("%s, so the machine config would lack its settings", empty.Message())})
 }
 
 // expectedIn returns the names of the patches that a folder must have, because git ignores them by name. One that
@@ -93,9 +103,8 @@ func isBelow(folder, path string) bool {
 // listedPatch is content for a patch that a reference has led to. The part is empty if a copy replaces it.
 func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (part, error) {
 	p, err := s.content(n, r.Field, l)
-	if err == nil && p.protected && p.refill == nil && len(bytes.TrimSpace(p.data)) == 0 {
-		return p, problem(n, r.Field, inventory.RuleConfigMissing, "fix whatever generates it; if it is intentionally empty, add a comment such as `# none`",
-			"%w", incomplete{fmt.Errorf("%s is empty, so the machine config would lack its settings", p.file)})
+	if err == nil {
+		return p, requireContent(n, r, p)
 	}
 	if l.Command != nil || !errors.Is(err, fs.ErrNotExist) || filepath.Base(r.Written) == filepath.Base(l.Path) {
 		return p, err

@@ -37,12 +37,16 @@ func TestI20AMissingInputGivesNoConfig(t *testing.T) {
 		files map[string]string
 		named string
 	}{
-		"of all nodes":           {map[string]string{"c/.gitignore": "/secrets.yaml\n/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
-		"with its whole folder":  {map[string]string{"c/.gitignore": "/node/n1/40-secrets.yaml\r\n"}, "n1/40-secrets.yaml"},
-		"ignored from the root":  {map[string]string{".gitignore": `c/controlplane/my\ login.yaml`}, "my login.yaml"},
-		"ignored in its folder":  {map[string]string{"c/all/.gitignore": "login.yaml\n"}, "login.yaml"},
-		"of a pattern":           {map[string]string{"defaults": "configPatches: [../../c/all/*.yaml]\n", "c/.gitignore": "/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
-		"truncated":              {map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": ""}, "all/40-secrets.yaml"},
+		"of all nodes":          {map[string]string{"c/.gitignore": "/secrets.yaml\n/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
+		"with its whole folder": {map[string]string{"c/.gitignore": "/node/n1/40-secrets.yaml\r\n"}, "n1/40-secrets.yaml"},
+		"ignored from the root": {map[string]string{".gitignore": `c/controlplane/my\ login.yaml`}, "my login.yaml"},
+		"ignored in its folder": {map[string]string{"c/all/.gitignore": "login.yaml\n"}, "login.yaml"},
+		"of a pattern":          {map[string]string{"defaults": "configPatches: [../../c/all/*.yaml]\n", "c/.gitignore": "/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
+		"truncated":             {map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": ""}, "all/40-secrets.yaml"},
+		"a truncated data file": {map[string]string{
+			"defaults": layered + "dataFiles: [../../c/data.yaml]\n", ".gitignore": "data.yaml\n", "c/data.yaml": "\ufeff\r\n",
+			"c/all/logins.yaml.tmpl": "{{ range .data.logins | default dict }}{{ end }}",
+		}, "c/data.yaml"},
 		"a command that is mute": {map[string]string{"defaults": "configPatches: ['exec:echo']\n"}, "the output of echo"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,6 +75,7 @@ func TestLinesOfGitignoreThatPromiseNoPatchAreHarmless(t *testing.T) {
 		"taken back":             {"c/.gitignore": "!/all/40-secrets.yaml\n"},
 		"encrypted since":        {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.sops.yaml": sysctl("secret", "1")},
 		"emptied on purpose":     {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": "# none\n"},
+		"committed without data": {"defaults": layered + "dataFiles: [../../c/data.yaml]\n", "c/data.yaml": ""},
 		"a command without any":  {"defaults": "configPatches: ['exec:echo \"# none\"']\n"},
 	} {
 		if found := adopted(t, files).check(t); found.HasErrors() {
@@ -87,6 +92,21 @@ func TestI20ACopyOnTheHostReplacesOneIgnoredPatch(t *testing.T) {
 	contains(t, string(s.render(t).Data()), `secret: "1"`)
 	write(t, filepath.Join(s.dir, "c/.gitignore"), "/all/40-secrets.yaml\n/controlplane/40-secrets.yaml\n")
 	contains(t, s.refused(t), "controlplane/40-secrets.yaml")
+}
+
+func TestI20AnEmptyFileOfTheHostGivesNoConfig(t *testing.T) {
+	t.Parallel()
+	host := filepath.Join(t.TempDir(), "host.yaml")
+	write(t, host, "")
+	for _, field := range []string{"extraConfigPatches", "dataFiles"} {
+		contains(t, adopted(t, map[string]string{"defaults": layered + field + ": [" + host + "]\n"}).refused(t), host+" is empty")
+	}
+}
+
+func TestAPatchMayBeginOnTheLineOfItsSeparator(t *testing.T) {
+	t.Parallel()
+	s := adopted(t, map[string]string{"c/all/flow.yaml": "--- {machine: {sysctls: {flow: '1'}}}\n"})
+	contains(t, string(s.render(t).Data()), `flow: "1"`)
 }
 
 func TestI20AReviewerNoticesThatAnIgnoredPatchGoesAndThatItsLineDoes(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
@@ -87,9 +88,8 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 
 // isEmpty reports whether a text has only comments and documents without content.
 func isEmpty(data []byte) bool {
-	return !slices.ContainsFunc(split(data), func(text []byte) bool {
-		root, err := anyYAML(text)
-		return err != nil || root != nil && root.ShortTag() != "!!null" && (root.Kind == yaml.ScalarNode || len(root.Content) > 0)
+	return !slices.ContainsFunc(slices.Collect(input.Documents(data)), func(d input.Document) bool {
+		return d.Err != nil || d.Root.Kind == yaml.ScalarNode || len(d.Root.Content) > 0
 	})
 }
 

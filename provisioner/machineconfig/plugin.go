@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // plugin is what a config says about the network plug-in of its cluster.
@@ -44,9 +46,8 @@ func mayBePlugin(manifest *yaml.Node) bool {
 	if strings.Contains(text, "DaemonSet") { // this saves parsing the long manifest of a plug-in
 		return true
 	}
-	return slices.ContainsFunc(split([]byte(text)), func(object []byte) bool {
-		root, err := parse(object)
-		return err != nil || root != nil && !slices.Contains(passiveKinds, scalar(root, "kind"))
+	return slices.ContainsFunc(slices.Collect(input.Documents([]byte(text))), func(object input.Document) bool {
+		return !slices.Contains(passiveKinds, scalar(object.Root, "kind"))
 	})
 }
 

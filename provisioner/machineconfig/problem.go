@@ -1,9 +1,11 @@
 package machineconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -94,4 +96,24 @@ func hintOf(err error) string {
 		return h.hint
 	}
 	return ""
+}
+
+// inputRules has the rule for each cause of the reader's errors, except those about the file as a whole.
+var inputRules = map[error]inventory.Rule{
+	input.ErrNotText: inventory.RuleConfigSyntax, input.ErrEncrypted: inventory.RuleConfigSecret, input.ErrLimit: inventory.RuleConfigLimit,
+}
+
+// inputProblem converts an error of the reader.
+func inputProblem(n inventory.Node, field string, err error) *Problem {
+	e, isInput := errors.AsType[*input.Error](err)
+	if !isInput {
+		return problem(n, field, inventory.RuleConfigFile, unreadHint(err), "%w", err)
+	}
+	hint := cmp.Or(e.Hint, unreadHint(err))
+	if errors.Is(e, input.ErrEncrypted) && field != "dataFiles" {
+		hint += ", or use an exec: command that prints it"
+	}
+	found := problem(n, field, cmp.Or(inputRules[e.Cause], inventory.RuleConfigFile), hint, "%s", e.Message())
+	found.cause = e
+	return found
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -26,7 +26,7 @@ type Proposal struct{ source Source }
 // Propose returns the reader for an untrusted inventory in folder, whose repository is in root. s and inUse are the trusted
 // inventory and its nodes of one cluster. The proposal gets only the secrets that these nodes read, in the same way.
 func (s Source) Propose(inUse []inventory.Node, root, folder string) Proposal {
-	trusted := map[input]bool{}
+	trusted := map[trustedInput]bool{}
 	s.fence = &fence{folder: s.Inventory, trusted: trusted}
 	for _, n := range inUse {
 		_, _, _ = s.read(n) // what cannot be read is not trusted
@@ -47,8 +47,8 @@ func (p Proposal) Read(n inventory.Node) (c Config, ok bool, err error) {
 	return Config{}, false, errProposedInvalid
 }
 
-// input is one use of a file: a reference that leads to a path, or the content of a path.
-type input struct {
+// trustedInput is one use of a file: a reference that leads to a path, or the content of a path.
+type trustedInput struct {
 	field, written, path string
 	content              digest
 }
@@ -57,13 +57,13 @@ type input struct {
 // nil fence allows everything.
 type fence struct {
 	root, folder string
-	trusted      map[input]bool
+	trusted      map[trustedInput]bool
 }
 
 // checkLocation refuses commands, and the files of the host that the trusted commit does not name in the same words. A
 // checkout has no symbolic link that leads out of it, so paths can be compared as text.
 func (f *fence) checkLocation(r inventory.Reference, l Location) error {
-	reference := input{field: r.Field, written: r.Written, path: l.Path}
+	reference := trustedInput{field: r.Field, written: r.Written, path: l.Path}
 	switch {
 	case f == nil:
 	case f.root == "":
@@ -83,8 +83,8 @@ func (f *fence) checkContent(field string, l Location, data []byte) (trusted boo
 		return true, nil
 	}
 	relative, _ := filepath.Rel(f.folder, l.Path) // "" is no path of a trusted file
-	inside := input{field: field, path: relative, content: sha256.Sum256(data)}
-	outside := input{field: field, path: l.Path, content: inside.content}
+	inside := trustedInput{field: field, path: relative, content: sha256.Sum256(data)}
+	outside := trustedInput{field: field, path: l.Path, content: inside.content}
 	switch {
 	case f.root == "":
 		f.trusted[inside], f.trusted[outside] = true, true
@@ -94,7 +94,7 @@ func (f *fence) checkContent(field string, l Location, data []byte) (trusted boo
 	default:
 		trusted = f.trusted[outside]
 	}
-	if !trusted && secret.Encrypted(data) {
+	if !trusted && input.Encrypted(data) {
 		return false, errProposedEncrypted
 	}
 	return trusted, nil

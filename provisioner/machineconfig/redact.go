@@ -12,7 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Label describes the config for logs and events, without any content.
@@ -62,7 +62,7 @@ func (p part) hidesKey(key string) bool {
 		return false
 	}
 	stored, _ := readFile(p.file) // a command has no file
-	return !secret.Encrypted(stored) || !bytes.Contains(stored, []byte(key))
+	return !input.Encrypted(stored) || !bytes.Contains(stored, []byte(key))
 }
 
 // values are the values of a config. Each of them may be secret.

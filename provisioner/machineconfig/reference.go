@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -88,11 +89,17 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 			s.trace.volatile()
 			return secret.Output(context.Background(), l.Path, l.Command)
 		}
-		data, err := readFile(l.Path)
+		data, err := input.Config.ReadBytes(l.Path)
 		s.trace.read(l.Path, data, err)
 		return data, err
 	})
-	if err == nil && s.noExec && secret.Encrypted(data) {
+	var text input.Text
+	if err == nil && l.Command != nil {
+		text, err = input.Config.DecodeOutput(p.file, data)
+	} else if err == nil {
+		text, err = input.Config.Decode(p.file, data)
+	}
+	if err == nil && s.noExec && text.Encrypted {
 		err = notRun(p.file)
 	}
 	if err == nil {
@@ -100,23 +107,24 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 		if p.untrusted = !trusted; refusal != nil {
 			return p, refusal
 		}
-		p.protected = l.Command != nil || secret.Encrypted(data)
-		p.data, err = secret.Decrypt(context.Background(), p.file, data)
+		p.protected = text.Secret || text.Encrypted
+		text, err = secret.Open(context.Background(), text)
 	}
-	switch {
+	switch _, isInput := errors.AsType[*input.Error](err); {
 	case errors.Is(err, secret.ErrTooLong):
 		s.trace.volatile()
 		return p, problem(n, field, inventory.RuleConfigLimit, "", "%w", err)
 	case errors.Is(err, secret.ErrUnavailable):
 		s.trace.volatile()
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
-	case err != nil && p.protected:
+	case err != nil && p.protected && !isInput:
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
 	case err != nil:
 		return p, s.unreadable(n, field, l, err)
 	}
 	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
-	return p, encryptedFile(n, field, p.file, p.data)
+	p.data = text.Data
+	return p, checkText(n, field, text)
 }
 
 func notRun(name string) error {

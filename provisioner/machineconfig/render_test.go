@@ -86,7 +86,7 @@ func TestWhatCannotBeRenderedIsToldByFileAndLine(t *testing.T) {
 		"second document":  {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": "machine: {type: worker}\n---\na: b\n*hunter2: [\n"}, []string{"c.yaml:", "valid YAML"}},
 		"a list":           {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": "\n- hunter2\n"}, []string{"c.yaml:2:", "is not a mapping"}},
 		"empty":            {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": "---\n# nothing\n"}, []string{"c.yaml: it is empty"}},
-		"too large":        {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": strings.Repeat("#", 4<<20+1)}, []string{"4194304"}},
+		"too large":        {map[string]string{"nodes/k8s/n1.yaml": node, "c.yaml": strings.Repeat("#", 4<<20+1)}, []string{"4 MiB"}},
 		"no patch":         {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small}, []string{"configPatches (k8s/n1.yaml:3): read ", "p.yaml: no such file"}},
 		"unknown key": {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "machine:\n  tokken: hunter2\n  network: {hosst: hunter2}\n"},
 			[]string{"p.yaml:2", "unknown keys: machine.network.hosst, machine.tokken", "talosctl machineconfig patch"}},

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -253,7 +254,7 @@ func (l *look) digest(file string) digest {
 	defer l.mu.Unlock()
 	d, known := l.files[file]
 	if !known {
-		d = digestOf(readFile(l.absolute(file)))
+		d = digestOf(input.Config.ReadBytes(l.absolute(file)))
 		l.files[file] = d
 	}
 	return d

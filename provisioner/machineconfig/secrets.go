@@ -7,11 +7,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -25,18 +25,27 @@ type Secrets struct {
 
 // ReadSecrets reads a bundle from a file or a pipe, which sops may have encrypted.
 func ReadSecrets(file string) (*Secrets, error) {
-	stored, err := os.ReadFile(file)
+	kind := input.Config.Piped()
+	stored, err := kind.ReadBytes(file)
 	if err != nil {
 		return nil, err
 	}
-	data, err := secret.Decrypt(context.Background(), file, stored)
-	if err != nil {
+	text, err := kind.Decode(file, stored)
+	if err == nil {
+		text, err = secret.Open(context.Background(), text)
+	}
+	if err == nil {
+		_, err = input.MeasureConfig(file, text.Data)
+	}
+	if err == nil {
+		err = text.RefuseEncryptedValues()
+	}
+	if errors.Is(err, input.ErrEncrypted) {
+		return nil, fmt.Errorf("%w, or decrypt it into a pipe", err)
+	} else if err != nil {
 		return nil, err
 	}
-	if err := refuseEncrypted(file, data); err != nil {
-		return nil, fmt.Errorf("%w; decrypt it into a pipe, or encrypt the whole file with sops", err)
-	}
-	bundle, err := parseBundle(file, data)
+	bundle, err := parseBundle(file, text.Data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", err, cmp.Or(hintOf(err), "specify another file, or none to generate new secrets"))
 	}
@@ -53,7 +62,7 @@ func (s Source) Secrets(n inventory.Node) (*Secrets, error) {
 }
 
 // Encrypted reports whether ReadSecrets had to decrypt the bundle.
-func (s *Secrets) Encrypted() bool { return secret.Encrypted(s.file.content[SecretsFile]) }
+func (s *Secrets) Encrypted() bool { return input.Encrypted(s.file.content[SecretsFile]) }
 
 // Copy returns the text that ReadSecrets has read as a file with a name. An encrypted one stays so.
 func (s *Secrets) Copy(name string) Files {

@@ -2,11 +2,10 @@ package machineconfig
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -183,39 +182,32 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	case s.filled != nil:
 		*s.filled = append(*s.filled, p)
 	}
-	return p, encryptedFile(n, field, p.file, p.data)
+	rendered, err := input.Config.Decode(p.file, p.data)
+	if err != nil {
+		return p, inputProblem(n, field, err)
+	}
+	return p, checkText(n, field, rendered)
 }
 
-// encryptedFile is the first reader of each text, and so checks the limits too.
-func encryptedFile(n inventory.Node, field, file string, data []byte) error {
-	if _, err := withinLimits(n, part{field: field, file: file, data: data}); err != nil {
+// checkText is the first parser of each text, and so checks the limits too.
+func checkText(n inventory.Node, field string, text input.Text) error {
+	p := part{field: field, file: text.Name, data: text.Data}
+	if _, err := withinLimits(n, p); err != nil {
 		return err
 	}
-	if err := refuseEncrypted(file, data); err != nil {
-		return problem(n, field, inventory.RuleConfigSecret, hintOf(err), "%w", err)
+	if err := text.RefuseEncryptedValues(); err != nil {
+		return inputProblem(n, field, err)
 	}
 	if field == "secretsBundle" { // no patch can replace its values, and a worker's config has only some
-		return refuseUnfilled(n, part{field: field, file: file, data: data}, nil)
+		return refuseUnfilled(n, p, nil)
 	}
 	return nil
 }
 
-// readFile reads a regular file. Its errors contain the name.
+// readFile returns the text of a file that is only looked at. One of sops stays encrypted.
 func readFile(file string) ([]byte, error) {
-	info, err := os.Stat(file) //nolint:gosec // the user names the files, also those of git through the environment
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("read %s: %w", file, withoutPath(err))
-	case !info.Mode().IsRegular(): // opening a named pipe would block
-		return nil, hinted{fmt.Errorf("read %s: it is not a regular file", file), "specify the path of the file itself"}
-	case info.Size() > maxConfig:
-		return nil, hinted{fmt.Errorf("read %s: it has %d bytes, but Talos limits a machine config to %d", file, info.Size(), maxConfig), "specify the path of a smaller file"}
-	}
-	data, err := os.ReadFile(file) //nolint:gosec // as above
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", file, withoutPath(err))
-	}
-	return data, nil
+	text, err := input.Config.Read(file)
+	return text.Data, err
 }
 
 func withoutPath(err error) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -36,10 +37,9 @@ func (s Source) Subnets(n inventory.Node) (pods, services string, err error) {
 	patches, err := s.patches(n)
 	found := subnets{pods: []string{""}, services: []string{""}}
 	for _, p := range patches {
-		for _, text := range split(p.data) {
-			root, _ := anyYAML(text) // the patch was loaded
-			found.read(root)
-			found.read(find(find(root, "cluster"), "network"))
+		for d := range input.Documents(p.data) { // the patch was loaded
+			found.read(d.Root)
+			found.read(find(find(d.Root, "cluster"), "network"))
 		}
 	}
 	return found.pods[0], found.services[0], err

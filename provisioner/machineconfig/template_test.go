@@ -61,7 +61,7 @@ func TestAFileThatIsNotReadIsToldWithWhatHelps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]string{
-		large:                        "4194304; specify the path of a smaller file",
+		large:                        "4 MiB; specify the path of a smaller file",
 		dir:                          "regular file; specify the path of the file itself",
 		filepath.Join(dir, "absent"): "no such file or directory; create",
 	} {

@@ -1,7 +1,6 @@
 package machineconfig
 
 import (
-	"bytes"
 	"encoding/base64"
 	"slices"
 	"strconv"
@@ -9,6 +8,8 @@ import (
 	"unicode"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // index is what a config or a patch contains, for deciding what a diff may show. Lists are no part of its places.
@@ -70,18 +71,16 @@ func newIndex() *index {
 
 // indexOf reads a config, a strategic patch, a JSON patch or a secrets bundle.
 func indexOf(data []byte) *index {
-	x, before := newIndex(), 0
-	for _, text := range split(data) {
-		switch root, err := anyYAML(text); {
-		case err != nil:
+	x := newIndex()
+	for d := range input.Documents(data) {
+		switch {
+		case d.Err != nil:
 			x.partial = true
-		case root == nil:
-		case root.Kind == yaml.SequenceNode:
-			x.addOperations(root, before)
+		case d.Root.Kind == yaml.SequenceNode:
+			x.addOperations(d.Root, d.Before)
 		default:
-			x.addDocument(document{kind: kindOf(root), root: root, before: before})
+			x.addDocument(document{kind: kindOf(d.Root), root: d.Root, before: d.Before})
 		}
-		before += bytes.Count(text, []byte("\n")) + 1
 	}
 	return x
 }

@@ -2,9 +2,9 @@ package store
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"os"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // tlsConfig returns nil for a connection without TLS.
@@ -14,19 +14,15 @@ func tlsConfig(at place, o Options) (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.CAFile != "" {
-		pem, err := os.ReadFile(o.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("read the etcd CA: %w; fix the path", err)
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the etcd CA file %s contains no certificate: provide a PEM file", o.CAFile)
+		var err error
+		if config.RootCAs, _, err = input.ReadCA(o.CAFile); err != nil {
+			return nil, fmt.Errorf("read the etcd CA: %w", err)
 		}
 	}
 	if o.CertFile != "" || o.KeyFile != "" {
-		pair, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
+		pair, err := input.ReadKeyPair(o.CertFile, o.KeyFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the certificate %s and the key %s for etcd: %w; provide both as PEM files", o.CertFile, o.KeyFile, err)
+			return nil, fmt.Errorf("read the certificate and the key for etcd: %w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}

@@ -11,13 +11,14 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Access contains an administrator's credentials for a cluster's nodes, from one context of a
@@ -50,11 +51,11 @@ type Access struct {
 // LoadAccess reads the talosconfig at path like ParseAccess. Errors name the file and what to do,
 // and contain nothing from it.
 func LoadAccess(path, authority string) (*Access, error) {
-	data, err := os.ReadFile(path)
+	text, err := input.Config.Piped().Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("reading the talosconfig (set its path, or generate one for the cluster): %w", err)
 	}
-	return ReadAccess(path, data, authority)
+	return ReadAccess(path, text.Data, authority)
 }
 
 // ReadAccess is LoadAccess for a talosconfig that was read from path.

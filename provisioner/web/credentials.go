@@ -1,21 +1,19 @@
 package web
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
-	"os"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 const (
 	minToken = 16
 	maxToken = 4096
-	// maxPEM is the maximum size of a file with certificates.
-	maxPEM = 1 << 20
 )
 
 // credentials are the contents of the files in Options.
@@ -112,46 +110,31 @@ func readToken(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	raw, err := readStart(path, maxToken+1)
+	text, err := input.ReadToken(path)
 	if err != nil {
-		return "", fmt.Errorf("read the token file: %w; specify a file that this user can read", err)
+		return "", fmt.Errorf("read the token file: %w", err)
 	}
-	text := bytes.TrimSpace(raw)
 	if len(text) < minToken || len(text) > maxToken {
 		return "", fmt.Errorf("the token file %s contains %d bytes: a token has %d to %d; `openssl rand -hex 32` generates one", path, len(text), minToken, maxToken)
 	}
-	if bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
+	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return "", fmt.Errorf("the token file %s contains a space or a non-ASCII character: it must contain one token of printable ASCII", path)
 	}
-	return string(text), nil
+	return text, nil
 }
 
 func readAuthorities(path string) (*credential, error) {
-	raw, err := readStart(path, maxPEM)
+	pool, raw, err := input.ReadCA(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the CA file: %w; specify a PEM file that this user can read", err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(raw) {
-		return nil, fmt.Errorf("the file %s contains no certificate: specify a PEM file with the CA certificates", path)
+		return nil, fmt.Errorf("read the CA file: %w", err)
 	}
 	return &credential{hash: sha256.Sum256(raw), pool: pool, lifetime: newLifetime(nil)}, nil
 }
 
 func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := input.ReadKeyPair(certFile, keyFile)
 	if err != nil {
-		return pair, fmt.Errorf("read the certificate %s and its key %s: %w; both must be PEM and belong together", certFile, keyFile, err)
+		return pair, fmt.Errorf("read the certificate and its key: %w", err)
 	}
 	return pair, nil
-}
-
-// readStart reads a file up to a size.
-func readStart(path string, most int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, most))
 }

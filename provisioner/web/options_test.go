@@ -36,12 +36,12 @@ func TestWhatWouldBeOpenToStrangersIsRefusedAtTheStart(t *testing.T) {
 		{"a certificate without its key", web.Options{Listen: "127.0.0.1:0", CertFile: cert}, "both or neither"},
 		{"another's key", web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: otherKey}, "belong together"},
 		{"client certificates in clear", web.Options{Listen: "127.0.0.1:0", ClientCAFile: ca.file}, "need TLS"},
-		{"authorities that are none", web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: tokens}, "contains no certificate"},
+		{"authorities that are none", web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: tokens}, "contains no PEM certificate"},
 		{"one file for both tokens", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens, ReadTokenFile: tokens}, "another file"},
 		{"one token in both files", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens, ReadTokenFile: file(t, adminToken+"\n")}, "the same token"},
-		{"an empty token", web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, "\n")}, "a token has 16"},
+		{"an empty token", web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, "\n")}, "is empty"},
 		{"a short token", web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, "123456789012345")}, "a token has 16"},
-		{"two tokens", web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, adminToken+"\n"+readToken)}, "ASCII"},
+		{"two tokens", web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, adminToken+"\n"+readToken)}, "one line"},
 		{"no token file", web.Options{Listen: "127.0.0.1:0", TokenFile: "/nowhere/token"}, "no such file"},
 		{"a long path", web.Options{Socket: "/tmp/" + strings.Repeat("x", 103)}, ""}, // Listen says it
 	} {

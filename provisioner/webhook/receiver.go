@@ -2,10 +2,8 @@ package webhook
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -17,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -148,9 +147,9 @@ func (r Receiver) address() (*url.URL, error) {
 	}
 	text := r.URL
 	if r.URLFile != "" {
-		raw, err := readSmall(r.URLFile)
+		raw, err := input.ReadToken(r.URLFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the URL: %w; specify a file that this user can read", err)
+			return nil, fmt.Errorf("read the URL: %w", err)
 		}
 		text = raw
 	}
@@ -177,9 +176,9 @@ func (r Receiver) key() ([]byte, error) {
 	case r.SecretFile != "" && r.SecretEnv != "":
 		return nil, errors.New("specify a secretFile or a secretEnv, not both")
 	case r.SecretFile != "":
-		raw, err := readSmall(r.SecretFile)
+		raw, err := input.ReadToken(r.SecretFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the secret: %w; specify a file that this user can read", err)
+			return nil, fmt.Errorf("read the secret: %w", err)
 		}
 		text = raw
 	case r.SecretEnv != "":
@@ -207,30 +206,15 @@ func (r Receiver) client() (doer, error) {
 		ForceAttemptHTTP2: true,
 	}
 	if r.CAFile != "" {
-		pem, err := os.ReadFile(r.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("read the CA file: %w; specify a PEM file that this user can read", err)
-		}
-		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the file %s contains no certificate: specify a PEM file with the CA certificates", r.CAFile)
+		var err error
+		if transport.TLSClientConfig.RootCAs, _, err = input.ReadCA(r.CAFile); err != nil {
+			return nil, fmt.Errorf("read the CA file: %w", err)
 		}
 	}
 	return &http.Client{
 		Transport: transport, Timeout: r.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
-}
-
-// readSmall reads a file with a single line.
-func readSmall(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = f.Close() }()
-	raw, err := io.ReadAll(io.LimitReader(f, 4096))
-	return strings.TrimSpace(string(raw)), err
 }
 
 func onLoopback(host string) bool {

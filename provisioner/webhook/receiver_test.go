@@ -37,7 +37,7 @@ func TestAReceiverThatCannotBeMeantIsRefusedAndNoSecretIsTold(t *testing.T) {
 		{"unknown format", webhook.Receiver{URL: "https://hooks.example/", SecretFile: good, Format: "xml"}, "events or slack"},
 		{"unknown state", webhook.Receiver{URL: "https://hooks.example/", SecretFile: good, States: []string{"failed"}}, "Failed"},
 		{"empty cluster", webhook.Receiver{URL: "https://hooks.example/", SecretFile: good, Clusters: []string{""}}, "omit the list"},
-		{"no authorities", webhook.Receiver{URL: "https://hooks.example/", SecretFile: good, CAFile: good}, "no certificate"},
+		{"no authorities", webhook.Receiver{URL: "https://hooks.example/", SecretFile: good, CAFile: good}, "no PEM certificate"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -3,13 +3,13 @@ package assets
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Access is what a private Image Factory requires. All fields are optional.
@@ -65,16 +65,9 @@ func (t *accessTransport) transport() (*http.Transport, error) {
 	}
 	next := newTransport()
 	if t.access.CAFile != "" {
-		pem, err := os.ReadFile(t.access.CAFile)
+		roots, err := input.ReadExtraCA(t.access.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("read assets.caFile: %w", err)
-		}
-		roots, err := x509.SystemCertPool()
-		if err != nil {
-			roots = x509.NewCertPool()
-		}
-		if !roots.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("assets.caFile %s has no certificate in PEM format", t.access.CAFile)
 		}
 		next.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
@@ -97,13 +90,9 @@ func (a Access) authorize(r *http.Request) error {
 }
 
 func readSecret(key, file string) (string, error) {
-	content, err := os.ReadFile(file)
+	secret, err := input.ReadLine(file)
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", key, err)
-	}
-	secret := strings.TrimRight(string(content), "\r\n")
-	if secret == "" || strings.ContainsAny(secret, "\r\n") {
-		return "", fmt.Errorf("%s %s must have exactly one line", key, file)
 	}
 	return secret, nil
 }

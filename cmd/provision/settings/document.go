@@ -2,14 +2,16 @@ package settings
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Document is a provision.yaml with its comments, for writing another one.
@@ -20,8 +22,8 @@ type Document struct{ root *yaml.Node }
 func ReadDocument(file string) (Document, error) {
 	var document yaml.Node
 	if file != "" {
-		data, err := os.ReadFile(file)
-		if err = errors.Join(err, yaml.Unmarshal(data, &document)); err != nil {
+		text, err := input.Settings.Read(file) // Load has checked the limits, and Root would drop the first comments
+		if err = cmp.Or(err, yaml.Unmarshal(text.Data, &document)); err != nil {
 			return Document{}, fmt.Errorf("read the configuration: %w", err)
 		}
 	}

@@ -1,11 +1,8 @@
 package settings
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -17,6 +14,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/yamlhint"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
@@ -26,31 +24,37 @@ func (c *File) readFile(file string) (places, error) {
 	if file == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := input.Settings.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-	found, err := c.decode(file, text)
+	found, err := c.decode(file, text.Data)
 	if err != nil {
-		return nil, cmp.Or(invisibleIn(file, text), err)
+		return nil, cmp.Or(invisibleIn(file, text.Data), err)
 	}
 	return found, nil
 }
 
+// Parse returns the YAML of a provision.yaml without checking its keys, or nil if it is empty.
+func Parse(file string, stored []byte) (*yaml.Node, error) {
+	text, err := input.Settings.Decode(file, stored)
+	if err != nil {
+		return nil, err
+	}
+	return text.Root()
+}
+
 func (c *File) decode(file string, text []byte) (places, error) {
-	var document yaml.Node
-	switch err := yaml.NewDecoder(bytes.NewReader(text)).Decode(&document); {
-	case errors.Is(err, io.EOF): // an empty file means that everything has its default
-		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("%s; fix this line or the one above it, and indent with spaces, not tabs", placed(file, err))
+	root, err := Parse(file, text)
+	if root == nil { // an empty file means that everything has its default
+		return nil, err
 	}
 	r := configReader{file: file, places: places{}}
-	r.read(document.Content[0], reflect.TypeFor[File](), "")
+	r.read(root, reflect.TypeFor[File](), "")
 	if len(r.mistakes) > 0 {
 		return nil, fmt.Errorf("%s", strings.Join(r.mistakes, "\n"))
 	}
-	if err := document.Decode(c); err != nil {
+	if err := root.Decode(c); err != nil {
 		return nil, fmt.Errorf("%s", placed(file, err))
 	}
 	return r.places, nil
@@ -168,7 +172,7 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 		r.mistake(n, "%s is a private age key: use a list of public keys, such as [age1…]", key)
 	case err != nil, t.Kind() == reflect.Int && n.Tag == "!!float": // the library would cut off the fraction
 		r.mistake(n, "%s is %q: expected %s", key, n.Value, expects(t))
-	case t.Kind() == reflect.String && isPath(key):
+	case t.Kind() == reflect.String && IsPath(key):
 		if n.Value = r.beside(n.Value); r.absolute {
 			n.Value, n.Tag = Absolute(n.Value), "!!str"
 		}
@@ -210,8 +214,8 @@ func keysOf(t reflect.Type) []string {
 	return keys
 }
 
-// isPath returns true if a setting names a file or a folder of this host.
-func isPath(key string) bool {
+// IsPath returns true if a setting names a file or a folder of this host.
+func IsPath(key string) bool {
 	key, _, _ = strings.Cut(key[strings.LastIndex(key, ".")+1:], "[")
 	return strings.HasSuffix(key, "File") || slices.Contains([]string{"inventory", "state", "local", "ipxeDir", "cache", "snapshots", "folder", "knownHosts", "verifyKeys"}, key)
 }

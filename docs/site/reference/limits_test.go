@@ -20,33 +20,36 @@ var limits = []struct {
 	show       func(int64) string
 }{
 	{"inventory/walk.go", "maxFiles", number},
-	{"inventory/load.go", "maxFile", size},
-	{"inventory/finding_limit.go", "maxPerFile", number},
+	{"internal/input/limits.go", "maxInventory", size},
 	{"inventory/hostlist.go", "maxHosts", number},
 	{"inventory/sheet/sheet.go", "MaxBytes", size},
 	{"inventory/source/digest.go", "maxEntries", number},
 	{"inventory/source/source.go", "DefaultMaxBytesOfFolder", size},
 	{"inventory/source/source.go", "DefaultMaxBytes", size},
-	{"provisioner/machineconfig/document.go", "maxConfig", size},
-	{"provisioner/machineconfig/limits.go", "maxDepth", number},
-	{"provisioner/machineconfig/limits.go", "maxValues", number},
-	{"provisioner/machineconfig/limits.go", "maxDocuments", number},
-	{"provisioner/machineconfig/limits.go", "maxKeys", number},
-	{"provisioner/machineconfig/limits.go", "maxItems", number},
-	{"provisioner/machineconfig/limits.go", "maxMarks", number},
-	{"provisioner/machineconfig/limits.go", "maxPatches", number},
+	{"internal/input/limits.go", "MaxConfig", size},
+	{"internal/input/limits.go", "maxDepth", number},
+	{"internal/input/limits.go", "maxValues", number},
+	{"internal/input/limits.go", "maxDocuments", number},
+	{"internal/input/limits.go", "maxKeys", number},
+	{"internal/input/limits.go", "maxItems", number},
+	{"internal/input/limits.go", "maxMarks", number},
+	{"internal/input/limits.go", "maxAliased", number},
+	{"internal/input/limits.go", "maxManifests", size},
+	{"internal/input/limits.go", "maxManifestValues", number},
+	{"internal/input/limits.go", "maxManifestDepth", number},
+	{"provisioner/machineconfig/limits_patch.go", "maxPatches", number},
 	{"provisioner/machineconfig/limits_patch.go", "maxCopies", number},
-	{"internal/secret/command.go", "maxOutput", size},
 	{"provisioner/machineconfig/budget.go", "maxFilling", duration},
 	{"provisioner/machineconfig/budget_costs.go", "maxMade", size},
-	{"inventory/data.go", "maxDataDepth", number},
+	{"provisioner/web/call.go", "maxBody", size},
+	{"provisioner/web/stream.go", "maxStreams", number},
+	{"provisioner/web/limit.go", "loginPause", duration},
+	{"inventory/finding_limit.go", "maxPerFile", number},
+	{"internal/secret/command.go", "maxOutput", size},
 	{"bmc/transport.go", "maxBody", size},
 	{"bmc/system.go", "maxMembers", number},
-	{"provisioner/web/call.go", "maxBody", size},
 	{"provisioner/web/client.go", "maxAnswer", size},
-	{"provisioner/web/stream.go", "maxStreams", number},
 	{"provisioner/web/limit.go", "loginBurst", number},
-	{"provisioner/web/limit.go", "loginPause", duration},
 	{"provisioner/web/session.go", "maxSessions", number},
 	{"provisioner/store/history.go", "historyLength", number},
 	{"provisioner/store/unknown.go", "maxUnknown", number},
@@ -57,7 +60,7 @@ func number(n int64) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
 	}
-	return fmt.Sprintf("%d,%03d", n/1000, n%1000)
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
 }
 
 func size(n int64) string {
@@ -78,16 +81,16 @@ func TestThePageOfLimitsSaysWhatTheCodeSays(t *testing.T) {
 	}
 	var rows []string
 	for line := range strings.Lines(string(page)) {
-		if strings.HasPrefix(line, "| ") {
+		if strings.HasPrefix(line, "| ") && !strings.Contains(line, "| Limit |") && !strings.HasPrefix(line, "| ---") {
 			rows = append(rows, line)
 		}
 	}
-	if rows = rows[min(2, len(rows)):]; len(rows) != len(limits) {
+	if len(rows) != len(limits) {
 		t.Fatalf("the page has %d limits, and the test knows %d", len(rows), len(limits))
 	}
 	for i, l := range limits {
 		want := l.show(constantOf(t, filepath.Join(root, l.file), l.name))
-		if cells := strings.Split(rows[i], " | "); len(cells) != 3 || cells[1] != want {
+		if cells := strings.Split(rows[i], "|"); strings.TrimSpace(cells[2]) != want {
 			t.Errorf("%s of %s is %s, and the page says: %s", l.name, l.file, want, rows[i])
 		}
 	}

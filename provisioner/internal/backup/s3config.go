@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -84,14 +85,11 @@ func (c S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 		}
 		return credentials.NewStaticV4(id, key, os.Getenv("AWS_SESSION_TOKEN")), nil
 	}
-	key, err := os.ReadFile(c.SecretKeyFile)
-	if err == nil {
-		key, err = secret.Decrypt(ctx, c.SecretKeyFile, key)
-	}
+	key, err := secret.Read(ctx, input.Password, c.SecretKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read backup.s3.secretKeyFile: %w", err)
 	}
-	words := strings.Fields(string(key))
+	words := strings.Fields(string(key.Data))
 	if len(words) != 1 {
 		return nil, fmt.Errorf("backup.s3.secretKeyFile %s must contain the secret key and nothing else", c.SecretKeyFile)
 	}
@@ -99,16 +97,9 @@ func (c S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 }
 
 func (c S3) roots() (*x509.CertPool, error) {
-	pem, err := os.ReadFile(c.CAFile)
+	roots, err := input.ReadExtraCA(c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read backup.s3.caFile: %w", err)
-	}
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("backup.s3.caFile %s has no certificate in PEM format", c.CAFile)
 	}
 	return roots, nil
 }

@@ -72,9 +72,9 @@ func TestI12AMistakeInAStepIsFoundAtItsLineWithoutACluster(t *testing.T) {
 		"no program":        {"{name: a, program: [./missing]}", "", "./missing"},
 		"a failing command": {"{name: a, manifests: 'exec:sh -c \"echo hunter2 >&2; exit 3\"'}", "", "status 3"},
 		"no object":         {file, "# nothing\n---\n", "no Kubernetes object"},
-		"invalid YAML":      {file, object + "---\na: b\nc: d: hunter2\n", "a.yaml, line 6:"},
-		"no kind":           {file, object + "---\npassword: hunter2\n", "a.yaml, line 5:"},
-		"text":              {file, "hunter2", "a.yaml, line 1:"},
+		"invalid YAML":      {file, object + "---\na: b\nc: d: hunter2\n", "a.yaml:6:"},
+		"no kind":           {file, object + "---\npassword: hunter2\n", "a.yaml:5:"},
+		"text":              {file, "hunter2", "a.yaml:1:"},
 		"a kustomization":   {file, "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization", "kustomize build"},
 	} {
 		folder, nodes, found := inventoryWith(t, tt.step, map[string]string{"a.yaml": tt.text})

@@ -1,129 +1,103 @@
 package bootstrap
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/json"
-	"sigs.k8s.io/yaml"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/provisioner/internal/manifest"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// maxFile limits a file of manifests, in bytes.
-const maxFile = 32 << 20
-
-// read returns the objects at a location, and writes a file to sum as it is stored.
-func (s *Step) read(ctx context.Context, l machineconfig.Location, noExec bool, sum io.Writer) ([]kubernetes.Manifest, error) {
-	if l.Command != nil {
-		if noExec {
-			return nil, fmt.Errorf("%s %w", l, errNotRun)
+// readAll returns the objects at some locations, and writes each file to sum as it is stored. The limits hold for all
+// together. An error about what only another host may have does not hide a mistake in another file.
+func (s *Step) readAll(ctx context.Context, sources []machineconfig.Location, noExec bool, sum io.Writer) (all []kubernetes.Manifest, unread error) {
+	s.extent = input.Extent{}
+	for _, l := range sources {
+		text, err := s.read(ctx, l, noExec, sum)
+		switch {
+		case errors.Is(err, input.ErrEmpty) && len(sources) > 1:
+			unread = incomplete{err}
+		case errors.Is(err, errNotRun), errors.Is(err, secret.ErrUnavailable):
+			unread = err
+		case err != nil:
+			return nil, err
+		default:
+			if all, err = appendObjects(all, text, &s.extent); err != nil {
+				return nil, err
+			}
 		}
-		text, err := secret.Command{Words: l.Command, Dir: l.Path, Timeout: s.Timeout.Or(defaultTimeout)}.Run(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("the command %w", err)
-		}
-		return parse(l.String(), text, true)
 	}
-	text, err := readFile(l.Path)
+	if unread == nil && len(all) == 0 { // I20
+		return nil, errors.New("it has no Kubernetes object: fix manifests")
+	}
+	return all, unread
+}
+
+// incomplete is about an empty file among others. As with a patch, validation only warns, and nothing is applied (I20).
+type incomplete struct{ error }
+
+func (i incomplete) Unwrap() []error { return []error{i.error, secret.ErrUnavailable} }
+
+func (s *Step) read(ctx context.Context, l machineconfig.Location, noExec bool, sum io.Writer) (input.Text, error) {
+	switch {
+	case l.Command != nil && noExec:
+		return input.Text{}, fmt.Errorf("%s %w", l, errNotRun)
+	case l.Command != nil: // its output is not decrypted, because an operator in the cluster may do that
+		output, err := secret.Command{Words: l.Command, Dir: l.Path, Timeout: s.Timeout.Or(defaultTimeout)}.Run(ctx)
+		if err != nil {
+			return input.Text{}, fmt.Errorf("the command %w", err)
+		}
+		return input.Manifests.DecodeOutput(l.String(), output)
+	}
+	stored, err := input.Manifests.ReadBytes(l.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return input.Text{}, fmt.Errorf("there is no file %s: make the path relative to the file that references it", l.Path)
+	case filepath.Ext(l.Path) == ".tmpl":
+		return input.Text{}, fmt.Errorf("%s is a template, and manifests are applied as they are: render it with exec", l.Path)
+	case err != nil:
+		return input.Text{}, err
+	}
+	_, _ = sum.Write(stored)
+	text, err := input.Manifests.Decode(l.Path, stored)
+	text.Secret = filepath.IsAbs(s.Manifests) || machineconfig.Source{Inventory: s.inventory}.OutsideGit(l.Path)
+	switch {
+	case err != nil:
+		return text, err
+	case text.Encrypted && noExec:
+		return text, fmt.Errorf("%s %w", l, errNotRun)
+	}
+	return secret.Open(ctx, text)
+}
+
+// appendObjects adds the objects of a text that a step applies.
+func appendObjects(all []kubernetes.Manifest, text input.Text, total *input.Extent) ([]kubernetes.Manifest, error) {
+	objects, err := manifest.Objects(text, total)
 	if err != nil {
 		return nil, err
 	}
-	_, _ = sum.Write(text)
-	encrypted := secret.Encrypted(text)
-	if encrypted && noExec {
-		return nil, fmt.Errorf("%s %w", l, errNotRun)
-	}
-	if text, err = secret.Decrypt(ctx, l.Path, text); err != nil {
-		return nil, err
-	}
-	return parse(l.Path, text, encrypted)
-}
-
-func readFile(path string) ([]byte, error) {
-	switch info, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("there is no file %s: make the path relative to the file that references it", path)
-	case filepath.Ext(path) == ".tmpl":
-		return nil, fmt.Errorf("%s is a template, and manifests are applied as they are: render it with exec", path)
-	case err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile): // a pipe would block
-		return nil, fmt.Errorf("%s is not a regular file of at most 32 MiB: specify a manifest file or directory", path)
-	}
-	return os.ReadFile(path) //nolint:gosec // the inventory names it
-}
-
-var (
-	separator = regexp.MustCompile(`(?m)^---[ \t]*(#.*)?\r?$`)
-	errorLine = regexp.MustCompile(`^yaml: line (\d+):`)
-)
-
-// parse reads YAML or JSON as kubectl does. Its errors have lines, and no values (I9).
-func parse(name string, text []byte, confidential bool) ([]kubernetes.Manifest, error) {
-	var manifests []kubernetes.Manifest
-	line := 1
-	for _, document := range separator.Split(string(text), -1) {
-		data, err := yaml.YAMLToJSON([]byte(document))
-		if err != nil {
-			if within := errorLine.FindStringSubmatch(err.Error()); within != nil {
-				n, _ := strconv.Atoi(within[1])
-				line += n - 1
-			}
-			return nil, fmt.Errorf("%s, line %d: invalid YAML", name, line)
-		}
-		objects, err := objectsOf(data)
-		if err != nil {
-			return nil, fmt.Errorf("%s, line %d: %w", name, line+len(document)-len(strings.TrimLeft(document, "\n")), err)
-		}
-		for _, object := range objects {
-			manifests = append(manifests, kubernetes.Manifest{Object: object, Public: !confidential, Confidential: confidential})
-		}
-		line += strings.Count(document, "\n")
-	}
-	return manifests, nil
-}
-
-var errNoObject = errors.New("the document is not a Kubernetes object: set apiVersion, kind and metadata.name")
-
-// objectsOf returns the objects to apply from one document, which may be empty or a List.
-func objectsOf(data []byte) (objects []*unstructured.Unstructured, err error) {
-	if bytes.Equal(data, []byte("null")) {
-		return nil, nil
-	}
-	document := &unstructured.Unstructured{}
-	if json.Unmarshal(data, &document.Object) != nil {
-		return nil, errNoObject
-	}
-	add := func(item runtime.Object) error {
-		switch object, _ := item.(*unstructured.Unstructured); {
-		case strings.HasPrefix(object.GetAPIVersion(), "kustomize.config.k8s.io/"):
-			return errors.New("it is a kustomization: use `exec:kustomize build DIR`")
-		case isLaterHook(object):
-		case object.GetAPIVersion() == "" || object.GetKind() == "" || object.GetName() == "":
-			return errNoObject
+	for _, o := range objects {
+		switch {
+		case strings.HasPrefix(o.GetAPIVersion(), "kustomize.config.k8s.io/"):
+			return nil, &input.Error{File: text.Name, Line: o.Line, Problem: "is a kustomization", Hint: "use `exec:kustomize build DIR`"}
+		case isLaterHook(o.Unstructured):
+		case o.GetAPIVersion() == "" || o.GetKind() == "" || o.GetName() == "":
+			return nil, manifest.NoObject(text.Name, o.Line)
 		default:
-			objects = append(objects, object)
+			all = append(all, kubernetes.Manifest{Object: o.Unstructured, Public: !text.Secret, Confidential: text.Secret})
 		}
-		return nil
 	}
-	if document.IsList() && strings.HasSuffix(document.GetKind(), "List") {
-		err = document.EachListItem(add)
-	} else {
-		err = add(document)
-	}
-	return objects, err
+	return all, nil
 }
 
 // isLaterHook reports whether `helm install` would not create an object that `helm template` prints, such as a test or

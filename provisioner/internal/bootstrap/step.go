@@ -15,6 +15,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -34,6 +35,7 @@ type Step struct {
 	node      inventory.Node // for the values in a path
 	inventory string
 	manifests []kubernetes.Manifest
+	extent    input.Extent // of manifests
 }
 
 // Of returns the steps of a node's cluster. It reads nothing. folder is that of the inventory.
@@ -105,22 +107,8 @@ func (s *Step) load(ctx context.Context, noExec bool) (err error) {
 	} else if err != nil {
 		return err
 	}
-	var all []kubernetes.Manifest
-	var unread error // does not hide a mistake in another file
-	for _, l := range sources {
-		manifests, err := s.read(ctx, l, noExec, sum)
-		if errors.Is(err, errNotRun) || errors.Is(err, secret.ErrUnavailable) {
-			unread = err
-		} else if err != nil {
-			return err
-		}
-		all = append(all, manifests...)
-	}
-	if unread == nil && len(all) == 0 { // I20
-		return errors.New("it has no Kubernetes object: fix manifests")
-	}
-	s.manifests = all
-	return unread
+	s.manifests, err = s.readAll(ctx, sources, noExec, sum)
+	return err
 }
 
 func (s *Step) findProgram(noExec bool) error {
@@ -149,8 +137,13 @@ func Check(ctx context.Context, folder string, nodes []inventory.Node, noExec bo
 			continue
 		}
 		checked[n.Cluster] = true
+		var total input.Extent // a run keeps all steps in memory
 		for i, s := range Of(folder, n) {
 			err := s.load(ctx, noExec)
+			if err == nil {
+				total = total.Plus(s.extent)
+				err = input.Manifests.Check("together with the steps before it, it", total)
+			}
 			if err == nil {
 				continue
 			}

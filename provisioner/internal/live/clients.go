@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
@@ -65,11 +65,11 @@ func (c *Cluster) BMCs() power.BMCs { return power.BMCs{Fleet: c.Fleet, Dial: c.
 // Kubeconfig returns the file of --kubeconfig, or a kubeconfig from a control plane. It is a secret, and is never stored (I9).
 func (c *Cluster) Kubeconfig(ctx context.Context) ([]byte, error) {
 	if c.KubeconfigFile != "" {
-		kubeconfig, err := os.ReadFile(c.KubeconfigFile)
+		kubeconfig, err := input.Credential.Read(c.KubeconfigFile)
 		if err != nil {
 			return nil, fmt.Errorf("read --kubeconfig: %w", err)
 		}
-		return kubeconfig, nil
+		return kubeconfig.Data, nil
 	}
 	var failures []error
 	for _, n := range c.LikelyControlPlanes() {

@@ -1,5 +1,5 @@
-// Package manifest reads the text of a Kubernetes manifest as Talos does, and finds the mistakes that keep its objects from
-// being created. A manifest may have secrets, so no mistake quotes it (I9).
+// Package manifest reads Kubernetes manifests: files as kubectl does, and inline manifests as Talos does, with the mistakes
+// that keep their objects from being created. A manifest may have secrets, so no mistake quotes it (I9).
 package manifest
 
 import (

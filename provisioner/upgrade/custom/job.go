@@ -6,12 +6,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
 
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/provisioner/internal/manifest"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
@@ -21,36 +21,29 @@ type jobFile string
 // maxName is the longest name of a Job. Its pods get the name as a label, which cannot be longer.
 const maxName = 63
 
-// maxManifest limits the file, in bytes.
-const maxManifest = 1 << 20
-
 // read returns the manifest, or an error if it is no Job that can run.
 func (j jobFile) read() (*unstructured.Unstructured, error) {
-	if info, err := os.Stat(string(j)); err == nil && (!info.Mode().IsRegular() || info.Size() > maxManifest) { // a pipe would block
-		return nil, fmt.Errorf("jobFile %s is not a regular file of at most 1 MiB: specify a Job manifest", j)
-	}
-	text, err := os.ReadFile(string(j))
+	text, err := input.Job.Read(string(j))
 	if err != nil {
 		return nil, fmt.Errorf("read jobFile: %w", err)
 	}
-	var manifest unstructured.Unstructured
-	text, err = yaml.YAMLToJSON(text)
-	if err == nil {
-		err = manifest.UnmarshalJSON(text)
-	}
-	if err != nil { // the decoder's error quotes the file, which may be a secret (I9)
-		return nil, fmt.Errorf("jobFile %s is not a valid YAML or JSON manifest: specify a file with apiVersion: batch/v1 and kind: Job", j)
-	}
+	objects, err := manifest.Objects(text, nil)
 	switch {
-	case manifest.GetAPIVersion() != "batch/v1" || manifest.GetKind() != "Job":
+	case err != nil:
+		return nil, fmt.Errorf("read jobFile: %w", err)
+	case len(objects) > 1:
+		return nil, fmt.Errorf("jobFile %s:%d has a second object, and only one Job is run: apply the others with a bootstrap step or GitOps", j, objects[1].Line)
+	case len(objects) == 0 || objects[0].GetAPIVersion() != "batch/v1" || objects[0].GetKind() != "Job":
 		return nil, fmt.Errorf("jobFile %s does not contain a Job: set apiVersion: batch/v1 and kind: Job", j)
-	case manifest.GetName() == "" && manifest.GetGenerateName() == "":
+	}
+	job := objects[0].Unstructured
+	if job.GetName() == "" && job.GetGenerateName() == "" {
 		return nil, fmt.Errorf("jobFile %s: the Job has no name: set metadata.name", j)
 	}
-	if _, found, err := unstructured.NestedSlice(manifest.Object, "spec", "template", "spec", "containers"); !found || err != nil {
+	if _, found, err := unstructured.NestedSlice(job.Object, "spec", "template", "spec", "containers"); !found || err != nil {
 		return nil, fmt.Errorf("jobFile %s: the Job has no containers in spec.template.spec", j)
 	}
-	return &manifest, nil
+	return job, nil
 }
 
 // run runs the Job for a node, or for the whole upgrade if the name is empty.

@@ -1,10 +1,8 @@
 package custom
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,6 +14,7 @@ import (
 	prometheus "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
@@ -134,25 +133,20 @@ func (p prometheusCheck) queryError(err error) error {
 func (p prometheusCheck) transport() (*tokenTransport, error) {
 	t := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true}
 	if p.CAFile != "" {
-		pem, err := os.ReadFile(p.CAFile)
-		if err != nil {
+		var err error
+		if t.TLSClientConfig.RootCAs, _, err = input.ReadCA(p.CAFile); err != nil {
 			return nil, fmt.Errorf("read caFile: %w", err)
-		}
-		t.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("caFile %s contains no certificate: specify a PEM file with the CA certificates", p.CAFile)
 		}
 	}
 	token := os.Getenv(p.TokenEnv)
 	if p.TokenFile != "" {
-		text, err := os.ReadFile(p.TokenFile)
-		if err != nil {
+		var err error
+		if token, err = input.ReadToken(p.TokenFile); err != nil {
 			return nil, fmt.Errorf("read tokenFile: %w", err)
 		}
-		token = strings.TrimSpace(string(text))
 	}
-	if where := cmp.Or(p.TokenFile, p.TokenEnv); where != "" && token == "" {
-		return nil, fmt.Errorf("%s contains no token for %s", where, p.URL)
+	if p.TokenEnv != "" && token == "" {
+		return nil, fmt.Errorf("%s contains no token for %s", p.TokenEnv, p.URL)
 	}
 	return &tokenTransport{t, token}, nil
 }

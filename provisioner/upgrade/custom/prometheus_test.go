@@ -96,7 +96,7 @@ func TestPrometheusIsAskedForAlertsAndQueries(t *testing.T) {
 		"scalar":    `the query 1 returns a result: 1`,
 		"broken":    "query " + server.URL + `/prom/: bad_data: invalid parameter "query": 1:4: parse error: unexpected end of input`,
 		"refused":   "query " + server.URL + `/prom/: client_error: client error: 401: Unauthorized`,
-		"tokenless": dir + `/empty contains no token for ` + server.URL + `/prom/`,
+		"tokenless": `read tokenFile: ` + dir + `/empty is empty; fix whatever generates it`,
 	}
 	got := seen(t, set(t, text), "node-1")
 	if !strings.Contains(got["untrusted"], "certificate signed by unknown authority") {

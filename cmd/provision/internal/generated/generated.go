@@ -7,8 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 const (
@@ -60,9 +59,11 @@ type File struct {
 // Read returns false for a file that somebody else wrote.
 func Read(path string) (f File, isGenerated bool, err error) {
 	f.Path = path
-	if f.Text, err = os.ReadFile(filepath.Clean(path)); err != nil {
+	text, err := input.Settings.Read(path)
+	if err != nil {
 		return File{}, false, err
 	}
+	f.Text = text.Data
 	if line := originLine.FindSubmatch(f.Text); line != nil && json.Unmarshal(line[1], &f.Origin) != nil {
 		f.Origin = Origin{}
 	}
@@ -110,7 +111,11 @@ func (d Digests) Differing(other Digests) []string {
 // valuesOf returns the settings that a file has, by their keys.
 func valuesOf(text []byte) (map[string]*yaml.Node, error) {
 	var top map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &top); err != nil {
+	root, err := settings.Parse(settings.DefaultFile, text)
+	if root != nil {
+		err = root.Decode(&top)
+	}
+	if err != nil {
 		return nil, err
 	}
 	values := map[string]*yaml.Node{}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -171,7 +172,7 @@ func (n node) encryptedFiles() (values []value) {
 	return values
 }
 
-func isEncrypted(path string) bool { return secret.Encrypted(contentOf(path)) }
+func isEncrypted(path string) bool { return input.Encrypted(contentOf(path)) }
 
 func (n node) policyFile(written string) []value {
 	if written == "" || filepath.IsAbs(written) {

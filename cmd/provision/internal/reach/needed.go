@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -71,10 +71,7 @@ func digestOf(path string) string {
 
 // contentOf returns nil for what is no readable file.
 func contentOf(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	data, _ := os.ReadFile(path)
+	data, _ := input.Manifests.ReadBytes(path) // no kind may be larger
 	return data
 }
 

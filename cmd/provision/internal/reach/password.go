@@ -1,15 +1,12 @@
 package reach
 
 import (
-	"bytes"
-	"errors"
-	"io"
 	"path/filepath"
 	"slices"
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 const passwordField = "bmc.passwordFile"
@@ -32,16 +29,19 @@ func (a Allowed) CommittedPassword(repository, folder, written string) string {
 func (a Allowed) prefersHost(path string) bool {
 	data := contentOf(path)
 	listed := slices.ContainsFunc(a[passwordField], func(entry string) bool { return entry == anything || within(entry, path) })
-	return data != nil && (listed || !secret.Encrypted(data))
+	return data != nil && (listed || !input.Encrypted(data))
 }
 
 // isPasswordOnly reports whether a file of sops has nothing but the key password. Otherwise a commit could have a secrets
 // bundle sent to a server as a password. sops authenticates the key of each value, so none can be renamed.
 func isPasswordOnly(data []byte) bool {
+	text, err := input.Password.Decode("", data)
+	if err != nil || !text.Encrypted {
+		return false
+	}
 	var keys map[string]yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	return secret.Encrypted(data) && decoder.Decode(&keys) == nil && len(keys) == 2 && keys["password"].Kind == yaml.ScalarNode &&
-		errors.Is(decoder.Decode(new(yaml.Node)), io.EOF)
+	root, _ := text.Root()
+	return root != nil && root.Decode(&keys) == nil && len(keys) == 2 && keys["password"].Kind == yaml.ScalarNode
 }
 
 func (n node) hostPassword() []value {

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -100,7 +100,7 @@ func (r Repository) convertible(uses []use, cluster string) (lines map[line]bool
 			delete(lines, u.line)
 		} else if data, err := os.ReadFile(u.path); err != nil {
 			return nil, nil, fmt.Errorf("encrypt %s: %w: copy it from the host that has it", u.field, err)
-		} else if secret.Encrypted(data) {
+		} else if input.Encrypted(data) {
 			delete(lines, u.line)
 		}
 	}

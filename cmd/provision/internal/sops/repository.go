@@ -18,6 +18,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -182,7 +183,10 @@ func (r Repository) Encrypt(ctx context.Context, plain string, text []byte) ([]b
 
 // holds reports whether an encrypted file has the values of a text.
 func holds(ctx context.Context, name string, encrypted, text []byte) (bool, error) {
-	decrypted, err := secret.Decrypt(ctx, name, encrypted)
+	file, err := input.Config.Decode(name, encrypted)
+	if err == nil {
+		file, err = secret.Open(ctx, file)
+	}
 	var got, want any
-	return errors.Join(yaml.Unmarshal(decrypted, &got), yaml.Unmarshal(text, &want)) == nil && secret.Encrypted(encrypted) && reflect.DeepEqual(got, want), err
+	return errors.Join(yaml.Unmarshal(file.Data, &got), yaml.Unmarshal(text, &want)) == nil && input.Encrypted(encrypted) && reflect.DeepEqual(got, want), err
 }

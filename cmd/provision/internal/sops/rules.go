@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -84,7 +85,7 @@ func readable(data []byte) bool {
 	for decoder := yaml.NewDecoder(bytes.NewReader(data)); ; {
 		var document map[string]yaml.Node
 		if err := decoder.Decode(&document); err != nil {
-			return !errors.Is(err, io.EOF) || !secret.Encrypted(data)
+			return !errors.Is(err, io.EOF) || !input.Encrypted(data)
 		}
 		for key, value := range document {
 			if key != "sops" && hasPlainValue(&value) {
