@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner/doctor"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -98,9 +99,22 @@ func TestTheCommandOfAFailingBackupEndsTheFailure(t *testing.T) {
 
 func TestThePrintedCommandsRestoreTheNewerDataOfASurvivor(t *testing.T) {
 	t.Parallel()
+	restoreSurvivor(t, talosnode.MemberFault{})
+}
+
+func TestThePrintedCommandsRestoreASurvivorWhoseEtcdServesNoClient(t *testing.T) {
+	t.Parallel()
+	restoreSurvivor(t, talosnode.MemberFault{NotReady: true})
+}
+
+func restoreSurvivor(t *testing.T, fault talosnode.MemberFault) {
+	t.Helper()
 	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
 	edit(t, s.Fleet, "provision.yaml", "interval: 0s", "interval: 0s, keep: 1")
 	s.loseData("node-01", "node-03")
+	if !s.SetMember("prod", "node-02", fault) {
+		t.Fatal("node-02 is no member")
+	}
 	const offer = "provision cluster backup take prod --without-quorum"
 	s.provision("cluster", "backup", "take", "prod").says(t, exitFailed, offer)
 	d := startDaemon(t, s.Fleet)
@@ -112,6 +126,7 @@ func TestThePrintedCommandsRestoreTheNewerDataOfASurvivor(t *testing.T) {
 	if plan := s.plan(); !strings.Contains(taken.out, plan.Snapshot.Location) || strings.Contains(strings.Join(plan.Notes, ""), offer) {
 		t.Errorf("the next plan is %+v", plan)
 	}
+	s.SetMember("prod", "node-02", talosnode.MemberFault{}) // it would outlast the wipe
 	s.runPrinted(taken, "provision cluster restore", "--yes", "--identity", s.key).says(t, exitDone)
 	s.isRestored("newer", 1, threePlanes...)
 }

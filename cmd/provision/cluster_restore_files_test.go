@@ -120,10 +120,10 @@ func TestTheDefaultKeysAreAllThatSopsTries(t *testing.T) {
 func TestI16RemovalAndReinstallationNameHostPathData(t *testing.T) {
 	t.Parallel()
 	const directory = "/var/lib/longhorn"
-	s := newRestoreSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 3}}})
+	s := newRestoreSite(t, fleet.Config{Kubernetes: true, TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 3}}})
 	for node, command := range map[string][]string{
 		"node-02": {"remove", "node-02"},
-		"node-03": {"remove", "node-03", "--to-maintenance"},
+		"node-03": {"remove", "node-03", "--to-maintenance", "--accept-dhcp"},
 		"node-04": {"install", "--node", "node-04", "--reinstall", "node-04", "--no-drain"},
 	} {
 		disk := s.machine(node).Disk
@@ -137,12 +137,8 @@ func TestI16RemovalAndReinstallationNameHostPathData(t *testing.T) {
 			t.Errorf("%q without consent: %+v", command, r)
 		}
 		command = append(command, "--wipe-volumes", directory)
-		if r := provisionAt(t, strings.NewReader("no\n"), true, append(command, "--config", s.ConfigFile())...); !strings.Contains(r.out+r.err, directory+" (user volume)") ||
-			strings.Contains(r.out+r.err, "--wipe-volumes '") {
+		if r := provisionAt(t, strings.NewReader("no\n"), true, append(command, "--config", s.ConfigFile())...); !strings.Contains(r.out+r.err, directory+" (user volume)") || !strings.Contains(r.err, "yes") {
 			t.Errorf("the prompt of %q does not name the data: %+v", command, r)
-		}
-		if command[0] == "remove" { // it would need a Kubernetes API
-			continue
 		}
 		if s.provision(append(command, "--yes")...).says(t, exitDone); len(disk.State().HostFiles) > 0 {
 			t.Errorf("%q has left %q", command, disk.State().HostFiles)

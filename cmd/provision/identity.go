@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"encoding/hex"
+	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -45,7 +47,7 @@ func (a *app) readIdentities(ctx context.Context, file string) (*agekeys.Unlocke
 		return keys, err
 	}
 	for _, source := range sops.KeySources() {
-		if err := a.addKeySource(ctx, keys, source); err != nil && !source.Optional { // like sops, go on with the others
+		if err := a.addKeySource(ctx, keys, source); err != nil && (!source.Optional || !errors.Is(err, fs.ErrNotExist)) { // like sops, go on with the others
 			say(a.errOut, "warning: read an age key of sops: %v\n", err)
 		}
 	}

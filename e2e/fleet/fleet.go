@@ -84,6 +84,11 @@ func (f *Fleet) Clusters() []talosnode.ClusterReport { return f.clusters.Report(
 // StoreData replaces what the etcd of a cluster holds for its users. Clusters shows it.
 func (f *Fleet) StoreData(cluster, data string) { f.clusters.StoreData(cluster, data) }
 
+// SetMember sets the fault of a member of a cluster's etcd, and reports whether there is such a member.
+func (f *Fleet) SetMember(cluster, hostname string, fault talosnode.MemberFault) bool {
+	return f.clusters.SetMember(cluster, hostname, fault)
+}
+
 // SetEtcdSize sets the size of the database on every member of a cluster's etcd. One above its quota raises NOSPACE.
 func (f *Fleet) SetEtcdSize(cluster string, size, inUse int64) {
 	f.clusters.SetEtcdSize(cluster, size, inUse)

@@ -161,7 +161,7 @@ type peerView struct {
 	holdsVIP, registered, listed, ready, cordoned bool
 	pods                                          [3]StaticPod
 	etcd                                          uint64
-	etcdRuns, connecting, serves                  bool
+	etcdRuns, connecting, serves, notReady        bool
 	etcdAddress, peerAddress                      string
 }
 
@@ -169,7 +169,7 @@ func (p *peer) view(vipHolder *peer) peerView {
 	return peerView{
 		holdsVIP: p == vipHolder, registered: p.registered, listed: p.registered && !p.unlisted(), ready: p.kubernetesReady(),
 		cordoned: p.object != nil && p.object.Unschedulable, pods: p.pods,
-		etcd: p.etcd, etcdRuns: p.etcdRuns, connecting: p.connecting, serves: p.serves, etcdAddress: p.etcdAddress, peerAddress: p.peerAddress,
+		etcd: p.etcd, etcdRuns: p.etcdRuns, connecting: p.connecting, serves: p.serves, notReady: p.fault.NotReady, etcdAddress: p.etcdAddress, peerAddress: p.peerAddress,
 	}
 }
 

@@ -30,6 +30,7 @@ func (s *system) needMember(api string) error {
 	s.mu.Lock()
 	up := s.progress.etcd && !s.progress.etcdRemoved
 	s.mu.Unlock()
+	s.cluster.read(func() { up = up && !s.self.fault.NotReady })
 	if !up {
 		return status.Error(codes.DeadlineExceeded, "context deadline exceeded")
 	}

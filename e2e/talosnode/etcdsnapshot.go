@@ -3,6 +3,7 @@ package talosnode
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"io"
@@ -48,7 +49,11 @@ func (s *system) database() ([]byte, error) {
 	}
 	record = protowire.AppendBytes(protowire.AppendTag(record, 5, protowire.BytesType), append([]byte("k8s\x00"), s.active().K8sAPIServerCAConfig().IssuingCA().Crt...))
 	var content etcdContent
-	s.cluster.read(func() { content = etcdContent{s.cluster.data, slices.Clone(s.cluster.alarms), s.self.etcdSize} })
+	var index []byte
+	s.cluster.read(func() {
+		content = etcdContent{s.cluster.data, slices.Clone(s.cluster.alarms), s.self.etcdSize}
+		index = binary.BigEndian.AppendUint64(nil, s.cluster.status(s.self).GetRaftAppliedIndex())
+	})
 	data, err := json.Marshal(content)
 	if err != nil {
 		return nil, err
@@ -65,7 +70,11 @@ func (s *system) database() ([]byte, error) {
 					return err
 				}
 			}
-			return nil
+			meta, err := tx.CreateBucket([]byte("meta")) // server/storage/schema/cindex.go
+			if err != nil {
+				return err
+			}
+			return meta.Put([]byte("consistent_index"), index)
 		})
 		return errors.Join(err, db.View(func(tx *bbolt.Tx) error {
 			_, err := tx.WriteTo(&file)

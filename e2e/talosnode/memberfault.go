@@ -16,6 +16,9 @@ type MemberFault struct {
 	// OtherLeader means that the member follows a different leader than the others. NoLeader means
 	// that it knows none.
 	OtherLeader, NoLeader bool
+	// NotReady means that the member has restarted without a quorum, and so serves no client (etcd-io/etcd,
+	// server/embed/serve.go waits for ReadyNotify).
+	NotReady bool
 	// Errors are the errors that the member reports.
 	Errors []string
 }

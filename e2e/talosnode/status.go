@@ -180,7 +180,7 @@ func (s *system) refreshEtcd() {
 	p := &s.progress
 	s.cluster.read(func() {
 		p.etcdRemoved = p.etcd && s.self.etcd == 0
-		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.peerAddress != s.self.etcdAddress)
+		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.fault.NotReady || s.self.peerAddress != s.self.etcdAddress)
 		p.etcdWasHealthy = p.etcd && s.self.etcdRuns && (p.etcdWasHealthy || s.self.serves)
 	})
 }

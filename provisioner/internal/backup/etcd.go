@@ -43,10 +43,12 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 			return Source{}, err
 		}
 		status, err := c.Talos(n).EtcdStatus(ctx, n.IP)
+		if m := c.Machine(n); err == nil || m != nil && m.RunsConfig() {
+			responding = append(responding, n)
+		}
 		if err != nil {
 			return Source{}, err
 		}
-		responding = append(responding, n)
 		if status.Leader == 0 || status.Learner {
 			return Source{}, errors.New("its etcd member is not part of a quorum")
 		}

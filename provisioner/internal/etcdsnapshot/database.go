@@ -21,7 +21,7 @@ var (
 
 // A bbolt file begins with two meta pages. These are the offsets in one (etcd-io/bbolt, internal/common/meta.go).
 const (
-	magicAt, pageSizeAt, pagesAt, txidAt, checksumAt, metaSize = 16, 24, 56, 64, 72, 80
+	magicAt, pageSizeAt, rootAt, pagesAt, txidAt, checksumAt, metaSize = 16, 24, 32, 56, 64, 72, 80
 
 	magic       = 0xED0CDAED
 	maxPageSize = 64 << 10
@@ -35,7 +35,7 @@ func IsDatabase(head []byte) bool {
 }
 
 // meta describes the database after a transaction.
-type meta struct{ pageSize, pages, txid uint64 }
+type meta struct{ pageSize, root, pages, txid uint64 }
 
 func parseMeta(page []byte) (m meta, valid bool) {
 	if len(page) < metaSize || !IsDatabase(page) {
@@ -43,7 +43,7 @@ func parseMeta(page []byte) (m meta, valid bool) {
 	}
 	sum, order := fnv.New64a(), binary.LittleEndian
 	_, _ = sum.Write(page[magicAt:checksumAt]) // a hash takes everything
-	m = meta{uint64(order.Uint32(page[pageSizeAt:])), order.Uint64(page[pagesAt:]), order.Uint64(page[txidAt:])}
+	m = meta{uint64(order.Uint32(page[pageSizeAt:])), order.Uint64(page[rootAt:]), order.Uint64(page[pagesAt:]), order.Uint64(page[txidAt:])}
 	return m, sum.Sum64() == order.Uint64(page[checksumAt:]) && m.pageSize > 0
 }
 

@@ -3,8 +3,10 @@ package etcdsnapshot
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/pem"
 	"errors"
+	"hash/fnv"
 	"io"
 	"os"
 	"path/filepath"
@@ -46,7 +48,7 @@ func TestTheCAIsFoundAtAnyOffsetAndOnlyInTheClustersOwnConfigMap(t *testing.T) {
 }
 
 // database returns a file of the real bbolt. Like etcd's, it is longer than its pages.
-func database(t *testing.T, pageSize int) (file []byte, used int) {
+func database(t testing.TB, pageSize int) (file []byte, used int) {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "db")
 	db, err := bbolt.Open(name, 0o600, &bbolt.Options{PageSize: pageSize, NoSync: true})
@@ -124,6 +126,23 @@ func FuzzEveryStreamThatEndsWithItsChecksumIsIntact(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if c, err := Read(bytes.NewReader(sealed([]byte{0}, data)), false, Discard); err != nil || c.Size != int64(1+len(data)+sha256.Size) {
 			t.Fatal(c, err)
+		}
+	})
+}
+
+func FuzzOnlyADatabaseIsCompletedOrHasAnIndex(f *testing.F) {
+	file, _ := database(f, 1024)
+	f.Add(file[:4096], uint16(0))
+	f.Fuzz(func(t *testing.T, data []byte, padding uint16) {
+		if data = slices.Clone(data); len(data) >= metaSize { // the fuzzer would never get past the checksum
+			sum := fnv.New64a()
+			_, _ = sum.Write(data[magicAt:checksumAt])
+			binary.LittleEndian.PutUint64(data[checksumAt:], sum.Sum64())
+		}
+		data = append(data, make([]byte, padding)...)
+		c, _ := Read(bytes.NewReader(data), true, Discard)
+		if _, valid := newestMeta(data); (c.HashSkipped || RaftIndex(bytes.NewReader(data)) != 0) && !valid {
+			t.Fatalf("%+v", c)
 		}
 	})
 }

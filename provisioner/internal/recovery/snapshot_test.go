@@ -1,6 +1,9 @@
 package recovery
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/talos-provision/provision/provisioner/internal/backup"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -120,6 +125,35 @@ func TestI22TheDataOfAStaleMemberIsNotOffered(t *testing.T) {
 		s.controlPlanes[0].off, s.controlPlanes[1].off, s.controlPlanes[1].raftIndex = true, false, 900
 		if plan := s.plan(web.RestoreRequest{}); plan.Digest == "" || strings.Contains(strings.Join(plan.Notes, ""), "--without-quorum") {
 			t.Errorf("the plan is %+v", plan)
+		}
+	})
+}
+
+func TestI8ARestoreOfADatabaseWithoutAChecksumContinuesWithoutItsFlag(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(file, 0o600, &bbolt.Options{NoSync: true})
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bbolt.Tx) error {
+		bucket, err := tx.CreateBucket([]byte("key"))
+		must(t, err)
+		return bucket.Put([]byte("1"), snapshotOf("prod", ""))
+	}), db.Close()))
+	content, err := os.ReadFile(file)
+	must(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.loseQuorum()
+		if plan := s.plan(web.RestoreRequest{Snapshot: file}); len(plan.Refusals) != 1 || !strings.Contains(plan.Refusals[0].Text, "--skip-hash-check") {
+			t.Fatalf("the plan is %+v", plan)
+		}
+		s.killAfterWipe(web.RestoreRequest{Snapshot: file, SkipHashCheck: true})
+		if risks := s.plan(web.RestoreRequest{}).Accepted; len(risks) != 1 || risks[0].Flag != "--skip-hash-check" || !risks[0].Remembered {
+			t.Errorf("the risks are %+v", risks)
+		}
+		must(t, s.restore(t.Context(), web.RestoreRequest{}))
+		if sum := sha256.Sum256(content); !bytes.Equal(s.controlPlanes[0].uploaded, slices.Concat(content, sum[:])) {
+			t.Error("Talos did not get the database with its checksum")
 		}
 	})
 }

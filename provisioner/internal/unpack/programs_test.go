@@ -203,12 +203,17 @@ func TestASnapshotAndADatabaseOfRealEtcdAreToldApart(t *testing.T) {
 	client := must(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()}))
 	defer func() { _ = client.Close() }()
 	must(client.Put(t.Context(), "/registry/secrets/a", string(w.db)))
+	must(client.Put(t.Context(), "/registry/configmaps/a", "a dashboard of consistent_index and others"))
+	index := must(client.Status(t.Context(), endpoint)).RaftIndex
 	stream := must(client.Snapshot(t.Context()))
 	snapshot := must(io.ReadAll(stream))
 	must(0, stream.Close())
 	etcd.Kill()
 	// The folders of a test are siblings.
 	database := must(os.ReadFile(must(filepath.Glob(filepath.Join(w.dir, "../*/data/member/snap/db")))[0]))
+	if got := etcdsnapshot.RaftIndex(bytes.NewReader(database)); got != index {
+		t.Errorf("the database has the Raft index %d, and etcd reported %d", got, index)
+	}
 	w.run("age-keygen -o key")
 	for name, tt := range map[string]struct {
 		data              []byte

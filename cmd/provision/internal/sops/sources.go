@@ -17,7 +17,7 @@ type KeySource struct {
 	Name string
 	// Read is nil for a file.
 	Read func(context.Context) ([]byte, error)
-	// Optional means that nobody has named the file, so that it need neither exist nor have a key for age.
+	// Optional means that nobody has named the file, so that it need not exist.
 	Optional bool
 }
 
