@@ -38,7 +38,7 @@ func TestI9ARejectionHasObjectFieldAndReasonButNoValue(t *testing.T) {
 		must(t, l.cluster.Install(t.Context(), toInstall(t, false, texts...), options, func(string) {}))
 	}
 	sync := func(dryRun bool, texts ...string) error {
-		var objects []map[string]any
+		objects := make([]map[string]any, 0, len(texts))
 		for _, m := range toInstall(t, false, texts...) {
 			objects = append(objects, m.Object.Object)
 		}
