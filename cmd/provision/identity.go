@@ -2,12 +2,11 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
-	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	agelib "filippo.io/age"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -67,13 +67,19 @@ func (a *app) addKeySource(ctx context.Context, keys *agekeys.Unlocker, source s
 	return keys.Add(source.Name, content)
 }
 
-// readKeyFile returns the bytes of an identity file. One with a passphrase is binary.
-func (a *app) readKeyFile(file string) ([]byte, error) {
+// readKeyFile returns the text of an identity file, or the bytes of one with a passphrase.
+func (a *app) readKeyFile(file string) (stored []byte, err error) {
 	if file == "-" {
-		return io.ReadAll(io.LimitReader(a.in, 1<<20))
+		stored, err = input.Credential.ReadFrom("standard input", a.in)
+	} else {
+		a.warnOfMode(file)
+		stored, err = input.Credential.ReadBytes(file)
 	}
-	a.warnOfMode(file)
-	return os.ReadFile(file) //nolint:gosec // the user names it
+	if err != nil || bytes.HasPrefix(stored, []byte(agekeys.Magic)) {
+		return stored, err
+	}
+	text, _ := input.Credential.Decode(file, stored) // the snapshot may need no key, and Unlocker.Add takes armor
+	return text.Data, nil
 }
 
 func (a *app) newUnlocker(ctx context.Context) *agekeys.Unlocker {

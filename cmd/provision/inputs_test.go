@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	agelib "filippo.io/age"
 	"github.com/siderolabs/crypto/x509"
 	talosconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
@@ -36,7 +38,8 @@ type fileUse struct {
 const (
 	validating  = "inventory validate"
 	withBMC     = "bmc: {address: 'https://127.0.0.1:1', username: a, "
-	withBundle  = "labels: {role: worker}\ntalosVersion: v1.13.9\nversionContract: v1.13\nkubernetesVersion: v1.35.0\nclusterEndpoint: https://192.0.2.1:6443\n"
+	withRole    = "labels: {role: worker}\n"
+	withBundle  = withRole + "talosVersion: v1.13.9\nversionContract: v1.13\nkubernetesVersion: v1.35.0\nclusterEndpoint: https://192.0.2.1:6443\n"
 	withConfig  = "machineConfig: DIR/config.yaml\n"
 	withEtcd    = "state: 'etcd+tls://127.0.0.1:1/a'\netcd: "
 	withClient  = "client: {server: 'https://127.0.0.1:1', "
@@ -226,19 +229,41 @@ func TestEveryKindOfYAMLFileRefusesAnAliasBomb(t *testing.T) {
 	}
 }
 
+func newBundle(t testing.TB) string {
+	t.Helper()
+	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconfig.TalosVersionCurrent, secrets.WithECDSAServiceAccountKey())
+	text, errText := yaml.Marshal(bundle)
+	if err = cmp.Or(err, errText); err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestAnIdentityFileMayHaveAnyEncoding(t *testing.T) {
+	t.Parallel()
+	key, err := agelib.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for variant, text := range inputtest.Variants("# created by age-keygen\n" + key.String() + "\n") {
+		keys, err := (&app{in: strings.NewReader(text), errOut: io.Discard}).readIdentities(t.Context(), "-")
+		if err != nil || keys.Shared() != key.String() {
+			t.Errorf("%s has no key: %v", variant, err)
+		}
+	}
+}
+
 func TestEveryKindOfYAMLFileMeansTheSameInEveryEncoding(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	bundle, err := secrets.NewBundle(secrets.NewClock(), talosconfig.TalosVersionCurrent, secrets.WithECDSAServiceAccountKey())
-	bundleText, errText := yaml.Marshal(bundle)
-	if err = cmp.Or(err, errText, os.MkdirAll(filepath.Join(dir, "nodes/prod"), 0o700)); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "nodes/prod"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	files := map[string]string{
 		"provision.yaml":            "state: " + dir + "/state\ninventory: " + dir + "/nodes\n",
 		"nodes/prod/_defaults.yaml": withBundle + "secretsBundle: ../../secrets.yaml\nschematic: ../../schematic.yaml\ninstallDisk: /dev/sda\n" + withHook + "before: {jobFile: ../../job.yaml}}]}\n",
 		"nodes/prod/n1.yaml":        "serial: A1\nconfigPatches: [../../patch.yaml, ../../patch.yaml.tmpl]\ndataFiles: [../../data.yaml]\n",
-		"secrets.yaml":              string(bundleText),
+		"secrets.yaml":              newBundle(t),
 		"schematic.yaml":            "customization:\n  extraKernelArgs:\n    - quiet\n",
 		"job.yaml":                  "apiVersion: batch/v1\nkind: Job\nmetadata: {name: a}\nspec: {template: {spec: {containers: []}}}\n",
 		"data.yaml":                 "motd: |\n  café\n  open\n",

@@ -37,9 +37,9 @@ var (
 	// Config is a machine config, a patch, a data file, a secrets bundle or a talosconfig.
 	Config = Kind{size: MaxConfig, values: maxValues, depth: maxDepth, keys: maxKeys, items: maxItems, documents: maxDocuments, sops: true, mayBeEmpty: true}
 	// Manifests are the Kubernetes objects of a bootstrap step.
-	Manifests = Kind{size: maxManifests, values: maxManifestValues, depth: maxManifestDepth, sops: true}
+	Manifests = Kind{size: maxManifests, values: maxManifestValues, depth: maxManifestDepth, documents: maxManifestDocuments, sops: true}
 	// Job is the manifest of a hook.
-	Job = Kind{size: maxInventory, depth: maxManifestDepth}
+	Job = Kind{size: maxInventory, depth: maxManifestDepth, documents: maxDocuments}
 	// Credential is a token, a key or a certificate.
 	Credential = Kind{size: maxCredential, pipe: true, credential: true}
 	// Password is a Credential that sops may have encrypted.

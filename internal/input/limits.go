@@ -19,9 +19,10 @@ const (
 	maxItems     = 5_000 // of one list
 	maxDocuments = 1_000
 
-	maxManifests      = 32 << 20
-	maxManifestValues = 2_000_000
-	maxManifestDepth  = 256 // each level of a CRD's schema takes two
+	maxManifests         = 32 << 20
+	maxManifestValues    = 2_000_000
+	maxManifestDocuments = 20_000 // of one file
+	maxManifestDepth     = 256    // each level of a CRD's schema takes two
 
 	// maxAliased limits the values that aliases add to a file of any kind.
 	maxAliased = 100_000

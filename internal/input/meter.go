@@ -2,6 +2,7 @@ package input
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ func (t Text) Meter(total *Extent) *Meter {
 
 // YAML parses a part of the text with one document, and returns nil if that is empty. before is the number of lines before it.
 func (m *Meter) YAML(part []byte, before int) (*yaml.Node, error) {
-	if err := m.checkMarks(part, before); err != nil {
+	if err := cmp.Or(m.countDocument(), m.checkMarks(part, before)); err != nil {
 		return nil, err
 	}
 	root, failure := parseOne(part, before)
@@ -47,7 +48,7 @@ func (m *Meter) YAML(part []byte, before int) (*yaml.Node, error) {
 
 // JSON measures one valid JSON value of the text.
 func (m *Meter) JSON(value []byte, before int) error {
-	if err := m.checkMarks(value, before); err != nil {
+	if err := cmp.Or(m.countDocument(), m.checkMarks(value, before)); err != nil {
 		return err
 	}
 	e := Extent{bytes: len(value)}
@@ -63,6 +64,13 @@ func (m *Meter) JSON(value []byte, before int) error {
 			depth--
 		}
 	}
+}
+
+func (m *Meter) countDocument() error {
+	if m.documents++; m.documents > m.text.kind.documents && m.text.kind.documents > 0 {
+		return overLimit(m.text.Name, 0, "has more than %d documents", m.text.kind.documents)
+	}
+	return nil
 }
 
 var marks = []string{"\n", "\r", ",", "[", "{", "- ", "? ", "\u0085", "\u2028", "\u2029"}
@@ -205,8 +213,8 @@ func (m *Meter) talosStream(data []byte, before int) (err error) {
 		if errors.Is(errSyntax, io.EOF) {
 			return nil
 		}
-		if m.documents++; m.documents > m.text.kind.documents {
-			return overLimit(m.text.Name, 0, "has more than %d documents", m.text.kind.documents)
+		if err := m.countDocument(); err != nil {
+			return err
 		}
 		if errSyntax != nil {
 			return ErrSyntax

@@ -37,6 +37,7 @@ var limits = []struct {
 	{"internal/input/limits.go", "maxManifests", size},
 	{"internal/input/limits.go", "maxManifestValues", number},
 	{"internal/input/limits.go", "maxManifestDepth", number},
+	{"internal/input/limits.go", "maxManifestDocuments", number},
 	{"provisioner/machineconfig/limits_patch.go", "maxPatches", number},
 	{"provisioner/machineconfig/limits_patch.go", "maxCopies", number},
 	{"provisioner/machineconfig/budget.go", "maxFilling", duration},

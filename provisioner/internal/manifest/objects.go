@@ -98,10 +98,11 @@ func (r *reader) readJSON(stream []byte, before int) error {
 		before += lines(stream[:len(stream)-len(rest)])
 		var object []byte
 		if object, stream = cutJSON(rest); object == nil {
-			if root, err := r.meter.YAML(rest, before); root != nil || err != nil {
+			root, err := r.meter.YAML(rest, before)
+			if root != nil || errors.Is(err, input.ErrSyntax) {
 				return r.mistake(before+1, "is not a valid JSON object", "fix it, or put --- before a YAML document")
 			}
-			return nil
+			return err
 		}
 		if err := r.meter.JSON(object, before); err != nil {
 			return err

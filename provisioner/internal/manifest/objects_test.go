@@ -137,6 +137,8 @@ func TestManifestsBeyondTheLimitsAreRefusedBeforeTheyAreExpanded(t *testing.T) {
 	texts := inputtest.Bombs()
 	texts["a long list"] = "a:\n" + strings.Repeat("- x\n", 1_000_000)
 	texts["long JSON"] = `{"a": [` + strings.Repeat("1,", 1_000_000) + "1]}"
+	texts["many documents"] = strings.Repeat("#\n---\n", 30_000)
+	texts["many JSON objects"] = strings.Repeat("{}", 30_000)
 	texts["deep JSON"] = strings.Repeat(`{"a":`, 1000) + "1" + strings.Repeat("}", 1000)
 	for name, text := range texts {
 		if _, err := objectsOf(configMap("a") + "---\n" + text); !errors.Is(err, input.ErrLimit) {
