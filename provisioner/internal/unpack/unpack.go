@@ -117,7 +117,7 @@ func newLayer(from io.Reader, explain func(error) error) *layer {
 			return 0, l.failure
 		}
 		n, err := from.Read(p)
-		if err == nil || err == io.EOF { //nolint:errorlint // a wrapped EOF is a truncation
+		if err == nil || err == io.EOF { // a wrapped EOF is a truncation
 			return n, err
 		}
 		if l.failure = err; explain != nil {
