@@ -70,7 +70,7 @@ func (u *Unlocker) parseLines(text string) (native []string, plugins []age.Ident
 func (u *Unlocker) Unlock(header Header) (found bool, _ error) {
 	identities := u.local
 	if len(header) == 1 && header[0].Type == "scrypt" {
-		identities = []age.Identity{passphrase{u, "the snapshot", "decrypt it with `age -d -o db.snapshot FILE`"}}
+		identities = []age.Identity{passphrase{u, "the snapshot", "decrypt it with `age -d -o FILE.unpacked FILE`"}}
 	}
 	key, err := unwrapWithAny(identities, header)
 	if errors.Is(err, age.ErrIncorrectIdentity) {

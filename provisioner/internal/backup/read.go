@@ -40,7 +40,10 @@ func (r Reader) Find(ctx context.Context, name string) (found Snapshot, err erro
 }
 
 // Read passes the unpacked snapshot at a location from Find to use, and then says what it was.
-func (r Reader) Read(ctx context.Context, location string, use func(io.Reader) error) (etcdsnapshot.Contents, error) {
+func (r Reader) Read(ctx context.Context, location string, use func(io.Reader) error) (_ etcdsnapshot.Contents, err error) {
+	if filepath.IsAbs(location) {
+		defer func() { err = unpack.WithPath(err, location) }()
+	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	stored, err := r.open(ctx, location)

@@ -20,34 +20,35 @@ import (
 type format struct {
 	name    string
 	matches func(head []byte) bool
-	// command unpacks it by hand.
-	command string
+	// command unpacks it by hand, and overwrites no snapshot. decompresses means that it also takes a compressed file.
+	command      string
+	decompresses bool
 	// open is nil if only that command can.
 	open    func(*Stream, *layer) (io.Reader, error)
 	expands bool
 }
 
-const ageCommand = "age -d -i KEYFILE -o db.snapshot FILE"
+const ageCommand = "age -d -i KEYFILE -o FILE.unpacked FILE"
 
 func formats() []format {
 	return []format{
 		// The archive comes first, because it begins with the name of a file, which may be any magic.
-		{name: "a tar archive", matches: magicAt(257, "ustar"), command: "tar -xf FILE"},
+		{name: "a tar archive", matches: magicAt(257, "ustar"), command: "tar -xkf FILE", decompresses: true},
 		{name: "age", matches: magicAt(0, agekeys.Magic), command: ageCommand, open: openAge},
 		{name: "armored age", matches: agekeys.IsArmored, command: ageCommand, open: openArmor},
-		{name: "zstd", matches: isZstd, command: "zstd -d -o db.snapshot FILE", open: openZstd, expands: true},
-		{name: "gzip", matches: magicAt(0, "\x1f\x8b"), command: "gzip -dc FILE > db.snapshot", open: openGzip, expands: true},
+		{name: "zstd", matches: isZstd, command: "zstd -d -o FILE.unpacked FILE", open: openZstd, expands: true},
+		{name: "gzip", matches: magicAt(0, "\x1f\x8b"), command: "gzip -dc FILE > FILE.unpacked", open: openGzip, expands: true},
 		{name: "zip", matches: magicAt(0, "PK\x03\x04", "PK\x05\x06"), command: zipCommand, open: openZip, expands: true},
 		{name: "another version of age", matches: magicAt(0, "age-encryption.org/v"), command: ageCommand},
-		{name: "xz", matches: magicAt(0, "\xfd7zXZ\x00"), command: "xz -dc FILE > db.snapshot"},
-		{name: "bzip2", matches: magicAt(0, "BZh"), command: "bzip2 -dc FILE > db.snapshot"},
-		{name: "lz4", matches: magicAt(0, "\x04\x22\x4d\x18"), command: "lz4 -dc FILE > db.snapshot"},
+		{name: "xz", matches: magicAt(0, "\xfd7zXZ\x00"), command: "xz -dc FILE > FILE.unpacked"},
+		{name: "bzip2", matches: magicAt(0, "BZh"), command: "bzip2 -dc FILE > FILE.unpacked"},
+		{name: "lz4", matches: magicAt(0, "\x04\x22\x4d\x18"), command: "lz4 -dc FILE > FILE.unpacked"},
 		{name: "a 7-Zip archive", matches: magicAt(0, "7z\xbc\xaf\x27\x1c"), command: "7z x FILE"},
 		{name: "a RAR archive", matches: magicAt(0, "Rar!\x1a\x07"), command: "unrar x FILE"},
-		{name: "an OpenPGP message", matches: isOpenPGP, command: "gpg -o db.snapshot -d FILE"},
-		{name: "the output of openssl enc", matches: magicAt(0, "Salted__"), command: "openssl enc -d -CIPHER -in FILE -out db.snapshot"},
-		{name: "a file of sops", matches: isSops, command: "sops decrypt --input-type binary --output db.snapshot FILE"},
-		{name: "UTF-16 text, as PowerShell's > writes it", matches: magicAt(0, "\xff\xfe", "\xfe\xff"), command: "iconv -f UTF-16 -t UTF-8 FILE > db.snapshot"},
+		{name: "an OpenPGP message", matches: isOpenPGP, command: "gpg -o FILE.unpacked -d FILE"},
+		{name: "the output of openssl enc", matches: magicAt(0, "Salted__"), command: "openssl enc -d -CIPHER -in FILE -out FILE.unpacked"},
+		{name: "a file of sops", matches: isSops, command: "sops decrypt --input-type binary --output FILE.unpacked FILE"},
+		{name: "UTF-16 text, as PowerShell's > writes it", matches: magicAt(0, "\xff\xfe", "\xfe\xff"), command: "iconv -f UTF-16 -t UTF-8 FILE > FILE.unpacked"},
 	}
 }
 
@@ -140,9 +141,9 @@ func openZstd(s *Stream, from *layer) (io.Reader, error) {
 		n, err := decoder.Read(p)
 		switch {
 		case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-			err = unsupported("its zstd layer needs more than 128 MiB of memory", "zstd -d --long=31 -o db.snapshot FILE")
+			err = unsupported("its zstd layer needs more than 128 MiB of memory", "zstd -d --long=31 -o FILE.unpacked FILE")
 		case errors.Is(err, zstd.ErrUnknownDictionary):
-			err = unsupported("its zstd layer needs a dictionary", "zstd -d -D DICTIONARY -o db.snapshot FILE")
+			err = unsupported("its zstd layer needs a dictionary", "zstd -d -D DICTIONARY -o FILE.unpacked FILE")
 		}
 		return n, err
 	}), nil

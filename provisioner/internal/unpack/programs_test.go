@@ -174,6 +174,7 @@ func TestThePrintedCommandUnpacksAnotherFormat(t *testing.T) {
 	for name, script := range map[string]string{
 		"tar.gz":          "mv db db.snapshot; tar -czf FILE db.snapshot; rm db.snapshot",
 		"xz":              "xz -c db > FILE",
+		"xz in gzip":      "xz -c db | gzip > FILE",
 		"bzip2":           "bzip2 -c db > FILE",
 		"gpg":             "printf 'batch\nno-autostart\nno-symkey-cache\npinentry-mode loopback\npassphrase hunter2\ns2k-count 65536\n' > gpg.conf; gpg -c -o FILE db",
 		"a large window":  "cat db | zstd --long=28 > FILE",
@@ -184,12 +185,22 @@ func TestThePrintedCommandUnpacksAnotherFormat(t *testing.T) {
 			t.Parallel()
 			w := newWorkshop(t, "tar", "xz", "bzip2", "gpg", "zstd", "zip", "unzip", "age", "iconv")
 			w.run(script)
-			_, _, err := w.open("FILE", w.unlocker(""))
+			file := "a file"
+			w.run("mv FILE 'a file'")
+			got, _, err := w.open(file, w.unlocker(""))
 			if !errors.Is(err, ErrUnsupported) || errors.Is(err, etcdsnapshot.ErrDamaged) {
 				t.Fatal(err)
 			}
-			w.run(regexp.MustCompile("`(.*)`").FindStringSubmatch(err.Error())[1])
-			if got, _, err := w.open("db.snapshot", w.unlocker("")); !bytes.Equal(got, w.db) {
+			for round := 0; round < 2 && errors.Is(err, ErrUnsupported); round++ {
+				command := regexp.MustCompile("`(.*)`").FindStringSubmatch(WithPath(err, file).Error())[1]
+				if w.run(command); strings.Contains(command, ".unpacked") {
+					file += ".unpacked"
+				} else {
+					file = "db.snapshot" // from an archive
+				}
+				got, _, err = w.open(file, w.unlocker(""))
+			}
+			if !bytes.Equal(got, w.db) {
 				t.Errorf("%d bytes, %v", len(got), err)
 			}
 		})

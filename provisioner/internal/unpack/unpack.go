@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 
 	"filippo.io/age"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/internal/etcdsnapshot"
 )
 
@@ -30,8 +32,24 @@ var (
 	ErrUnsupported = errors.New("unpack it first")
 )
 
-func unsupported(what, command string) error {
-	return fmt.Errorf("%s: %w with `%s`, and pass the result with --snapshot", what, ErrUnsupported, command)
+type unsupportedError struct{ what, command string }
+
+func unsupported(what, command string) error { return unsupportedError{what, command} }
+
+func (e unsupportedError) Error() string {
+	return fmt.Sprintf("%s: %v with `%s`, and pass the result with --snapshot", e.what, ErrUnsupported, e.command)
+}
+
+func (unsupportedError) Unwrap() error { return ErrUnsupported }
+
+var placeholder = regexp.MustCompile(`\bFILE\b`)
+
+// WithPath puts the path of a file into the command of an ErrUnsupported. It returns other errors as they are.
+func WithPath(err error, path string) error {
+	if e, is := errors.AsType[unsupportedError](err); is {
+		return unsupported(e.what, placeholder.ReplaceAllLiteralString(e.command, wording.Command(path)))
+	}
+	return err
 }
 
 // Stream is the content of a file's innermost layer.
@@ -40,6 +58,8 @@ type Stream struct {
 	keys    age.Identity
 	maxSize int64
 	closers []io.Closer
+	// outermost is the format of the stored file, once a layer has been entered.
+	outermost format
 }
 
 // Open recognises the layers of a file. Damage further on is an error of Read, which wraps etcdsnapshot.ErrDamaged. Close does
@@ -66,11 +86,18 @@ func open(stored io.Reader, keys age.Identity, maxSize int64) (*Stream, error) {
 
 // enter makes the content of the current layer the next one.
 func (s *Stream) enter(f format, depth int) error {
-	if f.open == nil {
-		return unsupported("it is, or contains, "+f.name, f.command)
+	if depth == 0 {
+		s.outermost = f
+	}
+	if f.open == nil { // a command only gets at the outermost layer
+		command := s.outermost.command
+		if depth == 1 && f.decompresses && s.outermost.expands && s.outermost.command != zipCommand {
+			command = f.command
+		}
+		return unsupported("it is, or contains, "+f.name, command)
 	}
 	if depth == MaxLayers {
-		return unsupported(fmt.Sprintf("it has more than %d layers, and the next one is %s", MaxLayers, f.name), f.command)
+		return unsupported(fmt.Sprintf("it has more than %d layers, and the next one is %s", MaxLayers, f.name), s.outermost.command)
 	}
 	outer := s.layer
 	explain := func(err error) error {
