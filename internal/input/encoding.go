@@ -36,6 +36,15 @@ func normalize(stored []byte) []byte {
 	return text
 }
 
+// Editable returns a file for an editor that keeps its other bytes: as it is stored if that is UTF-8 with LF or CRLF, and
+// otherwise converted.
+func Editable(stored []byte) []byte {
+	if text := normalize(stored); !bytes.Equal(text, bytes.ReplaceAll(bytes.TrimPrefix(stored, []byte(bom)), []byte("\r\n"), []byte("\n"))) {
+		return text
+	}
+	return stored
+}
+
 func toUTF8(stored []byte) []byte {
 	for _, e := range encodings {
 		if !startsLike(stored, e.starts[0]) && !startsLike(stored, e.starts[1]) {

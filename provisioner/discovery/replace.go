@@ -5,22 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // SetFields returns the change that gives fields to a file of the inventory in dir. It replaces the
 // values that the file has for them, and leaves every other byte as it is. The file need not exist.
 func SetFields(dir, file string, fields []Field) (Change, error) {
 	path := filepath.Join(dir, filepath.FromSlash(file))
-	before, err := os.ReadFile(path)
+	before, err := input.Inventory.ReadBytes(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Change{}, err
 	}
-	after, err := setFields(before, fields)
+	after, err := setFields(input.Editable(before), fields)
 	if err != nil {
 		return Change{}, fmt.Errorf("change %s: %w; set %s manually", path, err, describe(fields))
 	}

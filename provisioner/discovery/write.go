@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -27,7 +28,7 @@ type Change struct {
 func (c Change) IsNew() bool { return c.Before == nil }
 
 // Diff returns the change in the format of diff -u.
-func (c Change) Diff() string { return Diff(c.File, c.Before, c.After) }
+func (c Change) Diff() string { return Diff(c.File, input.Editable(c.Before), c.After) }
 
 // changes makes the text of every file. A file to which fields cannot be added is a conflict.
 func (d *decider) changes() ([]Change, error) {
@@ -42,7 +43,7 @@ func (d *decider) changes() ([]Change, error) {
 			if err != nil {
 				return nil, fmt.Errorf("read the file of %s: %w", p.Node.ID(), err)
 			}
-			after, err := addFields(before, p.Fields)
+			after, err := addFields(input.Editable(before), p.Fields)
 			if err != nil {
 				p.conflict("%s cannot be edited: %v; add %s manually", p.File, err, describe(p.Fields))
 				continue
