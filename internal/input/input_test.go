@@ -122,6 +122,24 @@ func TestACredentialMayComeFromAPipe(t *testing.T) {
 	}
 }
 
+func TestALibraryThatTakesAPathGetsPlainText(t *testing.T) {
+	t.Parallel()
+	for variant, stored := range inputtest.Variants("host ssh-ed25519 AAAA\n") {
+		path := fileWith(t, stored)
+		plain, remove, err := Credential.PlainCopy(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := os.ReadFile(plain); strings.TrimSpace(string(got)) != "host ssh-ed25519 AAAA" || (plain == path) != (variant == "CRLF") {
+			t.Errorf("%s: %s has %q", variant, plain, got)
+		}
+		remove()
+		if _, err := os.Stat(plain); (err == nil) != (plain == path) {
+			t.Errorf("%s: after its use: %v", variant, err)
+		}
+	}
+}
+
 func TestAliasBombsAreRefusedByEveryKind(t *testing.T) {
 	t.Parallel()
 	for bomb, content := range inputtest.Bombs() {
