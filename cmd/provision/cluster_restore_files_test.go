@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,7 +82,7 @@ func TestI9AProtectedCopyOfTheDatabaseIsVerifiedAndRestoredThroughADaemon(t *tes
 	newKey, recipient := newAgeKey(t)
 	restore := []string{"cluster", "restore", "--identity", newKey, "--skip-hash-check", "--accept-data-loss", "--yes"}
 	typed(restore...).says(t, exitRefused, "refused (save-unreadable)", "--save-recipient "+recipient)
-	typed(append(restore, "--save-recipient", recipient)...).says(t, exitDone)
+	typed(slices.Concat(restore, []string{"--save-recipient", recipient})...).says(t, exitDone)
 	s.isRestored("backed up", 1, "node-01")
 	s.provision("cluster", "backup", "verify", "prod", "--snapshot", s.files("prod/remains-*")[0], "--identity", newKey).says(t, exitDone)
 	if d.stop(); strings.Contains(d.log.String(), "-KEY-") || strings.Contains(d.log.String(), passphrase) {

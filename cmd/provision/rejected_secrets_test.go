@@ -147,7 +147,7 @@ func TestI9ARejectedSecretIsInNoOutputAndNotInTheState(t *testing.T) { //nolint:
 	for source := range configSources {
 		rejected.says(t, exitFailed, "Job "+source+": the Kubernetes API returned: Invalid: spec.template: field is immutable", "`provision config apply --cluster prod` retries")
 	}
-	s.showAll(append(reports, strings.Join(apply, " "), "upgrade --cluster prod --kubernetes v1.36.4 --dry-run")...)
+	s.showAll(slices.Concat(reports, []string{strings.Join(apply, " "), "upgrade --cluster prod --kubernetes v1.36.4 --dry-run"})...)
 
 	t.Log("Kubernetes rejects the bootstrap steps")
 	for _, step := range []string{"encrypted", "printed"} {

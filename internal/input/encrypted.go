@@ -84,7 +84,7 @@ func (t Text) RefuseEncryptedValues() error {
 	}
 	for d := range Documents(t.Data) {
 		if d.Err != nil {
-			return nil //nolint:nilerr // its consumer reports invalid YAML
+			return nil // its consumer reports invalid YAML
 		}
 		if err := t.refuseValues(d.Before, "", d.Root); err != nil {
 			return err

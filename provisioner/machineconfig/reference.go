@@ -81,24 +81,7 @@ func (s Source) locate(n inventory.Node, r inventory.Reference) (Location, error
 // load returns the plain text at a location. A command is run, and a file of sops is decrypted.
 func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	p := part{field: field, file: l.String()}
-	data, err := s.inputs.read(fmt.Sprintf("%q", append([]string{l.Path}, l.Command...)), func() ([]byte, error) {
-		if l.Command != nil && s.noExec {
-			return nil, notRun(p.file)
-		}
-		if l.Command != nil {
-			s.trace.volatile()
-			return secret.Output(context.Background(), l.Path, l.Command)
-		}
-		data, err := input.Config.ReadBytes(l.Path)
-		s.trace.read(l.Path, data, err)
-		return data, err
-	})
-	var text input.Text
-	if err == nil && l.Command != nil {
-		text, err = input.Config.DecodeOutput(p.file, data)
-	} else if err == nil {
-		text, err = input.Config.Decode(p.file, data)
-	}
+	data, text, err := s.fetch(l)
 	if err == nil && s.noExec && text.Encrypted {
 		err = notRun(p.file)
 	}
@@ -125,6 +108,28 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
 	p.data = text.Data
 	return p, checkText(n, field, text)
+}
+
+// fetch returns what is stored at a location, and its text. That of sops is still encrypted.
+func (s Source) fetch(l Location) (stored []byte, text input.Text, err error) {
+	stored, err = s.inputs.read(fmt.Sprintf("%q", append([]string{l.Path}, l.Command...)), func() ([]byte, error) {
+		if l.Command != nil && s.noExec {
+			return nil, notRun(l.String())
+		}
+		if l.Command != nil {
+			s.trace.volatile()
+			return secret.Output(context.Background(), l.Path, l.Command)
+		}
+		data, err := input.Config.ReadBytes(l.Path)
+		s.trace.read(l.Path, data, err)
+		return data, err
+	})
+	if err == nil && l.Command != nil {
+		text, err = input.Config.DecodeOutput(l.String(), stored)
+	} else if err == nil {
+		text, err = input.Config.Decode(l.Path, stored)
+	}
+	return stored, text, err
 }
 
 func notRun(name string) error {
