@@ -74,7 +74,7 @@ func (s *setup) encryptPassword(ctx context.Context, e *encryption) (err error) 
 	case password != "":
 	case s.PasswordFile != "":
 		given := inventory.Secrets{ReadFile: func(file string) ([]byte, error) {
-			data, err := os.ReadFile(file)
+			data, err := input.Password.ReadBytes(file)
 			s.encrypted = input.Encrypted(data) && isRegular(file)
 			return data, err
 		}}

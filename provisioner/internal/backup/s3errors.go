@@ -63,7 +63,7 @@ func explainS3(call string, err error) error {
 		case exceedsQuota(refused):
 			return fmt.Errorf("%w (%s)", errBucketFull, err.Error())
 		case refused.Code == minio.AccessDenied:
-			return fmt.Errorf("S3 denied %s: grant the key %s", call, s3Permissions[call])
+			return fmt.Errorf("S3 returned %s for %s: grant the key %s", refused.Code, call, s3Permissions[call])
 		case s3Remedies[refused.Code] != "":
 			return fmt.Errorf("S3 returned %s: %s", refused.Code, s3Remedies[refused.Code])
 		}
