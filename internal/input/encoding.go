@@ -39,10 +39,15 @@ func normalize(stored []byte) []byte {
 // Editable returns a file for an editor that keeps its other bytes: as it is stored if that is UTF-8 with LF or CRLF, and
 // otherwise converted.
 func Editable(stored []byte) []byte {
-	if text := normalize(stored); !bytes.Equal(text, bytes.ReplaceAll(bytes.TrimPrefix(stored, []byte(bom)), []byte("\r\n"), []byte("\n"))) {
-		return text
+	if isPlain(bytes.TrimPrefix(stored, []byte(bom))) {
+		return stored
 	}
-	return stored
+	return normalize(stored)
+}
+
+// isPlain reports whether a file is UTF-8 without a BOM, with LF or CRLF.
+func isPlain(stored []byte) bool {
+	return bytes.Equal(normalize(stored), bytes.ReplaceAll(stored, []byte("\r\n"), []byte("\n")))
 }
 
 func toUTF8(stored []byte) []byte {

@@ -1,7 +1,6 @@
 package input
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -87,7 +86,7 @@ func (k Kind) PlainCopy(path string) (plain string, remove func(), err error) {
 		return "", nil, err
 	}
 	text, err := k.Decode(path, stored)
-	if err != nil || bytes.Equal(text.Data, bytes.ReplaceAll(stored, []byte("\r\n"), []byte("\n"))) {
+	if err != nil || isPlain(stored) {
 		return path, func() {}, err
 	}
 	f, err := os.CreateTemp("", "provision-*")

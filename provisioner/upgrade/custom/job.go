@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -13,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/internal/manifest"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // jobFile is a file with the manifest of a Job, in YAML or JSON.
@@ -46,6 +48,11 @@ func (j jobFile) read() (*unstructured.Unstructured, error) {
 	return job, nil
 }
 
+// isPublic is false for a file that git ignores, as for the manifests of a bootstrap step: it may have secrets in plaintext (I9).
+func (j jobFile) isPublic() bool {
+	return !machineconfig.Source{Inventory: filepath.Dir(string(j))}.OutsideGit(string(j))
+}
+
 // run runs the Job for a node, or for the whole upgrade if the name is empty.
 func (j jobFile) run(ctx context.Context, s *Set, step, node string) error {
 	manifest, err := j.read()
@@ -65,7 +72,7 @@ func (j jobFile) run(ctx context.Context, s *Set, step, node string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.RunJobManifest(ctx, kubernetes.Manifest{Object: manifest, Public: true}, s.Poll)
+	return cluster.RunJobManifest(ctx, kubernetes.Manifest{Object: manifest, Public: j.isPublic()}, s.Poll)
 }
 
 // setEnvironment adds variables to the environment of each container.

@@ -23,3 +23,18 @@ func TestAJobFileWithASecondObjectIsRefusedAtItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestI9AJobFileThatGitIgnoresIsNotPublic(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{".gitignore": "secret.yaml\n", "secret.yaml": "a", "job.yaml": "a"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]bool{"secret.yaml": false, "job.yaml": true} {
+		if got := jobFile(filepath.Join(dir, name)).isPublic(); got != want {
+			t.Errorf("%s is public: %t", name, got)
+		}
+	}
+}
