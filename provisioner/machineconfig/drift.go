@@ -237,6 +237,6 @@ func (c Config) mayBeValid() bool {
 	if err != nil {
 		return true
 	}
-	_, err = provider.ValidateAsClient(metal{})
+	_, err = provider.ValidateAsClient(metal{}, withoutVersions)
 	return err == nil
 }

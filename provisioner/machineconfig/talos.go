@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
 	"github.com/talos-provision/provision/inventory"
 )
@@ -28,6 +29,10 @@ func (m metal) RequiresInstall() bool { return m.installs }
 
 // InContainer is true for clusters in Docker.
 func (metal) InContainer() bool { return false }
+
+// withoutVersions keeps the library from comparing the images of Kubernetes with its own version of Talos, which need not
+// be the node's (compatibility/kubernetes_image.go).
+var withoutVersions = validation.WithLocal()
 
 // part is one of the files of a config, after its template was filled in.
 type part struct {
