@@ -1,0 +1,72 @@
+// Package canonical computes the effective settings of a machine config, so that two configs can be compared by
+// meaning. Each setting has one place, that of the documents of Talos 1.14, and includes defaults and implied values.
+// What has no document stays in a document of the kind Legacy.
+//
+// The values come from machinery's accessors, which merge both forms as Talos does. A Form contains secrets. No error
+// and no String of this package does (I9).
+package canonical
+
+import (
+	"errors"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+)
+
+// Legacy is the kind of the document with machine and cluster.
+const Legacy = "v1alpha1"
+
+// Document has the effective settings of a kind and name. Root is a mapping without apiVersion, kind and name. It may be
+// shared with other forms, and must not be changed. A feature that is disabled has no document.
+type Document struct {
+	Kind, Name string
+	Root       *yaml.Node
+
+	// source is set if Root has the keys as they are written, and so may spell a default out.
+	source *decoded
+}
+
+// Form is the canonical form of a config.
+type Form []Document
+
+// Find returns the root of a document, or nil.
+func (f Form) Find(kind, name string) *yaml.Node {
+	if i := f.index(kind, name); i >= 0 {
+		return f[i].Root
+	}
+	return nil
+}
+
+func (f Form) index(kind, name string) int {
+	return slices.IndexFunc(f, func(d Document) bool { return d.Kind == kind && d.Name == name })
+}
+
+var errIncomplete = errors.New("it has an incomplete document or an empty list item")
+
+// Of returns the canonical form of a config. Keys and kinds that machinery does not know are kept as they are written.
+func Of(config []byte, hw Hardware) (form Form, err error) {
+	defer func() {
+		if recover() != nil { // the accessors assume a validated config, and the value of their panic may quote it
+			form, err = nil, errIncomplete
+		}
+	}()
+	b, err := newBuilder(config, hw)
+	if err != nil {
+		return nil, err
+	}
+	for _, build := range sections() {
+		build(b)
+	}
+	b.addRemaining()
+	return b.form, nil
+}
+
+// sections build the settings that have two forms, or only the legacy one.
+func sections() []func(*builder) {
+	return []func(*builder){
+		(*builder).machine, (*builder).cluster, (*builder).kernel, (*builder).runtime, (*builder).registries, (*builder).encryption,
+		(*builder).hostname, (*builder).resolver, (*builder).timeSync, (*builder).kubeSpan, (*builder).discovery,
+		(*builder).links, (*builder).install, (*builder).volumes,
+		(*builder).kubernetes, (*builder).node, (*builder).kubelet, (*builder).controlPlane,
+	}
+}
