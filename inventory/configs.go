@@ -14,6 +14,12 @@ const (
 // NetworkFromPatches as Node.NetworkFrom leaves hostname and network of a generated config to its patches.
 const NetworkFromPatches = "patches"
 
+// The values of Node.LegacySections.
+const (
+	LegacyInterfaces = "machine.network.interfaces"
+	LegacyInstall    = "machine.install"
+)
+
 // GeneratesConfig reports whether the node's machine config is made in memory.
 func (n Node) GeneratesConfig() bool { return n.MachineConfig == "" && n.SecretsBundle != "" }
 

@@ -216,6 +216,10 @@ var fields = []field{
 		doc: "Your own labels, for --selector. They are not Kubernetes node labels. The role label selects the machine type of a generated machine config.",
 	},
 	{
+		path: "legacySections", kind: list, format: enumerated(LegacyInterfaces, LegacyInstall), example: "[machine.network.interfaces]", set: func(n *Node, v value) { n.LegacySections = v.list },
+		doc: "Sections that a generated machine config keeps in v1alpha1 although versionContract is v1.14 or later: machine.network.interfaces, because link documents turn off DHCP on all other NICs, and machine.install, because no document has its kernel command line settings. `provision config migrate` writes it.",
+	},
+	{
 		path: "localBoot", format: localBootFormat, example: "sanboot", set: func(n *Node, v value) { n.LocalBoot = v.text },
 		doc: "How iPXE boots the local disk when the machine is not being installed: auto (default), exit1, exit0, sanboot, http404 or poweroff.",
 	},

@@ -3,6 +3,7 @@ package machineconfig
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
@@ -37,7 +39,7 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 	if err != nil {
 		return Config{}, nil, err
 	}
-	key := memo.KeyOf("generated", string(from.data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n))
+	key := memo.KeyOf("generated", string(from.data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n), strings.Join(n.LegacySections, " "))
 	base, err := made.Get(key, func() (Config, error) { return s.generateBase(n, bundle, contract) })
 	if err != nil {
 		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), redacted(err))
@@ -80,7 +82,7 @@ func contractOf(n inventory.Node) (*config.VersionContract, error) {
 func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract *config.VersionContract) (Config, error) {
 	input, err := generate.NewInput(n.Cluster, n.ClusterEndpoint, strings.TrimPrefix(n.KubernetesVersion, "v"),
 		generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
-		generate.WithInstallDisk(n.InstallDisk), generate.WithInstallImage(s.installer(n)),
+		generate.WithInstallDisk(n.InstallDisk), generate.WithInstallImage(s.installer(n)), generate.WithSkipUnattendedInstallConfig(keepsInstallSection(n)),
 	)
 	if err != nil {
 		return Config{}, err
@@ -90,6 +92,12 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 		return Config{}, err
 	}
 	provider, err := input.Config(kind)
+	if err == nil && contract.UnattendedInstallConfig() && keepsInstallSection(n) {
+		provider, err = provider.PatchV1Alpha1(func(c *v1alpha1.Config) error {
+			c.MachineConfig.MachineInstall = &v1alpha1.InstallConfig{InstallDisk: n.InstallDisk, InstallImage: s.installer(n), InstallWipe: new(false)} //nolint:staticcheck // the inventory asks for it
+			return nil
+		})
+	}
 	if err != nil {
 		return Config{}, err
 	}
@@ -98,6 +106,10 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 		return Config{}, err
 	}
 	return Parse(data)
+}
+
+func keepsInstallSection(n inventory.Node) bool {
+	return slices.Contains(n.LegacySections, inventory.LegacyInstall)
 }
 
 // installer returns the image that a node installs.

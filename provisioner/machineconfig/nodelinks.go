@@ -16,7 +16,7 @@ import (
 // The links of a config have the same names as those of the kernel command line. Both apply while
 // Talos installs itself, and Linux refuses a second VLAN with the same number on one card.
 
-// device sets the node's links up to Talos 1.13.
+// device sets the node's links up to Talos 1.13, and for inventory.LegacyInterfaces.
 func (p *generatedPatch) device(w inventory.Network) error {
 	if !w.Address.IsValid() {
 		return nil

@@ -76,14 +76,18 @@ func generatePatch(n inventory.Node, base Config, version string) (string, error
 	var p generatedPatch
 	switch {
 	case n.NetworkFrom == inventory.NetworkFromPatches:
-	case contract.HostDNSMultidocConfig():
-		p.hostname(n.Name, contract)
-		p.serverDocuments(w)
-		err = p.linkDocuments(w)
-	default:
+	case !contract.HostDNSMultidocConfig():
 		p.hostname(n.Name, contract)
 		p.servers(w)
 		err = p.device(w)
+	case slices.Contains(n.LegacySections, inventory.LegacyInterfaces):
+		p.hostname(n.Name, contract)
+		p.serverDocuments(w)
+		err = p.device(w)
+	default:
+		p.hostname(n.Name, contract)
+		p.serverDocuments(w)
+		err = p.linkDocuments(w)
 	}
 	if err := errors.Join(err, p.installDisk(n, base, contract)); err != nil {
 		return "", err
@@ -159,7 +163,7 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 	d := runtime.NewUnattendedInstallConfigV1Alpha1()
 	switch {
 	case slices.Contains(base.Kinds(), d.Kind()):
-	case !install.Given && contract.UnattendedInstallConfig():
+	case !install.Given && contract.UnattendedInstallConfig() && !keepsInstallSection(n):
 		d.Installer.Image, d.ProvisioningSpec.Wipe = image, new(false) // as talosctl gen config writes it
 	case n.InstallDisk == "":
 		p.Machine.Install.Selector.Model, p.Machine.Install.Image = n.InstallDiskModel, image
