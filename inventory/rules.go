@@ -111,6 +111,8 @@ const (
 
 	RuleConfigRestricted Rule = "config-node-restriction"
 	RuleConfigLacks      Rule = "config-unlike-role"
+	RuleConfigIncomplete Rule = "config-missing-document"
+	RuleConfigOverridden Rule = "config-value-overridden"
 )
 
 // The rules about what an inventory names on the controller's host.
@@ -236,6 +238,8 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigExempt, Error, "A name appears twice in the PodSecurity exemptions, so the API server does not start."},
 	{RuleConfigManifest, Warning, "An inline manifest cannot be parsed, or has malformed labels or annotations. A config change that adds such a mistake is refused."},
 	{RuleConfigEtcd, Error, "cluster.etcd.extraArgs has a flag that Talos reserves, so etcd does not start."},
+	{RuleConfigIncomplete, Error, "A machine config lacks a document or section that Kubernetes needs, such as a KubeAuthenticationConfig beside a KubeAPIServerConfig. A missing Node or RBAC authorizer is a warning."},
+	{RuleConfigOverridden, Warning, "A value of a patch or a field of the inventory reaches no node, because a patch overrides or deletes it on every node that reads it."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster do not share the same CA, or have a CA that is not a valid certificate."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, or is not valid for client authentication."},
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not a Job manifest."},

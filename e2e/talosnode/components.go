@@ -60,7 +60,8 @@ func (s *system) refreshComponents() {
 			r.TypedSpec().Enabled, r.TypedSpec().Image, r.TypedSpec().Args = scheduler.Enabled(), scheduler.Image(), arguments(k8s.SchedulerID, scheduler.ExtraArgs())
 		})),
 	}
-	if s.progress.etcdWasHealthy && len(s.staticPodFailures()) > 0 {
+	pods[0].Crashes = pods[0].Crashes || apiServerFails(s.config)
+	if minor, _ := minorOf(s.version); !definesAPIServer(s.config, minor) || s.progress.etcdWasHealthy && len(s.staticPodFailures()) > 0 {
 		return
 	}
 	s.wants.Pods = pods

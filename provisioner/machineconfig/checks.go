@@ -30,7 +30,7 @@ var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
-	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).etcdFlags,
+	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).etcdFlags, (*checker).dependencies,
 }
 
 type checker struct {

@@ -24,7 +24,8 @@ type late struct {
 	checksBoot    bool     // a TPM key is only enrolled with Secure Boot
 	exemptTwice   string   // the list of PodSecurity's exemptions that repeats a name
 	etcdFlags     []string // the keys of cluster.etcd.extraArgs
-	hasManifests  bool     // inline ones
+	sections      sections
+	hasManifests  bool // inline ones
 }
 
 func (l *late) read(kind string, d *yaml.Node) {
@@ -38,6 +39,7 @@ func (l *late) read(kind string, d *yaml.Node) {
 	}
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)
+	l.sections.read(kind, d)
 	l.etcdFlags = append(l.etcdFlags, keysOf(at(mainKind, "cluster.etcd.extraArgs").in(kind, d)...)...)
 	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
 	for _, port := range slices.Concat(at(mainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), at("KubeAPIServerConfig", "apiPort").in(kind, d)) {

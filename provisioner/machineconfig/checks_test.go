@@ -119,7 +119,7 @@ func TestEveryRuleAboutConfigsHasACase(t *testing.T) {
 		inventory.RuleConfigFirewall: true, inventory.RuleConfigTPM: true, inventory.RuleConfigExempt: true, inventory.RuleConfigInputs: true, inventory.RuleConfigUnchecked: true,
 		inventory.RuleConfigMissing: true, inventory.RuleConfigUnread: true, inventory.RuleConfigLimit: true,
 		inventory.RuleConfigRestricted: true, inventory.RuleConfigLacks: true, inventory.RuleConfigUnfinished: true,
-		inventory.RuleConfigManifest: true, inventory.RuleConfigEtcd: true,
+		inventory.RuleConfigManifest: true, inventory.RuleConfigEtcd: true, inventory.RuleConfigIncomplete: true, inventory.RuleConfigOverridden: true,
 	}
 	for _, tc := range checkCases {
 		found[tc.rule] = true

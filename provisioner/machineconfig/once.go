@@ -2,10 +2,14 @@ package machineconfig
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 )
+
+// ofPatches are the rules whose findings are at a line of a patch.
+var ofPatches = []inventory.Rule{inventory.RuleConfigTalos, inventory.RuleConfigPatch, inventory.RuleConfigIncomplete}
 
 // once merges the findings about a patch that differ only in their node.
 type once struct {
@@ -23,7 +27,7 @@ func (o *once) add(n inventory.Node, findings inventory.Findings) {
 		key := f
 		key.Message = strings.Replace(f.Message, " "+n.ID()+" ", "", 1)
 		switch first := o.same[key]; {
-		case key == f || f.Rule != inventory.RuleConfigTalos && f.Rule != inventory.RuleConfigPatch:
+		case key == f || !slices.Contains(ofPatches, f.Rule):
 		case first == nil:
 			o.same[key] = &repeated{index: len(o.findings), node: n.ID()}
 		case first.node != n.ID():
