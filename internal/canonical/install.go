@@ -1,7 +1,99 @@
 package canonical
 
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
+	"github.com/siderolabs/talos/pkg/machinery/cel"
+	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+)
+
+// install follows runtime/unattended_install.go, the task Install, and cmd/installer/cmd/installer/install.go.
 func (b *builder) install() {
-	if i := b.legacy.MachineConfig.MachineInstall; i != nil {
-		b.keep("machine.install", encode(i))
+	b.convert(runtime.UnattendedInstallConfigKind)
+	legacy, document := b.legacy.MachineConfig.MachineInstall, b.cfg.UnattendedInstallConfig()
+	b.keep("machine.install.grubUseUKICmdline", legacy == nil || legacy.GrubUseUKICmdline())
+	b.keep("machine.install.legacyBIOSSupport", legacy != nil && legacy.LegacyBIOSSupport())
+	if document != nil {
+		b.addInstall(document.InstallerImage(), document.VolumeSelector(), document.VolumeWipe())
+		b.add(runtime.UnattendedInstallConfigKind, "", "reboot", document.RebootAfterInstall())
 	}
+	if legacy == nil {
+		return
+	}
+	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs)
+	b.keep("machine.install.extensions", each(legacy.InstallExtensions, func(e v1alpha1.InstallExtensionConfig) string { return e.Image() }))
+	switch selector, err := diskSelectorOf(legacy); {
+	case err != nil, document != nil: // Talos refuses both
+		b.keep("machine.install", without(encode(legacy), "extraKernelArgs", "extensions"))
+	case !selector.IsZero(): // without a disk, nothing is installed
+		b.addInstall(legacy.Image(), selector, legacy.Zero())
+	}
+}
+
+func (b *builder) addInstall(image string, selector cel.Expression, wipe bool) {
+	b.add(runtime.UnattendedInstallConfigKind, "", "installer", object("image", image),
+		"provisioning", object("diskSelector", object("match", b.hw.diskMatch(selector)), "wipe", wipe))
+}
+
+// diskSelectorOf returns the expression for diskSelector, which has priority, or else for disk.
+func diskSelectorOf(i *v1alpha1.InstallConfig) (selector cel.Expression, err error) {
+	switch given, err := i.DiskMatchExpression(); {
+	case err != nil:
+		return selector, err
+	case given != nil:
+		return *given, nil
+	case i.Disk() == "":
+		return selector, nil
+	}
+	err = selector.UnmarshalText([]byte(DiskAt(path.Clean(i.Disk()))))
+	return selector, err
+}
+
+// DiskAt returns the expression that selects the disk with a path.
+func DiskAt(path string) string {
+	if strings.HasPrefix(path, "/dev/disk/") {
+		return fmt.Sprintf("%q in disk.symlinks", path)
+	}
+	return fmt.Sprintf("disk.dev_path == %q", path)
+}
+
+// disks returns the disks that a selector matches.
+func (hw Hardware) disks(selector cel.Expression) []*blockpb.DiskSpec {
+	found, _ := matching(selector, celenv.DiskLocator(), hw.Disks, func(d *blockpb.DiskSpec) map[string]any { // on an error, Talos selects none
+		return map[string]any{"disk": d, "system_disk": d.GetDevPath() == hw.SystemDisk}
+	})
+	return found
+}
+
+const hasTransport = `disk.transport != ""`
+
+// diskMatch returns the same text for selectors that select the same disk.
+func (hw Hardware) diskMatch(selector cel.Expression) string {
+	if found := hw.disks(selector); len(found) == 1 {
+		return DiskAt(found[0].GetDevPath())
+	}
+	parts := conditions(selector.String(), celenv.DiskLocator())
+	var implied []string
+	if slices.ContainsFunc(parts, namesDisk) {
+		// Talos adds these to a diskSelector, to keep out loop devices, mapped devices and CDs. None of those has the model or ID of a disk.
+		implied = []string{hasTransport, "!disk.readonly", "!disk.cdrom"}
+	} else if slices.Contains(parts, `disk.transport == "nvme"`) || slices.Contains(parts, `disk.transport == "mmc"`) {
+		implied = []string{hasTransport}
+	}
+	return joinConditions(slices.DeleteFunc(parts, func(part string) bool { return slices.Contains(implied, part) }))
+}
+
+// namesDisk reports whether a condition asks for the model or an ID of a disk.
+func namesDisk(condition string) bool {
+	return slices.ContainsFunc([]string{"disk.model", "disk.serial", "disk.wwid", "disk.uuid"}, func(field string) bool {
+		value, isEqual := strings.CutPrefix(condition, field+` == "`)
+		pattern, isGlob := strings.CutSuffix(condition, `", `+field+")")
+		return isEqual && value != `"` || isGlob && strings.HasPrefix(pattern, `glob("`) && strings.Trim(strings.TrimPrefix(pattern, `glob("`), "*") != ""
+	})
 }

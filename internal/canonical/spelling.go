@@ -18,7 +18,7 @@ func (p Place) Overlaps(c Change) bool {
 	return p.Kind == c.Kind && (p.Name == "" || c.Name == "" || p.Name == c.Name) && slices.Equal(p.Path[:n], c.Path[:n])
 }
 
-const linkKinds = "LinkConfig LinkAliasConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig"
+const linkKinds = "LinkConfig LinkAliasConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig"
 
 // legacyKeys has the settings that a key of the legacy document decides, separated by spaces. The longest key wins, and
 // the rest of a path is appended, unless the setting ends with "!". "*" is the name of a document, and "=" the key itself.
