@@ -25,9 +25,9 @@ func TestAMountHasADeviceOnlyIfTheHardwareShowsIt(t *testing.T) {
 	for config, want := range map[string]string{
 		disks("/dev/sda"): "/dev/sda1", disks("/dev/disk/by-id/ata-D1"): "/dev/sda1", disks("/dev/sdz"): "",
 		existing(`volume.uuid == "a1"`): "/dev/sda1", existing(`disk.serial == "D1"`): "", existing(`volume.uuid == "b"`): "",
-		"UserVolumeConfig name: data":                           "/dev/sdb1",
-		"UserVolumeConfig name: data, filesystem: {type: ext4}": "",
-		"UserVolumeConfig name: data, volumeType: directory":    "",
+		"UserVolumeConfig name: data":                                                                                 "/dev/sdb1",
+		"UserVolumeConfig name: data, filesystem: {type: ext4}":                                                       "",
+		"UserVolumeConfig name: data, volumeType: directory":                                                          "",
 		"UserVolumeConfig name: data, encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}":                   "",
 		`UserVolumeConfig name: data, volumeType: disk, provisioning: {diskSelector: {match: 'disk.serial == "D3"'}}`: "/dev/sdc",
 	} {

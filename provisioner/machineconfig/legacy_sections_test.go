@@ -1,12 +1,16 @@
 package machineconfig_test
 
 import (
+	"net"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -50,6 +54,62 @@ func TestLegacySectionsSurviveARaisedContract(t *testing.T) {
 			if found := s.check(t); found.HasErrors() || !slices.Contains(raised.Kinds(), "KubeletConfig") || slices.Contains(raised.Kinds(), "LinkConfig") {
 				t.Errorf("%s has the kinds %q, and the findings %s", name, raised.Kinds(), found)
 			}
+		}
+	}
+}
+
+// raised returns the settings of the inventory that change when the contract goes to v1.14.
+func raised(t *testing.T, contract, fields, legacy string, hw canonical.Hardware) (changed []string) {
+	t.Helper()
+	form := func(contract, fields string) canonical.Form {
+		form, err := canonical.Of(generating(t, "v1.14.1", contract, map[string]string{"defaults": fields}).render(t).Data(), hw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return form
+	}
+	for _, c := range canonical.Diff(form(contract, fields), form("v1.14", fields+"legacySections: ["+legacy+"]\n")) {
+		own := slices.Contains([]string{"HostnameConfig", "ResolverConfig", "TimeSyncConfig", "UnattendedInstallConfig"}, c.Kind)
+		if own || canonical.SameSection(c.Kind, "LinkConfig") || strings.HasPrefix(c.String(), "machine.install") || strings.HasPrefix(c.String(), "machine.network") {
+			changed = append(changed, c.String())
+		}
+	}
+	return changed
+}
+
+func TestARaisedContractKeepsTheMeaningOfTheInventory(t *testing.T) {
+	t.Parallel()
+	for contract, legacy := range map[string]string{"v1.9": ", machine.install", "v1.11": ", machine.install", "v1.12": "", "v1.13": ""} {
+		for name, network := range networks {
+			if changed := raised(t, contract, network, "machine.network.interfaces"+legacy, canonical.Hardware{}); changed != nil {
+				t.Errorf("%s from %s changes %q", name, contract, changed)
+			}
+		}
+		for _, disk := range []string{"installDisk: null\n", "installDisk: /dev/disk/by-id/a\n", "installDisk: null\ninstallDiskModel: SYS\n"} {
+			if changed := raised(t, contract, disk, "machine.network.interfaces"+legacy, canonical.Hardware{}); changed != nil {
+				t.Errorf("%q from %s changes %q", disk, contract, changed)
+			}
+		}
+	}
+}
+
+func TestTheLinkDocumentsOfTheInventoryOnlyEndDHCPOnOtherNICs(t *testing.T) {
+	t.Parallel()
+	var hw canonical.Hardware
+	for name, mac := range map[string]string{"eno1": firstCard, "eno2": secondCard, "eno3": "0c:c4:7a:5e:10:24"} {
+		address, _ := net.ParseMAC(mac)
+		status := &networkpb.LinkStatusSpec{PermanentAddr: address, AltNames: []string{"enx" + strings.ReplaceAll(mac, ":", "")}}
+		hw.Links = append(hw.Links, canonical.Link{Name: name, Physical: true, Status: status})
+	}
+	for name, network := range networks {
+		want := []string{"DHCPv4Config[eno2]", "DHCPv4Config[eno3]"}
+		if name == "DHCP" {
+			want = nil
+		} else if strings.Contains(network, "bond") {
+			want = want[1:]
+		}
+		if got := slices.Sorted(slices.Values(raised(t, "v1.13", network, "", hw))); !slices.Equal(got, want) {
+			t.Errorf("%s changes %q, want %q", name, got, want)
 		}
 	}
 }
