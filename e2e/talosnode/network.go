@@ -30,6 +30,8 @@ type Network struct {
 	Shared []*network.AddressStatus
 	// Links are the links that the node reports, without the loopback interface.
 	Links []*network.LinkStatus
+	// CmdlineLinks are the settings of links that come from the kernel command line.
+	CmdlineLinks []*network.LinkSpec
 	// Addresses are the addresses that the node reports for these links.
 	Addresses []*network.AddressStatus
 	// PullError is the reason why the node cannot reach a registry, or nil.
@@ -165,6 +167,9 @@ func (s *system) publishNetwork(before, next Network) {
 	}
 	for _, link := range next.Links {
 		modify(s, network.NewLinkStatus(network.NamespaceName, link.Metadata().ID()), func(r *network.LinkStatus) { *r.TypedSpec() = *link.TypedSpec() })
+	}
+	for _, spec := range next.CmdlineLinks {
+		modify(s, network.NewLinkSpec(network.ConfigNamespaceName, spec.Metadata().ID()), func(r *network.LinkSpec) { *r.TypedSpec() = *spec.TypedSpec() })
 	}
 	for _, old := range slices.Concat(before.Addresses, before.Shared) {
 		if !slices.ContainsFunc(next.Addresses, func(r *network.AddressStatus) bool { return r.Metadata().ID() == old.Metadata().ID() }) {

@@ -90,7 +90,7 @@ func fillBondDefaults(d *network.BondConfigV1Alpha1) {
 		*count = cmp.Or(*count, new(uint32(1)))
 	}
 	d.BondNumPeerNotif = cmp.Or(d.BondNumPeerNotif, new(uint8(1)))
-	switch d.Mode() { //nolint:exhaustive // the other modes have the same defaults
+	switch d.Mode() {
 	case nethelpers.BondModeALB, nethelpers.BondModeTLB:
 	case nethelpers.BondMode8023AD:
 		d.BondTLBDynamicLB, d.BondADActorSysPrio = nil, cmp.Or(d.BondADActorSysPrio, new(uint16(65535)))

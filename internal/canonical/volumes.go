@@ -95,11 +95,13 @@ func Mounts(data []byte, hw Hardware) (mounts []Mount, err error) {
 	}
 	for _, disk := range b.cfg.Machine().Disks() {
 		parent := hw.diskAt(path.Clean(disk.Device())).GetDevPath()
-		for i, partition := range disk.Partitions() {
+		number := uint64(0)
+		for _, partition := range disk.Partitions() {
+			number++
 			device := hw.deviceWith(block.FilesystemTypeXFS, func(v *blockpb.DiscoveredVolumeSpec) bool {
-				return parent != "" && v.GetParentDevPath() == parent && v.GetPartitionIndex() == uint64(i)+1
+				return parent != "" && v.GetParentDevPath() == parent && v.GetPartitionIndex() == number
 			})
-			mounts = append(mounts, Mount{path.Clean(partition.MountPoint()), Legacy, fmt.Sprintf("%s-%d", disk.Device(), i+1), device})
+			mounts = append(mounts, Mount{path.Clean(partition.MountPoint()), Legacy, fmt.Sprintf("%s-%d", disk.Device(), number), device})
 		}
 	}
 	add := func(kind, name, device string) {

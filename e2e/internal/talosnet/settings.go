@@ -50,6 +50,7 @@ type Link struct {
 	alias      string
 	altNames   []string
 	configured bool // it gets no DHCP by default
+	inCmdline  bool
 }
 
 // Route is a route of a link. Without a Gateway, the destination is on the link itself.
@@ -95,6 +96,9 @@ func Configure(version string, cards []Card, cmdline string, cfg config.Config) 
 		}
 	}
 	s.Ignored = s.applyCmdline(args)
+	for _, link := range s.Links {
+		link.inCmdline = link.configured
+	}
 	if cfg != nil {
 		s.applyConfig(cfg)
 	}

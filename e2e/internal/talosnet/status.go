@@ -18,6 +18,18 @@ func (s *Settings) Statuses() []*network.LinkStatus {
 	return all
 }
 
+// CmdlineSpecs returns the layer of the links' settings that the kernel command line makes (link_config.go).
+func (s *Settings) CmdlineSpecs() (all []*network.LinkSpec) {
+	for _, link := range s.Links {
+		if link.inCmdline {
+			spec := network.NewLinkSpec(network.ConfigNamespaceName, network.LayeredID(network.ConfigCmdline, network.LinkID(link.Name)))
+			*spec.TypedSpec() = network.LinkSpecSpec{Name: link.Name, Up: true, Kind: link.Kind, Logical: link.Kind != "", ConfigLayer: network.ConfigCmdline}
+			all = append(all, spec)
+		}
+	}
+	return all
+}
+
 func (s *Settings) status(link *Link) *network.LinkStatus {
 	status := network.NewLinkStatus(network.NamespaceName, link.Name)
 	spec := status.TypedSpec()
