@@ -224,7 +224,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigType, Error, "A machine config has no machine.type: Talos would accept it and stay in maintenance mode."},
 	{RuleConfigHostname, Error, "A machine config has a hostname that differs from the node name."},
 	{RuleConfigImage, Error, "A machine config installs a Talos image that does not match talosVersion, schematicID and secureBoot."},
-	{RuleConfigKube, Error, "A machine config has a Kubernetes version that the node's Talos does not support, or that differs from kubernetesVersion."},
+	{RuleConfigKube, Error, "The node's Talos refuses a Kubernetes image of a machine config. A tag that differs from kubernetesVersion, a version skew between components, and an etcd that this Talos cannot start are warnings."},
 	{RuleConfigArgs, Error, "A machine config has kernel arguments that Talos rejects or ignores."},
 	{RuleConfigDisk, Error, "A machine config has no install disk, or one that differs from installDisk."},
 	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, or a control plane cannot use its vip."},

@@ -34,6 +34,11 @@ type worldAdmin struct {
 // VIPs returns none, because no world has one.
 func (worldAdmin) VIPs(context.Context, string) ([]talos.VIP, error) { return nil, nil }
 
+// Components returns none, because no world has versions of Kubernetes.
+func (worldAdmin) Components(context.Context, string) (map[talos.Component]talos.ComponentSpec, error) {
+	return map[talos.Component]talos.ComponentSpec{}, nil
+}
+
 // talosFacts are the facts without the board serial, which Talos does not report.
 func (m *machine) talosFacts() identity.Facts {
 	return identity.Facts{Serial: m.facts.Serial, UUID: m.facts.UUID, MACs: m.facts.MACs}

@@ -207,7 +207,7 @@ func (k *kubernetes) tell(ctx context.Context, n talosnode.NodeReport) error {
 	}
 	k.api.StartKubelet(name)
 	err := k.api.AddNode(ctx, kubeapi.Node{
-		Name: name, Address: n.NodeIP, NotReady: !n.Ready, Kubelet: tagOf(n.Runs.Kubelet), SystemUUID: uuid, MachineID: uuid, Labels: labels,
+		Name: name, Address: n.NodeIP, NotReady: !n.Ready, Kubelet: kubeletVersion(n.Runs.Kubelet), SystemUUID: uuid, MachineID: uuid, Labels: labels,
 	})
 	if err != nil {
 		return err
@@ -230,6 +230,11 @@ func (k *kubernetes) tellPods(ctx context.Context, name string, n talosnode.Node
 		}
 	}
 	return nil
+}
+
+// kubeletVersion is what the kubelet of an image reports. The variants have the same binary, and differ in the tools beside it.
+func kubeletVersion(image string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(tagOf(image), "-fat"), "-slim")
 }
 
 // tagOf is the version that an image's name ends in, before any digest.

@@ -11,6 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -118,11 +119,11 @@ func (s *system) validate(ctx context.Context, data []byte) (config.Provider, []
 	if raw := cfg.RawV1Alpha1(); minor < 14 && mode.RequiresInstall() && raw != nil && raw.MachineConfig != nil && raw.MachineConfig.MachineInstall == nil {
 		return nil, nil, s.invalid(fmt.Errorf("install instructions are required in %q mode", mode))
 	}
-	warnings, err := cfg.ValidateAtRuntime(ctx, s.resources, mode)
+	warnings, err := cfg.ValidateAtRuntime(ctx, s.resources, mode, validation.WithLocal()) // otherwise the library compares images with its own version
 	if err != nil {
 		return nil, nil, s.invalid(err)
 	}
-	if err := s.kubernetesTooNew(cfg); err != nil {
+	if err := s.checkKubernetes(cfg, minor); err != nil {
 		return nil, nil, s.invalid(err)
 	}
 	return cfg, warnings, nil
@@ -135,10 +136,10 @@ func (s *system) invalid(err error) error {
 	return status.Errorf(codes.InvalidArgument, "configuration validation failed: %s", err)
 }
 
-// kubernetesTooNew returns an error if this version of Talos does not support the config's version
-// of Kubernetes.
-func (s *system) kubernetesTooNew(cfg config.Provider) error {
-	if cfg.RawV1Alpha1() == nil {
+// checkKubernetes returns an error if this version of Talos does not support the config's version of Kubernetes.
+// Talos checks that since 1.11 (v1alpha1_validation.go), and kube-proxy only in its own document (types/k8s/proxy.go).
+func (s *system) checkKubernetes(cfg config.Provider, minor int) error {
+	if cfg.RawV1Alpha1() == nil || minor < 11 {
 		return nil
 	}
 	talos, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: s.version})
@@ -151,6 +152,11 @@ func (s *system) kubernetesTooNew(cfg config.Provider) error {
 			[2]string{"kube-apiserver", cfg.K8sAPIServerConfig().Image()},
 			[2]string{"kube-controller-manager", cfg.K8sControllerManagerConfig().Image()},
 			[2]string{"kube-scheduler", cfg.K8sSchedulerConfig().Image()})
+	}
+	for _, document := range cfg.Documents() {
+		if document.Kind() == "KubeProxyConfig" && cfg.K8sProxyConfig().Enabled() {
+			images = append(images, [2]string{"proxy", cfg.K8sProxyConfig().Image()})
+		}
 	}
 	for _, image := range images {
 		version, err := compatibility.KubernetesVersionFromImageRef(image[1])

@@ -23,6 +23,7 @@ func TestConfigIsRefusedInTheWordsOfTheVersion(t *testing.T) {
 	selector := bytes.Replace(good, []byte("disk: /dev/vda"), []byte("diskSelector:\n            serial: NOT-THERE"), 1)
 	noDisk := bytes.Replace(good, []byte("disk: /dev/vda"), []byte("disk: \"\""), 1)
 	newer := bytes.ReplaceAll(good, []byte(":v1.33.1"), []byte(":v1.36.3"))
+	older := bytes.ReplaceAll(good, []byte(":v1.33.1"), []byte(":v1.31.5"))
 	newest := append(bytes.Clone(good), []byte("---\napiVersion: v1alpha1\nkind: SysctlConfig\n")...)
 	resolver := append(bytes.Clone(good), []byte("---\napiVersion: v1alpha1\nkind: ResolverConfig\nnameservers:\n  - address: 1.1.1.1\n")...)
 	nts := append(bytes.Clone(good), "---\napiVersion: v1alpha1\nkind: TimeSyncConfig\nntp: {servers: [time.example.net], useNTS: true}\n"...)
@@ -39,6 +40,9 @@ func TestConfigIsRefusedInTheWordsOfTheVersion(t *testing.T) {
 		{"good", "v1.12.11", good, codes.OK, ""},
 		{"good", "v1.13.9", good, codes.OK, ""},
 		{"Kubernetes too new", "v1.12.11", newer, codes.InvalidArgument, "version of Kubernetes 1.36.3 is too new to be used with Talos 1.12.11"},
+		{"Kubernetes too old", "v1.14.1", older, codes.InvalidArgument, "version of Kubernetes 1.31.5 is too old to be used with Talos 1.14.1"},
+		{"Kubernetes that only 1.14 lacks", "v1.13.9", older, codes.OK, ""},
+		{"Kubernetes before the check", "v1.10.9", newer, codes.OK, ""},
 		{"Kubernetes", "v1.13.9", newer, codes.OK, ""},
 		{"selector without match", "v1.13.9", selector, codes.InvalidArgument, "no disks matched the expression: glob("},
 		{"no disk", "v1.13.9", noDisk, codes.InvalidArgument, "install disk"},

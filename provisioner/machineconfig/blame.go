@@ -168,7 +168,7 @@ func (j *judge) documentOf(message string) string {
 		if !validates || d.Kind() == mainKind {
 			continue
 		}
-		if _, err := v.Validate(metal{}); err != nil && strings.Contains(err.Error(), message) {
+		if _, err := v.Validate(metal{}, withoutVersions); err != nil && strings.Contains(err.Error(), message) {
 			if named, is := d.(interface{ Name() string }); is {
 				return d.Kind() + "/" + named.Name() + ": "
 			}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Check compares a config with its node, as far as this is possible without the machine. The
@@ -27,7 +26,7 @@ func (c Config) checked(n inventory.Node) *checker {
 func installable(n inventory.Node) bool { return n.NodeID == "" }
 
 var checks = []func(*checker){
-	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).kubernetes,
+	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).imageVersions,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
 	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).etcdFlags, (*checker).dependencies,
@@ -171,24 +170,6 @@ func (k *checker) imageSchematic(image installerImage, wanted, hint string) {
 		k.warn(inventory.RuleConfigImage, "the inventory's image is "+wanted, "installs %s, whose name does not contain the schematic", k.Install().Image)
 	default:
 		k.fail(inventory.RuleConfigImage, hint, "installs the schematic %.8s…, but schematicID is %.8s… (%s)", id, k.node.SchematicID, k.node.Origin("schematicID"))
-	}
-}
-
-// kubernetes checks the version early. The node would only refuse it after the installation.
-func (k *checker) kubernetes() {
-	written := k.KubernetesVersion()
-	if wanted := strings.TrimPrefix(k.node.KubernetesVersion, "v"); wanted != "" && written != "" && talos.ImageVersion(":"+written) != wanted {
-		k.warn(inventory.RuleConfigKube, "fix the tags of its images, or generate the config from secretsBundle",
-			"has Kubernetes %s, but kubernetesVersion is %s (%s), which an installation uses instead", written, k.node.KubernetesVersion, k.node.Origin("kubernetesVersion"))
-		written = wanted
-	}
-	kube, ok := parseVersion(written)
-	row, err := rowOf(k.node.TalosVersion)
-	if !ok || err != nil {
-		return
-	}
-	if why := row.refuses(kube); why != "" {
-		k.fail(inventory.RuleConfigKube, "fix the tag of machine.kubelet.image and of the control plane's images, or talosVersion", "has Kubernetes %s: %s", written, why)
 	}
 }
 

@@ -17,6 +17,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Cluster describes a cluster whose configs are to be generated.
@@ -134,12 +137,11 @@ func (c Cluster) check() (kubernetes, string, error) {
 	if kube == "" {
 		kube = row.recommended
 	}
-	v, ok := parseVersion(kube)
-	if !ok {
+	if _, ok := parseVersion(kube); !ok {
 		return kubernetes{}, "", fmt.Errorf("%q is not a Kubernetes version: use a value like 1.36.3", c.KubernetesVersion)
 	}
-	if why := row.refuses(v); why != "" {
-		return kubernetes{}, "", fmt.Errorf("kubernetes %s is not compatible: %s", kube, why)
+	if faults := versions.Check(versions.Node{Talos: c.TalosVersion, Images: versions.Images{talos.Kubelet: kube}}, versions.Cluster{}); faults != nil {
+		return kubernetes{}, "", fmt.Errorf("kubernetes %s is not compatible: %s", kube, faults[0].Reason)
 	}
 	if err := c.checkSubnets(); err != nil {
 		return kubernetes{}, "", err

@@ -1,13 +1,16 @@
 package machineconfig
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// componentImages has the places of each image of Kubernetes, up to Talos 1.13 and since 1.14.
+// componentImages has the places of each image of Kubernetes, up to Talos 1.13 and since 1.14. Its order is
+// that of versions.Kubernetes.
 var componentImages = [][]place{
 	{at(mainKind, "machine.kubelet.image"), at("KubeletConfig", "image")},
 	{at(mainKind, "cluster.apiServer.image"), at("KubeAPIServerConfig", "image")},
@@ -16,17 +19,56 @@ var componentImages = [][]place{
 	{at(mainKind, "cluster.proxy.image"), at("KubeProxyConfig", "image")},
 }
 
+var etcdImage = at(mainKind, "cluster.etcd.image")
+
+// componentImage is the image of a component, with its place. The name is empty if Talos chooses it.
+type componentImage struct {
+	place
+	component talos.Component
+	name      string
+	disabled  bool
+}
+
+func (t tree) componentImages() map[talos.Component]componentImage {
+	main := t.root(documentID{kind: mainKind})
+	images := map[talos.Component]componentImage{versions.Etcd: {place: etcdImage, component: versions.Etcd, name: scalar(main, etcdImage.path...)}}
+	for i, component := range versions.Kubernetes {
+		name, p := t.image(componentImages[i])
+		enabled := scalar(t.root(documentID{kind: componentImages[i][1].kind}), "enabled")
+		disabled := enabled != "" && !isTrue(enabled) || component == talos.Proxy && isTrue(scalar(main, "cluster", "proxy", "disabled"))
+		images[component] = componentImage{p, component, name, disabled}
+	}
+	return images
+}
+
 // ComponentImages returns the image that the config names for each component of Kubernetes, or "".
 func (c Config) ComponentImages() (map[talos.Component]string, error) {
-	documents, err := documentsOf(c.Data())
-	if err != nil {
-		return nil, err
-	}
 	images := map[talos.Component]string{}
-	for i, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} { // as in componentImages
-		images[component], _ = tree(documents).image(componentImages[i])
+	for _, component := range versions.Kubernetes {
+		images[component] = c.of().facts.images[component].name
 	}
 	return images, nil
+}
+
+// Images returns the images that a node starts with the config, if the config names them. A control plane also has the
+// component "etcd", for which "" means the image that Talos bundles.
+func (c Config) Images() map[talos.Component]string {
+	images := map[talos.Component]string{}
+	for _, image := range c.startedImages() {
+		images[image.component] = image.name
+	}
+	return images
+}
+
+// startedImages leaves out what a patch for all nodes may give a worker, and what is switched off.
+func (c Config) startedImages() (started []componentImage) {
+	for _, component := range append(slices.Clip(versions.Kubernetes), versions.Etcd) {
+		image := c.of().facts.images[component]
+		if (c.ControlPlane() || component == talos.Kubelet) && !image.disabled && (image.name != "" || component == versions.Etcd) {
+			started = append(started, image)
+		}
+	}
+	return started
 }
 
 // image returns the image of a component with its place. Without one, it returns the place for it.
@@ -47,26 +89,43 @@ func (t tree) changed() bool {
 }
 
 // withKubernetes returns the config with a version in the tags of its images, if one is given. Otherwise
-// a node that is installed after an upgrade would run the old one. An image with a digest stays.
+// a node that is installed after an upgrade would run the old one.
 func (c Config) withKubernetes(version string) (Config, error) {
-	if version == "" || "v"+c.KubernetesVersion() == version {
+	var stale []componentImage
+	for _, component := range versions.Kubernetes {
+		if image := c.of().facts.images[component]; version != "" && atVersion(image.name, version) != image.name {
+			stale = append(stale, image)
+		}
+	}
+	if len(stale) == 0 {
 		return c, nil
 	}
 	documents, err := documentsOf(c.Data())
 	if err != nil {
 		return Config{}, err
 	}
-	t := tree(documents)
-	for _, places := range componentImages {
-		image, p := t.image(places)
-		if old := talos.ImageVersion(image); old != "" && old != version && !strings.Contains(image, "@") {
-			t.set(documentID{kind: p.kind}, p.path, textNode(withTag(image, old, version)))
-		}
+	for _, image := range stale {
+		tree(documents).set(documentID{kind: image.kind}, image.path, textNode(atVersion(image.name, version)))
 	}
-	if !t.changed() {
-		return c, nil
+	return tree(documents).config()
+}
+
+// atVersion returns the image that an installation uses for a version of Kubernetes. An image with a digest stays.
+func atVersion(image, version string) string {
+	old := talos.ImageVersion(image)
+	if old == "" || hasVersion(image, version) || strings.Contains(image, "@") {
+		return image
 	}
-	return t.config()
+	return withTag(image, old, version)
+}
+
+var preRelease = regexp.MustCompile(`^(alpha|beta|rc)\b`)
+
+// hasVersion also accepts a build of one's own, such as v1.36.3-fips, for which a registry may have no other tag.
+func hasVersion(image, version string) bool {
+	tag := talos.ImageVersion(image)
+	build, isBuild := strings.CutPrefix(tag, version+"-")
+	return tag == version || isBuild && !preRelease.MatchString(build)
 }
 
 func withTag(image, old, version string) string {

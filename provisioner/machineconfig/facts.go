@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // facts are values that are read from a config. Missing and malformed values are empty.
@@ -14,6 +16,7 @@ type facts struct {
 	clusterName string
 	endpoint    string
 	kubernetes  string
+	images      map[talos.Component]componentImage
 	machineCA   string // certificate as PEM in base64
 	install     Install
 	arrays      []array
@@ -55,7 +58,7 @@ var readers = map[string]func(*facts, *yaml.Node){
 }
 
 func factsOf(documents []document) facts {
-	var f facts
+	f := facts{images: tree(documents).componentImages()}
 	for _, d := range documents {
 		f.kinds = append(f.kinds, d.kind)
 		f.links.read(d.kind, d.root)

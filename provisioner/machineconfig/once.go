@@ -9,7 +9,7 @@ import (
 )
 
 // ofPatches are the rules whose findings are at a line of a patch.
-var ofPatches = []inventory.Rule{inventory.RuleConfigTalos, inventory.RuleConfigPatch, inventory.RuleConfigIncomplete}
+var ofPatches = []inventory.Rule{inventory.RuleConfigKube, inventory.RuleConfigTalos, inventory.RuleConfigPatch, inventory.RuleConfigIncomplete}
 
 // once merges the findings about a patch that differ only in their node.
 type once struct {

@@ -31,7 +31,7 @@ type Source struct {
 }
 
 // Render returns the config of a node, ready to be sent. It is the config from Read with the inventory's version of
-// Kubernetes, after the node's version of Talos has accepted it. ok is false for a node without a config. Errors
+// Kubernetes, after the node's version of Talos has accepted it. ok is false for a node without a config. Other errors
 // that Check reports do not matter here. For example, the health of a running cluster does not
 // depend on an install disk in its configs.
 //
@@ -43,7 +43,9 @@ func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
 	if err != nil || len(parts) == 0 {
 		return Config{}, false, err
 	}
-	for _, f := range c.verdict(n, parts, c.Check(n)) {
+	own := c.Check(n)
+	ofVersions := slices.DeleteFunc(slices.Clone(own), func(f inventory.Finding) bool { return f.Rule != inventory.RuleConfigKube })
+	for _, f := range append(c.verdict(n, parts, own), ofVersions...) {
 		if f.Severity == inventory.Error {
 			return Config{}, false, &Problem{Node: n.ID(), Finding: f, cause: errors.New(f.Message)}
 		}

@@ -31,7 +31,7 @@ func (m metal) RequiresInstall() bool { return m.installs }
 func (metal) InContainer() bool { return false }
 
 // withoutVersions keeps the library from comparing the images of Kubernetes with its own version of Talos, which need not
-// be the node's (compatibility/kubernetes_image.go).
+// be the node's (compatibility/kubernetes_image.go). checker.imageVersions checks them instead.
 var withoutVersions = validation.WithLocal()
 
 // part is one of the files of a config, after its template was filled in.
@@ -96,7 +96,7 @@ func (c Config) askTalos(n inventory.Node) (provider config.Provider, errs []err
 	if err != nil {
 		return nil, []error{redacted(err, cmp.Or(c.of().recipe, &recipe{}).parts...)}, nil
 	}
-	warnings, err = provider.ValidateAsClient(metal{installs: installable(n)})
+	warnings, err = provider.ValidateAsClient(metal{installs: installable(n)}, withoutVersions)
 	return provider, eachOf(err), warnings
 }
 

@@ -6,23 +6,14 @@ import (
 	"strconv"
 )
 
-// kubernetes lists the versions of Kubernetes that a minor version of Talos supports, and the one
-// for new clusters. The latter is the default of a release of that minor version.
+// kubernetes has the version of Kubernetes for new clusters with a minor version of Talos. It is the default of a
+// release of that minor version.
 type kubernetes struct {
-	talos          int // the x of 1.x
-	oldest, newest int // the x of 1.x
-	recommended    string
+	talos       int // the x of 1.x
+	recommended string
 }
 
-// kubernetesOf follows the compatibility packages of Talos.
-var kubernetesOf = []kubernetes{
-	{9, 27, 32, "1.32.3"},
-	{10, 28, 33, "1.33.4"},
-	{11, 29, 34, "1.34.1"},
-	{12, 30, 35, "1.35.8"},
-	{13, 31, 36, "1.36.3"},
-	{14, 32, 37, "1.37.0"},
-}
+var kubernetesOf = []kubernetes{{9, "1.32.3"}, {10, "1.33.4"}, {11, "1.34.1"}, {12, "1.35.8"}, {13, "1.36.3"}, {14, "1.37.0"}}
 
 // version is major, minor and patch.
 type version [3]int
@@ -66,12 +57,4 @@ func rowOf(talosVersion string) (kubernetes, error) {
 	}
 	first, last := kubernetesOf[0], kubernetesOf[len(kubernetesOf)-1]
 	return kubernetes{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, first.talos, last.talos)
-}
-
-// refuses says why a version of Kubernetes is not supported, or returns "".
-func (k kubernetes) refuses(kube version) string {
-	if kube[0] != 1 || kube[1] < k.oldest || kube[1] > k.newest {
-		return fmt.Sprintf("Talos 1.%d supports Kubernetes 1.%d to 1.%d", k.talos, k.oldest, k.newest)
-	}
-	return ""
 }

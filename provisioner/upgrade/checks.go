@@ -3,7 +3,6 @@ package upgrade
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/internal/verdict"
@@ -15,7 +14,7 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkKubernetesVersion, checkSecureBoot, checkSchematic, checkConfig, checkEtcdImage, checkEtcdStorage, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
+	checkPresence, checkPath, checkCompatibility, checkStops, checkSecureBoot, checkSchematic, checkConfig, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
@@ -74,34 +73,6 @@ func checkCompatibility(_ planner, m Machine, n *PlanNode) []Finding {
 			return []Finding{Find(CodeIncompatible, m.Name, "%s to %s: %v", from, stop, err)}
 		}
 		from = stop
-	}
-	return nil
-}
-
-// checkKubernetesVersion checks that each stop supports the current Kubernetes.
-func checkKubernetesVersion(p planner, m Machine, n *PlanNode) []Finding {
-	if len(n.Stops) == 0 {
-		return nil
-	}
-	versions := []string{cmp.Or(p.Survey.Kubernetes, p.KubernetesVersion)}
-	if m.Kubernetes != nil {
-		versions = append(versions, m.Kubernetes.Kubelet)
-	}
-	versions = slices.DeleteFunc(versions, func(v string) bool { return v == "" })
-	if len(versions) == 0 {
-		return []Finding{Find(CodeKubernetesUnsure, m.Name, "its Kubernetes version is unknown")}
-	}
-	for i, stop := range n.Stops {
-		needed := versions
-		// A worker that was held may lag behind its cluster. On the way it only runs its kubelet, and the cluster cannot go back.
-		if m.Running.Role == Worker && i < len(n.Stops)-1 {
-			needed = versions[len(versions)-1:]
-		}
-		for _, v := range needed {
-			if err := RunsKubernetes(stop, v); err != nil {
-				return []Finding{Find(CodeKubernetes, m.Name, "%v", err)}
-			}
-		}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -75,6 +76,7 @@ type Machine struct {
 	leftOut, holdsVIP, repair bool
 	relieves                  bool                // its task makes room in an etcd that has raised NOSPACE
 	orderNote                 record.InstallOrder // its note in the orderLog
+	staticPods                versions.Images     // of a control plane, in an upgrade of Talos
 }
 
 // version returns the version that runs, or false if the node does not report one.

@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Replaces returns an error if the installer of target refuses to replace the version host. The installer makes
@@ -28,15 +30,16 @@ func Replaces(target, host Version) error {
 // RunsKubernetes returns an error if a version of Talos does not support a version of Kubernetes. The "v" of the
 // latter is optional.
 func RunsKubernetes(target Version, kubernetes string) error {
-	t, err := talosVersion(target)
-	if err != nil {
+	if versions.Of(kubernetes) == "" {
+		return fmt.Errorf("%q is not a valid Kubernetes version; use a value such as v1.36.3", kubernetes)
+	}
+	if _, err := talosVersion(target); err != nil {
 		return err
 	}
-	k, err := compatibility.ParseKubernetesVersion(kubernetes)
-	if err != nil {
-		return fmt.Errorf("%q is not a valid Kubernetes version; use a value such as v1.36.3: %w", kubernetes, err)
+	if faults := versions.Check(versions.Node{Talos: target.String(), Images: versions.Images{talos.Kubelet: kubernetes}}, versions.Cluster{}); faults != nil {
+		return fmt.Errorf("version %s of Kubernetes: %s", faults[0].Version, faults[0].Reason)
 	}
-	return k.SupportedWith(t)
+	return nil
 }
 
 // incompatibilities are the refusals that an unknown Talos version causes, because the library has no table for it.

@@ -29,6 +29,8 @@ type Drift struct {
 	Digest string
 	// Values has the fingerprints of what the change sets and removes, separated by spaces.
 	Values string
+	// Versions are the tags of the images of Kubernetes and etcd that the node would start, and RunningVersions those of its config.
+	Versions, RunningVersions map[talos.Component]string
 	// NewHost is where the node will answer, if that changes.
 	NewHost string
 	// Breaks names what the change breaks in the cluster. Accepted are those of them that a person has accepted.
@@ -65,7 +67,7 @@ type configChange struct {
 	proven *survivors
 }
 
-var configChecks = []nodeCheck{checkPresence, checkDrift, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
+var configChecks = []nodeCheck{checkPresence, checkDrift, checkNewImages, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
 func checkDrift(p planner, m Machine, n *PlanNode) []Finding {

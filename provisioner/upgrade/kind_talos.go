@@ -20,6 +20,7 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 		s.Machines[i].orderNote = notes[m.Host]
 	}
 	k.r.findBadVersions(s)
+	k.r.readStaticPods(ctx, s)
 	plan := MakePlan(k.r.o, s)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()

@@ -210,7 +210,7 @@ func (o *Observer) roleOf(m *Machine) Role {
 	if m.System == Configured && m.Running.Role != "" {
 		return parseRole(m.Running.Role)
 	}
-	said := []Role{m.Role, o.plannedRole(m.Node), parseRole(m.Known.Role)}
+	said := []Role{m.Role, o.PlannedRole(m.Node), parseRole(m.Known.Role)}
 	if m.System == Unproven {
 		said = append(said, parseRole(m.Running.Role))
 	}
@@ -222,8 +222,8 @@ func (o *Observer) roleOf(m *Machine) Role {
 	return UnknownRole
 }
 
-// plannedRole returns what the inventory says that a node is, by its machine config or else by its label.
-func (o *Observer) plannedRole(n inventory.Node) Role {
+// PlannedRole returns what the inventory says that a node is, by its machine config or else by its label.
+func (o *Observer) PlannedRole(n inventory.Node) Role {
 	config, has := o.Config(n)
 	switch {
 	case has && config.ControlPlane():

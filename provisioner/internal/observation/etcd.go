@@ -88,7 +88,7 @@ func (o *Observer) peers(ctx context.Context, m *Machine) ([]*Machine, error) {
 	var targets []Target
 	for _, n := range o.Fleet.cluster(m.Node.Cluster) {
 		_, listed := roster.lists(&Machine{Node: n})
-		if said := []Role{listed, o.plannedRole(n)}; n.ID() != m.Node.ID() && (slices.Contains(said, ControlPlane) || !slices.Contains(said, Worker)) {
+		if said := []Role{listed, o.PlannedRole(n)}; n.ID() != m.Node.ID() && (slices.Contains(said, ControlPlane) || !slices.Contains(said, Worker)) {
 			targets = append(targets, Target{Node: n})
 		}
 	}

@@ -127,7 +127,7 @@ func (o *Observer) seeds(cluster string, lister memberLister) []string {
 	for _, n := range o.Fleet.cluster(cluster) {
 		switch host := cmp.Or(n.IP, o.Known.Find(n, identity.Facts{}).Address); {
 		case host == "", Removed(o.Known, n):
-		case o.plannedRole(n) == ControlPlane:
+		case o.PlannedRole(n) == ControlPlane:
 			first = append(first, host)
 		default:
 			rest = append(rest, host)
@@ -193,7 +193,7 @@ func (o *Observer) StrangeControlPlane(ctx context.Context, n inventory.Node) st
 // Workers counts the nodes of a cluster that the inventory does not call control planes.
 func (o *Observer) Workers(cluster string) (count int) {
 	for _, n := range o.Fleet.cluster(cluster) {
-		if o.plannedRole(n) != ControlPlane {
+		if o.PlannedRole(n) != ControlPlane {
 			count++
 		}
 	}

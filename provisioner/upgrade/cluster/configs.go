@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -120,6 +121,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
 		return find(upgrade.CodeEndpointDead, "%v", err)
 	}
+	d.Versions, d.RunningVersions = versions.Tags(found.Whole.Images()), versions.Tags(found.Active.Images())
 	d.Findings = slices.Concat(c.validate(name, talosVersion, found.Active), missingFiles(ctx, admin, name, host, found))
 	return d
 }

@@ -3,6 +3,8 @@ package components
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -35,14 +37,16 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 		if !has {
 			continue
 		}
-		v, known := m.version(c)
-		switch {
-		case !known || v.Pre != "":
+		v, _ := m.version(c)
+		faults := versions.Check(versions.Node{Images: versions.Images{c: r.o.Target.String()}}, versions.Cluster{Replaced: versions.Images{c: v.String()}})
+		switch fault, _ := faults.First(versions.NoRelease, versions.Downgrade); fault.Rule {
+		case versions.NoRelease:
 			// `config apply` never changes the version of a component, so it cannot be the remedy.
 			f := upgrade.Find(upgrade.CodeComponentImage, m.Name, "its %s image is %s, which has no release version as its tag", c, spec.Image)
-			found = append(found, variant(f, upgrade.ScopeRun, "tag the image with the release that it runs, as NAME:v1.36.3 or NAME:v1.36.3@sha256:DIGEST, "+
+			example := releaseOf(spec.Image, v)
+			found = append(found, variant(f, upgrade.ScopeRun, "tag the image with the release that it runs, as "+example+" or "+example+"@sha256:DIGEST, "+
 				"both in the inventory and with `talosctl edit machineconfig --nodes "+m.Host+"`"))
-		case v.Compare(r.o.Target) > 0:
+		case versions.Downgrade:
 			found = append(found, upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target))
 		default:
 			found = slices.Concat(found, optionFindings(m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
@@ -81,11 +85,11 @@ func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server 
 	if k == nil {
 		return nil
 	}
-	kubelet, err := upgrade.ParseVersion(k.Kubelet)
-	if err != nil || kubelet.Minor+kubeletSkew >= server.Minor {
-		return nil
+	faults := versions.Check(versions.Node{Images: versions.Images{talos.Kubelet: k.Kubelet}}, versions.Cluster{APIServers: []string{server.String()}})
+	if fault, lags := faults.First(versions.Behind); lags {
+		return []upgrade.Finding{upgrade.Find(upgrade.CodeKubeletSkew, name, "its kubelet is v%s, but %s", fault.Version, fault.Reason)}
 	}
-	return []upgrade.Finding{upgrade.Find(upgrade.CodeKubeletSkew, name, "its kubelet is %s, but API server %s requires kubelet 1.%d or later", kubelet, server, server.Minor-kubeletSkew)}
+	return nil
 }
 
 // variant returns a finding with another scope and hint than those of its code.

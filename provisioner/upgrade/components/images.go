@@ -27,6 +27,16 @@ func imageOf(image string, version upgrade.Version) string {
 	return name + version.String() + strings.TrimPrefix(tag, talos.ImageVersion(image))
 }
 
+// releaseOf returns an image with the release of its pre-release as the tag, and with the kubelet's variant. Without a
+// version, it is an example.
+func releaseOf(image string, v upgrade.Version) string {
+	if v == (upgrade.Version{}) {
+		return "NAME:v1.36.3"
+	}
+	v.Pre = ""
+	return imageOf(image, v)
+}
+
 func digestOf(image string) string {
 	_, digest, _ := strings.Cut(image, "@")
 	return digest

@@ -34,9 +34,6 @@ func path(from, to upgrade.Version, releases []upgrade.Version) []upgrade.Versio
 	return append(stops, to)
 }
 
-// kubeletSkew is how many minor versions a kubelet may be behind the API server.
-const kubeletSkew = 3
-
 // stops returns the versions that the cluster will run one after the other.
 func (r *Runner) stops(s survey) []upgrade.Version {
 	from, known := s.oldest(controlPlaneComponents...)

@@ -82,6 +82,24 @@ func runner(t *testing.T, target string, api fakeAPI, change func(*upgrade.Optio
 	return r
 }
 
+func TestTheVariantOfAKubeletIsKeptByAnUpgradeAndByItsHint(t *testing.T) {
+	t.Parallel()
+	const name = "ghcr.io/siderolabs/kubelet:"
+	for _, variant := range []string{"-fat", "-slim"} {
+		s, r := cluster("v1.35.2"), runner(t, "v1.36.3", fakeAPI{}, nil)
+		runs := func(tag string) []upgrade.Finding {
+			s.machines[2].specs[talos.Kubelet], s.machines[2].Kubernetes.Kubelet = talos.ComponentSpec{Image: name + tag}, tag
+			return r.plan(s).Blocked()
+		}
+		if found := runs("v1.35.2-rc.1" + variant); len(found) != 1 || !strings.Contains(found[0].Hint, " "+name+"v1.35.2"+variant+" ") {
+			t.Errorf("a pre-release is refused with %+v", found)
+		}
+		if found, next := runs("v1.35.2"+variant), s.machines[2].imageFor(talos.Kubelet, r.o.Target); found != nil || next != name+"v1.36.3"+variant {
+			t.Errorf("it would get %s, and is refused with %+v", next, found)
+		}
+	}
+}
+
 func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

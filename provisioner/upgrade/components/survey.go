@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -37,7 +38,7 @@ func (m machine) version(c talos.Component) (upgrade.Version, bool) {
 	}
 	running := talos.ImageVersion(m.pods[string(c)].Image)
 	if c == talos.Kubelet && m.Kubernetes != nil {
-		running = m.Kubernetes.Kubelet
+		running = versions.Of(m.Kubernetes.Kubelet)
 	}
 	if older, err := upgrade.ParseVersion(running); err == nil && older.Compare(configured) < 0 {
 		return older, true

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -117,6 +118,6 @@ func (n node) checkKubelet(ctx context.Context) error {
 
 // atLeast lets a component pass that is ahead of an intermediate version, and so was left as it is.
 func atLeast(version string, target upgrade.Version) bool {
-	v, err := upgrade.ParseVersion(version)
+	v, err := upgrade.ParseVersion(versions.Of(version))
 	return err == nil && v.Compare(target) >= 0
 }

@@ -1,0 +1,34 @@
+package upgrade_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func TestI17AConfigChangePassesTheVersionChecksOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	type tags = map[talos.Component]string
+	for name, tt := range map[string]struct {
+		running, wanted tags
+		want            []upgrade.Code
+	}{
+		"an etcd that Talos cannot start": {tags{"etcd": ""}, tags{"etcd": ":v3.7.1"}, []upgrade.Code{upgrade.CodeEtcdImage}},
+		"an etcd older than its data":     {tags{"etcd": ""}, tags{"etcd": ":v3.5.21"}, []upgrade.Code{upgrade.CodeEtcdDowngrade}},
+		"the etcd that the hint names":    {tags{"etcd": ""}, tags{"etcd": ":v3.6.5"}, nil},
+		"a new component that is too new": {tags{}, tags{talos.Proxy: ":v1.37.0"}, []upgrade.Code{upgrade.CodeConfigInvalid}},
+		"a fault that the node has":       {tags{talos.Proxy: ":v1.20.0", "etcd": ""}, tags{talos.Proxy: ":v1.20.0", "etcd": ":v3.6.5"}, nil},
+	} {
+		s := goodSurvey(3, 1, "v1.13.9")
+		s.Machines[0].Drift = upgrade.Drift{Keys: []string{"a key"}, Live: true, Versions: tt.wanted, RunningVersions: tt.running}
+		var got []upgrade.Code
+		for _, f := range upgrade.MakePlan(upgrade.Options{Software: upgrade.SoftwareConfig}, s).Blocked() {
+			got = append(got, f.Code)
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: refused with %q, want %q", name, got, tt.want)
+		}
+	}
+}
