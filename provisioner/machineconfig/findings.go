@@ -42,6 +42,8 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	}
 	if len(parts) > 0 && (s.leftOut == nil || !s.leftOut.patches) {
 		m.peer, m.exposure = c.Peer(n), c.exposure()
+		m.overrides, m.patches = c.overrides(n, parts)
+		m.followed = true
 	}
 	m.traits = c.traits(n, parts)
 	m.addresses, m.incomplete = c.AddressUses(n), err != nil || s.leftOut != nil && s.leftOut.patches
@@ -71,6 +73,10 @@ type member struct {
 	exposure exposure
 	unnamed  bool // its config has no hostname
 	traits   traits
+	// followed means that overrides has all values of its patches and fields that its config lacks.
+	followed  bool
+	overrides []override
+	patches   []patchValues
 	// addresses may lack some if the config is incomplete.
 	addresses  []inventory.AddressUse
 	incomplete bool

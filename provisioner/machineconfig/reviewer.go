@@ -71,7 +71,7 @@ func digestOf(data []byte, err error) digest {
 }
 
 // Check renders the config of every node that has one. It reports errors in the config, in the
-// talosconfig, and between the configs of a cluster, and patches that no node reads.
+// talosconfig, and between the configs of a cluster. It also reports patches that no node reads, and values that no node gets.
 func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	all := make([]reviewed, len(nodes))
 	look := &look{Reviewer: r, folder: s.Inventory, files: map[string]digest{}}
@@ -106,7 +106,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	}
 	if !slices.ContainsFunc(nodes, inventory.Node.Damaged) { // otherwise it is unknown which patches are read
 		unread, _ := s.unread(members, r.InstallsOnly)
-		findings = append(findings, unread...)
+		findings = slices.Concat(findings, unread, s.overridden(members))
 	}
 	seen := map[inventory.Finding]bool{}
 	return slices.DeleteFunc(findings, func(f inventory.Finding) bool {

@@ -22,6 +22,10 @@ type usage struct {
 	varied  map[string]bool    // folders whose subfolders are named after values
 }
 
+func newUsage(s Source) *usage {
+	return &usage{source: s, files: map[string]bool{}, folders: map[string]int{}, listed: map[listing]string{}, varied: map[string]bool{}}
+}
+
 // patchFolder is a folder in which a node looks for patches.
 type patchFolder struct {
 	member
@@ -167,7 +171,7 @@ func (s Source) Unread(nodes []inventory.Node) map[string]inventory.Finding {
 // unread reports the patches beside those of some nodes that no node of the inventory reads. It is an error if a node lacks
 // the patch, and a warning if that cannot be told: the patch may be that of a removed node, or of another inventory.
 func (s Source) unread(members []member, installsOnly bool) (findings inventory.Findings, lacking map[string]inventory.Finding) {
-	r := &usage{source: s, files: map[string]bool{}, folders: map[string]int{}, listed: map[listing]string{}, varied: map[string]bool{}}
+	r := newUsage(s)
 	around, checked := map[string][]patchFolder{}, map[string]bool{}
 	for _, m := range members {
 		checked[m.node.ID()] = true

@@ -100,14 +100,11 @@ func (x *index) addDocument(d document) {
 
 // addOperations reads a JSON patch (RFC 6902).
 func (x *index) addOperations(list *yaml.Node, before int) {
-	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	for _, operation := range list.Content {
-		target := position{place: place{kind: mainKind}, before: before}
-		for key := range strings.SplitSeq(strings.TrimPrefix(scalar(operation, "path"), "/"), "/") {
-			if _, err := strconv.Atoi(key); err != nil && key != "-" {
-				target.place = target.below(unescape.Replace(key))
-				x.keys[target.joined()] = true
-			}
+		target := position{before: before}
+		target.place, _ = pointerTarget(scalar(operation, "path"))
+		for i := range target.path {
+			x.keys[place{mainKind, target.path[:i+1]}.joined()] = true
 		}
 		x.wholes = append(x.wholes, wholePlace{target.place, "", before + operation.Line})
 		if value := find(operation, "value"); value != nil {
@@ -116,6 +113,19 @@ func (x *index) addOperations(list *yaml.Node, before int) {
 			x.copies = append(x.copies, target.place)
 		}
 	}
+}
+
+// pointerTarget returns the place of a JSON pointer (RFC 6901), and whether it ends with an item of a list.
+func pointerTarget(pointer string) (p place, isItem bool) {
+	p.kind = mainKind
+	unescape := strings.NewReplacer("~1", "/", "~0", "~")
+	for key := range strings.SplitSeq(strings.TrimPrefix(pointer, "/"), "/") {
+		_, err := strconv.Atoi(key)
+		if isItem = err == nil || key == "-"; !isItem {
+			p = p.below(unescape.Replace(key))
+		}
+	}
+	return p, isItem
 }
 
 func (x *index) add(p position, node *yaml.Node) {
