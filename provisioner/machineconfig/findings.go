@@ -36,16 +36,17 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if lacks {
 		ofWhole = append(slices.DeleteFunc(ofWhole, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }), todo...)
 	}
+	documents, _ := documentsOf(c.Data()) // Parse has accepted them
 	m := member{node: n, unnamed: len(parts) > 0 && c.Hostname() == ""}
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
 		m.config = c.machineCA()
 	}
 	if len(parts) > 0 && (s.leftOut == nil || !s.leftOut.patches) {
 		m.peer, m.exposure = c.Peer(n), c.exposure()
-		m.overrides, m.patches = c.overrides(n, parts)
+		m.overrides, m.patches = c.overrides(n, parts, documents)
 		m.followed = true
 	}
-	m.traits = c.traits(n, parts)
+	m.traits = c.traits(n, parts, documents)
 	m.addresses, m.incomplete = c.AddressUses(n), err != nil || s.leftOut != nil && s.leftOut.patches
 	faults, err := s.checkTalosconfig(&m, c)
 	if !s.leftOut.skips(err) {

@@ -39,8 +39,8 @@ type layering struct {
 
 // overrides returns the values that do not arrive in a config. Whether a value is there is read from the config that
 // Talos' library has merged. The patches only tell which of them is the cause.
-func (c Config) overrides(n inventory.Node, parts []part) (found []override, read []patchValues) {
-	l := layering{config: c, node: n, result: sync.OnceValue(func() *statements { return statementsOf(c.Data()) })}
+func (c Config) overrides(n inventory.Node, parts []part, documents []document) (found []override, read []patchValues) {
+	l := layering{config: c, node: n, result: sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })}
 	for _, p := range parts[1:] {
 		if p.file != inventoryPart {
 			l.patches, l.said = append(l.patches, p), append(l.said, p.statements())

@@ -62,8 +62,12 @@ func (p part) statements() *statements {
 	return all
 }
 
+func newStatements() *statements {
+	return &statements{byKey: map[string][]statement{}, ids: map[string]bool{}, documents: map[documentID]bool{}}
+}
+
 func statementsOf(data []byte) *statements {
-	all := &statements{byKey: map[string][]statement{}, ids: map[string]bool{}, documents: map[documentID]bool{}}
+	all := newStatements()
 	all.spelled = sync.OnceValue(func() map[string]string { return spellPatch(data) })
 	for d := range input.Documents(data) {
 		switch {
@@ -71,10 +75,16 @@ func statementsOf(data []byte) *statements {
 		case d.Root.Kind == yaml.SequenceNode:
 			all.addOperations(d.Root, d.Before)
 		default:
-			id := document{kind: kindOf(d.Root), root: d.Root}.id()
-			all.documents[id] = true
-			all.add(statement{place: place{kind: id.kind}, name: id.name}, d.Root, d.Root, d.Before)
+			all.addDocuments(document{kind: kindOf(d.Root), root: d.Root, before: d.Before})
 		}
+	}
+	return all
+}
+
+func (all *statements) addDocuments(documents ...document) *statements {
+	for _, d := range documents {
+		all.documents[d.id()] = true
+		all.add(statement{place: place{kind: d.kind}, name: d.id().name}, d.root, d.root, d.before)
 	}
 	return all
 }

@@ -29,7 +29,7 @@ const linkTrait = " "
 var ownPlaces = slices.Concat(ownNetwork, mainKeys("debug", "persist", "machine.install", "machine.network.nameservers", "machine.time"),
 	wholeKinds(unattendedKind, "TimeSyncConfig"), []place{at("ResolverConfig", "nameservers")})
 
-func (c Config) traits(n inventory.Node, parts []part) traits {
+func (c Config) traits(n inventory.Node, parts []part, documents []document) traits {
 	if len(parts) == 0 {
 		return traits{}
 	}
@@ -50,7 +50,6 @@ func (c Config) traits(n inventory.Node, parts []part) traits {
 			walk(id, p.below(value.Content[i].Value), value.Content[i+1])
 		}
 	}
-	documents, _ := documentsOf(c.Data()) // Parse has accepted them
 	for _, d := range documents {
 		id := d.id()
 		if id.name != "" && hidden(id.name) {
