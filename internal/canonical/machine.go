@@ -138,7 +138,7 @@ func (b *builder) encryption() {
 			e = b.cfg.Machine().SystemDiskEncryption().Get(d.Name)
 		}
 		if e != nil {
-			b.add(kind, d.Name, "encryption", object(
+			b.add(kind, d.Name, "encryption", sparse(
 				"provider", e.Provider(), "keys", each(e.Keys(), encryptionKey), "cipher", e.Cipher(),
 				"keySize", e.KeySize(), "blockSize", e.BlockSize(), "options", e.Options(), "allowDiscards", e.AllowDiscards(),
 			))

@@ -28,7 +28,7 @@ func (b *builder) resolver() {
 	dns := b.cfg.NetworkHostDNSConfig()
 	enabled := dns != nil && dns.HostDNSEnabled()
 	b.add("ResolverConfig", "", "hostDNS", object(
-		"enabled", enabled, "forwardKubeDNSToHost", dns != nil && dns.ForwardKubeDNSToHost(), "resolveMemberNames", dns != nil && dns.ResolveMemberNames(),
+		"enabled", enabled, "forwardKubeDNSToHost", enabled && dns.ForwardKubeDNSToHost(), "resolveMemberNames", enabled && dns.ResolveMemberNames(),
 	))
 	for _, host := range b.cfg.NetworkStaticHostConfig() {
 		b.add("StaticHostConfig", host.IP(), "hostnames", host.Aliases())

@@ -23,6 +23,15 @@ func object(pairs ...any) *yaml.Node {
 	return root
 }
 
+// sparse is like object, and leaves out false and 0 too.
+func sparse(pairs ...any) *yaml.Node {
+	root := object(pairs...)
+	return without(root, slices.DeleteFunc(keysOf(root), func(key string) bool {
+		value := lookUp(root, key)
+		return value.Tag == textTag || value.Value != "false" && value.Value != "0"
+	})...)
+}
+
 const nullTag, textTag = "!!null", "!!str"
 
 func scalar(tag, value string) *yaml.Node {

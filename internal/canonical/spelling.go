@@ -1,6 +1,7 @@
 package canonical
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -29,7 +30,10 @@ var legacyKeys = map[string]string{
 	"machine.systemDiskEncryption.state":     "VolumeConfig[STATE].encryption",
 	"machine.systemDiskEncryption.ephemeral": "VolumeConfig[EPHEMERAL].encryption",
 	"machine.install":                        "= UnattendedInstallConfig!",
-	"machine.disks":                          "= ExistingVolumeConfig!",
+	"machine.install.disk":                   "UnattendedInstallConfig.provisioning.diskSelector", "machine.install.diskSelector": "UnattendedInstallConfig.provisioning.diskSelector!",
+	"machine.install.wipe": "UnattendedInstallConfig.provisioning.wipe", "machine.install.image": "UnattendedInstallConfig.installer.image",
+	"machine.install.extraKernelArgs": "=", "machine.install.grubUseUKICmdline": "=", "machine.install.legacyBIOSSupport": "=",
+	"machine.disks": "= ExistingVolumeConfig!",
 
 	"machine.registries.mirrors.*": "RegistryMirrorConfig[*]", "machine.registries.mirrors.*.overridePath": "RegistryMirrorConfig[*].endpoints",
 	"machine.registries.config.*.auth": "RegistryAuthConfig[*]", "machine.registries.config.*.tls": "RegistryTLSConfig[*]",
@@ -75,12 +79,15 @@ var legacyKeys = map[string]string{
 	"cluster.secretboxEncryptionSecret": "KubeEtcdEncryptionConfig.config", "cluster.aescbcEncryptionSecret": "KubeEtcdEncryptionConfig.config",
 }
 
+// LegacyKeys returns the keys of the legacy document whose settings have another place. "*" stands for any name.
+func LegacyKeys() []string { return slices.Sorted(maps.Keys(legacyKeys)) }
+
 // legacyPatterns has the keys of legacyKeys as paths, the longest first.
 var legacyPatterns = sync.OnceValue(func() (patterns [][]string) {
-	for key := range legacyKeys {
+	for _, key := range LegacyKeys() {
 		patterns = append(patterns, strings.Split(key, "."))
 	}
-	slices.SortFunc(patterns, func(a, b []string) int { return len(b) - len(a) })
+	slices.SortStableFunc(patterns, func(a, b []string) int { return len(b) - len(a) })
 	return patterns
 })
 

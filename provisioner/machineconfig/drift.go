@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // Key is a key that differs between two configs. It has no value, because any value may be secret (I9).
@@ -23,13 +24,26 @@ type Key struct {
 	Breaks string `json:"breaks,omitempty"`
 	// Needs is what a person must do first, such as "kubectl taint".
 	Needs string `json:"needs,omitempty"`
+	// Moved is set in the one key that stands for all settings that only move between v1alpha1 and the documents. It is their number.
+	Moved int `json:"moved,omitempty"`
 }
+
+// movedPath is the Path of the key that has Moved.
+const movedPath = "(the form of the config)"
 
 // The changes of a key.
 const added, changed, removed = "added", "changed", "removed"
 
 // String returns the path and the change.
-func (k Key) String() string { return k.Path + " " + k.Change }
+func (k Key) String() string {
+	switch {
+	case k.Moved == 1:
+		return "1 setting moves unchanged"
+	case k.Moved > 1:
+		return fmt.Sprintf("%d settings move unchanged", k.Moved)
+	}
+	return k.Path + " " + k.Change
+}
 
 // Drift is how the config that a node runs differs from the one that it should have.
 type Drift struct {
@@ -47,6 +61,8 @@ type Drift struct {
 	Quick bool
 	// RaisesEtcdQuota is true if etcd's quota-backend-bytes grows.
 	RaisesEtcdQuota bool
+	// RestartsAPI is true if the pod of the API server is replaced.
+	RestartsAPI bool
 
 	compared *compared
 }
@@ -55,6 +71,12 @@ type Drift struct {
 func (d Drift) NeedsReboot() bool {
 	return slices.ContainsFunc(d.Keys, func(k Key) bool { return k.Reboot })
 }
+
+// NeedsVersion reports whether Config.RunningOn may spare the node a reboot.
+func (d Drift) NeedsVersion() bool { return d.compared != nil && d.compared.needsVersion }
+
+// NeedsHardware reports whether Config.RunningWith may show that a changed selector selects the same.
+func (d Drift) NeedsHardware() bool { return d.compared != nil && d.compared.needsHardware }
 
 // Describe returns a text for each key, with its effect unless that is immediate.
 func Describe(keys []Key) []string {
@@ -87,9 +109,11 @@ type difference struct {
 	place
 	name          string // of the document
 	before, after *yaml.Node
+	// implied is true if place and values are those of the canonical form, and not of the texts.
+	implied bool
 }
 
-// Compare returns how a running config differs from the wanted one. Comments, layout, the installer and
+// Compare returns how the effective settings of a running config differ from the wanted ones. Comments, layout, the installer and
 // the versions of Kubernetes are no difference: the latter two belong to upgrades.
 func Compare(running, wanted Config) (Drift, error) {
 	if running.Digest() == wanted.Digest() {
@@ -116,19 +140,45 @@ func Compare(running, wanted Config) (Drift, error) {
 			return Drift{}, err
 		}
 	}
-	found := differences(before, after)
-	drift.compared = &compared{running, wanted, found}
-	c, verdicts := comparison{side{running, before}, side{wanted, after}}, make([]verdict, len(found))
-	for i, d := range found {
-		verdicts[i] = c.verdictOf(d)
-		drift.Keys = append(drift.Keys, d.key(wanted, verdicts[i]))
+	if written := differences(before, after); len(written) > 0 {
+		drift.compared = &compared{running: running, wanted: wanted, written: written}
+		err = drift.judge(before, after)
 	}
-	drift.Observers = pathsByObserver(drift.Keys, verdicts)
-	drift.Quick = len(verdicts) > 0 && !slices.ContainsFunc(verdicts, func(v verdict) bool { return v.slow })
-	drift.RaisesEtcdQuota = etcdQuota(c.after) > etcdQuota(c.before)
-	drift.Refusal = c.refusal(found, verdicts)
-	drift.Live, err = livePart(drift.Whole, before, after, found, verdicts)
 	return drift, err
+}
+
+// judge fills in what the differences between the documents mean.
+func (d *Drift) judge(before, after tree) (err error) {
+	running, hw := d.compared.running, d.compared.running.of().facts.hardware
+	c := comparison{needsVersion: &d.compared.needsVersion}
+	if c.before, err = effectiveSide(running, hw); err != nil {
+		return fmt.Errorf("read the running machine config: %w", err)
+	}
+	if c.after, err = effectiveSide(d.Whole, hw); err != nil {
+		return fmt.Errorf("read the new machine config: %w", err)
+	}
+	changes := c.changesTo(c.after.form)
+	x := c.explain(d.compared.written, changes)
+	for i, found := range x.found {
+		d.Keys = append(d.Keys, found.key(d.compared.wanted, x.verdicts[i]))
+	}
+	d.compared.found, d.compared.needsHardware = x.found, slices.ContainsFunc(changes, effective.Change.NeedsHardware)
+	d.Observers, d.Refusal = pathsByObserver(d.Keys, x.verdicts), c.refusal(d.Keys)
+	d.Quick = x.moved == 0 && !slices.ContainsFunc(x.verdicts, func(v verdict) bool { return v.slow })
+	d.RaisesEtcdQuota, d.RestartsAPI = etcdQuota(c.after) > etcdQuota(c.before), changesAny(changes, apiServerKeys)
+	if x.moved > 0 {
+		d.Keys = append(d.Keys, Key{Path: movedPath, Change: changed, Moved: x.moved})
+	}
+	d.Live, err = c.livePart(before, after, d.compared.written, x)
+	return err
+}
+
+// changesAny reports whether a change is at, above or below one of some keys, which are written as in the table of effects.
+func changesAny(changes []effective.Change, keys string) bool {
+	return slices.ContainsFunc(strings.Fields(keys), func(key string) bool {
+		p := placeOf(key)
+		return slices.ContainsFunc(changes, effective.Place{Kind: p.kind, Path: p.path}.Overlaps)
+	})
 }
 
 // differences compares document by document. It leaves the compared ones normalized.
@@ -146,16 +196,16 @@ func differences(before, after tree) []difference {
 				before[j], after[i] = old, next
 			}
 		}
-		found = appendDifferences(found, difference{place{kind: id.kind}, id.name, before.root(id), after[i].root})
+		found = appendDifferences(found, difference{place: place{kind: id.kind}, name: id.name, before: before.root(id), after: after[i].root})
 	}
 	for _, d := range before {
 		if id := d.id(); after.index(id) < 0 {
-			found = append(found, difference{place{kind: id.kind}, id.name, d.root, nil})
+			found = append(found, difference{place: place{kind: id.kind}, name: id.name, before: d.root})
 		}
 	}
 	for _, kind := range orderedKinds {
 		if !slices.Equal(before.names(kind, after), after.names(kind, before)) {
-			found = append(found, difference{place{kind, []string{"(order)"}}, "", textNode("before"), textNode("after")})
+			found = append(found, difference{place: place{kind, []string{effective.Order}}, before: textNode("before"), after: textNode("after")})
 		}
 	}
 	return slices.DeleteFunc(found, func(d difference) bool { return within(installerImages, d.place) })
@@ -181,7 +231,7 @@ func appendDifferences(found []difference, d difference) []difference {
 	}
 	for _, key := range keysOf(d.before, d.after) {
 		below := place{d.kind, append(slices.Clone(d.path), key)}
-		found = appendDifferences(found, difference{below, d.name, find(d.before, key), find(d.after, key)})
+		found = appendDifferences(found, difference{place: below, name: d.name, before: find(d.before, key), after: find(d.after, key)})
 	}
 	return found
 }
@@ -190,53 +240,11 @@ func appendDifferences(found []difference, d difference) []difference {
 func (d difference) key(wanted Config, v verdict) Key {
 	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect, Needs: v.needs}
 	k.Breaks = strings.Join(breakageNames(func(b *breakage) bool { return slices.Contains(v.breaks, b) }), ",")
-	if canonical(d.before) == "" {
+	if d.before == nil || !d.implied && canonical(d.before) == "" {
 		k.Change = added
-	} else if canonical(d.after) == "" {
+	} else if d.after == nil || !d.implied && canonical(d.after) == "" {
 		k.Change = removed
 	}
 	k.Path = wanted.pathOf(d)
 	return k
-}
-
-// livePart returns the wanted config with the running values wherever a change needs a reboot.
-func livePart(whole Config, before, after tree, found []difference, verdicts []verdict) (Config, error) {
-	var later []difference
-	for i, v := range verdicts {
-		if v.staged != nil {
-			later = append(later, difference{place: *v.staged, name: found[i].name})
-		}
-	}
-	switch len(later) {
-	case len(found):
-		return Config{}, nil
-	case 0:
-		return whole, nil
-	}
-	for _, d := range later {
-		id, path := d.id(), d.path
-		if len(path) > 0 {
-			after.set(id, path, find(before.root(id), path...))
-			continue
-		}
-		after = slices.DeleteFunc(after, func(other document) bool { return other.id() == id })
-		if i := before.index(id); i >= 0 {
-			after = append(after, before[i])
-		}
-	}
-	live, err := after.config()
-	if err != nil || !live.mayBeValid() {
-		return Config{}, err
-	}
-	return live, nil
-}
-
-// mayBeValid is false if the library knows the whole config, and refuses it.
-func (c Config) mayBeValid() bool {
-	provider, err := configloader.NewFromBytes(c.Data())
-	if err != nil {
-		return true
-	}
-	_, err = provider.ValidateAsClient(metal{}, withoutVersions)
-	return err == nil
 }

@@ -9,11 +9,11 @@ func (d Drift) RequiredFiles() map[int]string {
 	if d.compared == nil {
 		return nil
 	}
-	i := slices.IndexFunc(d.compared.found, func(found difference) bool { return at(mainKind, "machine.files").contains(found.place) })
+	i := slices.IndexFunc(d.compared.written, func(found difference) bool { return at(mainKind, "machine.files").contains(found.place) })
 	if i < 0 {
 		return nil
 	}
-	files, required := d.compared.found[i], map[int]string{}
+	files, required := d.compared.written[i], map[int]string{}
 	created := map[string]bool{}
 	for n, entry := range items(files.after) {
 		name, op := scalar(entry, "path"), scalar(entry, "op")

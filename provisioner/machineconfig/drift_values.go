@@ -55,7 +55,7 @@ func (d Drift) Values() (values []string) {
 	}
 	documents, _ := documentsOf(d.compared.wanted.Data()) // Compare has read it
 	token := scalar(tree(documents).first("machine.token"))
-	for _, one := range d.compared.found {
+	for _, one := range d.compared.written {
 		key := scalarKey(one.id(), one.path...)
 		before, after := appendScalars(nil, key, false, one.before), appendScalars(nil, key, false, one.after)
 		replaced := map[string]bool{}

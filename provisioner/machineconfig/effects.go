@@ -6,12 +6,17 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // rule is a row of the table of effects.
 type rule struct {
-	// keys are separated by spaces. One that begins with a capital names a kind of document, the others are of v1alpha1.
+	// keys are places in the canonical form, separated by spaces. One that begins with a capital names a kind of document,
+	// the others are of v1alpha1.
 	keys string
+	// written makes it a row about how the keys are spelled. It holds even if no effective value changes.
+	written bool
 	// when limits the row to a kind of change. Of the rows for the same key, the first one that holds wins.
 	when   *condition
 	effect Effect
@@ -19,10 +24,6 @@ type rule struct {
 	observer Observer
 	// quick is true if the change restarts nothing, and leaves the network alone.
 	quick bool
-	// controlPlaneOnly is true if a worker ignores the keys.
-	controlPlaneOnly bool
-	// reboot is for a key that needs a reboot besides its effect.
-	reboot bool
 	// needs is what a person must do first.
 	needs string
 	// breaks makes it a row that adds to the others, because a breaking key may need a reboot too.
@@ -65,11 +66,16 @@ func placeOf(key string) place {
 var byWeight = []Effect{EffectNow, EffectPods, EffectReboot, EffectRegistration, EffectManifests, EffectUpgrade, EffectReinstall, EffectBreaking}
 
 // comparison is the two configs that conditions look at.
-type comparison struct{ before, after side }
+type comparison struct {
+	before, after side
+	// needsVersion is set by a condition that had to assume a version of Talos.
+	needsVersion *bool
+}
 
-// side is a config with its documents.
+// side is a config with its effective settings, as a form and as documents.
 type side struct {
 	Config
+	form effective.Form
 	tree
 }
 
@@ -85,21 +91,21 @@ type verdict struct {
 	staged *place
 }
 
-// verdictOf looks a difference up in the table.
+// verdictOf looks the change of a setting up in the table.
 func (c comparison) verdictOf(d difference) verdict {
 	v, found := verdict{effect: EffectNow}, false
 	for _, r := range rulesOfKind()[d.kind] {
 		above := r.contains(d.place)
 		switch {
-		case above && found && r.breaks == nil, !above && !d.sets(r.place), r.when != nil && !r.when.holds(c, d):
+		case r.written, above && found && r.breaks == nil, !above && !d.sets(r.place), r.when != nil && !r.when.holds(c, d):
 		case r.breaks != nil:
 			v.effect, v.breaks = EffectBreaking, append(v.breaks, r.breaks)
 			v.slow = true
 		case above:
 			found = true
-			v.add(c.forRole(*r.rule), r.place)
+			v.add(*r.rule, r.place)
 		default:
-			v.add(c.forRole(*r.rule), d.place)
+			v.add(*r.rule, d.place)
 		}
 	}
 	if !found {
@@ -120,25 +126,35 @@ func unknownDepth(p place) int {
 	return 2
 }
 
-// forRole returns a row as it holds for the node. Talos 1.13 and older demand a reboot even for a key that they ignore.
-func (c comparison) forRole(r rule) rule {
-	if r.controlPlaneOnly && !c.after.ControlPlane() && r.effect != EffectReboot {
-		return rule{effect: EffectNow, quick: true}
+// verdictOfWritten looks a key up in the rows about spellings.
+func (c comparison) verdictOfWritten(d difference) (v verdict) {
+	for _, r := range rulesOfKind()[d.kind] {
+		if r.written && r.contains(d.place) && r.when.holds(c, d) {
+			v.add(*r.rule, r.place)
+		}
 	}
-	return r
+	return v
 }
 
 func (v *verdict) add(r rule, p place) {
-	if slices.Index(byWeight, r.effect) > slices.Index(byWeight, v.effect) {
-		v.effect = r.effect
+	other := verdict{effect: r.effect, needs: r.needs, observers: []Observer{r.observer}, slow: !r.quick}
+	if r.effect == EffectReboot {
+		other.staged = &p
 	}
-	if r.reboot || r.effect == EffectReboot {
-		v.staged = &p
+	*v = *v.with(other)
+}
+
+// with returns the verdict on two changes together. v may be nil.
+func (v *verdict) with(other verdict) *verdict {
+	if v == nil {
+		return &other
 	}
-	if r.observer != "" && !slices.Contains(v.observers, r.observer) {
-		v.observers = append(v.observers, r.observer)
+	both := verdict{effect: v.effect, breaks: slices.Concat(v.breaks, other.breaks), needs: cmp.Or(v.needs, other.needs), slow: v.slow || other.slow}
+	if slices.Index(byWeight, other.effect) > slices.Index(byWeight, v.effect) {
+		both.effect = other.effect
 	}
-	v.needs, v.slow = cmp.Or(v.needs, r.needs), v.slow || !r.quick
+	both.staged, both.observers = cmp.Or(other.staged, v.staged), slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.observers, other.observers))))
+	return &both
 }
 
 // sets reports whether a place lies below a difference, and has a value on one of its sides.
@@ -151,12 +167,12 @@ func (d difference) sets(p place) bool {
 }
 
 // refusal says why a change would take a node out of its cluster, or keep it from booting.
-func (c comparison) refusal(found []difference, verdicts []verdict) string {
+func (c comparison) refusal(keys []Key) string {
 	if c.before.ControlPlane() != c.after.ControlPlane() {
 		return "it would change its role from " + c.before.MachineType() + " to " + c.after.MachineType()
 	}
-	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return slices.Contains(v.breaks, breaksSecrets) }); i >= 0 {
-		return "it would get different CAs or secrets than its cluster has (" + found[i].key(c.after.Config, verdicts[i]).String() + ")"
+	if i := slices.IndexFunc(keys, func(k Key) bool { return k.has(breaksSecrets) }); i >= 0 {
+		return "it would get different CAs or secrets than its cluster has (" + keys[i].String() + ")"
 	}
 	for _, volume := range systemVolumes {
 		if c.switchesEncryption(volume) {
@@ -183,4 +199,9 @@ func within(table []place, p place) bool {
 var installerImages = []place{at(mainKind, "machine.install.image"), at(unattendedKind, "installer.image")}
 
 // orderedKinds are documents whose order has a meaning.
-var orderedKinds = []string{"KubeAuthorizerConfig", "LinkAliasConfig"}
+var orderedKinds = effective.OrderedKinds()
+
+// apiServerKeys replace the pod of the API server. Its config files have one version with that of the scheduler
+// (k8s/render_config_static_pods.go and control_plane_static_pod.go).
+const apiServerKeys = "KubeClusterConfig KubeNetworkConfig.serviceSubnets KubeNetworkConfig.dnsDomain KubeAPIServerConfig cluster.apiServer KubeAdmissionControlConfig " +
+	"KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig KubeServiceAccountConfig KubeSchedulerConfig.config"

@@ -20,11 +20,10 @@ var (
 	anyChange    = &condition{"any change", func(comparison, difference) bool { return true }}
 	noDevice     = &condition{"all below `kernel`, `fs` or `devices.system`", func(_ comparison, d difference) bool { return !d.reachesDevice() }}
 	notOnlyAdded = &condition{"an item changes or is removed", func(_ comparison, d difference) bool { return !d.onlyAdds() }}
-	installMoved = &condition{"the same disk moves to the other form", func(c comparison, _ difference) bool { return c.movesInstall() }}
 	otherRole    = &condition{anotherValue, func(c comparison, _ difference) bool { return c.before.ControlPlane() != c.after.ControlPlane() }}
 
-	addedWithoutParameters = &condition{"only added, without parameters", func(_ comparison, d difference) bool {
-		return d.onlyAdds() && !slices.ContainsFunc(d.addedItems(), func(module *yaml.Node) bool { return len(items(find(module, "parameters"))) > 0 })
+	addedWithoutParameters = &condition{"added without parameters", func(_ comparison, d difference) bool {
+		return len(d.path) == 0 && d.before == nil && find(d.after, "parameters") == nil
 	}}
 	otherPodResolver = &condition{"the `resolv.conf` of pods changes", otherValue(podResolver).holds}
 	hostDNSClosed    = &condition{"it is disabled", func(c comparison, _ difference) bool { return c.before.forwardsDNS() && !c.after.forwardsDNS() }}
@@ -32,14 +31,12 @@ var (
 		return kubePrismPort(c.before) != "" && kubePrismPort(c.before) != kubePrismPort(c.after)
 	}}
 
-	restartsCRI = &condition{"the node runs Talos 1.14 or later", func(c comparison, _ difference) bool {
+	beforeDocuments = &condition{"the node runs Talos 1.13 or older", func(c comparison, _ difference) bool {
 		v, known := parseVersion(c.before.of().facts.observedVersion)
-		return known && !v.less(version{1, 14, 0})
+		*c.needsVersion = *c.needsVersion || !known
+		return !known || v.less(version{1, 14, 0})
 	}}
-
-	otherWorkerTaints = &condition{"the value changes on a worker", func(c comparison, _ difference) bool {
-		return !c.after.ControlPlane() && taints(c.before) != taints(c.after)
-	}}
+	onWorker = &condition{"on a worker", func(c comparison, _ difference) bool { return !c.after.ControlPlane() }}
 
 	documentRemoved = &condition{"the document is removed", func(_ comparison, d difference) bool { return len(d.path) == 0 && d.after == nil }}
 	volumeExists    = &condition{"the volume exists", func(_ comparison, d difference) bool { return d.volumeExists() }}
@@ -48,7 +45,7 @@ var (
 	}}
 	systemEncryptionSwitched = &condition{"enabled or disabled for STATE or EPHEMERAL", func(c comparison, d difference) bool {
 		return slices.ContainsFunc(systemVolumes, func(volume string) bool {
-			return (d.name == volume || slices.Contains(d.path, strings.ToLower(volume))) && c.switchesEncryption(volume)
+			return d.name == volume && c.switchesEncryption(volume)
 		})
 	}}
 	dataEncryptionSwitched = &condition{"enabled or disabled for another existing volume", func(c comparison, d difference) bool {
@@ -66,7 +63,7 @@ func onControlPlane(inner *condition) *condition {
 	return &condition{inner.text + " on a control plane", func(c comparison, d difference) bool { return c.after.ControlPlane() && inner.holds(c, d) }}
 }
 
-// otherValue holds if a setting has another value, wherever it stands.
+// otherValue holds if something that follows from several keys has another value.
 func otherValue(of func(side) string) *condition {
 	return &condition{anotherValue, func(c comparison, _ difference) bool { return of(c.before) != of(c.after) }}
 }
@@ -101,20 +98,9 @@ func replaced(of func(side) []string) *condition {
 
 func (d difference) id() documentID { return documentID{d.kind, d.name} }
 
-// onlyAdds reports whether a document is new, or a list keeps all of its items.
+// onlyAdds reports whether a list keeps all of its items.
 func (d difference) onlyAdds() bool {
-	if d.kind != mainKind {
-		return len(d.path) == 0 && d.before == nil
-	}
 	return !slices.ContainsFunc(items(d.before), func(old *yaml.Node) bool { return !hasItem(d.after, old) })
-}
-
-// addedItems returns the new items of a list, or the new document.
-func (d difference) addedItems() []*yaml.Node {
-	if d.kind != mainKind {
-		return []*yaml.Node{d.after}
-	}
-	return slices.DeleteFunc(slices.Clone(items(d.after)), func(item *yaml.Node) bool { return hasItem(d.before, item) })
 }
 
 func hasItem(list, item *yaml.Node) bool {
@@ -142,12 +128,9 @@ func (d difference) volumeExists() bool {
 // systemVolumes are those without which Talos does not boot.
 var systemVolumes = []string{"STATE", "EPHEMERAL"}
 
-// switchesEncryption looks at a system volume in either form.
 func (c comparison) switchesEncryption(volume string) bool {
-	encrypts := func(s side) bool {
-		return canonical(s.first("machine.systemDiskEncryption."+strings.ToLower(volume))) != "" || s.encrypts(documentID{"VolumeConfig", volume})
-	}
-	return encrypts(c.before) != encrypts(c.after)
+	id := documentID{"VolumeConfig", volume}
+	return c.before.encrypts(id) != c.after.encrypts(id)
 }
 
 func (t tree) encrypts(volume documentID) bool {

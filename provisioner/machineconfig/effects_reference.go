@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // EffectTables returns the table of effects as Markdown, with a section for each effect.
@@ -31,7 +33,20 @@ func EffectTables() string {
 		}
 		writeRules(&page, func(r rule) bool { return r.breaks == b })
 	}
+	writeLegacyKeys(&page)
 	return page.String()
+}
+
+func writeLegacyKeys(page *strings.Builder) {
+	page.WriteString("\n## Keys of `v1alpha1`\n\nA key has the effect of the settings that it decides. The longest key wins, and one that is not listed has its own row above.\n\n")
+	page.WriteString("| key | settings |\n| --- | --- |\n")
+	for _, key := range effective.LegacyKeys() {
+		var settings []string
+		for _, p := range effective.Settings(effective.Place{Kind: mainKind, Path: strings.Split(key, ".")}) {
+			settings = append(settings, "`"+effective.Change{Kind: p.Kind, Name: p.Name, Path: p.Path}.String()+"`")
+		}
+		writeCells(page, []string{"`" + key + "`", strings.Join(settings, ", ")})
+	}
 }
 
 func writeRules(page *strings.Builder, belongs func(rule) bool) {
@@ -51,9 +66,6 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.14.1%s)", path.Base(file), file))
 		}
 		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", cmp.Or(r.when, &condition{}).text, r.note, strings.Join(links, ", ")}
-		if r.controlPlaneOnly {
-			cells[2] = strings.TrimSpace(r.note + " Workers ignore it.")
-		}
 		if r.breaks == nil {
 			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes"}[r.quick])
 		}

@@ -2,7 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"encoding/base64"
 	"fmt"
 	"math"
 	"net/netip"
@@ -12,9 +11,11 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
-// The functions of this file read a setting as Talos does, from the v1alpha1 document or from its successor.
+// The functions of this file derive what a condition compares from the effective settings of a side.
 
 // first returns the first of some keys that has a value, or nil. They are written as in the table of effects.
 func (t tree) first(keys ...string) *yaml.Node {
@@ -42,7 +43,7 @@ func texts(node *yaml.Node) (all []string) {
 func (c Config) Endpoint() string { return c.of().facts.endpoint }
 
 func dnsDomain(s side) string {
-	return cmp.Or(scalar(s.first("KubeNetworkConfig.dnsDomain", "cluster.network.dnsDomain")), constants.DefaultDNSDomain)
+	return cmp.Or(scalar(s.first("KubeNetworkConfig.dnsDomain")), constants.DefaultDNSDomain)
 }
 
 func podSubnets(s side) []string {
@@ -72,8 +73,6 @@ func nodeMaskSizes(s side) string {
 		cmp.Or(scalar(s.first("KubeNetworkConfig.nodeCIDRMaskSizeIPv6")), strconv.Itoa(constants.DefaultNodeCIDRMaskSizeIPv6))
 }
 
-func taints(s side) string { return canonical(s.first("KubeNodeConfig.taints", "machine.nodeTaints")) }
-
 func clusterDNS(s side) string { return canonical(s.first(strings.Fields(clusterDNSKeys)...)) }
 
 func seccompDefault(s side) string {
@@ -82,44 +81,27 @@ func seccompDefault(s side) string {
 
 // forwardsDNS reports whether pods get the node's DNS cache as their upstream.
 func (t tree) forwardsDNS() bool {
-	return isTrue(scalar(t.first(strings.Fields(hostDNSForwardKeys)...)))
+	return isTrue(scalar(t.first(hostDNSForwardKey)))
 }
 
 // podResolver describes what the config puts into the resolv.conf from which the kubelet makes that of a pod.
 func podResolver(s side) string {
 	servers := []string{"host"}
 	if !s.forwardsDNS() {
-		listed := items(s.first("ResolverConfig.nameservers", "machine.network.nameservers"))
+		listed := items(s.first("ResolverConfig.nameservers"))
 		servers = make([]string, 0, len(listed))
 		for _, server := range listed {
-			servers = append(servers, cmp.Or(scalar(server, "address"), scalar(server)))
+			servers = append(servers, scalar(server, "address"))
 		}
 	}
-	return fmt.Sprint(servers, texts(s.first("ResolverConfig.searchDomains.domains", "machine.network.searchDomains")))
+	return fmt.Sprint(servers, texts(s.first("ResolverConfig.searchDomains.domains")))
 }
 
 // kubePrismPort is empty if KubePrism is disabled.
-func kubePrismPort(s side) string {
-	if s.first("KubePrismConfig") == nil && !isTrue(scalar(s.first("machine.features.kubePrism.enabled"))) {
-		return ""
-	}
-	return numberOr(s.first("KubePrismConfig.port", "machine.features.kubePrism.port"), constants.DefaultKubePrismPort)
-}
+func kubePrismPort(s side) string { return scalar(s.first("KubePrismConfig.port")) }
 
 // kubeSpanMTU is empty if KubeSpan is disabled.
-func kubeSpanMTU(s side) string {
-	kubeSpan := s.first("KubeSpanConfig", "machine.network.kubespan")
-	if !isTrue(scalar(kubeSpan, "enabled")) {
-		return ""
-	}
-	return numberOr(find(kubeSpan, "mtu"), constants.KubeSpanLinkMTU)
-}
-
-// numberOr returns a number, or its default if it is absent or zero.
-func numberOr(node *yaml.Node, standard int64) string {
-	number, _ := strconv.ParseInt(scalar(node), 0, 64) // Talos refuses anything else
-	return strconv.FormatInt(cmp.Or(number, standard), 10)
-}
+func kubeSpanMTU(s side) string { return scalar(s.first("KubeSpanConfig.mtu")) }
 
 // etcdQuota returns the size limit of etcd's database. For etcd, zero is the default and a negative number is no limit.
 func etcdQuota(s side) int64 {
@@ -132,19 +114,11 @@ func etcdQuota(s side) int64 {
 	return cmp.Or(quota, standard)
 }
 
-// movesInstall reports whether the same disk is named in the other form.
-func (c comparison) movesInstall() bool {
-	same := func(old, next Install) bool {
-		return old.Selector == nil && old.Disk != "" && next.Match == matchOfPath(old.Disk)
-	}
-	return same(c.before.Install(), c.after.Install()) || same(c.after.Install(), c.before.Install())
-}
-
 // tokenClaims returns the issuers and audiences that the API server accepts. The first issuer signs. An extra argument
 // replaces what Talos would pass (k8s/control_plane_final.go).
 func (s side) tokenClaims() (issuers, audiences []string) {
 	argument := func(name string) []string {
-		return texts(s.first("KubeAPIServerConfig.extraArgs."+name, "cluster.apiServer.extraArgs."+name))
+		return texts(s.first("KubeAPIServerConfig.extraArgs." + name))
 	}
 	issuer := cmp.Or(scalar(s.first("KubeServiceAccountConfig.issuer.issuerURL")), s.Endpoint())
 	if issuers = argument("service-account-issuer"); len(issuers) == 0 {
@@ -182,6 +156,13 @@ func (c Config) RunningOn(talosVersion string) Config {
 	return Config{&own}
 }
 
+// RunningWith returns the config of a node whose disks, links and volumes are known. Compare evaluates selectors on them.
+func (c Config) RunningWith(hw effective.Hardware) Config {
+	own := *c.of()
+	own.facts.hardware = hw
+	return Config{&own}
+}
+
 // renames reports whether the Node may get another name. A name that no config states is unknown, so it is only the
 // same if it is made in the same way (I14).
 func (c comparison) renames() bool {
@@ -194,66 +175,42 @@ func (c comparison) renames() bool {
 
 // nodeName returns the name of the Node with a hostname. Without one, it describes where the name comes from.
 func (s side) nodeName(hostname string) string {
-	qualified := isTrue(scalar(s.first("KubeNodeConfig.registerWithFQDN", "machine.kubelet.registerWithFQDN")))
+	qualified := isTrue(scalar(s.first("KubeNodeConfig.registerWithFQDN")))
 	switch {
 	case hostname == "":
-		stable := scalar(s.first("HostnameConfig.auto")) == "stable" || isTrue(scalar(s.first("machine.features.stableHostname")))
-		return fmt.Sprintf("stable %t, qualified %t", stable, qualified)
+		return fmt.Sprintf("stable %t, qualified %t", scalar(s.first("HostnameConfig.auto")) == "stable", qualified)
 	case !qualified:
 		hostname, _, _ = strings.Cut(hostname, ".")
 	}
 	return strings.ToLower(hostname)
 }
 
-// secretRule returns the row for a secret that stands at one of some keys. Of a list, the first item counts: a worker
-// has the CA of Kubernetes only as its first accepted one.
-func secretRule(keys string) rule {
-	value := func(s side) string {
-		text := append(texts(s.first(strings.Fields(keys)...)), "")[0]
-		if pem, err := base64.StdEncoding.DecodeString(text); err == nil && strings.Contains(string(pem), "-----BEGIN") { // as v1alpha1 has it
-			text = string(pem)
-		}
-		if strings.Contains(text, "-----BEGIN") {
-			return strings.Join(strings.Fields(text), "")
-		}
-		return text
-	}
-	return rule{keys: keys, when: otherValue(value), breaks: breaksSecrets, source: "secrets/root.go"}
+// secretRule returns the row for a secret. Of a list, the first item counts: a worker has the CA of Kubernetes only as
+// its first accepted one.
+func secretRule(key string) rule {
+	value := func(s side) string { return strings.Join(strings.Fields(append(texts(s.first(key)), "")[0]), "") }
+	return rule{keys: key, when: otherValue(value), breaks: breaksSecrets, source: "secrets/root.go"}
 }
 
-// changesEtcdEncryption reports whether the API server would encrypt in another way. The provider and the name of a
-// key count too, because they are the prefix of each stored value.
+// changesEtcdEncryption reports whether the API server would encrypt in another way. Talos ends the providers of v1alpha1
+// with identity, and leaves that out of the document that it generates from the same secrets.
 func (c comparison) changesEtcdEncryption() bool {
-	const key = "KubeEtcdEncryptionConfig.config"
-	if before, after := c.before.first(key), c.after.first(key); before != nil && after != nil {
-		return canonical(before) != canonical(after)
+	const kind = "KubeEtcdEncryptionConfig"
+	if c.before.hasKind(kind) == c.after.hasKind(kind) {
+		return true
 	}
-	return !slices.Equal(c.before.etcdKeys(), c.after.etcdKeys())
+	return !slices.Equal(c.before.etcdProviders(), c.after.etcdProviders())
 }
 
-// etcdKeys returns the keys in the order of their providers. Talos ends the list of v1alpha1 with the provider identity,
-// and leaves that out of the document that it generates from the same secrets.
-func (s side) etcdKeys() (keys []string) {
-	add := func(resources, provider, name, secret string) {
-		keys = append(keys, strings.Join([]string{resources, provider, name, secret}, " "))
-	}
-	for _, legacy := range [][2]string{{"secretbox", "key2"}, {"aescbc", "key1"}} {
-		if secret := scalar(s.first("cluster." + legacy[0] + "EncryptionSecret")); secret != "" {
-			add("secrets", legacy[0], legacy[1], secret)
-		}
-	}
+// etcdProviders returns the providers of each group of resources, without a final identity.
+func (s side) etcdProviders() (all []string) {
 	for _, group := range items(s.first("KubeEtcdEncryptionConfig.config.resources")) {
-		resources, providers := strings.Join(texts(find(group, "resources")), ","), items(find(group, "providers"))
+		providers := items(find(group, "providers"))
 		for i, provider := range providers {
-			name := strings.Join(keysOf(provider), ",")
-			own := items(find(provider, name, "keys"))
-			for _, key := range own {
-				add(resources, name, scalar(key, "name"), scalar(key, "secret"))
-			}
-			if len(own) == 0 && (name != "identity" || i < len(providers)-1) {
-				add(resources, name, "", "")
+			if i < len(providers)-1 || find(provider, "identity") == nil {
+				all = append(all, canonical(find(group, "resources"))+canonical(provider))
 			}
 		}
 	}
-	return keys
+	return all
 }

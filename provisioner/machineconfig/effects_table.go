@@ -5,22 +5,19 @@ import "slices"
 // sourceFolder is where Talos v1.14.1 has its controllers.
 const sourceFolder = "internal/app/machined/pkg/controllers/"
 
-const (
-	bootTasks = "../runtime/v1alpha1/v1alpha1_sequencer_tasks.go"
-	// Talos 1.14 takes any config without a reboot, and has dropped that function.
-	refusedLive = "Talos 1.9 to 1.13 refuse the change without a reboot (`CanApplyImmediate`)."
-)
+const bootTasks = "../runtime/v1alpha1/v1alpha1_sequencer_tasks.go"
 
-// effectTable gives the effect of every key. The most specific row wins. A test compares it with the types of machinery.
+// effectTable gives the effect of every setting of the canonical form, in which a worker has no settings of the control plane.
+// The most specific row wins. A test compares it with the types of machinery.
 var effectTable = slices.Concat(machineRules, networkRules, kubernetesRules, volumeRules, breakingRules)
 
 var machineRules = []rule{
 	{keys: "debug", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go", note: "Services see it when they restart."},
 	{keys: "machine.ca machine.acceptedCAs machine.certSANs", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
-	{keys: "machine.sysctls SysctlConfig", effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
-	{keys: "machine.sysfs SysfsConfig", when: noDevice, effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
+	{keys: "SysctlConfig", effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
+	{keys: "SysfsConfig", when: noDevice, effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
 	{
-		keys: "machine.sysfs SysfsConfig", effect: EffectNow, observer: ObserveKernelParams,
+		keys: "SysfsConfig", effect: EffectNow, observer: ObserveKernelParams,
 		source: "runtime/kernel_param_config.go", note: "It can reset a network card or a disk.",
 	},
 	{keys: "machine.logging", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go"},
@@ -32,8 +29,8 @@ var machineRules = []rule{
 	{keys: "PCIDriverRebindConfig", effect: EffectNow, observer: NotVerified, source: "hardware/pci_driver_rebind_config.go"},
 	{keys: "ImageVerificationConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "security/image_verification_config.go"},
 	{keys: "SideroLinkConfig", effect: EffectNow, observer: NotVerified, source: "siderolink/config.go"},
-	{keys: "machine.registries RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "cri/registries_config.go"},
-	{keys: "machine.features.imageCache ImageCacheConfig", effect: EffectNow, observer: ObservePull, source: "cri/image_cache_config.go"},
+	{keys: "RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "cri/registries_config.go"},
+	{keys: "ImageCacheConfig", effect: EffectNow, observer: ObservePull, source: "cri/image_cache_config.go"},
 	{
 		keys: "machine.seccompProfiles",
 		when: notOnlyAdded, effect: EffectPods, observer: NotVerified, quick: true,
@@ -47,40 +44,39 @@ var machineRules = []rule{
 		source: "cri/service.go",
 		note:   "The container runtime restarts, but running containers keep their spec.",
 	},
-	{keys: "machine.kernel.modules KernelModuleConfig", when: addedWithoutParameters, effect: EffectNow, observer: NotVerified, source: "runtime/kernel_module_spec.go"},
+	{keys: "KernelModuleConfig", when: addedWithoutParameters, effect: EffectNow, observer: NotVerified, source: "runtime/kernel_module_spec.go"},
 
 	{
-		keys: "machine.kernel.modules KernelModuleConfig", effect: EffectReboot, observer: NotVerified,
+		keys: "KernelModuleConfig", effect: EffectReboot, observer: NotVerified,
 		source: "runtime/kernel_module_spec.go", note: "Talos never unloads a module, and ignores the parameters of one that is already loaded.",
 	},
 	{
-		keys: "machine.registries.config RegistryAuthConfig", when: restartsCRI, effect: EffectNow, observer: ObservePull,
-		source: "files/cri_config.go cri/service.go", note: "The container runtime restarts.",
+		keys: "RegistryAuthConfig", when: beforeDocuments, effect: EffectReboot, observer: ObservePull,
+		source: "cri/registries_config.go", note: "containerd reads credentials only when it starts.",
 	},
-	{
-		keys: "machine.registries.config RegistryAuthConfig", effect: EffectReboot, observer: ObservePull,
-		source: "cri/registries_config.go", note: "Before Talos 1.14: containerd reads credentials only when it starts.",
-	},
+	{keys: "RegistryAuthConfig", effect: EffectNow, observer: ObservePull, source: "files/cri_config.go cri/service.go", note: "The container runtime restarts."},
 	{
 		keys:   "TrustedRootsConfig",
 		effect: EffectReboot, observer: ObservePull,
 		source: "secrets/trusted_roots.go cri/service.go",
 		note:   "containerd reads the roots only when it starts. Apply them before a registry mirror that needs them.",
 	},
-	{keys: "machine.files machine.env", effect: EffectReboot, observer: ObserveBoot, source: bootTasks},
+	{keys: "machine.files", effect: EffectReboot, observer: ObserveBoot, source: bootTasks},
 	{keys: "EnvironmentConfig", effect: EffectReboot, observer: ObserveBoot, source: "runtime/environment.go", note: "A running service keeps its environment."},
 	{
 		keys: "SecurityProfileConfig", effect: EffectReboot, observer: ObserveBoot, source: "../sandboxd/enabled.go " + bootTasks,
 		note: "Only a boot starts `sandboxd`, and a restart of the container runtime would wait for it.",
 	},
-	{keys: "machine.type machine.token", effect: EffectReboot, observer: ObserveBoot, source: "secrets/root.go", note: refusedLive},
+	{keys: "machine.type machine.token", effect: EffectReboot, observer: ObserveBoot, source: "secrets/root.go", note: "Services read them when they start."},
 	{
-		keys: "machine.udev machine.baseRuntimeSpecOverrides", effect: EffectReboot, observer: ObserveBoot,
-		source: "files/udev.go cri/runtime_spec_config.go", note: refusedLive,
+		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectNow, observer: NotVerified, quick: true,
+		source: "/pkg/machinery/config/types/v1alpha1/v1alpha1_types.go", note: "Talos 1.14 ignores them.",
 	},
 	{
-		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectReboot, observer: ObserveBoot,
-		source: "/pkg/machinery/config/types/v1alpha1/v1alpha1_types.go", note: refusedLive,
+		keys: "version persist machine.type machine.token machine.files machine.env machine.udev machine.disks machine.baseRuntimeSpecOverrides machine.systemDiskEncryption " +
+			"machine.features.rbac machine.features.apidCheckExtKeyUsage machine.features.stableHostname machine.features.diskQuotaSupport cluster.etcd",
+		written: true, when: beforeDocuments, effect: EffectReboot, observer: ObserveBoot, source: "../runtime/v1alpha1/v1alpha1_runtime.go",
+		note: "These versions refuse any edit of the keys without a reboot (`CanApplyImmediate`), even a move.",
 	},
 
 	{
@@ -92,17 +88,16 @@ var machineRules = []rule{
 		source: "/cmd/installer/cmd/installer/install.go",
 	},
 	{
-		keys:   "machine.install.image UnattendedInstallConfig.installer.image",
+		keys:   "UnattendedInstallConfig.installer.image",
 		effect: EffectUpgrade, observer: ObservePending, quick: true, source: bootTasks + " runtime/unattended_install.go",
 		note: "Never counts as drift: an upgrade takes its image from the inventory.",
 	},
-	{keys: "machine.install UnattendedInstallConfig", when: installMoved, effect: EffectNow, observer: NotVerified, quick: true, source: "runtime/unattended_install.go"},
 	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, observer: ObservePending, quick: true, source: bootTasks + " runtime/unattended_install.go"},
 }
 
 var networkRules = []rule{
 	{
-		keys:   "machine.network LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig",
+		keys:   "machine.network.interfaces LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig",
 		effect: EffectNow, observer: ObserveAddresses,
 		source: "network/link_config.go network/address_config.go network/route_config.go",
 	},
@@ -118,52 +113,48 @@ var networkRules = []rule{
 	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, source: "network/nftables_chain_config.go"},
 	{keys: "HostnameConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/hostname_config.go"},
 	{
-		keys: "machine.network.nameservers machine.network.searchDomains machine.features.hostDNS.forwardKubeDNSToHost " +
-			"ResolverConfig.nameservers ResolverConfig.searchDomains.domains ResolverConfig.hostDNS.forwardKubeDNSToHost",
+		keys: "ResolverConfig.nameservers ResolverConfig.searchDomains.domains ResolverConfig.hostDNS.forwardKubeDNSToHost",
 		when: otherPodResolver, effect: EffectPods, observer: ObserveResolver,
 		source: "network/etcfile.go k8s/kubelet_spec.go",
 		note:   "The node uses it at once. Running pods, such as CoreDNS, keep their `resolv.conf`.",
 	},
 	{
-		keys: "machine.network.nameservers machine.network.searchDomains machine.network.disableSearchDomain machine.network.extraHostEntries " +
-			"machine.features.hostDNS ResolverConfig StaticHostConfig",
+		keys:   "ResolverConfig StaticHostConfig",
 		effect: EffectNow, observer: ObserveResolver,
 		source: "network/hostdns_config.go network/resolver_config.go network/static_host.go",
 	},
 	{keys: "machine.features.nodeAddressSortAlgorithm", effect: EffectNow, observer: ObserveAddresses, source: "network/node_address_sort_algorithm.go"},
-	{keys: "machine.time TimeSyncConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "network/timeserver_config.go time/sync.go"},
+	{keys: "TimeSyncConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "network/timeserver_config.go time/sync.go"},
 	{keys: "TCPProbeConfig HTTPProbeConfig", effect: EffectNow, observer: NotVerified, source: "network/probe_config.go"},
 	{
-		keys: "machine.network.kubespan.enabled machine.network.kubespan.mtu KubeSpanConfig.enabled KubeSpanConfig.mtu",
+		keys: "KubeSpanConfig.enabled KubeSpanConfig.mtu",
 		when: onControlPlane(otherValue(kubeSpanMTU)), effect: EffectManifests, observer: ObserveManifests,
 		source: "kubespan/config.go k8s/control_plane.go",
 		note:   "KubeSpan changes immediately, but since Talos 1.14 the Flannel manifest contains its MTU.",
 	},
-	{keys: "machine.network.kubespan KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, source: "kubespan/config.go"},
+	{keys: "KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, source: "kubespan/config.go"},
 	{
-		keys: "cluster.id cluster.secret cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, observer: NotVerified,
+		keys: "cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, observer: NotVerified,
 		source: "cluster/config.go",
 	},
-	{keys: "machine.features.stableHostname", effect: EffectReboot, observer: ObserveBoot, source: "network/hostname_config.go", note: refusedLive},
 }
 
 const (
-	podSubnetKeys      = "cluster.network.podSubnets KubeNetworkConfig.podSubnets"
-	serviceSubnetKeys  = "cluster.network.serviceSubnets KubeNetworkConfig.serviceSubnets"
-	clusterDNSKeys     = "KubeletConfig.config.clusterDNS KubeletConfig.clusterDNS machine.kubelet.extraConfig.clusterDNS machine.kubelet.clusterDNS"
-	seccompDefaultKeys = "KubeletConfig.defaultRuntimeSeccompProfileEnabled KubeletConfig.config.seccompDefault " +
-		"machine.kubelet.defaultRuntimeSeccompProfileEnabled machine.kubelet.extraConfig.seccompDefault"
-	taintFlagKeys      = "KubeletConfig.extraArgs.register-with-taints machine.kubelet.extraArgs.register-with-taints"
-	taintListKeys      = "KubeletConfig.config.registerWithTaints machine.kubelet.extraConfig.registerWithTaints"
-	labelFlagKeys      = "KubeletConfig.extraArgs.node-labels machine.kubelet.extraArgs.node-labels"
-	hostDNSForwardKeys = "ResolverConfig.hostDNS.forwardKubeDNSToHost machine.features.hostDNS.forwardKubeDNSToHost"
+	podSubnetKey       = "KubeNetworkConfig.podSubnets"
+	serviceSubnetKey   = "KubeNetworkConfig.serviceSubnets"
+	clusterDNSKeys     = "KubeletConfig.config.clusterDNS KubeletConfig.clusterDNS"
+	seccompDefaultKeys = "KubeletConfig.defaultRuntimeSeccompProfileEnabled KubeletConfig.config.seccompDefault"
+	taintFlagKey       = "KubeletConfig.extraArgs.register-with-taints"
+	taintListKey       = "KubeletConfig.config.registerWithTaints"
+	labelFlagKey       = "KubeletConfig.extraArgs.node-labels"
+	hostDNSForwardKey  = "ResolverConfig.hostDNS.forwardKubeDNSToHost"
 	manifestsNote      = "New objects appear at once. Only changes to existing ones wait for the manifest step."
 	renderedManifests  = "k8s/control_plane.go k8s/manifest_apply.go"
 )
 
 var kubernetesRules = []rule{
 	{
-		keys: "machine.kubelet KubeletConfig KubeCredentialProviderConfig", effect: EffectNow, observer: ObserveKubelet,
+		keys: "KubeletConfig KubeCredentialProviderConfig machine.kubelet.extraMounts machine.kubelet.disableManifestsDirectory", effect: EffectNow, observer: ObserveKubelet,
 		source: "k8s/kubelet_config.go", note: "The kubelet restarts.",
 	},
 	{
@@ -177,84 +168,83 @@ var kubernetesRules = []rule{
 		source: "k8s/kubelet_spec.go", note: "The kubelet restarts, but running containers keep their profile.",
 	},
 	{
-		keys: taintFlagKeys + " " + taintListKeys,
+		keys: taintFlagKey + " " + taintListKey,
 		when: otherMarks(registeredTaints), effect: EffectRegistration, observer: ObserveKubelet,
 		source: "k8s/kubelet_spec.go", note: "The kubelet restarts. An existing Node needs `kubectl taint`.",
 	},
 	{
-		keys: labelFlagKeys,
+		keys: labelFlagKey,
 		when: otherMarks(registeredLabels), effect: EffectRegistration, observer: ObserveKubelet,
 		source: "k8s/kubelet_spec.go", note: "The kubelet restarts. An existing Node needs `kubectl label`.",
 	},
-	{keys: "machine.pods KubeStaticPodConfig", effect: EffectNow, observer: ObserveStaticPods, source: "k8s/static_pod_config.go"},
+	{keys: "KubeStaticPodConfig", effect: EffectNow, observer: ObserveStaticPods, source: "k8s/static_pod_config.go"},
 	{
-		keys: "machine.nodeTaints KubeNodeConfig.taints", when: otherWorkerTaints,
+		keys: "KubeNodeConfig.taints", when: onWorker,
 		effect: EffectNow, observer: ObserveNodeObject, quick: true, needs: "kubectl taint", source: "k8s/kubelet_spec.go k8s/node_apply.go",
 		note: "A worker may not change its taints (NodeRestriction), so try mode fails unless `kubectl taint` has made the change.",
 	},
 	{
-		keys:   "machine.nodeLabels machine.nodeTaints cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters KubeNodeConfig",
+		keys:   "KubeNodeConfig",
 		effect: EffectNow, observer: ObserveNodeObject, quick: true,
 		source: "k8s/node_apply.go",
 	},
-	{keys: "machine.nodeAnnotations KubeNodeConfig.annotations", effect: EffectNow, observer: NotVerified, quick: true, source: "k8s/node_apply.go"},
+	{keys: "KubeNodeConfig.annotations", effect: EffectNow, observer: NotVerified, quick: true, source: "k8s/node_apply.go"},
 	{
 		keys:   "KubeNodeConfig.nodeIP KubeNodeConfig.registerWithFQDN KubeNodeConfig.skipNodeRegistration cluster.externalCloudProvider",
 		effect: EffectNow, observer: ObserveKubelet,
 		source: "k8s/kubelet_spec.go", note: "The kubelet restarts.",
 	},
 	{
-		keys: "machine.controlPlane cluster.apiServer cluster.controllerManager cluster.scheduler KubeAPIServerConfig KubeControllerManagerConfig " +
-			"KubeSchedulerConfig KubeAdmissionControlConfig KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig",
-		effect: EffectNow, observer: ObserveStaticPods, controlPlaneOnly: true, source: "k8s/control_plane.go", note: "The static pod restarts.",
+		keys: "KubeAPIServerConfig KubeControllerManagerConfig KubeSchedulerConfig KubeAdmissionControlConfig KubeAuditPolicyConfig KubeAuthenticationConfig " +
+			"KubeAuthorizerConfig cluster.apiServer.extraVolumes cluster.controllerManager.extraVolumes cluster.scheduler.extraVolumes",
+		effect: EffectNow, observer: ObserveStaticPods, source: "k8s/control_plane.go", note: "The static pod restarts.",
 	},
 	{
-		keys:   "cluster.controlPlane cluster.network cluster.token cluster.ca cluster.acceptedCAs KubeClusterConfig KubeNetworkConfig KubeAPIServerCAConfig",
+		keys:   "cluster.token KubeClusterConfig KubeNetworkConfig KubeAPIServerCAConfig",
 		effect: EffectNow, observer: ObserveKubelet, source: "secrets/root.go secrets/kubelet.go",
 	},
 	{
-		keys: "cluster.aggregatorCA cluster.serviceAccount cluster.aescbcEncryptionSecret cluster.secretboxEncryptionSecret " +
-			"KubeAggregatorCAConfig KubeServiceAccountConfig KubeEtcdEncryptionConfig",
-		effect: EffectNow, observer: ObserveStaticPods, controlPlaneOnly: true, source: "secrets/root.go",
+		keys:   "KubeAggregatorCAConfig KubeServiceAccountConfig KubeEtcdEncryptionConfig",
+		effect: EffectNow, observer: ObserveStaticPods, source: "secrets/root.go",
 	},
-	{keys: "cluster.clusterName KubeClusterConfig.clusterName", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
+	{keys: "KubeClusterConfig.clusterName", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
 	{
-		keys: "cluster.apiServer.certSANs KubeAPIServerConfig.certExtraSANs", effect: EffectNow, observer: NotVerified, controlPlaneOnly: true,
+		keys: "KubeAPIServerConfig.certExtraSANs", effect: EffectNow, observer: NotVerified,
 		source: "secrets/kubernetes_cert_sans.go",
 	},
-	{keys: "cluster.adminKubeconfig", effect: EffectNow, observer: NotVerified, quick: true, controlPlaneOnly: true, source: "/pkg/kubeconfig/generate.go"},
+	{keys: "cluster.adminKubeconfig", effect: EffectNow, observer: NotVerified, quick: true, source: "/pkg/kubeconfig/generate.go"},
 	{
-		keys: "machine.features.kubernetesTalosAPIAccess KubeTalosAPIAccessConfig", effect: EffectNow, observer: NotVerified, controlPlaneOnly: true,
+		keys: "KubeTalosAPIAccessConfig", effect: EffectNow, observer: NotVerified,
 		source: "kubeaccess/config.go",
 	},
 	{
-		keys: "cluster.etcd", effect: EffectReboot, observer: ObserveBoot, controlPlaneOnly: true,
+		keys: "cluster.etcd", effect: EffectReboot, observer: ObserveBoot,
 		source: "etcd/config.go ../system/services/etcd.go", note: "Talos does not restart etcd.",
 	},
 
 	{
-		keys:   "cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig",
-		effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
+		keys:   "cluster.externalCloudProvider.manifests KubeInlineManifestConfig KubeExternalManifestConfig",
+		effect: EffectManifests, observer: ObserveManifests, quick: true,
 		source: renderedManifests, note: manifestsNote,
 	},
 	{
-		keys: "cluster.network.cni cluster.proxy cluster.coreDNS KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, observer: ObserveManifests, quick: true, controlPlaneOnly: true,
+		keys: "KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, observer: ObserveManifests, quick: true,
 		source: renderedManifests, note: manifestsNote,
 	},
 	{
-		keys: "machine.features.kubePrism KubePrismConfig", when: onControlPlane(anyChange),
+		keys: "KubePrismConfig", when: onControlPlane(anyChange),
 		effect: EffectManifests, observer: ObserveManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
 		note: "KubePrism changes immediately, but the kube-proxy and Flannel manifests contain its port.",
 	},
 	{
-		keys: "machine.features.kubePrism KubePrismConfig", effect: EffectNow, observer: ObserveKubelet,
+		keys: "KubePrismConfig", effect: EffectNow, observer: ObserveKubelet,
 		source: "k8s/kubeprism_config.go secrets/kubelet.go", note: "The kubelet restarts.",
 	},
 	{
-		keys: podSubnetKeys, when: onControlPlane(appended(podSubnets)), effect: EffectManifests, observer: ObserveManifests,
+		keys: podSubnetKey, when: onControlPlane(appended(podSubnets)), effect: EffectManifests, observer: ObserveManifests,
 		source: renderedManifests, note: "An existing Node keeps its pod CIDRs.",
 	},
-	{keys: serviceSubnetKeys, when: onControlPlane(appended(serviceSubnets)), effect: EffectManifests, observer: ObserveManifests, source: renderedManifests},
+	{keys: serviceSubnetKey, when: onControlPlane(appended(serviceSubnets)), effect: EffectManifests, observer: ObserveManifests, source: renderedManifests},
 	{
 		keys: "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeNetworkConfig.nodeCIDRMaskSizeIPv6", when: otherValue(nodeMaskSizes),
 		effect: EffectReinstall, observer: ObservePending,
@@ -292,9 +282,8 @@ var volumeRules = []rule{
 
 	{
 		keys: "machine.disks machine.features.diskQuotaSupport", effect: EffectReboot, observer: ObserveBoot,
-		source: "block/user_disk_config.go block/mount.go", note: refusedLive,
+		source: "block/user_disk_config.go block/mount.go",
 	},
-	{keys: "machine.systemDiskEncryption", effect: EffectReboot, observer: ObserveBoot, source: encryptVolume, note: "Talos syncs the keys when it opens the volume."},
 	{
 		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: volumeExists,
 		effect: EffectReboot, observer: ObserveBoot,
@@ -321,39 +310,32 @@ var volumeRules = []rule{
 			"SwapVolumeConfig.encryption.cipher SwapVolumeConfig.encryption.keySize SwapVolumeConfig.encryption.blockSize",
 		when: volumeExists, effect: EffectReinstall, observer: ObservePending, quick: true, source: encryptVolume,
 	},
-	{
-		keys: "machine.systemDiskEncryption.state.cipher machine.systemDiskEncryption.state.keySize machine.systemDiskEncryption.state.blockSize " +
-			"machine.systemDiskEncryption.ephemeral.cipher machine.systemDiskEncryption.ephemeral.keySize machine.systemDiskEncryption.ephemeral.blockSize",
-		effect: EffectReinstall, observer: ObservePending, reboot: true, source: encryptVolume, note: refusedLive,
-	},
 }
 
-// breakingRules compare values, so a setting that only moves into another document breaks nothing.
 var breakingRules = []rule{
-	{keys: "cluster.controlPlane.endpoint KubeClusterConfig.endpoint", when: otherValue(side.Endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
+	{keys: "KubeClusterConfig.endpoint", when: otherValue(side.Endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
 	{
-		keys: "cluster.controlPlane.endpoint cluster.apiServer.extraArgs.service-account-issuer cluster.apiServer.extraArgs.api-audiences " +
-			"KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +
+		keys: "KubeClusterConfig.endpoint KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +
 			"KubeAPIServerConfig.extraArgs.service-account-issuer KubeAPIServerConfig.extraArgs.api-audiences",
 		when: tokensRejected, breaks: breaksIssuer, source: "k8s/control_plane_final.go",
 		note: "To keep tokens valid, pin the old URL in the two extra arguments. With contract v1.14, list it in both lists of `accepted`, and the new URL among the audiences.",
 	},
-	{keys: podSubnetKeys, when: replaced(podSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
-	{keys: serviceSubnetKeys, when: replaced(serviceSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
-	{keys: "cluster.network.dnsDomain KubeNetworkConfig.dnsDomain", when: otherValue(dnsDomain), breaks: breaksDomain, source: "k8s/kubelet_config.go"},
+	{keys: podSubnetKey, when: replaced(podSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
+	{keys: serviceSubnetKey, when: replaced(serviceSubnets), breaks: breaksSubnets, source: "k8s/control_plane.go"},
+	{keys: "KubeNetworkConfig.dnsDomain", when: otherValue(dnsDomain), breaks: breaksDomain, source: "k8s/kubelet_config.go"},
 	{
-		keys: "machine.features.kubePrism KubePrismConfig",
+		keys: "KubePrismConfig",
 		when: kubePrismClosed, breaks: breaksKubePrism,
 		source: "k8s/kubeprism.go k8s/control_plane.go", note: "A CNI that Talos does not manage needs the new address too.",
 	},
 	{
-		keys: hostDNSForwardKeys,
+		keys: hostDNSForwardKey,
 		when: hostDNSClosed, breaks: breaksHostDNS,
 		source: "network/hostdns_config.go network/etcfile.go",
 		note:   "Afterwards, run `kubectl -n kube-system rollout restart deployment coredns`.",
 	},
 	{
-		keys: "machine.network.hostname machine.features.stableHostname machine.kubelet.registerWithFQDN HostnameConfig KubeNodeConfig.registerWithFQDN",
+		keys: "HostnameConfig KubeNodeConfig.registerWithFQDN",
 		when: nodeRenamed, breaks: breaksHostname, source: "network/hostname_config.go k8s/nodename.go",
 	},
 
@@ -368,15 +350,15 @@ var breakingRules = []rule{
 	{keys: "machine.disks", when: notOnlyAdded, breaks: breaksVolumes, source: "block/user_disk_config.go"},
 
 	{keys: "machine.type", when: otherRole, breaks: breaksRole, source: "k8s/control_plane.go"},
-	{keys: "machine.systemDiskEncryption VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},
+	{keys: "VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},
 	secretRule("machine.ca.crt"), secretRule("machine.ca.key"), secretRule("machine.token"), secretRule("cluster.token"),
 	secretRule("cluster.etcd.ca.crt"), secretRule("cluster.etcd.ca.key"),
-	secretRule("cluster.id DiscoveryIdentityConfig.clusterID"), secretRule("cluster.secret DiscoveryIdentityConfig.clusterSecret"),
-	secretRule("cluster.ca.crt KubeAPIServerCAConfig.issuingCA.cert KubeAPIServerCAConfig.acceptedCAs"), secretRule("cluster.ca.key KubeAPIServerCAConfig.issuingCA.key"),
-	secretRule("cluster.aggregatorCA.crt KubeAggregatorCAConfig.issuingCA.cert"), secretRule("cluster.aggregatorCA.key KubeAggregatorCAConfig.issuingCA.key"),
-	secretRule("cluster.serviceAccount.key KubeServiceAccountConfig.issuer.privateKey"),
+	secretRule("DiscoveryIdentityConfig.clusterID"), secretRule("DiscoveryIdentityConfig.clusterSecret"),
+	secretRule("KubeAPIServerCAConfig.issuingCA.cert"), secretRule("KubeAPIServerCAConfig.acceptedCAs"), secretRule("KubeAPIServerCAConfig.issuingCA.key"),
+	secretRule("KubeAggregatorCAConfig.issuingCA.cert"), secretRule("KubeAggregatorCAConfig.issuingCA.key"),
+	secretRule("KubeServiceAccountConfig.issuer.privateKey"),
 	{
-		keys: "cluster.secretboxEncryptionSecret cluster.aescbcEncryptionSecret KubeEtcdEncryptionConfig", when: otherEtcdEncryption, breaks: breaksSecrets,
+		keys: "KubeEtcdEncryptionConfig", when: otherEtcdEncryption, breaks: breaksSecrets,
 		source: "k8s/internal/k8stemplates/apiserver.go",
 	},
 }

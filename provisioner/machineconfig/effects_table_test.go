@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // machinery keeps its registry internal, and its JSON schema lacks the deprecated fields.
@@ -57,10 +59,27 @@ func fieldsOf(p place, of reflect.Type, parents []reflect.Type) (all []place) {
 }
 
 // effectsAt lists the rows that can decide about a field. ok is false unless one of them always holds.
-func effectsAt(p place) (effects []string, ok bool) {
+func effectsAt(field place) (effects []string, ok bool) {
+	for _, r := range rulesOfKind()[field.kind] {
+		if r.written && r.contains(field) {
+			effects = append(effects, string(r.effect)+"?")
+		}
+	}
+	ok = true
+	if at(mainKind, "machine.registries.config").contains(field) { // the keys of a map are not among the fields
+		field.path = slices.Insert(slices.Clone(field.path), 3, "*")
+	}
+	for _, setting := range effective.Settings(effective.Place{Kind: field.kind, Path: field.path}) {
+		more, always := effectsOfSetting(place{setting.Kind, setting.Path})
+		effects, ok = append(effects, more...), ok && always
+	}
+	return slices.Compact(effects), ok
+}
+
+func effectsOfSetting(p place) (effects []string, ok bool) {
 	for _, r := range rulesOfKind()[p.kind] {
 		switch {
-		case !r.contains(p):
+		case !r.contains(p), r.written:
 		case r.breaks != nil:
 			effects = append(effects, "breaks:"+r.breaks.name+"?")
 		case ok:
@@ -123,11 +142,18 @@ func TestEveryRowOfEffectsHasAnObserver(t *testing.T) {
 		if known != (r.breaks == nil) {
 			t.Errorf("the row of %s has the observer %q: name what a rollout checks for it, or NotVerified", r.keys, r.observer)
 		}
-		if r.quick && (r.reboot || r.effect == EffectReboot) {
+		if r.quick && r.effect == EffectReboot {
 			t.Errorf("the row of %s is quick, but needs a reboot", r.keys)
 		}
-		if r.effect == EffectManifests && !r.controlPlaneOnly && (r.when == nil || !strings.HasSuffix(r.when.text, "on a control plane")) {
-			t.Errorf("the row of %s holds for workers, which render no manifests", r.keys)
+	}
+}
+
+func TestNoRowOfEffectsIsForAKeyThatHasADocument(t *testing.T) {
+	t.Parallel()
+	for _, r := range rulesOfKind()[mainKind] {
+		isKept := func(p effective.Place) bool { return p.Kind == mainKind }
+		if !r.written && !slices.ContainsFunc(effective.Settings(effective.Place{Kind: mainKind, Path: r.path}), isKept) {
+			t.Errorf("the row of %v never holds, because the canonical form has that setting in a document", r.path)
 		}
 	}
 }

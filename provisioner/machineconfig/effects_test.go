@@ -43,11 +43,14 @@ func written(t *testing.T, parts string) machineconfig.Config {
 	return c
 }
 
-// effectsOf returns the effects of all keys, each once, as "effect", "effect+reboot" or "breaking:names".
+// effectsOf returns the effects of all keys, each once, as "effect", "effect+reboot", "breaking:names" or "moves".
 func effectsOf(d machineconfig.Drift) string {
 	all := make([]string, 0, len(d.Keys))
 	for _, k := range d.Keys {
 		text := strings.TrimSuffix(string(k.Effect)+":"+k.Breaks+k.Needs, ":")
+		if k.Moved > 0 {
+			text = "moves"
+		}
 		if k.Reboot && k.Effect != machineconfig.EffectReboot {
 			text += "+reboot"
 		}
@@ -92,7 +95,7 @@ func TestI21AKeySaysWhenItTakesEffect(t *testing.T) {
 		{"worker", "worker + machine: nodeTaints: {a: b}", "now:kubectl taint"},
 		{"worker", "worker + KubeNodeConfig taints: {a: b}", "now:kubectl taint"},
 		{"machine: install: {disk: /dev/sda}", "machine: install: {disk: /dev/sdb}", "reinstall"},
-		{"", "machine: install: {extraKernelArgs: [a]}", "upgrade"},
+		{"machine: install: {}", "machine: install: {extraKernelArgs: [a]}", "upgrade"},
 		{"", "SecurityProfileConfig workloadIsolation: true", "reboot"},
 		{"", "KernelModuleConfig name: a", "now"},
 		{"KernelModuleConfig name: a", "KernelModuleConfig name: a, parameters: [b]", "reboot"},
@@ -116,12 +119,12 @@ func TestI21AKeyIsFollowedToItsLastConsumer(t *testing.T) {
 		{module + "]}", module + ", {name: c}]}", "now"},
 		{"", "KubeSpanConfig enabled: true", "manifests"},
 		{"machine: network: {kubespan: {enabled: true}}", "machine: network: {kubespan: {enabled: true, mtu: 1300}}", "manifests"},
-		{"machine: network: {kubespan: {enabled: true}}", "KubeSpanConfig enabled: true, mtu: 1420", "now"},
+		{"machine: network: {kubespan: {enabled: true}}", "KubeSpanConfig enabled: true, mtu: 1420", "moves"},
 		{"worker", "worker + KubeSpanConfig enabled: true", "now"},
 		{"", "CRIBaseRuntimeSpecConfig overrides: {process: {cwd: /a}}", "pods"},
 		{"", "machine: kubelet: {clusterDNS: [10.0.0.1]}", "pods"},
-		{"", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "pods"},
-		{"machine: kubelet: {defaultRuntimeSeccompProfileEnabled: true}", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "now"},
+		{"KubeletConfig", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "pods"},
+		{"machine: kubelet: {defaultRuntimeSeccompProfileEnabled: true}", "KubeletConfig defaultRuntimeSeccompProfileEnabled: true", "moves now"},
 		{"", "machine: seccompProfiles: [{name: a, value: {b: c}}]", "now"},
 		{"machine: seccompProfiles: [{name: a, value: {b: c}}]", "machine: seccompProfiles: [{name: a, value: {b: d}}]", "pods"},
 		{"", forwarded, "now pods"},
@@ -129,7 +132,7 @@ func TestI21AKeyIsFollowedToItsLastConsumer(t *testing.T) {
 		{forwarded, forwarded + " + machine: network: {nameservers: [10.0.0.1]}", "now"},
 		{"", "machine: kubelet: {extraConfig: {" + taint + "}}", "registration"},
 		{"", "machine: kubelet: {extraArgs: {node-labels: a=b, register-with-taints: 'a:NoSchedule'}}", "registration"},
-		{"", "KubeletConfig config: {" + taint + "}", "registration"},
+		{"KubeletConfig", "KubeletConfig config: {" + taint + "}", "registration"},
 		{"KubeletConfig extraArgs: {node-labels: a=b}", "KubeletConfig extraArgs: {node-labels: a=c}", "registration"},
 		{"machine: kubelet: {extraConfig: {" + taint + "}}", "KubeletConfig extraArgs: {register-with-taints: 'a=b:NoSchedule'}", "now"},
 	})
@@ -137,15 +140,15 @@ func TestI21AKeyIsFollowedToItsLastConsumer(t *testing.T) {
 
 func TestTakingAwayWhatRunningPodsUseIsBreaking(t *testing.T) {
 	t.Parallel()
-	const prism, forwarded = "machine: features: {kubePrism: {enabled: true}}", "machine: features: {hostDNS: {forwardKubeDNSToHost: true}}"
+	const prism, forwarded = "machine: features: {kubePrism: {enabled: true}}", "machine: features: {hostDNS: {enabled: true, forwardKubeDNSToHost: true}}"
 	checkEffects(t, []effectCase{
 		{prism, "", "breaking:kubeprism"},
-		{"worker + " + prism, "worker + KubePrismConfig port: 7446", "breaking:kubeprism"},
+		{"worker + " + prism, "worker + KubePrismConfig port: 7446", "breaking:kubeprism moves"},
 		{"worker + KubePrismConfig port: 7445", "worker", "breaking:kubeprism"},
-		{"worker + " + prism, "worker + KubePrismConfig port: 7445", "now"},
+		{"worker + " + prism, "worker + KubePrismConfig port: 7445", "moves"},
 		{"", prism, "manifests"},
-		{forwarded, "", "breaking:host-dns"},
-		{forwarded, "ResolverConfig hostDNS: {forwardKubeDNSToHost: true}", "now"},
+		{forwarded, "", "breaking:host-dns now"},
+		{forwarded, "ResolverConfig hostDNS: {enabled: true, forwardKubeDNSToHost: true}", "moves"},
 	})
 }
 
@@ -170,7 +173,7 @@ func TestABreakingChangeNamesWhatItBreaks(t *testing.T) {
 	checkEffects(t, []effectCase{
 		{"", "endpoint: https://b:6443", "breaking:endpoint,issuer"},
 		{"worker", "worker + endpoint: https://b:6443", "breaking:endpoint"},
-		{"", "KubeClusterConfig endpoint: 'https://b:6443' + " + issuer + "'https://b:6443'}", "breaking:endpoint breaking:endpoint,issuer breaking:issuer"},
+		{"", "KubeClusterConfig endpoint: 'https://b:6443' + " + issuer + "'https://b:6443'}", "breaking:endpoint,issuer breaking:issuer"},
 		{"", "endpoint: https://b:6443 + cluster: apiServer: {extraArgs: {service-account-issuer: 'https://a:6443', api-audiences: 'https://a:6443'}}", "breaking:endpoint now"},
 		{"", "cluster: apiServer: {extraArgs: {service-account-issuer: 'https://oidc'}}", "breaking:issuer"},
 		{issuer + "'https://a'}", issuer + "'https://b'}, accepted: {issuers: ['https://a']}", "breaking:issuer"},
@@ -184,7 +187,7 @@ func TestABreakingChangeNamesWhatItBreaks(t *testing.T) {
 		{"HostnameConfig hostname: a", "", "breaking:hostname"},
 		{"", "HostnameConfig hostname: a", "breaking:hostname"},
 		{"", "machine: features: {stableHostname: true}", "breaking:hostname+reboot"},
-		{"HostnameConfig hostname: a.b", "HostnameConfig hostname: a.b + KubeNodeConfig registerWithFQDN: true", "breaking:hostname"},
+		{"worker + HostnameConfig hostname: a.b", "worker + HostnameConfig hostname: a.b + KubeNodeConfig registerWithFQDN: true", "breaking:hostname"},
 		{data, data + ", filesystem: {type: ext4}", "breaking:volumes"},
 		{data, strings.Replace(data, "User", "Raw", 1), "breaking:volumes now"},
 		{data, data + ", " + luks, "breaking:volumes+reboot"},
@@ -198,17 +201,17 @@ func TestASettingThatKeepsItsValueBreaksNothing(t *testing.T) {
 	t.Parallel()
 	const data = "UserVolumeConfig name: data"
 	checkEffects(t, []effectCase{
-		{"", "KubeClusterConfig endpoint: 'https://a:6443' + KubeServiceAccountConfig issuer: {issuerURL: 'https://a:6443'}", "now"},
-		{"", "cluster: network: {dnsDomain: cluster.local, podSubnets: [10.244.0.0/16], serviceSubnets: [10.96.0.0/12]}", "now"},
-		{"cluster: network: {dnsDomain: a, podSubnets: ['fd00:0::/48']}", "KubeNetworkConfig dnsDomain: a, podSubnets: ['fd00::/48'], nodeCIDRMaskSizeIPv4: 24", "now"},
-		{"machine: network: {hostname: a}", "HostnameConfig hostname: a, auto: 'off'", "now"},
+		{"", "KubeClusterConfig endpoint: 'https://a:6443' + KubeServiceAccountConfig issuer: {issuerURL: 'https://a:6443'}", "moves now"},
+		{"cluster: network: {}", "cluster: network: {dnsDomain: cluster.local, podSubnets: [10.244.0.0/16], serviceSubnets: [10.96.0.0/12]}", "now"},
+		{"worker + cluster: network: {podSubnets: ['fd00:0::/48']}", "worker + KubeNetworkConfig podSubnets: ['fd00::/48'], serviceSubnets: [10.96.0.0/12], nodeCIDRMaskSizeIPv4: 24", "moves"},
+		{"machine: network: {hostname: a}", "HostnameConfig hostname: a, auto: 'off'", "moves"},
 		{"HostnameConfig hostname: a", "HostnameConfig hostname: a.example.com", "now"},
-		{"machine: features: {stableHostname: true}", "HostnameConfig auto: stable", "now reboot"},
-		{"worker + machine: nodeTaints: {a: b}", "worker + KubeNodeConfig taints: {a: b}", "now"},
-		{"machine: install: {disk: /dev/sda}", `UnattendedInstallConfig installer: {image: a}, provisioning: {diskSelector: {match: 'disk.dev_path == "/dev/sda"'}}`, "now"},
+		{"machine: features: {stableHostname: true}", "HostnameConfig auto: stable", "moves reboot"},
+		{"worker + machine: nodeTaints: {a: b}", "worker + KubeNodeConfig taints: {a: b}", "moves"},
+		{"machine: install: {disk: /dev/sda}", `UnattendedInstallConfig installer: {image: a}, provisioning: {diskSelector: {match: 'disk.dev_path == "/dev/sda"'}, wipe: false}`, "moves upgrade"},
 		{data, data + ", volumeType: partition, filesystem: {type: xfs}", "now"},
 		{"", "machine: disks: [{device: /dev/sdb}]", "reboot"},
-		{"machine: systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}", "VolumeConfig name: STATE, " + luks, "reboot"},
+		{"machine: systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}", "VolumeConfig name: STATE, " + luks, "moves reboot"},
 	})
 }
 
@@ -228,8 +231,8 @@ func TestSecretsAreComparedByValue(t *testing.T) {
 		return "KubeEtcdEncryptionConfig config: {resources: [{resources: [secrets], providers: [{" + provider + ": {keys: [{name: " + name + ", secret: " + secret + "}]}}]}]}"
 	}
 	checkEffects(t, []effectCase{
-		{"cluster: id: a, secret: b", "DiscoveryIdentityConfig clusterID: a, clusterSecret: b", "now"},
-		{"cluster: id: a, secret: b", "DiscoveryIdentityConfig clusterID: a, clusterSecret: c", "breaking:secrets now"},
+		{"cluster: id: a, secret: b", "DiscoveryIdentityConfig clusterID: a, clusterSecret: b", "moves"},
+		{"cluster: id: a, secret: b", "DiscoveryIdentityConfig clusterID: a, clusterSecret: c", "breaking:secrets moves"},
 		{"cluster: id: a, secret: b", "", "breaking:secrets"},
 		{"cluster: secretboxEncryptionSecret: a", etcd("secretbox", "key2", "a"), "now"},
 		{"cluster: secretboxEncryptionSecret: a", etcd("secretbox", "key2", "b"), "breaking:secrets"},

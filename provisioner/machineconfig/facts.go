@@ -5,6 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	effective "github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -25,8 +26,9 @@ type facts struct {
 	plugin      plugin
 	late        late
 	newKeys     []newKey
-	// These are not from the config: see Config.RunningAs and Config.RunningOn.
+	// These are not from the config: see Config.RunningAs, Config.RunningOn and Config.RunningWith.
 	observedHostname, observedVersion string
+	hardware                          effective.Hardware
 }
 
 // Install is what a config says about the installation.

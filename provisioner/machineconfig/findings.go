@@ -109,7 +109,7 @@ func (c Config) Authority() string { return c.of().facts.machineCA }
 // ClusterFingerprint returns a hash of Talos' cluster ID, which no rotation changes, or "" if the config has none.
 func (c Config) ClusterFingerprint() string {
 	documents, _ := documentsOf(c.Data()) // Parse has read it
-	id := scalar(side{c, tree(documents)}.first("DiscoveryIdentityConfig.clusterID", "cluster.id"))
+	id := scalar(tree(documents).first("DiscoveryIdentityConfig.clusterID", "cluster.id"))
 	if id == "" {
 		return ""
 	}

@@ -126,7 +126,7 @@ func (d Drift) SchemaKeys() []Key {
 			keys = append(keys, k)
 		}
 	}
-	return keys
+	return append(keys, d.Keys[len(d.compared.found):]...) // the number of moves
 }
 
 // schemaPath returns the beginning of a place that Talos defines, and whether that is all of it.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	effective "github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/internal/wording"
 )
 
@@ -54,8 +55,8 @@ func (n NodeObject) marks() (all []Mark) {
 }
 
 // marksOfFlag reads a flag of the kubelet, which may be repeated.
-func (t tree) marksOfFlag(keys string) (marks []Mark) {
-	for text := range strings.SplitSeq(strings.Join(texts(t.first(strings.Fields(keys)...)), ","), ",") {
+func (t tree) marksOfFlag(key string) (marks []Mark) {
+	for text := range strings.SplitSeq(strings.Join(texts(t.first(key)), ","), ",") {
 		if m := parseMark(text); m.Key != "" {
 			marks = append(marks, m)
 		}
@@ -63,15 +64,15 @@ func (t tree) marksOfFlag(keys string) (marks []Mark) {
 	return sortMarks(marks)
 }
 
-func registeredLabels(t tree) []Mark { return t.marksOfFlag(labelFlagKeys) }
+func registeredLabels(t tree) []Mark { return t.marksOfFlag(labelFlagKey) }
 
 // registeredTaints prefers the flag to the config file, as the kubelet does.
 func registeredTaints(t tree) []Mark {
-	marks := t.marksOfFlag(taintFlagKeys)
+	marks := t.marksOfFlag(taintFlagKey)
 	if len(marks) > 0 {
 		return marks
 	}
-	for _, taint := range items(t.first(strings.Fields(taintListKeys)...)) {
+	for _, taint := range items(t.first(taintListKey)) {
 		marks = append(marks, Mark{scalar(taint, "key"), scalar(taint, "value"), scalar(taint, "effect")})
 	}
 	return sortMarks(marks)
@@ -79,10 +80,10 @@ func registeredTaints(t tree) []Mark {
 
 // managedMarks returns the labels and taints that Talos keeps on the Node.
 func (t tree) managedMarks() (marks []Mark) {
-	for _, key := range keysOf(t.first("KubeNodeConfig.labels"), t.first("machine.nodeLabels")) {
+	for _, key := range keysOf(t.first("KubeNodeConfig.labels")) {
 		marks = append(marks, Mark{Key: key})
 	}
-	taints := t.first("KubeNodeConfig.taints", "machine.nodeTaints")
+	taints := t.first("KubeNodeConfig.taints")
 	for _, key := range keysOf(taints) {
 		taint := scalar(taints, key)
 		marks = append(marks, Mark{Key: key, Effect: taint[strings.LastIndex(taint, ":")+1:]})
@@ -100,14 +101,16 @@ type Registration struct {
 // Registration returns what a key with EffectRegistration stands for, in either form of the config. A whole document or a
 // hidden name stands for both labels and taints.
 func (c Config) Registration(path string) Registration {
-	documents, _ := documentsOf(c.Data()) // Parse has read it
-	t := tree(documents)
+	s, _ := effectiveSide(c, effective.Hardware{}) // a config that has no form has no marks
+	t, p := s.tree, placeOf(cmp.Or(path, "KubeletConfig"))
+	setting := effective.Settings(effective.Place{Kind: p.kind, Path: p.path})[0]
+	key := strings.Join(append([]string{setting.Kind}, setting.Path...), ".")
 	token := scalar(t.first("machine.token"))
 	r := Registration{managed: t.managedMarks(), fingerprint: func(value string) string { return fingerprint(token, value) }}
-	if !slices.Contains(strings.Fields(taintFlagKeys+" "+taintListKeys), path) {
+	if key != taintFlagKey && key != taintListKey {
 		r.marks = registeredLabels(t)
 	}
-	if !slices.Contains(strings.Fields(labelFlagKeys), path) {
+	if key != labelFlagKey {
 		r.marks = append(r.marks, registeredTaints(t)...)
 	}
 	return r

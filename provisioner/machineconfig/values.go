@@ -3,6 +3,8 @@ package machineconfig
 import (
 	"slices"
 
+	"gopkg.in/yaml.v3"
+
 	"github.com/talos-provision/provision/internal/memo"
 )
 
@@ -19,7 +21,9 @@ type Change struct {
 // compared is what Compare has found. It is behind a pointer, so that formatting a Drift never prints a value.
 type compared struct {
 	running, wanted Config
-	found           []difference
+	// written are the differences between the texts, and found those that have a key.
+	written, found              []difference
+	needsVersion, needsHardware bool
 }
 
 // Differ describes drifts with their values. Nodes with the same change share the work and the lines. The zero Differ is
@@ -36,7 +40,7 @@ func (v *Differ) Changes(d Drift) []Change {
 		changes = append(changes, Change{Key: k})
 	}
 	c := d.compared
-	if c == nil || len(c.found) != len(changes) { // a caller may have replaced the keys
+	if c == nil || len(c.found) == 0 || len(c.found) != len(changes)-min(1, d.Keys[len(d.Keys)-1].Moved) { // a caller may have replaced the keys
 		return changes
 	}
 	signature := c.signature()
@@ -73,7 +77,11 @@ func (c *compared) diffs(whole Config) [][]string {
 	s := newScreen(c.wanted, slices.Concat(before, after))
 	all := make([][]string, 0, len(c.found))
 	for _, d := range c.found {
-		all = append(all, unified(c.side(s, before, d), c.side(s, after, d)))
+		if d.implied {
+			all = append(all, unified(c.lines(s, d, d.before), c.lines(s, d, d.after)))
+		} else {
+			all = append(all, unified(c.side(s, before, d), c.side(s, after, d)))
+		}
 	}
 	return all
 }
@@ -84,17 +92,30 @@ func (c *compared) side(s screen, t tree, d difference) []yamlLine {
 	if i < 0 || canonical(find(t[i].root, d.path...)) == "" {
 		return nil
 	}
-	key, value := d.last(), find(t[i].reading().root, d.path...)
-	if len(d.path) > 0 && c.wanted.hidesKey(d.place) {
-		key = hiddenName
+	if value := find(t[i].reading().root, d.path...); value != nil {
+		return c.lines(s, d, value)
 	}
-	switch hidden := hiddenLine(find(t[i].root, d.path...)); {
-	case value == nil && len(d.path) == 0:
-		return []yamlLine{hidden}
+	hidden := hiddenLine(find(t[i].root, d.path...))
+	if len(d.path) > 0 {
+		hidden = hidden.after(c.shownKey(d) + ": ")
+	}
+	return []yamlLine{hidden}
+}
+
+// lines returns a value of a difference with its key.
+func (c *compared) lines(s screen, d difference, value *yaml.Node) []yamlLine {
+	switch {
 	case value == nil:
-		return []yamlLine{hidden.after(key + ": ")}
+		return nil
 	case len(d.path) == 0:
 		return s.mapping(d.place, value)
 	}
-	return s.member(d.place, key, value)
+	return s.member(d.place, c.shownKey(d), value)
+}
+
+func (c *compared) shownKey(d difference) string {
+	if c.wanted.hidesKey(d.place) {
+		return hiddenName
+	}
+	return d.last()
 }

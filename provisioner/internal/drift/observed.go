@@ -21,12 +21,10 @@ type inspector interface {
 type observed struct{ hostname, version string }
 
 // observe only asks the node if a difference depends on it: the wanted config pins a hostname where the active one has
-// none, or it changes a registry, which newer versions of Talos do without a reboot.
+// none, or it has a change that newer versions of Talos make without a reboot.
 func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
 	pins := d.Active.Hostname() == "" && d.Whole.Hostname() != "" && slices.Contains(d.Breaks(), machineconfig.BreaksHostname)
-	versioned := slices.ContainsFunc(d.Keys, func(k machineconfig.Key) bool {
-		return k.Reboot && slices.Contains(d.Observers[machineconfig.ObservePull], k.Path)
-	})
+	versioned := d.NeedsVersion()
 	node, able := r.(inspector)
 	if !able || !pins && !versioned {
 		return seen, nil

@@ -62,7 +62,7 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) upgrad
 	}
 	d := upgrade.Drift{
 		Keys: machineconfig.Describe(found.SchemaKeys()), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(),
-		RestartsAPI: restartsAPI(found.Keys), Quick: found.Quick, RaisesEtcdQuota: found.RaisesEtcdQuota,
+		RestartsAPI: found.RestartsAPI, Quick: found.Quick, RaisesEtcdQuota: found.RaisesEtcdQuota,
 	}
 	if found.Refusal != "" {
 		d.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeConfigForbidden, name, "a running node must not get this config")}

@@ -6,10 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"slices"
-	"strings"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -87,18 +84,4 @@ func (c *nodeConfigs) Restore(ctx context.Context, r upgrade.Record, host string
 		return nil
 	}
 	return admin.Reconfigure(ctx, host, before.stored, talos.ApplyStaged, 0) // somebody had staged it
-}
-
-// apiServerKeys begin the keys that replace the pod of the API server. Its config files have one version with that of the
-// scheduler (Talos: controllers/k8s/render_config_static_pods.go and control_plane_static_pod.go).
-var apiServerKeys = []string{
-	"cluster.controlPlane", "cluster.network.serviceSubnets", "cluster.network.dnsDomain", "KubeClusterConfig", "KubeNetworkConfig.serviceSubnets", "KubeNetworkConfig.dnsDomain",
-	"cluster.apiServer", "cluster.scheduler.config", "KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAuditPolicyConfig",
-	"KubeAuthenticationConfig", "KubeAuthorizerConfig", "KubeEtcdEncryptionConfig", "KubeServiceAccountConfig", "KubeSchedulerConfig.config",
-}
-
-func restartsAPI(keys []machineconfig.Key) bool {
-	return slices.ContainsFunc(keys, func(k machineconfig.Key) bool {
-		return slices.ContainsFunc(apiServerKeys, func(prefix string) bool { return strings.HasPrefix(k.Path, prefix) })
-	})
 }

@@ -1,0 +1,153 @@
+package machineconfig
+
+import (
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
+)
+
+// effectiveSide returns a config with its effective settings. The documents of its tree must not be changed.
+func effectiveSide(c Config, hw effective.Hardware) (side, error) {
+	form, err := effective.Of(c.Data(), hw)
+	s := side{Config: c, form: form, tree: make(tree, 0, len(form))}
+	for _, d := range form {
+		root := d.Root
+		if d.Name != "" {
+			root = &yaml.Node{Kind: yaml.MappingNode, Content: append([]*yaml.Node{textNode("name"), textNode(d.Name)}, root.Content...)}
+		}
+		s.tree = append(s.tree, document{kind: d.Kind, root: root})
+	}
+	return s, err
+}
+
+// changesTo returns the settings that differ from those of the running config, except for the installer.
+func (c comparison) changesTo(form effective.Form) []effective.Change {
+	return slices.DeleteFunc(effective.Diff(c.before.form, form), func(change effective.Change) bool {
+		return within(installerImages, place{change.Kind, change.Path})
+	})
+}
+
+// editedKey is a difference between the texts of two configs, with the settings that it may decide.
+type editedKey struct {
+	difference
+	settings []effective.Place
+	// verdict is that of the settings that it changes, or nil.
+	verdict *verdict
+	// explained is true if a key has been named for it, and staged if it must wait for a reboot.
+	explained, staged bool
+}
+
+func newEditedKey(d difference) *editedKey {
+	written := effective.Place{Kind: d.kind, Name: d.name, Path: d.path}
+	return &editedKey{difference: d, settings: append(effective.Settings(written), written)}
+}
+
+func (e *editedKey) decides(c effective.Change) bool {
+	return slices.ContainsFunc(e.settings, func(p effective.Place) bool { return p.Overlaps(c) })
+}
+
+// spells reports whether the edit shows a change that it decides. A whole document may only imply it.
+func (e *editedKey) spells(c effective.Change) bool {
+	if e.kind == mainKind || e.kind != c.Kind || len(e.path) >= len(c.Path) || effective.SameSection(e.kind, c.Kind) {
+		return true
+	}
+	below := c.Path[len(e.path):]
+	return find(e.before, below...) != nil || find(e.after, below...) != nil
+}
+
+// movesTo reports whether a setting may go from one edit to another. A list may lose or gain some of its items.
+func (e *editedKey) movesTo(other *editedKey) bool {
+	return (e.after == nil || len(items(e.before)) > 0) && (other.before == nil || len(items(other.after)) > 0)
+}
+
+// movingKinds returns the kinds of documents whose settings come from the v1alpha1 document, or go there.
+func movingKinds(edits []*editedKey) map[string]bool {
+	moving := map[string]bool{}
+	for _, legacy := range edits {
+		for _, other := range edits {
+			if legacy.kind == mainKind && other.kind != mainKind && legacy.decides(effective.Change{Kind: other.kind}) {
+				moving[other.kind] = moving[other.kind] || legacy.movesTo(other) || other.movesTo(legacy)
+			}
+		}
+	}
+	return moving
+}
+
+// explanation says what the differences between two texts mean.
+type explanation struct {
+	// found are the keys to name, each with its verdict.
+	found    []difference
+	verdicts []verdict
+	// moved is the number of settings that only move.
+	moved int
+	// staged are the differences that must wait for a reboot, and live the changes that need not.
+	staged []difference
+	live   []effective.Change
+}
+
+func (x *explanation) add(d difference, v verdict) {
+	x.found, x.verdicts = append(x.found, d), append(x.verdicts, v)
+}
+
+// explain names each changed setting by the key that was edited for it. One that moves as well, or that neither config
+// spells out, is named by its place in the documents.
+func (c comparison) explain(written []difference, changes []effective.Change) (x explanation) {
+	edits := make([]*editedKey, 0, len(written))
+	for _, d := range written {
+		edits = append(edits, newEditedKey(d))
+	}
+	moving := movingKinds(edits)
+	var implied explanation
+	for _, change := range changes {
+		d := difference{place: place{change.Kind, change.Path}, name: change.Name, before: change.Before, after: change.After, implied: true}
+		v := c.verdictOf(d)
+		if v.staged == nil {
+			x.live = append(x.live, change)
+		}
+		if !attribute(edits, change, v, moving[change.Kind]) {
+			implied.add(d, v)
+		}
+	}
+	isMove := slices.ContainsFunc(edits, func(e *editedKey) bool { return moving[e.kind] })
+	moved := map[bool]int{}
+	for _, e := range edits {
+		if v := c.verdictOfWritten(e.difference); v.staged != nil {
+			e.verdict, e.staged = e.verdict.with(v), true
+		}
+		switch {
+		case e.verdict != nil:
+			x.add(e.difference, *e.verdict)
+		case !isMove: // it states a default, or the node ignores it
+			x.add(e.difference, verdict{effect: EffectNow})
+		case !e.explained:
+			moved[e.kind == mainKind]++
+		}
+		if e.staged {
+			x.staged = append(x.staged, e.difference)
+		}
+	}
+	x.found, x.verdicts, x.moved = append(x.found, implied.found...), append(x.verdicts, implied.verdicts...), max(moved[false], moved[true])
+	return x
+}
+
+// attribute gives the verdict on a change to the edits that cause it. It reports whether one of them shows the change.
+func attribute(edits []*editedKey, change effective.Change, v verdict, moves bool) (shown bool) {
+	causes := func(e *editedKey) bool { return e.decides(change) }
+	if !slices.ContainsFunc(edits, causes) {
+		causes = func(e *editedKey) bool { return effective.SameSection(e.kind, change.Kind) }
+	}
+	for _, e := range edits {
+		if v.staged != nil && (causes(e) || e.decides(effective.Change{Kind: change.Kind, Name: change.Name, Path: v.staged.path})) {
+			e.staged = true
+		}
+		if !causes(e) {
+			continue
+		}
+		if e.explained = true; !moves && e.spells(change) {
+			e.verdict, shown = e.verdict.with(v), true
+		}
+	}
+	return shown
+}

@@ -1,0 +1,110 @@
+package machineconfig_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+const (
+	controlPlaneRole = "node-role.kubernetes.io/control-plane"
+	legacyKubelet    = "machine: kubelet: {image: 'a:v1.36.0', disableManifestsDirectory: true, extraConfig: {maxPods: 200, serializeImagePulls: false}}"
+	kubeletDocument  = "KubeletConfig image: 'a:v1.36.0', config: {serializeImagePulls: false"
+	legacyModules    = "machine: kernel: {modules: [{name: nbd}, {name: vfio, parameters: [a]}]}"
+	moduleDocuments  = "KernelModuleConfig name: nbd + KernelModuleConfig name: vfio, parameters: [a]"
+)
+
+func TestAMoveIsCountedAndHidesNoChange(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []effectCase{
+		{legacyModules, moduleDocuments, "2 settings move unchanged"},
+		{moduleDocuments, legacyModules, "2 settings move unchanged"},
+		{legacyModules, "KernelModuleConfig name: nbd", "KernelModuleConfig[vfio] removed (needs a reboot); 1 setting moves unchanged"},
+		{legacyKubelet, kubeletDocument + ", maxPods: 200}", "4 settings move unchanged"},
+		{legacyKubelet, kubeletDocument + "}", "KubeletConfig.config.maxPods removed; 3 settings move unchanged"},
+		{legacyKubelet, kubeletDocument + ", maxPods: 250}", "KubeletConfig.config.maxPods changed; 3 settings move unchanged"},
+		{"machine: nodeLabels: {a: b}", "KubeNodeConfig labels: {a: b, " + controlPlaneRole + ": ''}", "KubeNodeConfig.taints." + controlPlaneRole + " removed; 1 setting moves unchanged"},
+		{legacyModules + " + machine: sysctls: {a: '1'}", moduleDocuments + " + machine: sysctls: {a: '2'}", "machine.sysctls.a changed; 2 settings move unchanged"},
+		{"machine: sysctls: {a: '1'}", "machine: sysctls: {a: '2'} + SysctlConfig params: {b: '1'}", "machine.sysctls.a changed; SysctlConfig added"},
+	} {
+		if got := keysOf(compare(t, written(t, tt.before), written(t, tt.after))); got != tt.want {
+			t.Errorf("%q to %q:\n got %s\nwant %s", tt.before, tt.after, got, tt.want)
+		}
+	}
+}
+
+func TestAMoveIsSentInTryModeAndRestartsNothing(t *testing.T) {
+	t.Parallel()
+	wanted := written(t, moduleDocuments)
+	d := compare(t, written(t, legacyModules), wanted)
+	if len(d.Keys) != 1 || d.Keys[0].Moved != 2 || d.NeedsReboot() || d.RestartsAPI || d.Quick || d.Live.Digest() != wanted.Digest() {
+		t.Errorf("%+v", d)
+	}
+	if keys := d.SchemaKeys(); !slices.Equal(keys, d.Keys) {
+		t.Errorf("the plan of an unmerged commit has %v", keys)
+	}
+}
+
+func TestOnlyAnOlderTalosRebootsForAMove(t *testing.T) {
+	t.Parallel()
+	before, after := written(t, "machine: udev: {rules: [a]}, env: {B: c}"), written(t, "UdevRulesConfig rules: [a] + EnvironmentConfig variables: {B: c}")
+	for version, reboots := range map[string]bool{"": true, "v1.13.9": true, "v1.14.1": false} {
+		if d := compare(t, before.RunningOn(version), after); d.NeedsReboot() != reboots || d.NeedsVersion() != (version == "") {
+			t.Errorf("on %q: %s, asks for the version: %t", version, keysOf(d), d.NeedsVersion())
+		}
+	}
+}
+
+func TestASettingThatMovesAndNeedsARebootWaitsInItsOldForm(t *testing.T) {
+	t.Parallel()
+	module := func(parameter string) string {
+		return document + "KernelModuleConfig\nname: a\nparameters: [" + parameter + "]\n---\n"
+	}
+	running := patched(t, "v1.13", "machine: {sysctls: {a: b}, kernel: {modules: [{name: a, parameters: [b]}]}}", "")
+	d := compare(t, running, patched(t, "v1.13", module("c")+document+"SysctlConfig\nparams: {a: b}", ""))
+	first, second := compare(t, running, d.Live), compare(t, d.Live, d.Whole)
+	if keysOf(first) != "1 setting moves unchanged" || keysOf(second) != "KernelModuleConfig[a].parameters changed (needs a reboot)" || second.Live.Data() != nil {
+		t.Errorf("first %s, then %s", keysOf(first), keysOf(second))
+	}
+}
+
+func TestAnImpliedChangeShowsItsValues(t *testing.T) {
+	t.Parallel()
+	d := compare(t, written(t, legacyKubelet), written(t, kubeletDocument+", maxPods: 250}"))
+	changes := new(machineconfig.Differ).Changes(d)
+	if len(changes) != 2 || !slices.Equal(changes[0].Diff, []string{"-maxPods: 200", "+maxPods: 250"}) || changes[1].Moved != 3 || changes[1].Diff != nil {
+		t.Errorf("%+v", changes)
+	}
+}
+
+func TestI9AnImpliedChangeShowsNoSecret(t *testing.T) {
+	t.Parallel()
+	const login = "{username: me, password: hunter2}"
+	d := compare(t, written(t, "cluster: secretboxEncryptionSecret: hunter1 + machine: registries: {config: {a: {auth: "+login+"}}}"), written(t,
+		"RegistryAuthConfig name: a, username: me, password: hunter3 + KubeEtcdEncryptionConfig config: {resources: [{providers: [{secretbox: {keys: [{secret: hunter4}]}}]}]}"))
+	changes := new(machineconfig.Differ).Changes(d)
+	if len(changes) < 2 {
+		t.Fatal(keysOf(d))
+	}
+	for _, c := range changes {
+		if text := c.String() + strings.Join(c.Diff, "\n"); strings.Contains(text, "hunter") {
+			t.Error(text)
+		}
+	}
+}
+
+func TestRaisingTheContractByHandNamesTheNewDefaults(t *testing.T) {
+	t.Parallel()
+	d := compare(t, patched(t, "v1.13", "", "").RunningOn("v1.14.1"), patched(t, "v1.14", "", ""))
+	got := keysOf(d)
+	for _, want := range []string{"SecurityProfileConfig added (needs a reboot)", "FilesystemTrimConfig added", "KubeAPIServerConfig.startupProbes changed", "settings move unchanged"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in %s", want, got)
+		}
+	}
+	if len(d.Keys) > 20 || strings.Contains(got, "cluster.ca") || !d.RestartsAPI {
+		t.Errorf("%d keys: %s", len(d.Keys), got)
+	}
+}
