@@ -108,3 +108,15 @@ func TestRaisingTheContractByHandNamesTheNewDefaults(t *testing.T) {
 		t.Errorf("%d keys: %s", len(d.Keys), got)
 	}
 }
+
+func TestI21APendingKeyKeepsItsFingerprintWhenItMoves(t *testing.T) {
+	t.Parallel()
+	const path = "machine.kubelet.clusterDNS"
+	unset, legacy := written(t, "").Fingerprint(path), written(t, "machine: kubelet: {clusterDNS: [10.0.0.1]}").Fingerprint(path)
+	if moved := written(t, "KubeletConfig clusterDNS: [10.0.0.1]").Fingerprint(path); moved != legacy || moved == unset {
+		t.Errorf("%s after the move, %s before it, %s without the key", moved, legacy, unset)
+	}
+	if reverted := written(t, "KubeletConfig image: a").Fingerprint(path); reverted != unset {
+		t.Error("the key stays pending after its removal from the document")
+	}
+}

@@ -1,12 +1,15 @@
 package machineconfig
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // Pending is a key whose new value a node has, but which has had no effect yet (I21). It has no value (I9).
@@ -24,14 +27,24 @@ func (p Pending) String() string { return p.Path + " needs " + p.Needs }
 // is keyed with the machine's token, so that not even a short value can be guessed from it (I9).
 func (c Config) Fingerprint(path string) string {
 	documents, _ := documentsOf(c.Data()) // Parse has read it
+	values := tree(documents).valuesAt(path)
+	if p := placeOf(cmp.Or(path, mainKind)); values == "" && p.kind == mainKind { // a pending key may have moved into a document
+		if setting := effective.Settings(effective.Place{Kind: p.kind, Path: p.path})[0]; len(setting.Path) > 0 {
+			values = tree(documents).valuesAt(effective.Change{Kind: setting.Kind, Name: setting.Name, Path: setting.Path}.String())
+		}
+	}
+	return fingerprint(scalar(tree(documents).first("machine.token")), values)
+}
+
+func (t tree) valuesAt(path string) string {
 	var values strings.Builder
-	for _, d := range documents {
+	for _, d := range t {
 		if rest, inside := d.below(path); inside {
 			d, _ = d.normalized()
 			values.WriteString(valuesAt(d.root, rest))
 		}
 	}
-	return fingerprint(scalar(tree(documents).first("machine.token")), values.String())
+	return values.String()
 }
 
 func fingerprint(token, value string) string {
