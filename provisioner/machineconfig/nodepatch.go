@@ -241,5 +241,5 @@ func (k *checker) inventoryDisk() {
 	if disk == "" || !i.Given || follows || i.Match == matchOfNode(k.node) {
 		return
 	}
-	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s, but %s is %s (%s)", i.says(), field, disk, k.node.Origin(field))
+	k.fail(inventory.RuleConfigDisk, "remove one of the two, or "+useNodePatch, "has %s%s, but %s is %s (%s)", i.says(), k.diskPatch(), field, disk, k.node.Origin(field))
 }

@@ -2,7 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,15 +36,20 @@ type layering struct {
 	result  func() *statements
 }
 
-// overrides returns the values that do not arrive in a config. Whether a value is there is read from the config that
-// Talos' library has merged. The patches only tell which of them is the cause.
-func (c Config) overrides(n inventory.Node, parts []part, documents []document) (found []override, read []patchValues) {
-	l := layering{config: c, node: n, result: sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })}
+func newLayering(parts []part) (l layering) {
 	for _, p := range parts[1:] {
 		if p.file != inventoryPart {
 			l.patches, l.said = append(l.patches, p), append(l.said, p.statements())
 		}
 	}
+	return l
+}
+
+// overrides returns the values that do not arrive in a config. Whether a value is there is read from the config that
+// Talos' library has merged. The patches only tell which of them is the cause.
+func (c Config) overrides(n inventory.Node, parts []part, documents []document) (found []override, read []patchValues) {
+	l := newLayering(parts)
+	l.config, l.node, l.result = c, n, sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })
 	for i, p := range l.patches {
 		read = append(read, patchValues{p.location(), l.said[i].ids})
 		for _, s := range l.said[i].sets {
@@ -212,63 +216,4 @@ func (l layering) describe(p part, s statement, w winner) override {
 func (w winner) where() string {
 	line, _ := origin{w.part, entry{line: w.line}}.position()
 	return inventory.Origin{File: w.location(), Line: line}.String()
-}
-
-// configField is a field of the inventory with the places where a config has it, in either form. Other rules compare
-// the ip, the VIP, the install disk and the versions with each node's config.
-type configField struct {
-	name   string
-	value  func(inventory.Node) string
-	places []place
-	// ofBoot means that with networkFrom: patches, it is only for the network boot and may differ.
-	ofBoot bool
-}
-
-func (f configField) id(n inventory.Node) valueID {
-	return valueID{file: n.Origin(f.name).File, id: f.name, isField: true}
-}
-
-func inLinks(key string) []place {
-	all := mainKeys("machine.network.interfaces."+key, "machine.network.interfaces.vlans."+key)
-	for _, kind := range linkKinds {
-		all = append(all, at(kind, key))
-	}
-	return all
-}
-
-var (
-	nameserverPlaces = append(mainKeys("machine.network.nameservers"), at("ResolverConfig", "nameservers.address"))
-	configFields     = []configField{
-		{"clusterEndpoint", func(n inventory.Node) string { return n.ClusterEndpoint }, append(mainKeys("cluster.controlPlane.endpoint"), at("KubeClusterConfig", "endpoint")), false},
-		{"mtu", func(n inventory.Node) string { return n.MTU }, inLinks("mtu"), false},
-		{"gateway", func(n inventory.Node) string { return n.Gateway }, inLinks("routes.gateway"), true},
-		{"vlan", func(n inventory.Node) string { return n.VLAN }, append(mainKeys("machine.network.interfaces.vlans.vlanId"), at("VLANConfig", "vlanID")), true},
-		{"bond.mode", func(n inventory.Node) string { return n.Bond.Mode }, append(mainKeys("machine.network.interfaces.bond.mode"), at("BondConfig", "bondMode")), true},
-		{"dns0", func(n inventory.Node) string { return n.DNS0 }, nameserverPlaces, true},
-		{"dns1", func(n inventory.Node) string { return n.DNS1 }, nameserverPlaces, true},
-		{"ntp", func(n inventory.Node) string { return n.NTP }, append(mainKeys("machine.time.servers"), at("TimeSyncConfig", "ntp.servers")), true},
-	}
-)
-
-func (l layering) overriddenFields() (found []override) {
-	for _, field := range configFields {
-		value := field.value(l.node)
-		if value == "" || !l.node.GeneratesConfig() || field.ofBoot && l.node.NetworkFrom == inventory.NetworkFromPatches {
-			continue
-		}
-		concerns := func(s statement) bool { return slices.ContainsFunc(field.places, s.contains) }
-		w, touched := l.lastWord(0, false, concerns)
-		if touched && !slices.ContainsFunc(l.result().sets, func(s statement) bool { return concerns(s) && sameText(s.value, value) }) {
-			f := findingAt(l.node, field.name, inventory.Warning, inventory.RuleConfigOverridden, "", "")
-			found = append(found, override{field.id(l.node), f, field.name, w.where(), w.how})
-		}
-	}
-	return found
-}
-
-// sameText allows for the spellings of an IPv6 address.
-func sameText(a, b string) bool {
-	one, err := netip.ParseAddr(a)
-	other, _ := netip.ParseAddr(b)
-	return a == b || err == nil && one == other
 }

@@ -142,6 +142,16 @@ func TestAnInventoryFieldThatReachesNoConfigIsReported(t *testing.T) {
 	}
 }
 
+func TestTheErrorAboutAnOverriddenInstallDiskNamesThePatch(t *testing.T) {
+	t.Parallel()
+	for contract, patch := range map[string]string{
+		"v1.13": "#\nmachine:\n  install:\n    diskSelector: {model: SYS}",
+		"v1.14": doc("UnattendedInstallConfig", "provisioning: {diskSelector: {match: disk.model == 'SYS'}}"),
+	} {
+		wantOne(t, ownFindings(t, siteOn114(t, contract, "worker", patch)), inventory.Error, inventory.RuleConfigDisk, "../p.yaml:4", "installDisk")
+	}
+}
+
 func TestAValueIsNotReportedIfANodeThatWasNotCheckedReadsIt(t *testing.T) {
 	t.Parallel()
 	const endpoint = "cluster: {controlPlane: {endpoint: 'https://k8s.example:6443'}}\n"

@@ -104,7 +104,7 @@ func (s screen) showsValue(p place, value *yaml.Node) bool {
 	if s.isSecret(p, value.Value) || s.repeatsSecret(value.Value) {
 		return false
 	}
-	return s.anyPlain(func(x *index) bool { return x.leaves[l] }) || isHarmless(p, value) && !s.mayBeSecret(p, value.Value)
+	return s.anyPlain(func(x *index) bool { return x.leaves[l] }) || (isHarmless(p, value) || s.isPublicURL(p, value.Value)) && !s.mayBeSecret(p, value.Value)
 }
 
 // showsLine reports whether a line of a text may be shown.
@@ -142,13 +142,16 @@ var (
 	shortText = regexp.MustCompile(`^[\w .:,/+-]{0,63}$`)
 )
 
+func isPayload(p place) bool {
+	return slices.ContainsFunc(payloads, func(name string) bool { return name == p.kind || slices.Contains(p.path, name) })
+}
+
 // isHarmless reports whether a value cannot be a credential, whichever source it had.
 func isHarmless(p place, value *yaml.Node) bool {
 	switch text := value.Value; {
-	case slices.ContainsFunc(payloads, func(name string) bool { return name == p.kind || slices.Contains(p.path, name) }),
-		suspect.MatchString(`"` + strings.Join(p.path, `""`) + `"` + text), strings.Contains(text, "://"):
+	case isPayload(p), suspect.MatchString(`"` + strings.Join(p.path, `""`) + `"` + text), strings.Contains(text, "://"):
 		return false
-	case value.ShortTag() == "!!int", quantity.MatchString(text), isInternalAddress(text):
+	case value.ShortTag() == "!!int", quantity.MatchString(text), isInternalAddress(text), isEnum(p):
 		return true
 	default:
 		return within(tunables, p) && shortText.MatchString(text)

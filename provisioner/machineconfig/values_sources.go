@@ -2,18 +2,14 @@ package machineconfig
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/memo"
@@ -171,43 +167,6 @@ func (c Config) hidesKey(p place) bool {
 	}
 	all, sets := c.ingredients(), func(x *index) bool { return x.keys[p.joined()] }
 	return anyIs(all, confidential, func(x *index) bool { return x.quotedIn(p.last()) }) || anyIs(all, confidential, sets) && !anyIs(all, public, sets)
-}
-
-// fieldNames has the names of the fields of each kind of document that the library knows.
-var fieldNames sync.Map
-
-// isField reports whether the last key of a place is a word of Talos.
-func isField(p place) bool {
-	known, there := fieldNames.Load(p.kind)
-	if !there {
-		names, seen := map[string]bool{}, map[reflect.Type]bool{}
-		if p.kind == mainKind {
-			addFields(names, seen, reflect.TypeFor[v1alpha1.Config]())
-		} else if provider, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + strconv.Quote(p.kind) + "\n")); err == nil {
-			for _, d := range provider.Documents() {
-				addFields(names, seen, reflect.TypeOf(d))
-			}
-		}
-		known, _ = fieldNames.LoadOrStore(p.kind, names)
-	}
-	return known.(map[string]bool)[p.last()] //nolint:forcetypeassert // the map contains nothing else
-}
-
-func addFields(names map[string]bool, seen map[reflect.Type]bool, t reflect.Type) {
-	if seen[t] {
-		return
-	}
-	seen[t] = true
-	if slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map}, t.Kind()) {
-		addFields(names, seen, t.Elem())
-	}
-	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
-		if field := t.Field(i); field.IsExported() {
-			name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
-			names[cmp.Or(name, strings.ToLower(field.Name))] = true
-			addFields(names, seen, field.Type)
-		}
-	}
 }
 
 // setBy names the sources that set or remove a key. Several may add to a list or a document, and the last one wins otherwise.
