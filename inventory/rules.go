@@ -227,7 +227,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigKube, Error, "The node's Talos refuses a Kubernetes image of a machine config. A tag that differs from kubernetesVersion, a version skew between components, and an etcd that this Talos cannot start are warnings."},
 	{RuleConfigArgs, Error, "A machine config has kernel arguments that Talos rejects or ignores."},
 	{RuleConfigDisk, Error, "A machine config has no install disk, or one that differs from installDisk."},
-	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, or a control plane cannot use its vip."},
+	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, disables the IPv6 that it uses, or a control plane cannot use its vip."},
 	{RuleConfigLink, Error, "A machine config uses a bond without defining it, or gives a link a name that Linux rejects."},
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would be unreachable."},
 	{RuleConfigCreate, Error, "A machine config creates a file outside of /var, or has a file without a valid op, so the installed node never finishes booting."},

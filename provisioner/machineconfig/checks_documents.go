@@ -157,12 +157,17 @@ func (k *checker) dependencies() {
 			continue
 		}
 		k.report(d.severity, inventory.RuleConfigIncomplete, d.hint(), "%s: %s", d.describe(), d.result)
-		if r := k.of().recipe; r != nil {
-			o, found := originOf(r.parts[1:], d.needs.beginsAt)
-			if !found {
-				o, _ = originOf(r.parts[1:], d.of.beginsAt)
-			}
-			k.findings[len(k.findings)-1] = o.locate(k.findings[len(k.findings)-1])
+		k.moveLastFinding(d.needs.beginsAt, d.of.beginsAt)
+	}
+}
+
+// moveLastFinding moves a finding to the last patch with an entry that matches. Earlier functions have priority.
+func (k *checker) moveLastFinding(matches ...func(entry) bool) {
+	r, last := k.of().recipe, &k.findings[len(k.findings)-1]
+	for i := 0; r != nil && i < len(matches); i++ {
+		if o, found := originOf(r.parts[1:], matches[i]); found {
+			*last = o.locate(*last)
+			return
 		}
 	}
 }

@@ -24,6 +24,7 @@ type late struct {
 	checksBoot    bool     // a TPM key is only enrolled with Secure Boot
 	exemptTwice   string   // the list of PodSecurity's exemptions that repeats a name
 	etcdFlags     []string // the keys of cluster.etcd.extraArgs
+	ipv6          ipv6Use
 	sections      sections
 	hasManifests  bool // inline ones
 }
@@ -39,6 +40,7 @@ func (l *late) read(kind string, d *yaml.Node) {
 	}
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)
+	l.ipv6.read(kind, d)
 	l.sections.read(kind, d)
 	l.etcdFlags = append(l.etcdFlags, keysOf(at(mainKind, "cluster.etcd.extraArgs").in(kind, d)...)...)
 	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
