@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
+	talos "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
@@ -31,6 +32,9 @@ type Options struct {
 	// one. With the authority of a Talos cluster, the API accepts the kubeconfig that its nodes
 	// return.
 	Authority *x509.PEMEncodedCertificateAndKey
+	// MachineConfig, if set, is that of a control plane. The server gets its CA, keys, encryption, authentication,
+	// authorization and admission, as on Talos.
+	MachineConfig talos.Config
 	// Programs is the folder that e2e/deps.sh fills. If it is empty, its default is used.
 	Programs string
 }
@@ -41,6 +45,8 @@ type API struct {
 	// Endpoint is the URL, such as https://127.0.0.1:6443.
 	Endpoint string
 
+	options    Options
+	etcdPort   int
 	authority  *x509.CertificateAuthority
 	server     *process
 	etcd       *process
@@ -61,6 +67,9 @@ var ErrNotBuilt = errors.New("there is no kube-apiserver or etcd: run e2e/deps.s
 // end with this process, even if it is killed.
 func Start(ctx context.Context, o Options) (api *API, err error) {
 	o.Address = cmp.Or(o.Address, "127.0.0.1")
+	if o.MachineConfig != nil {
+		o.Authority = o.MachineConfig.K8sAPIServerCAConfig().IssuingCA()
+	}
 	programs, err := findPrograms(o.Programs)
 	if err != nil {
 		return nil, err
@@ -83,11 +92,12 @@ func Start(ctx context.Context, o Options) (api *API, err error) {
 	if api.etcd, err = startEtcd(programs.etcd, o, ports[0], ports[1]); err != nil {
 		return api, err
 	}
-	port := cmp.Or(o.Port, ports[2])
-	if api.server, err = startServer(programs.server, o, ports[0], port); err != nil {
+	o.Port = cmp.Or(o.Port, ports[2])
+	api.options, api.etcdPort = o, ports[0]
+	if api.server, err = startServer(programs.server, o, ports[0]); err != nil {
 		return api, err
 	}
-	api.Endpoint = fmt.Sprintf("https://%s", net.JoinHostPort(o.Address, fmt.Sprint(port)))
+	api.Endpoint = fmt.Sprintf("https://%s", net.JoinHostPort(o.Address, fmt.Sprint(o.Port)))
 	config, err := api.restConfig()
 	if err != nil {
 		return api, err
@@ -95,7 +105,7 @@ func Start(ctx context.Context, o Options) (api *API, err error) {
 	if err := api.connect(config); err != nil {
 		return api, fmt.Errorf("connect to the Kubernetes API: %w", err)
 	}
-	if err := api.await(ctx); err != nil {
+	if err := api.await(ctx, "/readyz"); err != nil {
 		return api, err
 	}
 	api.startKubelet()
@@ -126,15 +136,15 @@ func (a *API) restConfig() (*rest.Config, error) {
 	return config, nil
 }
 
-// await polls until the API is ready or a program ends.
-func (a *API) await(ctx context.Context) error {
+// await polls until a health check passes or a program ends.
+func (a *API) await(ctx context.Context, check string) error {
 	ctx, cancel := context.WithTimeout(ctx, ready)
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		status := 0
-		err := a.Client.Discovery().RESTClient().Get().AbsPath("/readyz").Timeout(10 * time.Second).Do(ctx).StatusCode(&status).Error()
+		err := a.Client.Discovery().RESTClient().Get().AbsPath(check).Timeout(10 * time.Second).Do(ctx).StatusCode(&status).Error()
 		if err == nil && status == http.StatusOK {
 			return nil
 		}

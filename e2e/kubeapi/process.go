@@ -68,6 +68,12 @@ func (p *process) keepLog() string {
 	return "see " + kept.Name()
 }
 
+// kill ends the program at once.
+func (p *process) kill() {
+	_ = p.command.Process.Kill() // it may have ended
+	<-p.done
+}
+
 // stop ends the program, first with a signal that it can handle. It is no error if the program
 // never started.
 func (p *process) stop() error {
@@ -82,8 +88,7 @@ func (p *process) stop() error {
 	select {
 	case <-p.done:
 	case <-timer.C:
-		_ = p.command.Process.Kill()
-		<-p.done
+		p.kill()
 	}
 	return nil
 }
