@@ -43,7 +43,7 @@ func (c Change) NeedsHardware() bool {
 	case c.Kind == block.ExistingVolumeConfigKind:
 		return path == "" && c.After == nil || strings.HasPrefix(path, "discovery")
 	case c.Kind == block.UserVolumeConfigKind:
-		return path == "" && c.After == nil
+		return path == "" && c.After == nil || strings.HasPrefix(path, "provisioning.diskSelector")
 	case c.Kind == Legacy:
 		return path == "machine.disks" && c.Before != nil
 	case isAboutLink(c.Kind):

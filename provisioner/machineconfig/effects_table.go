@@ -262,6 +262,10 @@ const (
 
 var volumeRules = []rule{
 	{
+		keys: "UserVolumeConfig ExistingVolumeConfig", when: mountChanged, effect: EffectReboot, observer: ObserveBoot, source: userVolumes + " block/mount.go",
+		note: "Talos accepts the documents live, but may mount the new volume before it unmounts the old one. Unlike `machine.disks`, they have `mount.secure` on by default.",
+	},
+	{
 		keys: "UserVolumeConfig RawVolumeConfig SwapVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", effect: EffectNow, observer: ObserveVolumes,
 		source: userVolumes + " block/mount.go",
 	},
@@ -339,15 +343,19 @@ var breakingRules = []rule{
 		when: nodeRenamed, breaks: breaksHostname, source: "network/hostname_config.go k8s/nodename.go",
 	},
 
-	{keys: "UserVolumeConfig RawVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", when: documentRemoved, breaks: breaksVolumes, source: userVolumes, note: "Its partition stays."},
+	{
+		keys: "UserVolumeConfig RawVolumeConfig ExistingVolumeConfig ExternalVolumeConfig", when: unlessStillMounted(documentRemoved), breaks: breaksVolumes,
+		source: userVolumes, note: "Its partition stays.",
+	},
+	{keys: "ExistingVolumeConfig.discovery", when: unlessStillMounted(volumeFound), breaks: breaksVolumes, source: locateVolume},
 	{keys: "UserVolumeConfig.volumeType", when: otherInVolume("partition", "volumeType"), breaks: breaksVolumes, source: userVolumes},
 	{keys: "UserVolumeConfig.filesystem.type", when: otherInVolume("xfs", "filesystem", "type"), breaks: breaksVolumes, source: formatVolume, note: "The volume fails at the next boot."},
-	{keys: "UserVolumeConfig.provisioning.diskSelector", when: onWholeDisk, breaks: breaksVolumes, source: locateVolume},
+	{keys: "UserVolumeConfig.provisioning.diskSelector", when: unlessStillMounted(onWholeDisk), breaks: breaksVolumes, source: locateVolume},
 	{
 		keys: "VolumeConfig.encryption UserVolumeConfig.encryption RawVolumeConfig.encryption SwapVolumeConfig.encryption", when: dataEncryptionSwitched,
 		breaks: breaksVolumes, source: encryptVolume,
 	},
-	{keys: "machine.disks", when: notOnlyAdded, breaks: breaksVolumes, source: "block/user_disk_config.go"},
+	{keys: "machine.disks", when: unlessStillMounted(notOnlyAdded), breaks: breaksVolumes, source: "block/user_disk_config.go"},
 
 	{keys: "machine.type", when: otherRole, breaks: breaksRole, source: "k8s/control_plane.go"},
 	{keys: "VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},

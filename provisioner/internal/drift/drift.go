@@ -69,7 +69,7 @@ func compare(n inventory.Node, seen observed, active, stored []byte, wanted mach
 	if wanted, err = wanted.ForCard(n, d.Active.CardMAC()); err != nil {
 		return d, err
 	}
-	d.Drift, err = machineconfig.Compare(d.Active.RunningAs(seen.hostname).RunningOn(seen.version), wanted)
+	d.Drift, err = machineconfig.Compare(seen.of(d.Active), wanted)
 	if d.Values = strings.Join(d.Drift.Values(), " "); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
 		return d, err
 	}

@@ -2,9 +2,13 @@ package drift_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 
+	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
+
+	"github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -64,6 +68,43 @@ func TestARegistryLoginOnlyNeedsARebootBeforeTalos114(t *testing.T) {
 		}
 		if _, err := drift.Of(t.Context(), release{}, "node", inventory.Node{}, wanted); err == nil {
 			t.Error("an unknown version is no error")
+		}
+	}
+}
+
+// installed is a node on /dev/sda. It fails to list its hardware with err.
+type installed struct{ err error }
+
+func (installed) Configs(context.Context, string) (active, stored []byte, err error) {
+	return []byte("machine: {type: worker, install: {disk: /dev/sda}}"), nil, nil
+}
+
+func (i installed) Hardware(context.Context, string) (canonical.Hardware, error) {
+	return canonical.Hardware{Disks: []*blockpb.DiskSpec{{DevPath: "/dev/sda", Model: "SYS", Transport: "sata"}, {DevPath: "/dev/sdb", Model: "DATA", Transport: "sata"}}}, i.err
+}
+
+func TestI14TheHardwareIsOnlyReadForAChangedSelectorAndMustThenBeKnown(t *testing.T) {
+	t.Parallel()
+	silent := errors.New("no answer")
+	for _, tt := range []struct {
+		install    string
+		node       installed
+		reinstalls bool
+		err        error
+	}{
+		{install: "diskSelector: {model: SYS}"},
+		{install: "diskSelector: {model: DATA}", reinstalls: true},
+		{install: "diskSelector: {model: SYS}", node: installed{silent}, err: silent},
+		{install: "disk: /dev/sda, extraKernelArgs: [a]", node: installed{silent}},
+	} {
+		wanted, err := machineconfig.Parse([]byte("machine: {type: worker, install: {" + tt.install + "}}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, err := drift.Of(t.Context(), tt.node, "node", inventory.Node{}, wanted)
+		reinstalls := slices.ContainsFunc(d.Keys, func(k machineconfig.Key) bool { return k.Effect == machineconfig.EffectReinstall })
+		if !errors.Is(err, tt.err) || err == nil && (len(d.Keys) == 0 || reinstalls != tt.reinstalls) {
+			t.Errorf("%s: %v, %v", tt.install, machineconfig.Describe(d.Keys), err)
 		}
 	}
 }
