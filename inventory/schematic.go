@@ -56,6 +56,10 @@ var lineInText = regexp.MustCompile(`line \d+: `)
 
 // readSchematic sets the schematic and its id.
 func (p *parser) readSchematic(val *yaml.Node, l *leaf) bool {
+	if found := templateIn(val); found != nil {
+		p.drop(unrendered(found.Line, found.Column))
+		return false
+	}
 	if !p.fits(val, schematicSchema(), schematicPath) {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -108,6 +109,8 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 	file := &parser{file: name}
 	if input.Encrypted(content) {
 		file.drop(Finding{Rule: RuleInvalid, Line: 1, Message: "the schematic is encrypted with sops", Hint: "decrypt it, because the Image Factory receives it unchanged"})
+	} else if line := templateLine(name, content); line > 0 {
+		file.drop(unrendered(line, 0))
 	} else {
 		file.readFile(content, func(p *parser, root *yaml.Node) { p.readSchematic(root, l) })
 	}
@@ -116,6 +119,42 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 	}
 	l.value.file, p.findings, p.layer.damaged = name, append(p.findings, file.findings...), p.layer.damaged || file.layer.damaged
 	return !file.layer.damaged
+}
+
+// unrendered refuses a template, which topf fills in for each node. The image would have the braces.
+func unrendered(line, column int) Finding {
+	return Finding{
+		Rule: RuleInvalid, Line: line, Column: column, Field: schematicPath,
+		Message: "the schematic has an unrendered template, which the Image Factory would use literally",
+		Hint:    "write the value, and give each node for which it differs a schematic of its own",
+	}
+}
+
+// templateLine returns the first line with a template in a file that is named like one, or 0. Such a file need not be valid YAML.
+func templateLine(name string, content []byte) int {
+	if extension := path.Ext(name); extension != ".tpl" && extension != ".tmpl" {
+		return 0
+	}
+	return 1 + slices.IndexFunc(strings.Split(string(content), "\n"), func(line string) bool {
+		return !strings.HasPrefix(strings.TrimSpace(line), "#") && input.Template.MatchString(line)
+	})
+}
+
+// templateIn returns the first value with a template, or nil. An embedded config may carry templates for other programs.
+func templateIn(node *yaml.Node) *yaml.Node {
+	if input.Template.MatchString(resolve(node).Value) {
+		return node
+	}
+	for i, child := range node.Content {
+		isMapping := node.Kind == yaml.MappingNode
+		if isMapping && i%2 == 0 && child.Kind == yaml.MappingNode { // YAML reads {{ x }} without quotes as a mapping in a key
+			return node
+		}
+		if found := templateIn(child); found != nil && (!isMapping || node.Content[i-i%2].Value != "embeddedMachineConfiguration") {
+			return found
+		}
+	}
+	return nil
 }
 
 // replaceSchematicID lets a file's schematic take the place of a schematicID from above. The reverse stays an error, because

@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -27,7 +28,7 @@ var (
 
 	anyTemplate = placeholder{
 		what: "an unrendered template", hint: "give the file the extension .tmpl, or use an exec: command that prints the result",
-		pattern: regexp.MustCompile(`\{\{-?\s*[.$\w].*\}\}`),
+		pattern: input.Template,
 	}
 	placeholders = []placeholder{
 		{"an unresolved 1Password reference", "use a command that resolves it, like exec:op inject -i FILE", onePassword, onePassword},
