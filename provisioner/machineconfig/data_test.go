@@ -194,3 +194,27 @@ func TestATreeOfTopfWorksAsItIs(t *testing.T) {
 		}
 	}
 }
+
+func TestATemplateThatReadsTheEnvironmentIsToldToUseDataFiles(t *testing.T) {
+	t.Parallel()
+	for _, function := range []string{"env", "expandenv"} {
+		s := versionSite(t, "worker", "v1.13.9", "v1.36.3", "# none\n")
+		node := filepath.Join(s.dir, "nodes/prod/node-01.yaml")
+		text, err := os.ReadFile(node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, node, strings.Replace(string(text), "../../p.yaml", "../../all/", 1))
+		write(t, filepath.Join(s.dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ "+function+" \"TS_KEY\" }}'}\n")
+		findings := s.check(t)
+		if len(findings) != 1 {
+			t.Fatalf("findings:\n%s", findings)
+		}
+		contains(t, findings[0].Hint, "dataFiles", "{{ .data.NAME }}")
+
+		write(t, filepath.Join(s.dir, "nodes/prod/_defaults.yaml"), "dataFiles: [../../data.yaml]\n")
+		write(t, filepath.Join(s.dir, "data.yaml"), "TS_KEY: planted\n")
+		write(t, filepath.Join(s.dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ .data.TS_KEY }}'}\n")
+		contains(t, string(s.render(t).Data()), "KEY: planted")
+	}
+}

@@ -129,7 +129,7 @@ func misreadTemplate(name string, err error) error {
 		message = "unknown function " + m[1]
 		hint = "a node value starts with a dot, like {{ .name }}"
 		if sprig.GenericFuncMap()[m[1]] != nil {
-			hint = "sprig functions that depend on the host or mutate a value are not available: put the value into data"
+			hint = "sprig functions that depend on the host or mutate a value are not available: put the value into data, or a secret into a sops file of dataFiles, and read it as {{ .data.NAME }}"
 		}
 	}
 	return hinted{atLine{line, "it is not a valid template: " + withoutValues(message)}, hint}
