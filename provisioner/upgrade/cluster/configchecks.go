@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -44,6 +45,23 @@ func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.
 		return findings
 	}))
 	return check.(func() []upgrade.Finding)() //nolint:forcetypeassert // the map contains nothing else
+}
+
+// needsUpgrade reports whether the node's Talos refuses its config, and the inventory's talosVersion accepts it. A commit
+// may raise both that and the version contract. The upgrade then comes first.
+func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machineconfig.Config) bool {
+	n, err := c.u.live.Node(name)
+	refuses := func(version string) bool {
+		return slices.ContainsFunc(c.validate(name, version, running), func(f upgrade.Finding) bool { return f.Code == upgrade.CodeConfigInvalid })
+	}
+	return err == nil && versions.Compare(n.TalosVersion, talosVersion) > 0 && refuses(talosVersion) && !refuses(n.TalosVersion)
+}
+
+// upgradeFirst stands for the errors of a config that needsUpgrade. Their hints would have the commit reverted.
+func upgradeFirst(name, talosVersion string) upgrade.Finding {
+	f := upgrade.Find(upgrade.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
+	f.Hint = "first run `provision upgrade --cluster NAME --stops`, and then repeat this command"
+	return f
 }
 
 // readPeers returns the nodes of the cluster whose configs can be made. The plan reports the others.

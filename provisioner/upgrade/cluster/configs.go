@@ -118,6 +118,10 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	case c.undone[name] == digest && !c.u.Request.Retry:
 		return find(upgrade.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
+	if c.needsUpgrade(name, talosVersion, found.Active) {
+		d.Findings = []upgrade.Finding{upgradeFirst(name, talosVersion)}
+		return d
+	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
 		return find(upgrade.CodeEndpointDead, "%v", err)
 	}

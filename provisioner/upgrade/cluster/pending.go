@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -190,11 +191,15 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *upgrade.Plan) error {
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	keys := make([]string, len(plan.Nodes))
+	var upgradeComesFirst atomic.Bool
 	for i, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade && len(n.Stops) > 0 {
 			group.Go(func() error {
 				_, found, _, _ := configs.compare(ctx, n.Node, n.Host)
 				keys[i] = strings.Join(pathsWith(machineconfig.EffectUpgrade, found.Keys), ", ")
+				if keys[i] != "" && configs.needsUpgrade(n.Node, n.Version.String(), found.Active) {
+					upgradeComesFirst.Store(true)
+				}
 				return nil
 			})
 		}
@@ -207,6 +212,9 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *upgrade.Plan) error {
 	delete(nodes, "")
 	for _, paths := range slices.Sorted(maps.Keys(nodes)) {
 		f := upgrade.Find(upgrade.CodeInstallUnapplied, "", "%s: the inventory's %s is not applied, so this upgrade would use the old value", shorten(nodes[paths]), paths)
+		if upgradeComesFirst.Load() {
+			f.Hint = "the config needs the new Talos, so upgrade now, and afterwards run `provision config apply --cluster NAME`; the key takes effect in the following upgrade"
+		}
 		f.Hint = strings.ReplaceAll(f.Hint, "--cluster NAME", "--cluster "+plan.Cluster)
 		plan.Findings = append(plan.Findings, f)
 	}
