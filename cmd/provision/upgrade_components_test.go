@@ -61,7 +61,7 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 	r := s.command("--continue", "--yes", "-o", "json")
 	r.says(t, exitDone)
 	controlPlane := "v1.36.3 v1.36.3 v1.36.3 v1.36.3"
-	want := map[string]string{"node-01": controlPlane, "node-02": controlPlane, "node-03": controlPlane, "node-04": "v1.36.3", "node-05": "v1.36.3"}
+	want := map[string]string{"node-01": controlPlane, "node-02": controlPlane, "node-03": controlPlane, "node-04": "v1.36.3", "node-05": "v1.36.3-fat"}
 	if diff := gocmp.Diff(want, s.kubernetes()); diff != "" {
 		t.Errorf("running versions (-want +got):\n%s", diff)
 	}

@@ -46,6 +46,15 @@ func newUpgradeSite(t *testing.T, config fleet.Config) upgradeSite {
 	t.Helper()
 	if config.Clusters == nil {
 		config.Clusters = []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 2}}
+		adjust := config.Adjust
+		config.Adjust = func(m *fleet.Machine) {
+			if m.Name == "node-05" { // as for iSCSI
+				m.KubeletVariant = "-fat"
+			}
+			if adjust != nil {
+				adjust(m)
+			}
+		}
 	}
 	config.Installed, config.MachineConfigs, config.TalosVersion = true, true, cmp.Or(config.TalosVersion, before)
 	s := upgradeSite{t, startFleet(t, config)}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
@@ -74,6 +75,8 @@ func (f *Fleet) writeMachineConfigs() error {
 			if err != nil {
 				return fmt.Errorf("make the machine config of the emulated node %s: %w", m.Name, err)
 			}
+			kubelet := constants.KubeletImage + ":v" + input.KubernetesVersion
+			text = strings.Replace(text, kubelet, kubelet+m.KubeletVariant, 1)
 			if err := f.writeFile("configs/"+cluster+"/"+m.Name+".yaml", text, 0o600); err != nil {
 				return err
 			}

@@ -53,6 +53,8 @@ type Machine struct {
 	Cluster, Role string
 	// Spare means that Config.Installed leaves the machine empty and off.
 	Spare bool
+	// KubeletVariant ends the tag of the kubelet in the config of Config.MachineConfigs, such as -fat.
+	KubeletVariant string
 	// Disk is the content of its disks. It is empty at first, unless the machine was installed before.
 	Disk *talosnode.Disk
 	// Devices are the block devices that Talos finds, by default one virtual disk /dev/vda of 20
