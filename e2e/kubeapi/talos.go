@@ -124,7 +124,7 @@ func authorizationConfig(cfg talos.Config) object {
 }
 
 func admissionConfig(cfg talos.Config) object {
-	plugins := []object{}
+	plugins := make([]object, 0, len(cfg.K8sAdmissionControlPluginConfigs()))
 	for _, p := range cfg.K8sAdmissionControlPluginConfigs() {
 		plugins = append(plugins, object{"name": p.Name(), "configuration": p.Configuration()})
 	}

@@ -66,7 +66,7 @@ func TestAMissingDocumentIsPrintedReadyToPaste(t *testing.T) {
 			if found.Count(inventory.Error) != tc.errors || found.Count(inventory.Warning) != tc.warnings {
 				t.Fatalf("findings:\n%s", found)
 			}
-			var pasted []string
+			pasted := make([]string, 0, len(found))
 			for _, f := range found {
 				if f.Rule != inventory.RuleConfigIncomplete || f.File != "../p.yaml" || f.Line != tc.line {
 					t.Errorf("%s: %s", f.Rule, f)

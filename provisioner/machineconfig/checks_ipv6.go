@@ -48,7 +48,8 @@ func (k *checker) disabledIPv6() {
 	use, sysctls := k.of().facts.late.ipv6, map[string]string{}
 	maps.Copy(sysctls, use.keys)
 	maps.Copy(sysctls, use.document)
-	key, harm := allIPv6Off, ""
+	var harm string
+	key := allIPv6Off
 	switch all, loopback := sysctls[allIPv6Off] == "1", sysctls[loopbackIPv6Off]; {
 	case all && use.tunnel != "":
 		harm = use.tunnel + " would have no address"
