@@ -168,6 +168,9 @@ func (d *Drift) judge(before, after tree) (err error) {
 	d.RaisesEtcdQuota, d.RestartsAPI = etcdQuota(c.after) > etcdQuota(c.before), changesAny(changes, apiServerKeys)
 	if x.moved > 0 {
 		d.Keys = append(d.Keys, Key{Path: movedPath, Change: changed, Moved: x.moved})
+		if x.movesLinks {
+			d.Observers[ObserveAddresses] = append(d.Observers[ObserveAddresses], movedPath)
+		}
 	}
 	d.Live, err = c.livePart(before, after, d.compared.written, x)
 	return err

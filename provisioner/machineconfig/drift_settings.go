@@ -50,11 +50,21 @@ func (e *editedKey) decides(c effective.Change) bool {
 
 // spells reports whether the edit shows a change that it decides. A whole document may only imply it.
 func (e *editedKey) spells(c effective.Change) bool {
+	if isLinkKind(e.kind) && !e.decides(c) { // it may have another name for the link, but does not show that other NICs lose DHCP
+		return e.kind == c.Kind && (len(c.Path) > 0 || len(e.path) == 0 && (e.after == nil) == (c.After == nil))
+	}
 	if e.kind == mainKind || e.kind != c.Kind || len(e.path) >= len(c.Path) || effective.SameSection(e.kind, c.Kind) {
 		return true
 	}
 	below := c.Path[len(e.path):]
 	return find(e.before, below...) != nil || find(e.after, below...) != nil
+}
+
+func isLinkKind(kind string) bool { return effective.SameSection(kind, "LinkConfig") }
+
+// touchesLinks reports whether Talos may set links up again for the edit. It does so even for another name of the same link.
+func (e *editedKey) touchesLinks() bool {
+	return slices.ContainsFunc(e.settings, func(p effective.Place) bool { return isLinkKind(p.Kind) })
 }
 
 // movesTo reports whether a setting may go from one edit to another. A list may lose or gain some of its items.
@@ -82,6 +92,8 @@ type explanation struct {
 	verdicts []verdict
 	// moved is the number of settings that only move.
 	moved int
+	// movesLinks is true if some of them belong to links.
+	movesLinks bool
 	// staged are the differences that must wait for a reboot, and live the changes that need not.
 	staged []difference
 	live   []effective.Change
@@ -99,6 +111,7 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 		edits = append(edits, newEditedKey(d))
 	}
 	moving := movingKinds(edits)
+	x.movesLinks = slices.ContainsFunc(edits, func(e *editedKey) bool { return moving[e.kind] && e.touchesLinks() })
 	var implied explanation
 	for _, change := range changes {
 		d := difference{place: place{change.Kind, change.Path}, name: change.Name, before: change.Before, after: change.After, implied: true}
@@ -106,7 +119,7 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 		if v.staged == nil {
 			x.live = append(x.live, change)
 		}
-		if !attribute(edits, change, v, moving[change.Kind]) {
+		if !attribute(edits, change, v, moving[change.Kind] || x.movesLinks && isLinkKind(change.Kind)) {
 			implied.add(d, v)
 		}
 	}
@@ -119,6 +132,8 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 		switch {
 		case e.verdict != nil:
 			x.add(e.difference, *e.verdict)
+		case e.touchesLinks() && !x.movesLinks:
+			x.add(e.difference, c.verdictOf(e.difference))
 		case !isMove: // it states a default, or the node ignores it
 			x.add(e.difference, verdict{effect: EffectNow})
 		case !e.explained:

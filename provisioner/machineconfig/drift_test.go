@@ -47,7 +47,7 @@ func TestADifferenceNamesItsKeysAndWhetherItNeedsAReboot(t *testing.T) {
 		{"v1.13", "", "cluster: {inlineManifests: [{name: a, contents: hunter2}], etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a added (needs a reboot); cluster.inlineManifests added (applied with the manifests)"},
 		{"v1.13", modules("{name: a}"), modules("{name: a}, {name: b}"), "machine.kernel.modules changed"},
 		{"v1.13", modules("{name: a}, {name: b}"), modules("{name: a}"), "machine.kernel.modules changed (needs a reboot)"},
-		{"v1.14", "", document + "LinkConfig\nname: eno1\nmtu: 9000", "LinkConfig[eno1] added"},
+		{"v1.14", "", document + "LinkConfig\nname: eno1\nmtu: 9000", "LinkConfig[eno1] added; DHCPv4Config[other NICs] removed"},
 		{"v1.14", document + "LinkConfig\nname: eno1\nmtu: 9000", document + "LinkConfig\nname: eno1\nmtu: 1500", "LinkConfig[eno1].mtu changed"},
 		{"v1.14", "", document + "EnvironmentConfig\nvariables: {A: hunter2}", "EnvironmentConfig added (needs a reboot)"},
 		{"v1.14", document + "KernelModuleConfig\nname: a", "", "KernelModuleConfig[a] removed (needs a reboot)"},
@@ -105,7 +105,7 @@ func TestAChangeThatWouldLoseTheNodeIsRefused(t *testing.T) {
 func TestTheNameOfADocumentFromACommandIsHidden(t *testing.T) {
 	t.Parallel()
 	s := generating(t, "v1.14.1", "v1.14", map[string]string{"defaults": "configPatches: ['exec:cat ../../p.yaml']", "p.yaml": document + "LinkConfig\nname: hunter2\nmtu: 9000"})
-	if got := keysOf(compare(t, patched(t, "v1.14", "", ""), s.render(t))); got != "LinkConfig[…] added" {
+	if got := keysOf(compare(t, patched(t, "v1.14", "", ""), s.render(t))); got != "LinkConfig[…] added; DHCPv4Config[other NICs] removed" {
 		t.Error(got)
 	}
 }

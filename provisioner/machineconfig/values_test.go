@@ -67,7 +67,8 @@ func TestADiffHasTheValuesOfPlainPatchesAndTheirFiles(t *testing.T) {
 		"a label that is gone": {"machine: {nodeLabels: {zone: north}}", "", "", "machine.nodeLabels.zone removed []\n-zone: north\n"},
 		"a deleted default": {"", "machine:\n  features:\n    kubePrism:\n      port: {$patch: delete}\n", "",
 			"machine.features.kubePrism.port removed [p/a.yaml:4]\n-port: 7445\n"},
-		"a new document": {"", "---\n" + link + "mtu: 9000", "", "LinkConfig[eno1] added [p/a.yaml:2]\n+mtu: 9000\n"},
+		"a new document": {"", "---\n" + link + "mtu: 9000", "", "LinkConfig[eno1] added [p/a.yaml:2]\n+mtu: 9000\n" +
+			"DHCPv4Config[other NICs] removed []\n-clientIdentifier: mac\n-ignoreHostname: false\n-ignoreRoutes: false\n-routeMetric: 1024\n"},
 		"addresses": {link + "addresses: [{address: 10.0.0.5/24}, {address: 203.0.113.5/24}]", link + "addresses: [{address: 10.0.0.6/24}]", "",
 			"LinkConfig[eno1].addresses changed [p/a.yaml:4]\n addresses:\n-  - address: 10.0.0.5/24\n-  - address: (hidden)\n+  - address: 10.0.0.6/24\n"},
 		"a line of a file": {
