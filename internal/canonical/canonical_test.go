@@ -108,6 +108,8 @@ func TestWhatASectionImpliesIsASetting(t *testing.T) {
 		{"cluster: apiServer: {image: a}", apiServer + rbac + node, inherent + " KubeAuthorizerConfig.(order)"},
 		{"cluster: apiServer: {image: a}", apiServer + node, inherent + " KubeAuthorizerConfig[rbac]"},
 		{"cluster: secretboxEncryptionSecret: a", secretbox + ", {identity: {}}]}]}", ""},
+		{"cluster: secretboxEncryptionSecret: a", secretbox + "]}, {resources: [secrets], providers: [{identity: {}}]}]}", ""},
+		{"cluster: secretboxEncryptionSecret: a", secretbox + "]}, {resources: [pods], providers: [{identity: {}}]}]}", "KubeEtcdEncryptionConfig.config.resources"},
 		{"cluster: secretboxEncryptionSecret: a", secretbox + "]}]}", "KubeEtcdEncryptionConfig.config.resources"},
 		{"cluster: proxy: {image: a, extraArgs: {v: '2'}}", "KubeProxyConfig image: a, extraArgs: {v: '2'}", "KubeProxyConfig.(config file)*"},
 		{

@@ -137,7 +137,7 @@ func (b *builder) serviceAccount() {
 func (b *builder) etcdEncryption() {
 	const kind = "KubeEtcdEncryptionConfig"
 	if e := b.cfg.K8sEtcdEncryptionConfig(); e != nil {
-		b.add(kind, "", "config", withoutType(e.EtcdEncryptionConfig()))
+		b.add(kind, "", "config", joinProviders(withoutType(e.EtcdEncryptionConfig())))
 		return
 	}
 	var providers []*yaml.Node
@@ -150,6 +150,26 @@ func (b *builder) etcdEncryption() {
 	}
 	providers = append(providers, with(nil, []string{"identity"}, object()))
 	b.add(kind, "", "config", object("resources", []*yaml.Node{object("resources", []string{"secrets"}, "providers", providers)}))
+}
+
+// joinProviders makes one entry of neighbours for the same resources, because the API server appends their providers
+// (getTransformerOverridesAndKMSPluginProbes in k8s.io/apiserver/pkg/server/options/encryptionconfig).
+func joinProviders(file *yaml.Node) *yaml.Node {
+	list := lookUp(file, "resources")
+	if list == nil || list.Kind != yaml.SequenceNode {
+		return file
+	}
+	var entries []*yaml.Node
+	for _, entry := range list.Content {
+		last, resources, providers := len(entries)-1, lookUp(entry, "resources"), lookUp(entry, "providers")
+		if last < 0 || providers == nil || lookUp(entries[last], "providers") == nil || !equal(lookUp(entries[last], "resources"), resources) ||
+			slices.Contains(appendText(nil, resources), '*') { // a second entry for a wildcard is an error
+			entries = append(entries, entry)
+			continue
+		}
+		entries[last] = with(entries[last], []string{"providers"}, nodeOf(slices.Concat(lookUp(entries[last], "providers").Content, providers.Content)))
+	}
+	return with(file, []string{"resources"}, nodeOf(entries))
 }
 
 // proxy separates the flags that kube-proxy ignores beside --config, such as metrics-bind-address. It keeps only those
