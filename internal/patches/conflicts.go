@@ -14,6 +14,8 @@ type Conflict struct {
 	ControlPlane bool
 	// Moves are the values that the document has too.
 	Moves []Move
+	// Proven are further moves, which are only right in some configs. A Migration makes them, because its result is compared.
+	Proven []Move
 	// Note says what to do about the other values.
 	Note string
 }
@@ -72,8 +74,11 @@ func nodeConflicts() []Conflict {
 		{Key: "machine.features.kubernetesTalosAPIAccess", Kind: "KubeTalosAPIAccessConfig", ControlPlane: true, Moves: all(switched, same("allowedRoles", "allowedKubernetesNamespaces"))},
 		{Key: "machine.features.hostDNS", Kind: "ResolverConfig", Moves: move("", as, "hostDNS")},
 		{Key: "machine.features.imageCache", Kind: "ImageCacheConfig", Moves: move("localEnabled", as, "local", "enabled")},
-		{Key: "machine.features.stableHostname", Kind: "HostnameConfig", Note: "remove it: the HostnameConfig sets the hostname"},
-		{Key: "machine.network.hostname", Kind: "HostnameConfig", Note: "set the hostname only once: remove it, or the HostnameConfig; a generated config already has the node's name"},
+		{Key: "machine.features.stableHostname", Kind: "HostnameConfig", Proven: move("", as), Note: "remove it: the HostnameConfig sets the hostname"},
+		{
+			Key: "machine.network.hostname", Kind: "HostnameConfig", Proven: move("", staticHostname(), "hostname"),
+			Note: "set the hostname only once: remove it, or the HostnameConfig; a generated config already has the node's name",
+		},
 		{Key: "machine.network.nameservers", Kind: "ResolverConfig", Moves: move("", addresses(), "nameservers")},
 		{Key: "machine.network.searchDomains", Kind: "ResolverConfig", Moves: move("", as, "searchDomains", "domains")},
 		{Key: "machine.network.disableSearchDomain", Kind: "ResolverConfig", Moves: move("", as, "searchDomains", "disableDefault")},
@@ -83,7 +88,7 @@ func nodeConflicts() []Conflict {
 		{Key: "machine.systemDiskEncryption.state", Kind: "VolumeConfig", Name: "STATE", Moves: move("", as, "encryption")},
 		{Key: "machine.systemDiskEncryption.ephemeral", Kind: "VolumeConfig", Name: "EPHEMERAL", Moves: move("", as, "encryption")},
 		{
-			Key: "machine.install", Kind: "UnattendedInstallConfig",
+			Key: "machine.install", Kind: "UnattendedInstallConfig", Proven: installMoves(),
 			Note: "the inventory has installDisk for the disk, and schematic for extensions and kernel arguments; " +
 				"to describe the installation in a patch instead, use only one of the two forms, and remove installDisk",
 		},
@@ -110,7 +115,8 @@ func clusterConflicts() []Conflict {
 		{Key: "cluster.coreDNS", Kind: "KubeCoreDNSConfig", ControlPlane: true, Moves: all(enabled, same("image"))},
 		{
 			Key: "cluster.apiServer", Kind: "KubeAPIServerConfig", ControlPlane: true, Note: noVolumes,
-			Moves: all(pod, move("certSANs", as, "certExtraSANs"), move("disablePodSecurityPolicy", literal("true", ""))),
+			Moves:  all(pod, move("certSANs", as, "certExtraSANs"), move("disablePodSecurityPolicy", literal("true", ""))),
+			Proven: move("disablePodSecurityPolicy", as),
 		},
 		{Key: "cluster.apiServer", Kind: "KubeAuthorizerConfig", ControlPlane: true, Moves: move("authorizationConfig", each())},
 		{Key: "cluster.apiServer.admissionControl", Kind: "KubeAdmissionControlConfig", Name: "PodSecurity", ControlPlane: true, Moves: move("", each())},
@@ -131,6 +137,9 @@ func clusterConflicts() []Conflict {
 		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: fromBundle},
 	}
 }
+
+// HasSecret reports whether the generated config has a value of the secrets bundle there.
+func (c Conflict) HasSecret() bool { return c.Note == fromBundle }
 
 // Path returns the key of a conflict as a path.
 func (c Conflict) Path() []string { return strings.Split(c.Key, ".") }

@@ -16,11 +16,19 @@ type Conversion struct {
 
 	forth, back func(*yaml.Node) *yaml.Node
 	each        bool // each item of a list is a document
+
+	// The rest is for a Migration. rewrite is forth for the text of a patch, and reports whether it was possible.
+	rewrite func(*mover, trail) bool
+	with    [2]string               // a key and a value that the document needs beside it
+	fields  []Move                  // of an item that is a document; nil means that all keep their names
+	name    func(*yaml.Node) string // of that document, if no field has it
 }
 
 func literal(before, after string) Conversion { return Conversion{Old: before, New: after} }
 
-func each() Conversion { return Conversion{How: "a document for each item", each: true} }
+func each(fields ...Move) Conversion {
+	return Conversion{How: "a document for each item", each: true, fields: fields}
+}
 
 func negated() Conversion {
 	negate := func(value *yaml.Node) *yaml.Node {
@@ -30,7 +38,7 @@ func negated() Conversion {
 		}
 		return plain(strconv.FormatBool(!b))
 	}
-	return Conversion{How: "negated", forth: negate, back: negate}
+	return Conversion{How: "negated", forth: negate, back: negate, rewrite: negateText}
 }
 
 func addresses() Conversion {
@@ -43,7 +51,7 @@ func addresses() Conversion {
 		}
 	}
 	return Conversion{
-		How:   "each as an address",
+		How: "each as an address", rewrite: wrapItems("address"),
 		forth: items(func(item *yaml.Node) *yaml.Node { return mapping(plain("address"), item) }),
 		back: items(func(item *yaml.Node) *yaml.Node {
 			if address := lookUp(item, "address"); address != nil {

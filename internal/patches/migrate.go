@@ -1,0 +1,375 @@
+package patches
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Migration moves the v1alpha1 keys of a patch into their documents. It keeps comments, the actions of a template, and
+// the text of all that does not move. Only the whole config shows whether the result means the same.
+type Migration struct {
+	// Template means that the text has actions.
+	Template bool
+	// Split separates the documents that only a control plane may get.
+	Split bool
+	// Keep has the kinds whose keys stay.
+	Keep []string
+}
+
+// Migrated is the result of a Migration.
+type Migrated struct {
+	// Text is the patch. ControlPlane has the documents that Split has separated.
+	Text, ControlPlane string
+	// Kinds are those whose keys have moved.
+	Kinds []string
+	// Stuck has a key without an equivalent for each kind that has one. The texts are only usable without any.
+	Stuck map[string]string
+}
+
+// ErrJSONPatch means that a patch is a list of operations.
+var ErrJSONPatch = errors.New("it is a JSON patch, which Talos does not apply to a config with several documents")
+
+const separator = "---"
+
+var separatorLine = regexp.MustCompile(`^---(\s|$)`)
+
+// mover has the state of one Migration.
+type mover struct {
+	actions
+	rows   []Conflict
+	result Migrated
+	drafts []*draft
+	// current are the drafts of the document that is read, by kind and name.
+	current map[string]*draft
+}
+
+// Apply migrates a patch. The error says why the text cannot be edited, and has nothing of it.
+func (m Migration) Apply(text string) (Migrated, error) {
+	lines, a, err := readLines(text, m.Template)
+	if err != nil {
+		return Migrated{}, err
+	}
+	v := mover{actions: a, result: Migrated{Text: text, Stuck: map[string]string{}}}
+	v.rows = slices.DeleteFunc(Table(), func(c Conflict) bool { return slices.Contains(m.Keep, c.Kind) })
+	var rest []line
+	for len(lines) > 0 {
+		end := 1 + slices.IndexFunc(lines[1:], func(l line) bool { return separatorLine.MatchString(l.text) })
+		if end == 0 {
+			end = len(lines)
+		}
+		left, err := v.document(lines[:end])
+		if err != nil {
+			return Migrated{}, err
+		}
+		rest, lines = append(rest, left...), lines[end:]
+	}
+	if len(v.result.Kinds) > 0 {
+		v.write(rest, m.Split)
+	}
+	return v.result, nil
+}
+
+func (v *mover) write(rest []line, split bool) {
+	documents := map[bool][]line{}
+	for _, d := range v.drafts {
+		documents[split && d.controlPlane] = append(documents[split && d.controlPlane], d.lines()...)
+	}
+	join := func(before, documents []line) string {
+		if len(documents) > 0 && !slices.ContainsFunc(before, func(l line) bool { return !l.isTrivia() }) && len(documents[0].scope) == 0 {
+			documents = documents[1:] // the first needs no separator
+		}
+		return rightTrim.ReplaceAllString(v.actions.write(before, false), " }}$1") + v.actions.write(documents, true)
+	}
+	if v.result.Text = join(rest, documents[false]); len(documents[true]) > 0 {
+		v.result.ControlPlane = join(slices.DeleteFunc(slices.Clone(rest), func(l line) bool { return !l.statement }), documents[true])
+	}
+}
+
+// document moves the keys of one document, and returns what is left of it.
+func (v *mover) document(lines []line) ([]line, error) {
+	start, root := []line(nil), &entry{indent: -indentStep, body: lines}
+	if separatorLine.MatchString(lines[0].text) {
+		start, root.body = lines[:1], lines[1:]
+	}
+	if len(root.body) > 0 {
+		root.scope = root.body[0].scope
+	}
+	root.expandAliases()
+	switch keys := v.open(root); {
+	case slices.ContainsFunc(keys, (*entry).isItem):
+		return nil, ErrJSONPatch
+	case len(v.find(root, "kind")) > 0:
+		return lines, nil
+	}
+	first, changed := len(v.drafts), false
+	v.current = map[string]*draft{}
+	for _, c := range v.rows {
+		if v.section(root, c) {
+			if changed = true; !slices.Contains(v.result.Kinds, c.Kind) {
+				v.result.Kinds = append(v.result.Kinds, c.Kind)
+			}
+		}
+	}
+	if v.sweep(root, nil) || changed {
+		slices.SortStableFunc(v.drafts[first:], func(a, b *draft) int { return cmp.Compare(a.position, b.position) })
+		if lines = root.lines(root.indent); slices.ContainsFunc(lines, func(l line) bool { return !l.isTrivia() }) {
+			return slices.Concat(start, lines), nil
+		}
+	}
+	return lines, nil
+}
+
+// trail is an entry with those around it, from the root.
+type trail []*entry
+
+func (t trail) last() *entry { return t[len(t)-1] }
+
+// find returns the entries at a path. The branches of a template may each have one.
+func (v *mover) find(e *entry, path ...string) []trail {
+	if len(path) == 0 {
+		return []trail{{e}}
+	}
+	var found []trail
+	for _, child := range v.open(e) {
+		if child.head != "" && child.key() == path[0] {
+			for _, below := range v.find(child, path[1:]...) {
+				found = append(found, append(trail{e}, below...))
+			}
+		}
+	}
+	return found
+}
+
+// peek is find that leaves the layout as it is.
+func (v *mover) peek(e *entry, path ...string) []trail {
+	return v.find(&entry{scope: e.scope, indent: e.indent, head: e.head, rest: e.rest, body: e.body}, path...)
+}
+
+func (v *mover) isDeletion(e *entry) bool { return len(v.peek(e, directive)) > 0 }
+
+// section makes the moves of a row, and reports whether there was one.
+func (v *mover) section(root *entry, c Conflict) (changed bool) {
+	for _, m := range slices.Concat(c.Moves, c.Proven) {
+		for _, t := range v.find(root, c.from(m)...) {
+			if m.each {
+				changed = v.moveEach(t, c, m) || changed
+				continue
+			}
+			changed = v.move(t, m, func() *draft { return v.draftOf(c, t) }) || changed
+		}
+	}
+	return changed
+}
+
+func (v *mover) draftOf(c Conflict, t trail) *draft {
+	id := fmt.Sprint(c.Kind, c.Name, c.ControlPlane)
+	if v.current[id] == nil {
+		if v.current[id] = v.newDraft(c, t); c.Name != "" {
+			v.current[id].name = newEntry("name", c.Name, t.last().scope)
+		}
+	}
+	return v.current[id]
+}
+
+func (v *mover) newDraft(c Conflict, t trail) *draft {
+	const depth, width = 3, 64
+	d := &draft{kind: c.Kind, controlPlane: c.ControlPlane}
+	for i := range depth {
+		if d.position *= width; i+1 < len(t) {
+			d.position += slices.Index(t[i].children, t[i+1])
+		}
+	}
+	v.drafts = append(v.drafts, d)
+	return d
+}
+
+// move makes one move, and reports whether it was possible.
+func (v *mover) move(t trail, m Move, into func() *draft) bool {
+	e := t.last()
+	switch {
+	case (m.Old != "" || m.rewrite != nil) && v.isDeletion(e), len(m.To) == 0 && m.Old == "":
+		drop(e)
+		return true
+	case m.Old != "":
+		return v.moveLiteral(t, m, into)
+	case m.rewrite != nil && !m.rewrite(v, t):
+		return false
+	}
+	v.put(t, m, into(), e.take())
+	return true
+}
+
+func (v *mover) put(t trail, m Move, d *draft, value *entry) {
+	for _, e := range t {
+		e.target = cmp.Or(e.target, d)
+	}
+	if slices.Equal(m.To, []string{"name"}) {
+		d.name = value
+		return
+	}
+	if d.root.put(m.To, value); m.with[0] != "" {
+		d.root.put(m.with[:1], newEntry(m.with[0], m.with[1], value.scope))
+	}
+}
+
+// moveLiteral moves a value that only matters if it is a certain one. If a template prints it, that becomes a condition.
+func (v *mover) moveLiteral(t trail, m Move, into func() *draft) bool {
+	e := t.last()
+	value, _ := e.value()
+	pipeline, printed := v.pipeline(unquoted(value))
+	switch {
+	case printed && m.New == "", !printed && !isValue(plain(unquoted(value)), m.Old):
+		return false
+	case m.New == "":
+		drop(e)
+		return true
+	}
+	taken := e.take()
+	if taken.setValue(m.New); printed {
+		head := v.hide(fmt.Sprintf("{{- if eq (print (%s)) %q }}", pipeline, m.Old))
+		taken.scope = append(slices.Clone(e.scope), branch{control: &control{heads: []string{head}, declarations: [][]string{nil}, end: v.hide("{{- end }}")}})
+	}
+	v.put(t, m, into(), taken)
+	return true
+}
+
+// drop removes an entry that needs no equivalent. It still has its comments.
+func drop(e *entry) {
+	comments := e.take().comments()
+	e.above = append(e.above, comments...)
+}
+
+// moveEach makes a document of each item of a list, or of each key of a mapping.
+func (v *mover) moveEach(list trail, c Conflict, m Move) (changed bool) {
+	if v.isDeletion(list.last()) && c.Name != "" { // the generated document is the only item
+		list.last().setValue(deletion)
+		return v.move(list, Move{To: []string{directive}}, func() *draft { return v.draftOf(c, list) })
+	}
+	for _, element := range v.open(list.last()) {
+		if element.head == "" || element.key() == directive {
+			continue
+		}
+		t := append(slices.Clone(list), element)
+		name, named := v.nameOf(element, m)
+		var d *draft
+		into := func() *draft {
+			if d == nil {
+				d = v.newDraft(c, t)
+				d.name = name
+			}
+			return d
+		}
+		for _, f := range v.fieldsOf(element, m) {
+			for _, below := range v.find(element, strings.FieldsFunc(f.From, func(r rune) bool { return r == '.' })...) {
+				changed = named && v.move(slices.Concat(list, below), f, into) || changed
+			}
+		}
+	}
+	return changed
+}
+
+// nameOf returns the name for the document of an element, or nil if one of its fields is the name.
+func (v *mover) nameOf(element *entry, m Move) (_ *entry, ok bool) {
+	switch {
+	case !element.isItem():
+		return newEntry("name", strings.TrimSuffix(element.head, ":"), element.scope), true
+	case m.name == nil:
+		return nil, true
+	}
+	item := element.parse()
+	if item == nil {
+		return nil, false
+	}
+	name := m.name(item)
+	return newEntry("name", name, element.scope), name != ""
+}
+
+func (v *mover) fieldsOf(element *entry, m Move) []Move {
+	if m.fields != nil {
+		return append(same(directive), m.fields...)
+	}
+	var keys []string
+	for _, child := range v.open(element) {
+		if child.head != "" && !child.isItem() {
+			keys = append(keys, child.key())
+		}
+	}
+	return same(keys...)
+}
+
+// sweep removes the entries that the moves have emptied, and notes the keys that are left in a section. It reports
+// whether it has removed one.
+func (v *mover) sweep(e *entry, path []string) (changed bool) {
+	owners := v.owners(path)
+	if len(owners) > 0 {
+		v.open(e)
+	}
+	emptied := e.opened && (len(owners) > 0 || len(e.children) > 0)
+	for _, child := range e.children {
+		if !child.taken && len(owners) > 0 && child.key() == directive {
+			drop(child) // what the generated config had there is no longer a key
+			changed = true
+		} else if !child.taken {
+			changed = v.sweep(child, append(slices.Clone(path), cmp.Or(child.key(), "{{ }}"))) || changed
+		}
+		emptied = emptied && child.taken
+	}
+	switch {
+	case emptied && len(path) > 0:
+		e.dissolve()
+		changed = true
+	case !e.opened:
+		for _, c := range owners {
+			v.result.Stuck[c.Kind] = cmp.Or(v.result.Stuck[c.Kind], c.Key+firstBelow(path, c))
+		}
+	}
+	if changed && len(v.result.Kinds) == 0 && len(owners) > 0 {
+		v.result.Kinds = append(v.result.Kinds, owners[0].Kind)
+	}
+	return changed
+}
+
+// firstBelow returns the key below a section that a path has, unless the operator has chosen it and it may be secret.
+func firstBelow(path []string, c Conflict) string {
+	if below := path[len(c.Path()):]; len(below) > 0 && plainText.MatchString(below[0]) && !strings.ContainsAny(below[0], "./_") {
+		return "." + below[0]
+	}
+	return ""
+}
+
+// owners returns the innermost rows whose keys cover a path.
+func (v *mover) owners(path []string) (rows []Conflict) {
+	for _, c := range v.rows {
+		switch {
+		case !c.Covers(strings.Join(path, ".")):
+		case len(rows) == 0 || len(c.Key) > len(rows[0].Key):
+			rows = []Conflict{c}
+		case c.Key == rows[0].Key:
+			rows = append(rows, c)
+		}
+	}
+	return rows
+}
+
+// dissolve removes an empty entry. Its comments go to the document that has its content.
+func (e *entry) dissolve() {
+	comments := e.take().comments()
+	for _, child := range e.children {
+		for _, l := range child.above {
+			if l.statement {
+				e.above = append(e.above, l)
+			} else if strings.TrimSpace(l.text) != "" {
+				comments = append(comments, line{text: strings.TrimSpace(l.text), scope: l.scope})
+			}
+		}
+	}
+	if e.target == nil {
+		e.above = append(e.above, comments...)
+		return
+	}
+	e.target.comments = append(comments, e.target.comments...)
+}
