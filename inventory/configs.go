@@ -14,11 +14,17 @@ const (
 // NetworkFromPatches as Node.NetworkFrom leaves hostname and network of a generated config to its patches.
 const NetworkFromPatches = "patches"
 
-// The values of Node.LegacySections.
+// The values of Node.LegacySections that are generated from values of the node.
 const (
 	LegacyInterfaces = "machine.network.interfaces"
 	LegacyInstall    = "machine.install"
 )
+
+// legacySections are all values of Node.LegacySections.
+var legacySections = []string{
+	LegacyInterfaces, LegacyInstall, "machine.kubelet", "machine.nodeLabels", "machine.features.kubePrism", "cluster.discovery", "cluster.network", "cluster.proxy",
+	"cluster.coreDNS", "cluster.apiServer", "cluster.controllerManager", "cluster.scheduler", "cluster.ca", "cluster.secretboxEncryptionSecret",
+}
 
 // GeneratesConfig reports whether the node's machine config is made in memory.
 func (n Node) GeneratesConfig() bool { return n.MachineConfig == "" && n.SecretsBundle != "" }

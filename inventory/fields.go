@@ -216,8 +216,8 @@ var fields = []field{
 		doc: "Your own labels, for --selector. They are not Kubernetes node labels. The role label selects the machine type of a generated machine config.",
 	},
 	{
-		path: "legacySections", kind: list, format: enumerated(LegacyInterfaces, LegacyInstall), example: "[machine.network.interfaces]", set: func(n *Node, v value) { n.LegacySections = v.list },
-		doc: "Sections that a generated machine config keeps in v1alpha1 although versionContract is v1.14 or later: machine.network.interfaces, because link documents turn off DHCP on all other NICs, and machine.install, because no document has its kernel command line settings. `provision config migrate` writes it.",
+		path: "legacySections", kind: list, format: enumerated(legacySections...), example: "[machine.network.interfaces]", set: func(n *Node, v value) { n.LegacySections = v.list },
+		doc: "Sections that a generated machine config keeps in v1alpha1 although versionContract is v1.14 or later, so that patches can set what no document has, such as extraMounts in machine.kubelet or the kernel command line in machine.install. machine.network.interfaces keeps DHCP on the NICs that link documents would turn off. machine.nodeLabels includes taints and annotations. `provision config migrate` maintains it.",
 	},
 	{
 		path: "localBoot", format: localBootFormat, example: "sanboot", set: func(n *Node, v value) { n.LocalBoot = v.text },

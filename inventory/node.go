@@ -93,7 +93,7 @@ type Node struct {
 	ClusterEndpoint string `json:"clusterEndpoint,omitempty"`
 	VersionContract string `json:"versionContract,omitempty"`
 	NetworkFrom     string `json:"networkFrom,omitempty"` // inventory (default) or patches
-	// LegacySections are generated in their v1alpha1 form with every contract: LegacyInterfaces and LegacyInstall.
+	// LegacySections are generated in their v1alpha1 form with every contract, such as LegacyInterfaces and LegacyInstall.
 	LegacySections []string `json:"legacySections,omitempty"`
 
 	BMC BMC `json:"bmc,omitzero"`

@@ -26,7 +26,7 @@ type Field struct {
 var anchors = []string{"serial", "boardSerial", "uuid", "mac", "macs"}
 
 // lists are the keys whose values are lists.
-var lists = []string{"macs", "bmc.passwordCommand", "bond.members", "configPatches"}
+var lists = []string{"macs", "bmc.passwordCommand", "bond.members", "configPatches", "legacySections"}
 
 // flags are the keys whose values are true or false.
 var flags = []string{"bmc.insecure", "install", "secureBoot"}

@@ -105,7 +105,11 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 	if err != nil {
 		return Config{}, err
 	}
-	return Parse(data)
+	c, err := Parse(data)
+	if err != nil {
+		return Config{}, err
+	}
+	return s.withLegacySections(c, n, bundle)
 }
 
 func keepsInstallSection(n inventory.Node) bool {

@@ -1,0 +1,38 @@
+package machineconfig
+
+import (
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+
+	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// withLegacySections replaces the documents of a node's legacySections with the keys that the last contract without those
+// documents generates. The links and machine.install have values of the node, and are generated in their form already.
+func (s Source) withLegacySections(c Config, n inventory.Node, bundle *secrets.Bundle) (Config, error) {
+	var kinds []string
+	for _, section := range patches.Sections() {
+		if slices.Contains(n.LegacySections, section.Name) && section.Name != inventory.LegacyInstall && section.Name != inventory.LegacyInterfaces {
+			kinds = append(kinds, section.Kinds...)
+		}
+	}
+	if len(kinds) == 0 || !c.hasKind(documentsMark) {
+		return c, nil
+	}
+	old, err := s.generateBase(n, bundle, config.TalosVersion1_13)
+	if err != nil {
+		return Config{}, err
+	}
+	legacy, _ := documentsOf(old.Data()) // both were parsed
+	documents, _ := documentsOf(c.Data())
+	t, main := tree(slices.DeleteFunc(documents, func(d document) bool { return slices.Contains(kinds, d.kind) })), documentID{kind: mainKind}
+	for _, row := range patches.Conflicts() {
+		if value := find(tree(legacy).root(main), row.Path()...); value != nil && slices.Contains(kinds, row.Kind) {
+			t.set(main, row.Path(), value)
+		}
+	}
+	return t.config()
+}
