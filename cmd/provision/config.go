@@ -27,7 +27,7 @@ patches. diff shows the drift of running nodes, apply fixes it,
 and render writes the config for talosctl.
 See ` + wording.ManualURL("configs.md"),
 		Example: `  provision config diff --cluster k8s-prod`,
-	}, configDiffCommand(a), configApplyCommand(a), configRenderCommand(a))
+	}, configDiffCommand(a), configApplyCommand(a), configRenderCommand(a), configMigrateCommand(a))
 }
 
 func configDiffCommand(a *app) *cobra.Command {

@@ -101,10 +101,11 @@ var rules = map[string]rule{
 	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aCluster},
 	"cluster restore":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 
-	"config":        {},
-	"config diff":   {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes},
-	"config apply":  boardRule,
-	"config render": {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode},
+	"config":         {},
+	"config diff":    {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes},
+	"config apply":   boardRule,
+	"config render":  {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode},
+	"config migrate": {selects: clusterFlag, uses: fileFlags, formats: sharedFormats, argument: aCluster},
 
 	"bmc":              {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes, acrossClusters: true},
 	"bmc boot":         unaskedBMCRule,

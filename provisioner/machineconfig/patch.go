@@ -30,6 +30,9 @@ type patch struct {
 
 // patches reads the patches of a node in their order.
 func (s Source) patches(n inventory.Node) ([]patch, error) {
+	if s.given != nil {
+		return s.givenPatches(n)
+	}
 	var patches []patch
 	onHost, used := &copies{source: s, node: n}, &allowance{}
 	for _, r := range n.Patches() {
@@ -62,28 +65,33 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 		case err != nil:
 			return nil, moveInto(s.fromInventory(r, l), err)
 		}
-		if err := used.take(n, p); err != nil {
-			return nil, err
-		}
-		p.relative = s.fromInventory(r, l)
-		p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
-		loaded, err := configpatcher.LoadPatch(p.data)
-		if err != nil {
-			if c := p.invisible(); c != nil {
-				o := origin{p, entry{line: c.Line, node: &yaml.Node{Column: c.Column}}}
-				return nil, o.problem(n, c.Hint, "%s%s", o.where(), c.Message)
-			}
-			o, hint := p.unreadable(err)
-			return nil, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err, p)))
-		}
-		next, err := used.steps(n, p, loaded)
+		next, err := s.parsePatch(n, r, l, p, used)
 		if err != nil {
 			return nil, err
 		}
-		next.base = s.base
 		patches = append(patches, next)
 	}
 	return patches, nil
+}
+
+func (s Source) parsePatch(n inventory.Node, r inventory.Reference, l Location, p part, used *allowance) (patch, error) {
+	if err := used.take(n, p); err != nil {
+		return patch{}, err
+	}
+	p.relative = s.fromInventory(r, l)
+	p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
+	loaded, err := configpatcher.LoadPatch(p.data)
+	if err != nil {
+		if c := p.invisible(); c != nil {
+			o := origin{p, entry{line: c.Line, node: &yaml.Node{Column: c.Column}}}
+			return patch{}, o.problem(n, c.Hint, "%s%s", o.where(), c.Message)
+		}
+		o, hint := p.unreadable(err)
+		return patch{}, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err, p)))
+	}
+	next, err := used.steps(n, p, loaded)
+	next.base = s.base
+	return next, err
 }
 
 // isEmpty reports whether a text has only comments and documents without content.

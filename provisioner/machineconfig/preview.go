@@ -19,8 +19,12 @@ func (s Source) Preview(n inventory.Node, files map[string][]byte) (Config, inve
 	if err != nil {
 		return Config{}, nil, err
 	}
+	return c, c.previewed(n, parts), nil
+}
+
+func (c Config) previewed(n inventory.Node, parts []part) inventory.Findings {
 	findings := c.Check(n)
-	return c, slices.Concat(findings, c.verdict(n, parts, findings), c.checkManifests(n, parts)), nil
+	return slices.Concat(findings, c.verdict(n, parts, findings), c.checkManifests(n, parts))
 }
 
 // readFrom is read with files that are in memory.

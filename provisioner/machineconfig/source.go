@@ -27,6 +27,7 @@ type Source struct {
 	base     Config    // set while the patches for this config are read
 	fence    *fence    // set for an untrusted commit
 	data     *nodeData // set while the files of a node are read
+	given    *[]Patch  // set if they take the place of the node's patches
 	filled   *[]part   // the templates among those files
 }
 
@@ -170,6 +171,10 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	if err != nil || !l.isTemplate(p.data) {
 		return p, err
 	}
+	return s.fillTemplate(n, p)
+}
+
+func (s Source) fillTemplate(n inventory.Node, p part) (_ part, err error) {
 	if err := checkTemplate(p, *s.data); err != nil {
 		return p, err
 	}
@@ -178,7 +183,7 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	p.refill = func(d nodeData) ([]byte, error) { return s.trace.fill(file, text, forTemplate(n, text), d, s.base) }
 	switch p.data, err = s.data.fill(p.refill); {
 	case errors.Is(err, secret.ErrUnavailable):
-		return p, problem(n, field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
+		return p, problem(n, p.field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
 	case err != nil:
 		return p, p.syntaxProblem(n, inventory.RuleConfigTemplate, err)
 	case s.filled != nil:
@@ -186,9 +191,9 @@ func (s Source) content(n inventory.Node, field string, l Location) (part, error
 	}
 	rendered, err := input.Config.Decode(p.file, p.data)
 	if err != nil {
-		return p, inputProblem(n, field, err)
+		return p, inputProblem(n, p.field, err)
 	}
-	return p, checkText(n, field, rendered)
+	return p, checkText(n, p.field, rendered)
 }
 
 // checkText is the first parser of each text, and so checks the limits too.
