@@ -16,7 +16,7 @@ import (
 // install follows runtime/unattended_install.go, the task Install, and cmd/installer/cmd/installer/install.go.
 func (b *builder) install() {
 	b.convert(runtime.UnattendedInstallConfigKind)
-	legacy, document := b.legacy.MachineConfig.MachineInstall, b.cfg.UnattendedInstallConfig()
+	legacy, document := b.legacy.MachineConfig.MachineInstall, b.cfg.UnattendedInstallConfig() //nolint:staticcheck // the legacy form
 	b.keep("machine.install.grubUseUKICmdline", legacy == nil || legacy.GrubUseUKICmdline())
 	b.keep("machine.install.legacyBIOSSupport", legacy != nil && legacy.LegacyBIOSSupport())
 	if document != nil {
@@ -26,8 +26,8 @@ func (b *builder) install() {
 	if legacy == nil {
 		return
 	}
-	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs)
-	b.keep("machine.install.extensions", each(legacy.InstallExtensions, func(e v1alpha1.InstallExtensionConfig) string { return e.Image() }))
+	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs) //nolint:staticcheck // the legacy form
+	b.keep("machine.install.extensions", each(legacy.InstallExtensions, func(e v1alpha1.InstallExtensionConfig) string { return e.Image() })) //nolint:staticcheck // the legacy form
 	switch selector, err := diskSelectorOf(legacy); {
 	case err != nil, document != nil: // Talos refuses both
 		b.keep("machine.install", without(encode(legacy), "extraKernelArgs", "extensions"))

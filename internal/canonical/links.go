@@ -83,8 +83,8 @@ type linkSet struct {
 // collectLinks converts machine.network.interfaces, and merges the link documents into the result.
 func (b *builder) collectLinks() *linkSet {
 	s := &linkSet{names: newLinkNames(b.cfg.NetworkLinkAliasConfigs(), b.hw.Links), selectors: map[string]*v1alpha1.NetworkDeviceSelector{}}
-	if n := b.legacy.MachineConfig.MachineNetwork; n != nil {
-		s.addDevices(n.NetworkInterfaces)
+	if n := b.legacy.MachineConfig.MachineNetwork; n != nil { //nolint:staticcheck // the legacy form
+		s.addDevices(n.NetworkInterfaces) //nolint:staticcheck // the legacy form
 	}
 	for _, d := range b.documents {
 		if d.typed != nil && isAboutLink(d.kind) {

@@ -18,7 +18,7 @@ import (
 // volumes keeps machine.disks apart from the documents, because those mount with other options, and an
 // ExistingVolumeConfig creates nothing. Mounts tells whether the data stays at its path.
 func (b *builder) volumes() {
-	if disks := b.legacy.MachineConfig.MachineDisks; len(disks) > 0 {
+	if disks := b.legacy.MachineConfig.MachineDisks; len(disks) > 0 { //nolint:staticcheck // the legacy form
 		b.keep("machine.disks", encode(disks))
 	}
 	b.convert(documents.ExistingVolumeConfigKind)
