@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // builder collects the documents of a form. Nothing that it reads may be changed.
@@ -25,8 +27,8 @@ type builder struct {
 
 var errConflict = errors.New("two of its documents configure the same thing")
 
-func newBuilder(data []byte, hw Hardware) (*builder, error) {
-	documents, err := decodeAll(data)
+func newBuilder(parsed []input.Document, hw Hardware) (*builder, error) {
+	documents, err := decodeAll(parsed)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Legacy is the kind of the document with machine and cluster.
@@ -44,7 +46,12 @@ func (f Form) index(kind, name string) int {
 var errIncomplete = errors.New("it has an incomplete document or an empty list item")
 
 // Of returns the canonical form of a config. Keys and kinds that machinery does not know are kept as they are written.
-func Of(config []byte, hw Hardware) (form Form, err error) {
+func Of(config []byte, hw Hardware) (Form, error) {
+	return OfDocuments(slices.Collect(input.Documents(config)), hw)
+}
+
+// OfDocuments is like Of, for a config that has been parsed.
+func OfDocuments(config []input.Document, hw Hardware) (form Form, err error) {
 	defer func() {
 		if recover() != nil { // the accessors assume a validated config, and the value of their panic may quote it
 			form, err = nil, errIncomplete

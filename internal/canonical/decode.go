@@ -34,30 +34,50 @@ type decoded struct {
 // decodings has documents by their text, because the nodes of a cluster have most of them in common.
 var decodings = memo.Table[*decoded]{Keep: 5 * time.Minute, Size: 512}
 
-func decodeAll(data []byte) (all []*decoded, err error) {
-	for d := range input.Documents(data) {
+func decodeAll(documents []input.Document) (all []*decoded, err error) {
+	for _, d := range documents {
 		switch {
 		case d.Err != nil:
 			return nil, fmt.Errorf("line %d: it %s", d.Err.Line, d.Err.Problem)
 		case d.Root.Kind != yaml.MappingNode:
 			return nil, fmt.Errorf("line %d: it is not a mapping", d.Before+d.Root.Line)
 		}
-		one, _ := decodings.Get(memo.KeyOf(d.Text), func() (*decoded, error) { return decode(d.Text, d.Root), nil })
-		all = append(all, one)
+		all = append(all, decodeOnce(d.Text))
 	}
 	return all, nil
 }
 
-// decode is lenient, because a newer Talos has more keys, and the known ones must still be compared by meaning.
-func decode(text []byte, root *yaml.Node) *decoded {
-	d := &decoded{kind: cmp.Or(textAt(root, "kind"), Legacy)}
-	if d.kind != Legacy {
-		d.name = textAt(root, "name")
+func decodeOnce(text []byte) *decoded {
+	d, _ := decodings.Get(memo.KeyOf(text), func() (*decoded, error) { return decode(text), nil })
+	return d
+}
+
+// Normalize returns a document as Talos writes it: without comments and aliases, and with each value in one spelling.
+// ok is false if machinery does not know all of it.
+func Normalize(document []byte) (text []byte, ok bool) {
+	d := decodeOnce(document)
+	if d.unknown != nil {
+		return nil, false
 	}
+	text, err := marshal(d.typed)
+	return text, err == nil
+}
+
+// decode is lenient, because a newer Talos has more keys, and the known ones must still be compared by meaning.
+func decode(text []byte) *decoded {
+	d := &decoded{kind: Legacy}
 	d.normalized = sync.OnceValue(func() *yaml.Node { return withoutHeader(encode(d.typed)) })
 	var err error
 	if d.typed, err = load(text); err == nil {
+		if named, hasName := d.typed.(config.NamedDocument); hasName {
+			d.name = named.Name()
+		}
+		d.kind = d.typed.Kind()
 		return d
+	}
+	root := parse(text) // its own, because a caller may change theirs
+	if kind := textAt(root, "kind"); kind != "" {
+		d.kind, d.name = kind, textAt(root, "name")
 	}
 	d.unknown = withoutHeader(root)
 	if d.typed = emptyDocument(d.kind, textAt(root, "apiVersion")); d.typed == nil {
@@ -93,11 +113,15 @@ func emptyDocument(kind, apiVersion string) config.Document {
 
 // encode returns a value of machinery as Talos writes it.
 func encode(value any) *yaml.Node {
-	data, err := encoder.NewEncoder(value, encoder.WithComments(encoder.CommentsDisabled)).Encode()
+	data, err := marshal(value)
 	if err != nil {
 		panic(errIncomplete) // Of returns it
 	}
 	return parse(data)
+}
+
+func marshal(value any) ([]byte, error) {
+	return encoder.NewEncoder(value, encoder.WithComments(encoder.CommentsDisabled)).Encode()
 }
 
 // parse returns the value of a text, or nil.

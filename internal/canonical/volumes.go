@@ -13,6 +13,8 @@ import (
 	documents "github.com/siderolabs/talos/pkg/machinery/config/types/block"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // volumes keeps machine.disks apart from the documents, because those mount with other options, and an
@@ -89,7 +91,7 @@ func Mounts(data []byte, hw Hardware) (mounts []Mount, err error) {
 			mounts, err = nil, errIncomplete
 		}
 	}()
-	b, err := newBuilder(data, hw)
+	b, err := newBuilder(slices.Collect(input.Documents(data)), hw)
 	if err != nil {
 		return nil, err
 	}

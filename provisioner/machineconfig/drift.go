@@ -141,7 +141,7 @@ func Compare(running, wanted Config) (Drift, error) {
 		}
 	}
 	if written := differences(before, after); len(written) > 0 {
-		drift.compared = &compared{running: running, wanted: wanted, written: written}
+		drift.compared = &compared{running: running, wanted: wanted, written: written, token: scalar(tree(after).first("machine.token"))}
 		err = drift.judge(before, after)
 	}
 	return drift, err
@@ -151,10 +151,10 @@ func Compare(running, wanted Config) (Drift, error) {
 func (d *Drift) judge(before, after tree) (err error) {
 	running, hw := d.compared.running, d.compared.running.of().facts.hardware
 	c := comparison{needsVersion: &d.compared.needsVersion}
-	if c.before, err = effectiveSide(running, hw); err != nil {
+	if c.before, err = effectiveSide(running, before.parsed(), hw); err != nil {
 		return fmt.Errorf("read the running machine config: %w", err)
 	}
-	if c.after, err = effectiveSide(d.Whole, hw); err != nil {
+	if c.after, err = effectiveSide(d.Whole, after.parsed(), hw); err != nil {
 		return fmt.Errorf("read the new machine config: %w", err)
 	}
 	changes := c.changesTo(c.after.form)

@@ -6,11 +6,12 @@ import (
 	"gopkg.in/yaml.v3"
 
 	effective "github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // effectiveSide returns a config with its effective settings. The documents of its tree must not be changed.
-func effectiveSide(c Config, hw effective.Hardware) (side, error) {
-	form, err := effective.Of(c.Data(), hw)
+func effectiveSide(c Config, documents []input.Document, hw effective.Hardware) (side, error) {
+	form, err := effective.OfDocuments(documents, hw)
 	s := side{Config: c, form: form, tree: make(tree, 0, len(form))}
 	for _, d := range form {
 		root := d.Root
@@ -20,6 +21,14 @@ func effectiveSide(c Config, hw effective.Hardware) (side, error) {
 		s.tree = append(s.tree, document{kind: d.Kind, root: root})
 	}
 	return s, err
+}
+
+func (t tree) parsed() []input.Document {
+	documents := make([]input.Document, 0, len(t))
+	for _, d := range t {
+		documents = append(documents, input.Document{Text: d.content, Before: d.before, Root: d.root})
+	}
+	return documents
 }
 
 // changesTo returns the settings that differ from those of the running config, except for the installer.

@@ -53,8 +53,7 @@ func (d Drift) Values() (values []string) {
 	if d.compared == nil {
 		return nil
 	}
-	documents, _ := documentsOf(d.compared.wanted.Data()) // Compare has read it
-	token := scalar(tree(documents).first("machine.token"))
+	token := d.compared.token
 	for _, one := range d.compared.written {
 		key := scalarKey(one.id(), one.path...)
 		before, after := appendScalars(nil, key, false, one.before), appendScalars(nil, key, false, one.after)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	effective "github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/wording"
 )
 
@@ -101,7 +102,7 @@ type Registration struct {
 // Registration returns what a key with EffectRegistration stands for, in either form of the config. A whole document or a
 // hidden name stands for both labels and taints.
 func (c Config) Registration(path string) Registration {
-	s, _ := effectiveSide(c, effective.Hardware{}) // a config that has no form has no marks
+	s, _ := effectiveSide(c, slices.Collect(input.Documents(c.Data())), effective.Hardware{}) // a config that has no form has no marks
 	t, p := s.tree, placeOf(cmp.Or(path, "KubeletConfig"))
 	setting := effective.Settings(effective.Place{Kind: p.kind, Path: p.path})[0]
 	key := strings.Join(append([]string{setting.Kind}, setting.Path...), ".")

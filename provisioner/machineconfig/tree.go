@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // tree is a config as documents whose values can be compared and exchanged.
@@ -39,12 +39,8 @@ func (t tree) root(id documentID) *yaml.Node {
 // normalized returns a document as Talos writes it: without comments and aliases, and with each value in
 // one spelling. ok is false if the library does not know all of it.
 func (d document) normalized() (_ document, ok bool) {
-	provider, err := configloader.NewFromBytes(d.content)
-	if err != nil {
-		return d, false
-	}
-	data, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	if err != nil {
+	data, known := effective.Normalize(d.content)
+	if !known {
 		return d, false
 	}
 	root, err := parse(data)
