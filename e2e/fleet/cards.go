@@ -105,6 +105,7 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 	network := talosnode.Network{
 		Address: connection.Address(controller), Client: controller, PullError: connection.Pull(),
 		Links: settings.Statuses(), CmdlineLinks: settings.CmdlineSpecs(), Addresses: connection.Addresses, Shared: connection.Shared,
+		Routes: connection.DefaultRoutes(),
 	}
 	// Talos gives etcd and the kubelet the lowest address, unless its config chooses another.
 	if static := connection.Static(controller); len(static) > 1 && cfg != nil && f.config.Rack == nil && m.Disk.State().Configured() {

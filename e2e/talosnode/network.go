@@ -34,6 +34,8 @@ type Network struct {
 	CmdlineLinks []*network.LinkSpec
 	// Addresses are the addresses that the node reports for these links.
 	Addresses []*network.AddressStatus
+	// Routes are the default routes. The node reports no others.
+	Routes []*network.RouteStatus
 	// PullError is the reason why the node cannot reach a registry, or nil.
 	PullError error
 }
@@ -158,7 +160,7 @@ func (s *system) move(next Network) error {
 	return s.keys.renew(hosts)
 }
 
-// publishNetwork replaces the resources for links and addresses.
+// publishNetwork replaces the resources for links, addresses and routes.
 func (s *system) publishNetwork(before, next Network) {
 	for _, old := range before.Links {
 		if !slices.ContainsFunc(next.Links, func(r *network.LinkStatus) bool { return r.Metadata().ID() == old.Metadata().ID() }) {
@@ -178,6 +180,14 @@ func (s *system) publishNetwork(before, next Network) {
 	}
 	for _, address := range next.Addresses {
 		s.publishAddress(address, true)
+	}
+	for _, old := range before.Routes {
+		if err := s.resources.Destroy(s.life, old.Metadata()); !state.IsNotFoundError(err) { // two links may have the same route
+			s.note(err)
+		}
+	}
+	for _, route := range next.Routes {
+		modify(s, network.NewRouteStatus(network.NamespaceName, route.Metadata().ID()), func(r *network.RouteStatus) { *r.TypedSpec() = *route.TypedSpec() })
 	}
 }
 

@@ -65,6 +65,24 @@ func addressStatus(link *Link, address netip.Prefix) *network.AddressStatus {
 	return status
 }
 
+// DefaultRoutes returns the default routes as the Talos API reports them. Netlink gives them no destination
+// (controllers/network/route_status.go).
+func (c *Connection) DefaultRoutes() (all []*network.RouteStatus) {
+	for _, r := range c.routes {
+		if r.Destination.Bits() != 0 {
+			continue
+		}
+		family := nethelpers.FamilyInet4
+		if r.Gateway.Is6() {
+			family = nethelpers.FamilyInet6
+		}
+		status := network.NewRouteStatus(network.NamespaceName, network.RouteID(nethelpers.TableMain, family, netip.Prefix{}, r.Gateway, r.Metric, r.link.Name))
+		*status.TypedSpec() = network.RouteStatusSpec{Family: family, Gateway: r.Gateway, OutLinkName: r.link.Name, Table: nethelpers.TableMain, Priority: r.Metric}
+		all = append(all, status)
+	}
+	return all
+}
+
 // index returns the kernel's number of a link, or 0 for nil. The loopback interface has 1.
 func (s *Settings) index(link *Link) uint32 {
 	if link == nil {

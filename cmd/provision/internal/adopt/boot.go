@@ -24,7 +24,8 @@ var bootKeys = []string{"kernelArgs", "interface", "vlan", "mtu", "bond.members"
 func withBoot(n inventory.Node, m *member) inventory.Node {
 	read := n
 	if !m.Container {
-		read = m.config.WithUplink(n, m.links)
+		read.Gateway = cmp.Or(m.gateway(), n.Gateway)
+		read = m.config.WithUplink(read, m.links)
 	}
 	if !m.Container && !m.secureBoot { // a signed image has its own
 		read.KernelArgs = kernelArgs(n.KernelArgs, m)
@@ -52,6 +53,16 @@ func withBoot(n inventory.Node, m *member) inventory.Node {
 		}
 	}
 	return n
+}
+
+// gateway returns the router in the member's network, or "". A boot from the network has a static address even if the
+// config uses DHCP, and Talos then asks for no lease on that NIC.
+func (m *member) gateway() string {
+	address, _ := m.address()
+	if i := slices.IndexFunc(m.platform.Gateways, address.Contains); i >= 0 {
+		return m.platform.Gateways[i].String()
+	}
+	return ""
 }
 
 // notForBoot matches the arguments that belong to one boot or to the installed system, that the inventory makes from other keys,
