@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -191,6 +192,12 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 		for _, key := range f.Review {
 			say(w, "  %s: %s\n", f.Path, key)
 		}
+	}
+	if len(p.Overrides) > 0 {
+		say(w, "\nThe nodes do not run these values of your patches, so the new ones override them. To apply one, remove its override.\n")
+	}
+	for _, o := range p.Overrides {
+		say(w, "  %s: %s: %s %s\n", inventory.Origin{File: o.File, Line: o.Line}, o.Key, inventory.Origin{File: o.By, Line: o.ByLine}, o.How)
 	}
 	say(w, "\nThe files reproduce each node's running machine config, with version contract %s.\n", p.VersionContract)
 	for _, note := range p.Notes {

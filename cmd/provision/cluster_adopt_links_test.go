@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
+	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -40,10 +43,22 @@ func inVLAN(f *fleet.Fleet, vlan uint16, host int) string {
 // newBondedSite has three control planes with a bond and two VLANs, and a spare machine that is cabled like them.
 func newBondedSite(t *testing.T) adoptSite {
 	t.Helper()
+	return newSiteOfOthers(t, func(m *fleet.Machine) {
+		m.SetCards(fleet.Card{Name: "eno1", LACP: true, Fallback: true, Tagged: []uint16{100, 120}}, fleet.Card{Name: "eno2", LACP: true, Fallback: true, Tagged: []uint16{100, 120}})
+	}, func(f *fleet.Fleet, i int) (address, patch string) {
+		m := f.Machines()[i]
+		return inVLAN(f, 100, i), fmt.Sprintf(bondedNode, m.Hardware.MACs[0], m.Hardware.MACs[1], inVLAN(f, 100, i), f.Gateway(100).Addr(), inVLAN(f, 120, i), m.Name)
+	})
+}
+
+// newSiteOfOthers has three control planes whose configs are generated for /dev/vda and then patched, and a spare machine.
+func newSiteOfOthers(t *testing.T, equip func(*fleet.Machine), node func(f *fleet.Fleet, i int) (address, patch string)) adoptSite {
+	t.Helper()
 	s := adoptSite{upgradeSite: upgradeSite{t: t}, old: t.TempDir()}
 	supply := func(f *fleet.Fleet) (map[string][]byte, error) {
+		first, _ := node(f, 0)
 		files, err := machineconfig.Cluster{
-			Name: "prod", Endpoint: "https://" + f.Endpoint("prod").String(), TalosVersion: before, InstallDisk: "/dev/vda", Registry: "kiln.invalid", Endpoints: []string{inVLAN(f, 100, 0)},
+			Name: "prod", Endpoint: "https://" + f.Endpoint("prod").String(), TalosVersion: before, InstallDisk: "/dev/vda", Registry: "kiln.invalid", Endpoints: []string{first},
 		}.Generate()
 		if err != nil {
 			return nil, err
@@ -53,7 +68,8 @@ func newBondedSite(t *testing.T) adoptSite {
 		}
 		base, configs := textOf(t, filepath.Join(s.old, "configs", machineconfig.ControlPlaneFile)), map[string][]byte{}
 		for i, m := range f.Machines()[:3] {
-			patch, err := configpatcher.LoadPatch(fmt.Appendf(nil, bondedNode, m.Hardware.MACs[0], m.Hardware.MACs[1], inVLAN(f, 100, i), f.Gateway(100).Addr(), inVLAN(f, 120, i), m.Name))
+			_, text := node(f, i)
+			patch, err := configpatcher.LoadPatch([]byte(text))
 			if err != nil {
 				return nil, err
 			}
@@ -71,7 +87,7 @@ func newBondedSite(t *testing.T) adoptSite {
 		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}, TalosVersion: before, Installed: true, Supply: supply, TimeScale: 0.01,
 		Adjust: func(m *fleet.Machine) {
 			m.Spare = m.Role == fleet.RoleWorker
-			m.SetCards(fleet.Card{Name: "eno1", LACP: true, Fallback: true, Tagged: []uint16{100, 120}}, fleet.Card{Name: "eno2", LACP: true, Fallback: true, Tagged: []uint16{100, 120}})
+			equip(m)
 		},
 	})
 	s.dir = filepath.Dir(s.ConfigFile())
@@ -136,6 +152,41 @@ func TestAWorkerThatIsAddedToAnAdoptedClusterGetsItsBondAndVLANs(t *testing.T) {
 	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
 }
 
+func TestI16AWorkerThatIsAddedToAnAdoptedDHCPClusterWaitsForItsDiskAndHasItsName(t *testing.T) {
+	t.Parallel()
+	selector := func(m *fleet.Machine) string {
+		return "machine: {install: {diskSelector: {serial: SYS-" + m.Name + "}}}\n"
+	}
+	s := newSiteOfOthers(t, func(m *fleet.Machine) {
+		m.Devices = []talosnode.Device{{Path: "/dev/vda", Size: 8e12, Transport: "virtio"}, {Path: "/dev/nvme0n1", Size: 480e9, Transport: "nvme", Serial: "SYS-" + m.Name}}
+	}, func(f *fleet.Fleet, i int) (address, patch string) {
+		m := f.Machines()[i]
+		return m.IP.String(), selector(m) + "---\napiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: " + m.Name + "\n"
+	})
+	spare := s.Machines()[3]
+	s.adopt("--bmc", s.Machines()[2].BMC().URL()).says(t, exitDone)
+	s.provision("inventory", "validate", "--strict").says(t, exitDone)
+	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
+	if defaults := s.files()["nodes/prod/_defaults.yaml"]; !strings.Contains(defaults, "gateway: "+s.Gateway(0).Addr().String()) {
+		t.Errorf("a boot from the network has no gateway:\n%s", defaults)
+	}
+
+	// With the MAC, the site's DHCP server reserves the ip.
+	s.put("nodes/prod/node-04.yaml", fmt.Sprintf("install: true\nip: %s\nlabels: {role: worker}\nmac: %s\nbmc: {address: '%s'}\n", spare.IP, spare.Hardware.MACs[0], spare.BMC().URL()))
+	for _, shared := range []string{"# as this release writes it\n", "machine: {install: {disk: /dev/vda}}\n"} {
+		s.put("configs/prod/all/20-settings.yaml", shared)
+		s.provision("inventory", "validate").says(t, exitDone, "node-04 has no install disk")
+		s.provision("plan", "--cluster", "prod", "-o", "json").says(t, exitDone, `"lacks"`)
+	}
+	s.put("configs/prod/node/node-04/disk.yaml", selector(spare))
+	s.provision("install", "--cluster", "prod", "--yes").says(t, exitDone)
+	config, err := machineconfig.Parse(spare.ActiveConfig())
+	if err != nil || config.Hostname() != "node-04" || len(config.Addresses()) > 0 {
+		t.Errorf("the worker has the name %q and the addresses %v: %v", config.Hostname(), config.Addresses(), err)
+	}
+	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
+}
+
 func TestAdoptionKeepsTheOperatorsBundleAndTemplates(t *testing.T) {
 	t.Parallel()
 	s := newBondedSite(t)
@@ -147,11 +198,18 @@ func TestAdoptionKeepsTheOperatorsBundleAndTemplates(t *testing.T) {
 	for name, text := range theirs {
 		s.put(name, text)
 	}
+	s.put("configs/prod/all/tuning.yaml", "machine:\n  sysctls:\n    vm.swappiness: \"10\"\n")
 	s.put("nodes/prod/_defaults.yaml", "data: {timeout: 5000}\n")
 	dir := filepath.Join(s.dir, "configs", "prod")
 	s.writesNothing([]string{"--patches", filepath.Join(dir, "none")}, exitUsage, "none")
-	s.adopt("--secrets", filepath.Join(dir, "secrets.yaml"), "--patches", dir, "--version-contract", "v1.13", "--plain-key", "cluster.extraManifestHeaders").says(t, exitDone)
+	args := []string{"--secrets", filepath.Join(dir, "secrets.yaml"), "--patches", dir, "--version-contract", "v1.13", "--plain-key", "cluster.extraManifestHeaders"}
+	s.writesNothing(append(args, "--dry-run"), exitDone, "configs/prod/all/tuning.yaml:3: machine.sysctls.vm.swappiness: configs/prod/adopted/all/10-removed.yaml:")
+	var plan adopt.Plan
+	if r := s.adopt(append(args, "-o", "json")...); json.Unmarshal([]byte(r.out), &plan) != nil || len(plan.Overrides) != 1 || len(plan.Overrides[0].Nodes) != 3 {
+		t.Fatalf("the result is %+v", r)
+	}
 	s.provision("config", "diff", "--cluster", "prod").says(t, exitDone)
+	s.provision("inventory", "validate").says(t, exitDone, "tuning.yaml:3")
 	for name, text := range s.files() {
 		if was, given := theirs[name]; given && text != was || !given && (strings.Contains(text, "election") || strings.Contains(text, "HostnameConfig") || strings.Contains(name, "secrets")) {
 			t.Errorf("%s was changed, or repeats a given file", name)

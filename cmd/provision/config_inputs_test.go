@@ -60,7 +60,6 @@ func TestI20AnAdoptedClusterLosesNothingToAMissingInput(t *testing.T) {
 		t.Error("the renamed node is changed")
 	}
 	s.move("configs/prod/node/node-02", "configs/prod/node/crane-02")
-	edit(t, s.Fleet, "configs/prod/node/crane-02/20-settings.yaml", "node-02", "crane-02")
 	s.provision("inventory", "validate").says(t, exitDone)
 	for _, m := range s.Machines() {
 		if modes(m) != "" || len(m.Boots()) != 1 {

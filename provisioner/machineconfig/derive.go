@@ -44,7 +44,7 @@ type Derivation struct {
 	Nodes []RunningNode
 	// Files begin with the bundle. The patches are in the folders of PatchFolders.
 	Files []DerivedFile
-	// SharesNetwork means that the patches give a new worker its links, so that it needs networkFrom: patches.
+	// SharesNetwork means that the patches give a new worker its links or leave it to DHCP, so that it needs networkFrom: patches.
 	SharesNetwork bool
 }
 
@@ -64,8 +64,10 @@ type Given struct {
 // deriver makes a Derivation.
 type deriver struct {
 	Derivation
-	given  Given
-	sorter *sorter
+	given    Given
+	sorter   *sorter
+	dhcp     bool // see workersUseDHCP
+	hostname tree // see nameNewNodes
 }
 
 // oldestContract is the first version of Talos whose defaults are tried.
@@ -97,7 +99,9 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 	for i := range nodes {
 		nodes[i].Node.ClusterEndpoint = endpoint
 	}
-	d := &deriver{Derivation{Nodes: nodes, Files: []DerivedFile{{Path: SecretsFile, Secret: true, Data: bundle}}}, g, newSorter(g)}
+	d := &deriver{Derivation: Derivation{Nodes: nodes, Files: []DerivedFile{{Path: SecretsFile, Secret: true, Data: bundle}}}, given: g, sorter: newSorter(g)}
+	d.dhcp = d.workersUseDHCP()
+	d.hostname = d.nameNewNodes()
 	if err := d.chooseContract(); err != nil {
 		return Derivation{}, err
 	}

@@ -21,12 +21,16 @@ func layersOf(n inventory.Node) []string { return []string{"all", n.MachineType(
 
 // The files of a layer, in the order in which they are applied.
 const (
-	removedFile        = "10-removed.yaml"
-	networkRemovedFile = "15-network-removed.yaml.tmpl"
-	settingsFile       = "20-settings.yaml"
-	networkFile        = "25-network.yaml.tmpl"
-	imagesFile         = "30-images.yaml.tmpl"
-	secretFile         = "40-secrets.yaml"
+	removedFile          = "10-removed.yaml"
+	networkRemovedFile   = "15-network-removed.yaml.tmpl"
+	inventoryRemovedFile = "16-inventory-removed.yaml.tmpl"
+	settingsFile         = "20-settings.yaml"
+	idleFile             = "21-no-effect.yaml"
+	networkFile          = "25-network.yaml.tmpl"
+	inventoryFile        = "26-inventory.yaml.tmpl"
+	hostnameFile         = "28-hostname.yaml.tmpl"
+	imagesFile           = "30-images.yaml.tmpl"
+	secretFile           = "40-secrets.yaml"
 )
 
 // onlyFromPatches lets a node have its network from the inventory instead, and keeps a node valid until it has an address.
@@ -37,8 +41,13 @@ var patchFrames = map[string][2]string{
 	removedFile:        {"# These Talos defaults, or settings from an earlier directory, are removed. A later patch may set them again.\n"},
 	networkRemovedFile: {"# These Talos defaults conflict with " + networkFile + ".\n" + onlyFromPatches, "{{ end }}\n"},
 	settingsFile:       {"# These settings differ from the Talos defaults.\n"},
-	networkFile:        {"# The nodes share these links. Their other addresses are in node/.\n" + onlyFromPatches, "{{ end }}\n"},
-	imagesFile:         {"# These images take their version from the inventory.\n"},
+	networkFile:        {"# The nodes share these network settings. Their other addresses are in node/.\n" + onlyFromPatches, "{{ end }}\n"},
+	idleFile:           {"# The nodes run with these values, but each restates a default or is overruled by another setting.\n"},
+	inventoryFile:      {"# These settings take values from the inventory.\n"},
+	hostnameFile: {"# A node gets its name as its hostname, unless it has the label " + AutoHostnameLabel + ". Removing that renames the node.\n" +
+		`{{ if and (has "networkFrom") (eq .networkFrom "patches") (empty .labels.` + AutoHostnameLabel + ") }}\n", "{{ end }}\n"},
+	inventoryRemovedFile: {"# These settings from an earlier directory are removed. Their names have values from the inventory.\n"},
+	imagesFile:           {"# These images take their version from the inventory.\n"},
 }
 
 // fileOfPiece returns the file for one of sorter.pieces. A list keeps its order through further files.
@@ -82,17 +91,34 @@ func (s patchSet) add(layer string, u unit) {
 		if e.remove {
 			removal = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode("$patch"), textNode("delete")}}
 		}
-		if u.network {
-			put(networkRemovedFile, e, removal)
-			put(networkFile, e, e.value)
+		templated, _ := u.values.edit(e)
+		switch {
+		case u.network:
+			put(networkRemovedFile, templated, removal)
+			put(networkFile, templated, templated.value)
+			continue
+		case templated.id() != e.id():
+			put(inventoryRemovedFile, templated, removal)
+		default:
+			put(removedFile, e, removal)
+		}
+		if e.hasImage() {
+			put(imagesFile, templated, templated.value)
 			continue
 		}
-		if put(removedFile, e, removal); e.hasImage() {
-			put(imagesFile, e, e.value)
-			continue
-		}
-		for i, piece := range u.judge.pieces(e) {
-			put(fileOfPiece(i), e, piece)
+		pieces := u.judge.pieces(e)
+		for i, piece := range pieces {
+			e.value = piece
+			if u.idle && i == 0 {
+				put(idleFile, e, piece)
+			} else if templated, changed := u.values.edit(e); changed && i == 0 && (templated.id() == e.id() || len(pieces) == 1) {
+				put(inventoryFile, templated, templated.value)
+				if !u.values.shared { // validation finds the patches that a rename has left behind by the node's address
+					s[path.Join(layer, inventoryFile)][0].root.HeadComment = "The node was adopted with the ip " + u.values.node.IP
+				}
+			} else {
+				put(fileOfPiece(i), e, piece)
+			}
 		}
 	}
 }
@@ -105,6 +131,9 @@ func (s patchSet) files() ([]DerivedFile, error) {
 		if err != nil {
 			return nil, err
 		}
+		if path.Ext(file) == ".tmpl" {
+			data = quotedBare.ReplaceAll(data, []byte("$1"))
+		}
 		f := DerivedFile{Path: file, Secret: strings.HasSuffix(file, "-secrets.yaml"), Data: append(data, frame[1]...)}
 		if !f.Secret {
 			f.Review = s[file].toReview()
@@ -114,14 +143,19 @@ func (s patchSet) files() ([]DerivedFile, error) {
 	return files, nil
 }
 
+// headerOf returns a document with only the keys that identify it.
+func headerOf(document *yaml.Node) *yaml.Node {
+	root := &yaml.Node{Kind: yaml.MappingNode}
+	for _, key := range header {
+		setValue(root, []string{key}, find(document, key))
+	}
+	return root
+}
+
 // with returns a patch that has a value at the place of an edit.
 func (t tree) with(e edit, value *yaml.Node) tree {
 	if t.index(e.id()) < 0 {
-		root := &yaml.Node{Kind: yaml.MappingNode}
-		for _, key := range header {
-			setValue(root, []string{key}, find(e.document, key))
-		}
-		t = append(t, document{kind: e.kind, root: root})
+		t = append(t, document{kind: e.kind, root: headerOf(e.document)})
 	}
 	if len(e.path) > 0 {
 		t.set(e.id(), e.path, value)

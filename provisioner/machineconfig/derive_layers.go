@@ -3,7 +3,6 @@ package machineconfig
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -34,16 +33,21 @@ var sharings = []sharing{
 	{allLayer, true, true}, {allLayer, false, true}, {roleLayer, true, true}, {allLayer, true, false}, {allLayer, false, false}, {first: nodeLayer},
 }
 
-// unit is what goes into a layer as a whole: one edit, or the network of a node, whose links depend on each other.
+// unit is what goes into a layer as a whole: one edit, the hostname of a node, or its links, which depend on each other.
 type unit struct {
 	edits   []edit
 	network bool
 	judge   sorting
+	values  templater
+	// replaces is what earlier layers have at the place of a single edit.
+	replaces *yaml.Node
+	idle     bool // see markIdle
 }
 
 func (u unit) signature() string {
 	signatures := make([]string, 0, len(u.edits))
 	for _, e := range u.edits {
+		e, _ = u.values.edit(e)
 		signatures = append(signatures, e.signature())
 	}
 	slices.Sort(signatures)
@@ -67,7 +71,7 @@ func (d *deriver) findPatches() (err error) {
 			continue
 		}
 		worker, errWorker := d.generate(d.newWorker(), d.Files)
-		if d.SharesNetwork = len(worker.of().facts.links.all) > 0; !triesWorker || errWorker == nil && (worker.mayBeValid() || !bare.mayBeValid()) {
+		if d.SharesNetwork = d.dhcp || len(worker.of().facts.links.all) > 0; !triesWorker || errWorker == nil && (worker.mayBeValid() || !bare.mayBeValid()) {
 			return nil
 		}
 		err = cmp.Or(errWorker, errors.New("the patches would give a new worker an invalid config"))
@@ -79,43 +83,67 @@ func (d *deriver) hasWorkers() bool {
 	return slices.ContainsFunc(d.Nodes, func(r RunningNode) bool { return !r.Config.ControlPlane() })
 }
 
-// newWorker returns a node without patches of its own.
-func (d *deriver) newWorker() inventory.Node {
-	n := withRole(d.Nodes[max(0, slices.IndexFunc(d.Nodes, func(r RunningNode) bool { return !r.Config.ControlPlane() }))].Node, "worker")
-	n.Name = "a-new-worker"
+// modelFor returns the first node of a role, or else the first of all.
+func (d *deriver) modelFor(role string) inventory.Node {
+	return d.Nodes[max(0, slices.IndexFunc(d.Nodes, func(r RunningNode) bool { return r.Node.MachineType() == role }))].Node
+}
+
+// newNode returns a node without patches of its own.
+func (d *deriver) newNode(role string) inventory.Node {
+	n := withRole(d.modelFor(role), role)
+	n.Name = "a-new-" + role
+	delete(n.Labels, AutoHostnameLabel)
 	return n
 }
 
+func (d *deriver) newWorker() inventory.Node { return d.newNode("worker") }
+
 func (d *deriver) makePatches(how sharing) error {
-	patches := patchSet{"all/" + settingsFile: nil} // git keeps no empty folder, and this one must exist
-	d.Files = d.Files[:1]
+	var placed []vote
 	for layer := how.first; layer <= nodeLayer; layer++ {
+		if err := d.use(placed); err != nil {
+			return err
+		}
 		votes := newVotes(how.most)
 		for _, r := range d.Nodes {
 			units, err := d.unitsOf(r, layer, how.links)
 			if err != nil {
 				return err
 			}
-			votes.add(r.Node, units)
+			votes.add(r, layersOf(r.Node)[layer], units)
 		}
-		for _, v := range votes.order {
-			if layer == nodeLayer {
-				patches.add(layersOf(v.node)[layer], v.unit)
-			} else if folder := layersOf(v.node)[layer]; votes.elect(v, folder) {
-				patches.add(folder, v.unit)
-			}
+		if layer == nodeLayer {
+			votes.markIdle(votes.order)
+			placed = append(placed, votes.order...)
+			break
 		}
-		files, err := patches.files()
+		elected := votes.elected()
+		votes.markIdle(elected)
+		elected, err := d.withoutOverruled(placed, elected)
 		if err != nil {
 			return err
 		}
-		d.Files = append(d.Files[:1], files...)
+		placed = append(placed, elected...)
 	}
-	return nil
+	return d.use(placed)
+}
+
+// use makes the derived patches of some votes.
+func (d *deriver) use(votes []vote) error {
+	patches := patchSet{"all/" + settingsFile: nil} // git keeps no empty folder, and this one must exist
+	if d.hostname != nil {
+		patches["all/"+hostnameFile] = d.hostname
+	}
+	for _, v := range votes {
+		patches.add(v.folder, v.unit)
+	}
+	files, err := patches.files()
+	d.Files = append(d.Files[:1], files...)
+	return err
 }
 
 // unitsOf returns what a node still needs and a layer may have.
-func (d *deriver) unitsOf(r RunningNode, layer int, links bool) ([]unit, error) {
+func (d *deriver) unitsOf(r RunningNode, layer int, sharesLinks bool) ([]unit, error) {
 	generated, running, err := d.treesOf(r)
 	if err != nil {
 		return nil, err
@@ -124,21 +152,30 @@ func (d *deriver) unitsOf(r RunningNode, layer int, links bool) ([]unit, error) 
 	if err != nil {
 		return nil, err
 	}
-	if links = links && layer != nodeLayer && r.hasLinksToShare(); links {
+	shared := layer != nodeLayer
+	if sharesLinks = sharesLinks && shared && (d.dhcp || r.hasLinksToShare()); sharesLinks {
 		running.withoutOwnAddresses(r.Node.IP, layer == roleLayer)
 	}
 	var units []unit
-	network, fits := unit{network: true, judge: judge}, d.filterFor(layer, generated)
+	var hostname, links []edit
+	values, fits := r.templater(shared), d.filterFor(layer, generated)
 	for _, e := range editsBetween(generated, running, r.Node) {
 		switch {
-		case layer != nodeLayer && within(ownNetwork, e.place):
-			network.edits, links = append(network.edits, e.fromInventory(r.Node)), links && !judge.isSecret(e)
+		case shared && within(hostnamePlaces, e.place):
+			hostname = append(hostname, e)
+		case shared && within(ownNetwork, e.place):
+			links = append(links, e)
 		case fits(e):
-			units = append(units, unit{edits: []edit{e}, judge: judge})
+			units = append(units, unit{edits: []edit{e}, replaces: find(generated.root(e.id()), e.path...), judge: judge, values: values})
 		}
 	}
-	if links && len(network.edits) > 0 {
-		units = append(units, network)
+	if !sharesLinks {
+		links = nil
+	}
+	for _, edits := range [][]edit{hostname, links} {
+		if len(edits) > 0 && !slices.ContainsFunc(edits, judge.isSecret) {
+			units = append(units, unit{edits: edits, network: true, judge: judge, values: values})
+		}
 	}
 	return units, nil
 }
@@ -176,89 +213,4 @@ func (e edit) isForControlPlanes() bool {
 	}
 	_, only := provider.Documents()[0].(container.ControlplaneOnlyConfig)
 	return only
-}
-
-// vote is a unit of a node.
-type vote struct {
-	unit
-	node      inventory.Node
-	signature string
-}
-
-// votes counts which nodes have which units.
-type votes struct {
-	most   bool
-	order  []vote
-	size   map[string]int            // by role
-	having map[string]map[string]int // by signature and role
-	// setting counts the nodes that have any scalar at a place, by its key and the role.
-	setting map[[2]string]int
-	elected map[[2]string]bool // by signature and folder
-}
-
-func newVotes(most bool) *votes {
-	return &votes{most: most, size: map[string]int{}, having: map[string]map[string]int{}, setting: map[[2]string]int{}, elected: map[[2]string]bool{}}
-}
-
-func (all *votes) add(n inventory.Node, units []unit) {
-	role := n.MachineType()
-	all.size[role]++
-	for _, u := range units {
-		v := vote{u, n, u.signature()}
-		if all.order = append(all.order, v); all.having[v.signature] == nil {
-			all.having[v.signature] = map[string]int{}
-		}
-		all.having[v.signature][role]++
-		if e := u.edits[0]; !u.network && e.value != nil && e.value.Kind == yaml.ScalarNode {
-			all.setting[[2]string{keyName(e.id(), e.path), role}]++
-		}
-	}
-}
-
-// elect reports, once, that a unit goes into a shared folder.
-func (all *votes) elect(v vote, folder string) bool {
-	id, total := [2]string{v.signature, folder}, 0
-	if all.elected[id] {
-		return false
-	}
-	for role, size := range all.size {
-		count := all.having[v.signature][role]
-		// Where nodes have different values, as for a zone, the most frequent one is no default.
-		rivals := all.setting[[2]string{keyName(v.edits[0].id(), v.edits[0].path), role}] > count && !v.network
-		enough := count == size || all.most && 2*count > size && !rivals && !v.needsAll()
-		if total += count; !enough && (folder == "all" || folder == role) {
-			return false
-		}
-	}
-	all.elected[id] = total > 1 || !v.mayNameMachine()
-	return all.elected[id]
-}
-
-var (
-	// hardwareWords select a disk or a NIC, or are only for machines with a GPU.
-	hardwareWords = regexp.MustCompile(`(?i)serial|wwid|uuid|/dev/|bus_?path|([0-9a-f]{2}:){5}[0-9a-f]{2}|enx[0-9a-f]{12}|nvidia|amdgpu|i915|gpu`)
-	diskPlaces    = slices.Concat(mainKeys("machine.install.disk", "machine.install.diskSelector", "machine.disks"), wholeKinds(unattendedKind, "RAIDArrayConfig", "LVMVolumeGroupConfig"))
-	driverPlaces  = slices.Concat(mainKeys("machine.kernel", "machine.udev", "machine.sysfs"), wholeKinds("KernelModuleConfig", "UdevRulesConfig", "SysfsConfig"))
-	diskInVolume  = regexp.MustCompile(`\bdisk\.`)
-)
-
-func (v vote) namesHardware() bool {
-	e := v.edits[0]
-	return !v.network && (within(diskPlaces, e.place) || diskInVolume.MatchString(v.signature)) || hardwareWords.MatchString(v.signature)
-}
-
-// needsAll is true for what a node must not get from a majority. A deletion of a secret would fail in a clone without the
-// key, and a diff does not show the installer.
-func (v vote) needsAll() bool {
-	e := v.edits[0]
-	return !v.network && (v.namesHardware() || v.judge.isSecret(e) || slices.ContainsFunc(installerImages, e.contains))
-}
-
-// mayNameMachine is true for what is only shared if a second node has it too.
-func (v vote) mayNameMachine() bool {
-	own := func(word string) bool {
-		return word == v.node.IP || word == v.node.Name || strings.HasPrefix(word, v.node.Name+".")
-	}
-	return v.namesHardware() || !v.network && within(driverPlaces, v.edits[0].place) ||
-		slices.ContainsFunc(strings.FieldsFunc(canonical(v.edits[0].value), endsWord), own)
 }

@@ -23,7 +23,9 @@ func (c madeByOthers) derived(t *testing.T, given machineconfig.Given) machineco
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.checkFiles(t, d.Files)
+	if c.checkFiles(t, d.Files); len(given.Patches) == 0 {
+		overridesNothing(t, d)
+	}
 	return d
 }
 
@@ -158,7 +160,7 @@ func TestANodeThatDiffersDoesNotKeepTheOthersFromSharing(t *testing.T) {
 	d := madeByOthers{
 		contract: "v1.11", roles: "cwww", all: []string{"machine: {registries: {config: {a.io: {auth: {password: hunter2}}}}}"},
 		own:   map[int]string{1: usual, 2: usual, 3: usual, 4: "machine: {network: {interfaces: [{interface: eno3, addresses: [10.0.0.4/24]}]}}\n---\n" + volume("2GiB")},
-		where: map[string]string{"bond0": "all/25-network.yaml.tmpl", "eno3": "node/n4/20-settings.yaml", "1GiB": "all/20-settings.yaml", "2GiB": "node/n4/20-settings.yaml"},
+		where: map[string]string{"bond0": "all/25-network.yaml.tmpl", "eno3": "node/n4/26-inventory.yaml.tmpl", "1GiB": "all/20-settings.yaml", "2GiB": "node/n4/20-settings.yaml"},
 	}.derived(t, machineconfig.Given{})
 	_, config := added(t, d)
 	hasOnly(t, config, []string{"bond0", "hostname: n77", "1GiB"}, []string{"10.0.0.77"})
@@ -248,7 +250,7 @@ func TestGivenFilesLeaveOnlyTheRestToDerive(t *testing.T) {
 	write(t, filepath.Join(dir, "all", "theirs.yaml"), theirs)
 	given := machineconfig.Given{Secrets: bundleOf(running), Patches: []string{dir + "/all/"}, VersionContract: "v1.13"}
 	d, err := given.Derive(running)
-	if err != nil || len(d.Files) != 2 || d.Nodes[0].Node.VersionContract != "v1.13" {
+	if err != nil || len(d.Files) != 3 || d.Nodes[0].Node.VersionContract != "v1.13" {
 		t.Fatalf("there are %d files: %v", len(d.Files), err)
 	}
 	hasOnly(t, string(d.Files[1].Data), []string{"b.example.net"}, []string{"a.example.net"})

@@ -1,26 +1,73 @@
 package machineconfig
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
-
-	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/identity"
 )
 
-// ownNetwork is in a node's own patches, or shared as a whole with the values of the inventory.
-var ownNetwork = slices.Concat(mainKeys("machine.network.hostname", "machine.network.interfaces"), wholeKinds(linkKinds...),
-	wholeKinds("HostnameConfig", "LinkAliasConfig", "DHCPv4Config", "DHCPv6Config", "Layer2VIPConfig", "HCloudVIPConfig", "EthernetConfig"))
+// AutoHostnameLabel marks an adopted node whose config has no hostname, so that the patch which names new nodes skips it.
+const AutoHostnameLabel = "talosHostname"
 
-// hasLinksToShare is false for an address on a plain NIC. The inventory gives that to the NIC that boots, whatever its name.
+var (
+	hostnamePlaces = append(mainKeys("machine.network.hostname"), wholeKinds("HostnameConfig")...)
+	// ownNetwork is in a node's own patches, or shared with the values of the inventory: the hostname, and the links as a whole.
+	ownNetwork = slices.Concat(hostnamePlaces, mainKeys("machine.network.interfaces"), wholeKinds(linkKinds...),
+		wholeKinds("LinkAliasConfig", "DHCPv4Config", "DHCPv6Config", "Layer2VIPConfig", "HCloudVIPConfig", "EthernetConfig"))
+)
+
+// usesDHCP reports whether a config leaves the node's address to DHCP, by a setting or by default.
+func (r RunningNode) usesDHCP() bool {
+	l := &r.Config.of().facts.links
+	ip, _ := netip.ParseAddr(r.Node.IP) // no link has the zero address
+	return len(l.with(ip)) == 0 && (l.leases > 0 || !l.documented && !(&checker{Config: r.Config, node: r.Node}).imageHas("ip="))
+}
+
+// mostOfRole reports whether something holds for most nodes of a role. It is false if there are none.
+func (d *deriver) mostOfRole(role string, holds func(RunningNode) bool) bool {
+	lead := 0
+	for _, r := range d.Nodes {
+		if r.Node.MachineType() == role {
+			lead += map[bool]int{true: 1, false: -1}[holds(r)]
+		}
+	}
+	return lead > 0
+}
+
+// workersUseDHCP reports whether a new worker is to use DHCP. The inventory would give it a static address.
+func (d *deriver) workersUseDHCP() bool {
+	return d.mostOfRole(d.modelFor("worker").MachineType(), RunningNode.usesDHCP)
+}
+
+// hasLinksToShare is false for a static address on a plain NIC. The inventory gives that to the NIC that boots, whatever its name.
 func (r RunningNode) hasLinksToShare() bool {
 	l := &r.Config.of().facts.links
 	ip, _ := netip.ParseAddr(r.Node.IP) // no link has the zero address
 	return (len(l.with(ip)) > 0 || l.leases > 0) && slices.ContainsFunc(l.all, func(one link) bool { return one.virtual && !one.inner || one.mtu != "" })
+}
+
+// nameNewNodes returns the patch with the hostname of a new node, if its siblings have none to share. It marks the
+// nodes that must stay without one. Talos takes their names from DHCP, or makes them up.
+func (d *deriver) nameNewNodes() tree {
+	unnamed := func(r RunningNode) bool { return r.Config.Hostname() == "" && installable(r.Node) }
+	named := func(r RunningNode) bool { return !unnamed(r) }
+	i := slices.IndexFunc(d.Nodes, func(r RunningNode) bool { return unnamed(r) && !d.mostOfRole(r.Node.MachineType(), named) })
+	if i < 0 || !d.dhcp && !d.Nodes[i].hasLinksToShare() { // then a new node has its network from the inventory
+		return nil
+	}
+	for _, r := range d.Nodes {
+		if r.Config.Hostname() == "" {
+			r.Node.Labels[AutoHostnameLabel] = "auto"
+		}
+	}
+	text := "machine:\n  network:\n    hostname: '{{ .name }}'\n"
+	if d.Nodes[i].Config.hasKind("HostnameConfig") {
+		text = "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: '{{ .name }}'\n"
+	}
+	patch, _ := documentsOf([]byte(text)) // both are valid
+	return patch
 }
 
 // withoutOwnAddresses removes what the inventory cannot give to another node: further addresses, and tunnels with their keys.
@@ -61,53 +108,4 @@ func keepItems(mapping *yaml.Node, key string, keep func(*yaml.Node) bool) {
 	if list.Content = slices.DeleteFunc(list.Content, func(item *yaml.Node) bool { return !keep(item) }); len(list.Content) == 0 {
 		setValue(mapping, []string{key}, nil)
 	}
-}
-
-// fromInventory returns an edit of the network with templates for the values that the inventory has for a node.
-func (e edit) fromInventory(n inventory.Node) edit {
-	e.document, e.value = templated(e.document, "", n), templated(e.value, e.last(), n)
-	return e
-}
-
-func templated(node *yaml.Node, key string, n inventory.Node) *yaml.Node {
-	if node == nil {
-		return nil
-	}
-	own := *node
-	if text := templateOf(key, node.Value, n); text != node.Value {
-		own.Value, own.Tag, own.Style = text, "!!str", yaml.SingleQuotedStyle
-	}
-	own.Content = slices.Clone(node.Content)
-	for i, child := range node.Content {
-		if node.Kind != yaml.MappingNode {
-			own.Content[i] = templated(child, key, n)
-		} else if i%2 == 1 {
-			own.Content[i] = templated(child, node.Content[i-1].Value, n)
-		}
-	}
-	return &own
-}
-
-func templateOf(key, text string, n inventory.Node) string {
-	bits, hasMask := inventory.MaskBits(n.Netmask)
-	switch {
-	case text == "":
-		return text
-	case hasMask && text == fmt.Sprintf("%s/%d", n.IP, bits):
-		return "{{ .cidr }}"
-	case text == n.IP, strings.HasPrefix(text, n.IP+"/"):
-		return "{{ .ip }}" + text[len(n.IP):]
-	case key == "gateway" && text == n.Gateway:
-		return "{{ .gateway }}"
-	case key == "hostname" && strings.HasPrefix(text+".", n.Name+"."):
-		return "{{ .name }}" + text[len(n.Name):]
-	}
-	for i, written := range n.MACs {
-		if mac := identity.NormalizeMAC(written); mac != "" { // the inventory takes other spellings than Talos
-			value := fmt.Sprintf(`{{ index .macs %d | lower | replace "-" ":"`, i)
-			text = strings.NewReplacer(mac, value+" }}", strings.ToUpper(mac), value+" | upper }}",
-				"enx"+strings.ReplaceAll(mac, ":", ""), "enx"+value+` | replace ":" "" }}`).Replace(text)
-		}
-	}
-	return text
 }

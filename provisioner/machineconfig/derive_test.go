@@ -30,6 +30,8 @@ type madeByOthers struct {
 	own   map[int]string
 	// where has the file in which each text must stand, and in no other.
 	where map[string]string
+	// inventory changes what the inventory has for each node.
+	inventory func(*inventory.Node)
 }
 
 // running returns the nodes. Their Talos is newer than their configs.
@@ -77,6 +79,9 @@ func (c madeByOthers) running(t *testing.T) []machineconfig.RunningNode {
 			Cluster: "prod", Name: fmt.Sprint("n", i+1), IP: fmt.Sprint("10.0.0.", i+1), TalosVersion: "v1.14.1", KubernetesVersion: "v1.35.2",
 			Netmask: "24", Gateway: "10.0.0.254", MACs: []string{fmt.Sprint("0c:c4:7a:00:01:0", i+1), fmt.Sprint("0c:c4:7a:00:02:0", i+1)},
 		}})
+		if c.inventory != nil {
+			c.inventory(&nodes[i].Node)
+		}
 	}
 	return nodes
 }
@@ -205,6 +210,7 @@ func TestDerivedFilesGenerateTheRunningConfigs(t *testing.T) {
 				}
 			}
 			c.checkFiles(t, d.Files)
+			overridesNothing(t, d)
 		})
 	}
 }
@@ -235,8 +241,8 @@ func (c madeByOthers) checkFiles(t *testing.T, files []machineconfig.DerivedFile
 	if diff := cmp.Diff(c.where, where); len(c.where) > 0 && diff != "" {
 		t.Errorf("places (-want +got):\n%s", diff)
 	}
-	if len(c.all)+len(c.own) == 0 && len(files) != 2 {
-		t.Errorf("the defaults give %d files, want the bundle and one patch without content", len(files))
+	if len(c.all)+len(c.own) == 0 && len(files) != 3 {
+		t.Errorf("the defaults give %d files, want the bundle, one patch without content, and the hostname of new nodes", len(files))
 	}
 }
 

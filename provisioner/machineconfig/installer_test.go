@@ -47,7 +47,7 @@ func TestAnInstallerOfOnesOwnStaysInAPatch(t *testing.T) {
 		}
 		n := d.Nodes[0].Node
 		got := regenerated(t, d, n)
-		if found := got.Check(n); got.Install().Image != c.gets || found.HasErrors() || len(d.Files) > 4 || d.Files[len(d.Files)-1].Secret {
+		if found := got.Check(n); got.Install().Image != c.gets || found.HasErrors() || len(d.Files) > 5 || d.Files[len(d.Files)-1].Secret {
 			t.Errorf("%s becomes %s: %s", c.runs, got.Install().Image, found)
 		}
 		if n.TalosVersion = "v1.14.2"; regenerated(t, d, n).Install().Image != c.upgraded {

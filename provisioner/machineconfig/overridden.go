@@ -48,21 +48,30 @@ func newLayering(parts []part) (l layering) {
 // overrides returns the values that do not arrive in a config. Whether a value is there is read from the config that
 // Talos' library has merged. The patches only tell which of them is the cause.
 func (c Config) overrides(n inventory.Node, parts []part, documents []document) (found []override, read []patchValues) {
-	l := newLayering(parts)
-	l.config, l.node, l.result = c, n, sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })
+	l := c.layering(n, parts, documents)
 	for i, p := range l.patches {
 		read = append(read, patchValues{p.location(), l.said[i].ids})
 		for _, s := range l.said[i].sets {
-			w, lost := l.overwriter(i, s)
-			if !lost {
-				w, lost = l.otherForm(s)
-			}
-			if lost {
+			if w, lost := l.loss(i, s); lost {
 				found = append(found, l.describe(p, s, w))
 			}
 		}
 	}
 	return append(found, l.overriddenFields()...), read
+}
+
+func (c Config) layering(n inventory.Node, parts []part, documents []document) layering {
+	l := newLayering(parts)
+	l.config, l.node, l.result = c, n, sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })
+	return l
+}
+
+// loss returns the patch because of which a value does not arrive. `cluster adopt` has a file for those that Talos ignores.
+func (l layering) loss(i int, s statement) (w winner, lost bool) {
+	if w, lost = l.overwriter(i, s); lost || filepath.Base(l.patches[i].file) == idleFile {
+		return w, lost
+	}
+	return l.otherForm(s)
 }
 
 // location is the same in each checkout.
@@ -187,7 +196,8 @@ func (l layering) otherForm(s statement) (w winner, lost bool) {
 	return w, false
 }
 
-func (l layering) describe(p part, s statement, w winner) override {
+// keyOf returns the name of a statement's key without secrets.
+func (l layering) keyOf(p part, s statement) string {
 	id, path := s.document(), slices.Clone(s.path)
 	if p.protected && id.name != "" {
 		id.name = hiddenName
@@ -204,6 +214,11 @@ func (l layering) describe(p part, s statement, w winner) override {
 	if p.refill != nil {
 		key = l.config.of().recipe.withoutSecretData(key)
 	}
+	return key
+}
+
+func (l layering) describe(p part, s statement, w winner) override {
+	key := l.keyOf(p, s)
 	f := origin{p, entry{line: s.line}}.locate(findingAt(l.node, p.field, inventory.Warning, inventory.RuleConfigOverridden, "", ""))
 	if p.relative == "" {
 		key += " of " + p.file

@@ -31,6 +31,7 @@ func inLinks(key string) []place {
 
 var (
 	nameserverPlaces = append(mainKeys("machine.network.nameservers"), at("ResolverConfig", "nameservers.address"))
+	timeServerPlaces = append(mainKeys("machine.time.servers"), at("TimeSyncConfig", "ntp.servers"))
 	configFields     = []configField{
 		{"clusterEndpoint", func(n inventory.Node) string { return n.ClusterEndpoint }, endpointPlaces, false},
 		{"mtu", func(n inventory.Node) string { return n.MTU }, inLinks("mtu"), false},
@@ -39,7 +40,7 @@ var (
 		{"bond.mode", func(n inventory.Node) string { return n.Bond.Mode }, append(mainKeys("machine.network.interfaces.bond.mode"), at("BondConfig", "bondMode")), true},
 		{"dns0", func(n inventory.Node) string { return n.DNS0 }, nameserverPlaces, true},
 		{"dns1", func(n inventory.Node) string { return n.DNS1 }, nameserverPlaces, true},
-		{"ntp", func(n inventory.Node) string { return n.NTP }, append(mainKeys("machine.time.servers"), at("TimeSyncConfig", "ntp.servers")), true},
+		{"ntp", func(n inventory.Node) string { return n.NTP }, timeServerPlaces, true},
 	}
 )
 
@@ -47,6 +48,9 @@ func (l layering) overriddenFields() (found []override) {
 	for _, field := range configFields {
 		value := field.value(l.node)
 		if value == "" || !l.node.GeneratesConfig() || field.ofBoot && l.node.NetworkFrom == inventory.NetworkFromPatches {
+			continue
+		}
+		if endpoint := l.config.of().facts.endpoint; field.name == "clusterEndpoint" && isOwnProxy(endpoint) {
 			continue
 		}
 		concerns := func(s statement) bool { return slices.ContainsFunc(field.places, s.contains) }
@@ -58,6 +62,9 @@ func (l layering) overriddenFields() (found []override) {
 	}
 	return found
 }
+
+// isOwnProxy reports whether nodes use an endpoint such as that of KubePrism. Clients need clusterEndpoint beside it.
+func isOwnProxy(endpoint string) bool { return endpoint != "" && checkEndpoint(endpoint) != nil }
 
 // sameText allows for the spellings of an IPv6 address.
 func sameText(a, b string) bool {

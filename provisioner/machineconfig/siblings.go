@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ func (c Config) traits(n inventory.Node, parts []part, documents []document) tra
 	hidden := func(name string) bool {
 		return slices.ContainsFunc(parts, func(p part) bool { return p.protected && bytes.Contains(p.data, []byte(name)) })
 	}
-	all := c.of().facts.links.traits(n)
+	all := append(c.of().facts.links.traits(n), c.sourceTraits(n)...)
 	var walk func(id documentID, p place, value *yaml.Node)
 	walk = func(id documentID, p place, value *yaml.Node) {
 		if within(ownPlaces, p) || len(p.path) > 0 && hidden(p.last()) && !isField(p) {
@@ -59,6 +60,30 @@ func (c Config) traits(n inventory.Node, parts []part, documents []document) tra
 	}
 	slices.Sort(all)
 	return traits{c.MachineType(), unique.Make(strings.Join(slices.Compact(all), "\n")), unique.Make(strings.Join(deletedBy(parts), "\n"))}
+}
+
+// The traits that say where a node has its name and its address from.
+const hostnameTrait, staticTrait, dhcpTrait = "a hostname", "a static address", "DHCP instead of a static address"
+
+// sourceTraits is empty unless the patches decide. The inventory gives the same to each node.
+func (c Config) sourceTraits(n inventory.Node) (all []string) {
+	if n.NetworkFrom != inventory.NetworkFromPatches {
+		return nil
+	}
+	if c.Hostname() != "" {
+		all = append(all, linkTrait+hostnameTrait)
+	}
+	if ip, _ := netip.ParseAddr(n.IP); len(c.of().facts.links.with(ip)) > 0 {
+		all = append(all, linkTrait+staticTrait)
+	} else if (RunningNode{n, c}).usesDHCP() {
+		all = append(all, linkTrait+dhcpTrait)
+	}
+	return all
+}
+
+// isForAnyRole reports whether the first node of a role is expected to have a trait of the other role.
+func isForAnyRole(trait string) bool {
+	return strings.HasPrefix(trait, linkTrait) || slices.ContainsFunc(driverPlaces, func(p place) bool { return strings.HasPrefix(trait, keyName(documentID{kind: p.kind}, p.path)) })
 }
 
 func deletedBy(parts []part) (keys []string) {
@@ -127,7 +152,7 @@ func (s *siblings) usual() (usual []string) {
 }
 
 // unlikeSiblings warns of each node with install: true that lacks what most nodes of its role have. The first node of
-// a role is compared with the links of the others.
+// a role is compared with the links and drivers of the others.
 func unlikeSiblings(members []member) (findings inventory.Findings) {
 	const anyRole = ""
 	groups := map[string]*siblings{}
@@ -144,7 +169,7 @@ func unlikeSiblings(members []member) (findings inventory.Findings) {
 	for role, group := range groups {
 		usual[role] = group.usual()
 	}
-	usual[anyRole] = slices.DeleteFunc(usual[anyRole], func(trait string) bool { return !strings.HasPrefix(trait, linkTrait) })
+	usual[anyRole] = slices.DeleteFunc(usual[anyRole], func(trait string) bool { return !isForAnyRole(trait) })
 	for _, m := range members {
 		role, others := m.traits.role, "most nodes of its role"
 		if groups[role].size == 1 {
@@ -167,7 +192,10 @@ func (m member) lacks(usual []string) (lacks []string) {
 	const most = 12
 	has, settled := strings.Split(m.traits.has.Value(), "\n"), strings.Split(m.traits.deleted.Value(), "\n")
 	w, _ := m.node.Network() // the inventory reports an error
-	chosen := []string{"the MTU " + m.node.MTU, "the VLAN " + m.node.VLAN, "an address on the VLAN " + m.node.VLAN, "the link " + w.Parent(), "an address on the link " + w.Link()}
+	chosen := []string{"the MTU " + m.node.MTU, "the VLAN " + m.node.VLAN, "an address on the VLAN " + m.node.VLAN, "the link " + w.Parent(), "an address on the link " + w.Link(), hostnameTrait, staticTrait}
+	if m.node.NetworkFrom != "" || m.node.IP == "" {
+		chosen = append(chosen, dhcpTrait)
+	}
 	for _, trait := range usual {
 		_, there := slices.BinarySearch(has, trait)
 		name := strings.TrimPrefix(trait, linkTrait)

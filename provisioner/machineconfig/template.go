@@ -53,6 +53,11 @@ func derive(values map[string]any, n inventory.Node) {
 	if w, err := networkOf(n); err == nil && n.IP != "" {
 		values["link"] = w.Link()
 	}
+	if w, err := n.Network(); err == nil && w.Bond != nil {
+		values["bond"] = map[string]any{"mode": w.Bond.Mode, "members": w.Cards()}
+	} else if err == nil && n.Interface != "" {
+		values["nic"] = w.Card.Name()
+	}
 }
 
 func labels(n inventory.Node) map[string]string {

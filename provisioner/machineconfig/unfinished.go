@@ -41,7 +41,7 @@ func Lacking(n inventory.Node, c Config) (values []string) {
 	if n.IP == "" && n.Addresses != "" { // without a range, it may be meant to use DHCP
 		values = append(values, "address")
 	}
-	if c.Data() != nil && installable(n) && n.InstallDisk+n.InstallDiskModel == "" && !c.namesDisk() {
+	if c.Data() != nil && installable(n) && n.InstallDisk+n.InstallDiskModel == "" && (!c.namesDisk() || c.defaultDiskFile(n) != "") {
 		values = append(values, "install disk")
 	}
 	return values
@@ -55,7 +55,7 @@ func (c Config) namesDisk() bool {
 // lostValues returns an error if a node runs with an address or an install disk that it now lacks. Validation
 // only warns of that, because it cannot tell the node from a new one (I20).
 func (c Config) lostValues(n inventory.Node, running Config) error {
-	had := map[string]bool{"address": len(running.Addresses()) > 0 && len(c.Addresses()) == 0, "install disk": running.namesDisk()}
+	had := map[string]bool{"address": len(running.Addresses()) > 0 && len(c.Addresses()) == 0, "install disk": running.namesDisk() && !c.namesDisk()}
 	for _, value := range Lacking(n, c) {
 		if had[value] {
 			return problem(n, "install", inventory.RuleConfigMissing, "restore it", "the inventory no longer has the %s that %s runs with", value, n.ID())
@@ -82,6 +82,9 @@ func (s Source) unfinished(n inventory.Node, c Config) (findings inventory.Findi
 			Message: fmt.Sprintf("%s has no %s, so a run leaves it in maintenance mode", n.ID(), strings.Join(values, " and no ")),
 			Hint:    Completion(n) + "; if it is installed, restore its previous values",
 		}}
+		if file := c.defaultDiskFile(n); file != "" {
+			findings[0].Hint = "the disk in " + file + " is a default that other nodes overrule with a diskSelector: give it a patch like theirs, or remove that line and set installDisk; if it is installed, set install: false"
+		}
 	}
 	return findings, len(values) > 0, len(values) == 0 || n.IP != "" && !slices.Contains(values, "role")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // sharing says when a value stands in the cluster's defaults, where a new node gets it too.
@@ -53,6 +54,7 @@ var keys = []key{
 	{"talosconfig", ifAll, func(n inventory.Node) string { return n.Talosconfig }},
 	{"networkFrom", withLinks, func(n inventory.Node) string { return n.NetworkFrom }},
 	{"labels." + layout.RoleLabel, never, inventory.Node.MachineType},
+	{"labels." + machineconfig.AutoHostnameLabel, never, func(n inventory.Node) string { return n.Labels[machineconfig.AutoHostnameLabel] }},
 }
 
 // pinned are written even if the root has the same value, which may change for another cluster's sake.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -39,6 +40,8 @@ type Plan struct {
 	VersionContract string `json:"versionContract"`
 	Nodes           []Node `json:"nodes"`
 	Files           []File `json:"files"`
+	// Overrides are the values of the operator's patches that the new ones undo, because the nodes do not run them.
+	Overrides []Override `json:"overrides,omitempty"`
 	// Notes are sentences about what a person should know or do.
 	Notes []string `json:"notes,omitempty"`
 	// Findings are those of validation. They are also set if the plan is refused because of them.
@@ -59,6 +62,12 @@ type Node struct {
 	KubernetesVersion string `json:"kubernetesVersion"`
 	SchematicID       string `json:"schematicID,omitempty"`
 	BMC               string `json:"bmc,omitempty"`
+}
+
+// Override is a value of the operator's that some nodes do not get.
+type Override struct {
+	machineconfig.Override
+	Nodes []string `json:"nodes"`
 }
 
 // File is a file to write.
@@ -152,6 +161,7 @@ func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) 
 		}
 		files[path] = f.data
 	}
+	paths, listed := slices.Collect(maps.Keys(files)), map[machineconfig.Override]int{}
 	for i, n := range nodes {
 		config, findings, err := machineconfig.Source{Inventory: dir, Registry: p.options.Registry}.Preview(n, files)
 		if err == nil {
@@ -161,6 +171,12 @@ func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) 
 			return refuse("%w", err)
 		}
 		p.Findings = append(p.Findings, findings...)
+		for _, o := range config.OverriddenBy(n, paths) {
+			if _, known := listed[o]; !known {
+				listed[o], p.Overrides = len(p.Overrides), append(p.Overrides, Override{Override: o})
+			}
+			p.Overrides[listed[o]].Nodes = append(p.Overrides[listed[o]].Nodes, n.Name)
+		}
 		w, _ := n.Network() // the inventory has no errors
 		p.Nodes = append(p.Nodes, Node{n.Name, n.MachineType(), w.Address.String(), n.TalosVersion, n.KubernetesVersion, n.SchematicID, n.BMC.Address})
 	}
