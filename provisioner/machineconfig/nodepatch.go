@@ -19,6 +19,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
 
+	effective "github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -220,12 +221,7 @@ func matchOfNode(n inventory.Node) string {
 }
 
 // matchOfPath returns the expression that selects the disk with a path.
-func matchOfPath(path string) string {
-	if strings.HasPrefix(path, "/dev/disk/") {
-		return fmt.Sprintf("%q in disk.symlinks", path)
-	}
-	return fmt.Sprintf("disk.dev_path == %q", path)
-}
+func matchOfPath(path string) string { return effective.DiskAt(path) }
 
 // useNodePatch is the remedy for a config that lacks what the inventory says.
 const useNodePatch = `let the inventory set it: the entire content of ` + NodePatchFile + ` can be {{ nodePatch "VERSION" }}, with the Talos version that the configs were generated for`
