@@ -23,8 +23,9 @@ func TestI17AConfigChangePassesTheVersionChecksOfAnUpgrade(t *testing.T) {
 	} {
 		s := goodSurvey(3, 1, "v1.13.9")
 		s.Machines[0].Drift = upgrade.Drift{Keys: []string{"a key"}, Live: true, Versions: tt.wanted, RunningVersions: tt.running}
-		var got []upgrade.Code
-		for _, f := range upgrade.MakePlan(upgrade.Options{Software: upgrade.SoftwareConfig}, s).Blocked() {
+		blocked := upgrade.MakePlan(upgrade.Options{Software: upgrade.SoftwareConfig}, s).Blocked()
+		got := make([]upgrade.Code, 0, len(blocked))
+		for _, f := range blocked {
 			got = append(got, f.Code)
 		}
 		if !slices.Equal(got, tt.want) {
