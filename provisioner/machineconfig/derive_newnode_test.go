@@ -33,9 +33,9 @@ func grow(t *testing.T, d machineconfig.Derivation, role string) grown {
 	return g
 }
 
-func (g grown) config(t *testing.T, i int) machineconfig.Config {
+func (g grown) config(t *testing.T) machineconfig.Config {
 	t.Helper()
-	c, _, err := g.source.Read(g.nodes[i])
+	c, _, err := g.source.Read(g.nodes[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestI16ANewNodeDoesNotGetTheDiskThatASelectorOverrules(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := grow(t, c.derived(t, machineconfig.Given{}), "worker")
-			config := g.config(t, 0)
+			config := g.config(t)
 			hasOnly(t, string(config.Data()), nil, []string{"/dev/sda"})
 			if got := machineconfig.Lacking(g.nodes[0], config); !slices.Equal(got, []string{"install disk"}) {
 				t.Errorf("it lacks %q", got)
@@ -114,7 +114,7 @@ func TestI16TheDefaultDiskThatAnEarlierReleaseSharedIsNoInstallDisk(t *testing.T
 				write(t, filepath.Join(g.source.Inventory, file), text)
 			}
 			g.nodes[0].Install = !c.installed
-			config := g.config(t, 0)
+			config := g.config(t)
 			if got := machineconfig.Lacking(g.nodes[0], config); slices.Contains(got, "install disk") != c.lacks {
 				t.Errorf("it lacks %q", got)
 			}
@@ -165,7 +165,7 @@ func TestANewControlPlaneKeepsAStaticAddressBesideWorkersWithDHCP(t *testing.T) 
 		contract: "v1.13", all: []string{namedByDocument}, controlPlanes: []string{"machine: {network: {interfaces: [{interface: eno1, addresses: [10.0.0.NUMBER/24]}]}}"},
 	}.derived(t, machineconfig.Given{})
 	for role, want := range map[string]int{"worker": 0, "controlplane": 1} {
-		if got := grow(t, d, role).config(t, 0).Addresses(); len(got) != want {
+		if got := grow(t, d, role).config(t).Addresses(); len(got) != want {
 			t.Errorf("a %s has %v", role, got)
 		}
 	}
@@ -190,7 +190,7 @@ func TestASecondNodeHasTheModulesOfTheFirstOrIsToldOfThem(t *testing.T) {
 			d := madeByOthers{contract: contract, roles: "c", all: []string{strings.Replace(module, "MODULE", name, 1)}}.derived(t, machineconfig.Given{})
 			for _, role := range []string{"worker", "controlplane"} {
 				g := grow(t, d, role)
-				has, said := strings.Contains(string(g.config(t, 0).Data()), "name: "+name), g.said(inventory.RuleConfigLacks)
+				has, said := strings.Contains(string(g.config(t).Data()), "name: "+name), g.said(inventory.RuleConfigLacks)
 				if has != shared || strings.Contains(strings.ToLower(said), "kernel") == shared {
 					t.Errorf("%s: a new %s has %s: %t; validation says %q", contract, role, name, has, said)
 				}

@@ -63,7 +63,7 @@ func TestI9AdoptionListsWhatItOverridesWithoutValues(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			files, paths := map[string][]byte{}, []string{}
+			files, paths := map[string][]byte{}, make([]string, 0, len(d.Files))
 			for _, f := range d.Files {
 				files[filepath.Join(dir, f.Path)], paths = f.Data, append(paths, filepath.Join(dir, f.Path))
 			}
@@ -73,7 +73,7 @@ func TestI9AdoptionListsWhatItOverridesWithoutValues(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var got []string
+			got := make([]string, 0, len(c.want))
 			for _, o := range config.OverriddenBy(n, paths) {
 				got = append(got, fmt.Sprintf("%s:%d %s: %s %s", o.File, o.Line, o.Key, o.By, o.How))
 			}

@@ -180,7 +180,7 @@ func (t templater) networkText(key, text string) string {
 // linkName is template for the name of a NIC, or of a VLAN on it.
 func (t templater) linkName(name string) string {
 	parent, vlan, tagged := strings.Cut(name, ".")
-	if parent == t.node.Interface && parent == t.uplink.nic.name && !hardwareWords.MatchString(parent) {
+	if nic := t.uplink.nic.name; parent == nic && t.node.Interface == nic && !hardwareWords.MatchString(parent) {
 		parent = orRunning("nic", parent)
 	}
 	if !tagged {
