@@ -23,11 +23,15 @@ type Replacement struct {
 	Text string
 	// Notes are about the values that the other form lacks.
 	Notes []string
+	// Alternative is another remedy than Text. It may be empty.
+	Alternative string
 }
 
 // Hint tells a person what to do with the keys or documents that are replaced.
 func (r Replacement) Hint() string {
 	switch {
+	case r.Text != "" && r.Alternative != "":
+		return strings.Join(append(slices.Clone(r.Notes), r.Alternative, "otherwise write this instead:\n\n"+r.Text), "; ")
 	case r.Text != "":
 		return strings.Join(append(slices.Clone(r.Notes), "write this instead:\n\n"+r.Text), "; ")
 	case len(r.Notes) > 0:

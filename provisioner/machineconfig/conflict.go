@@ -11,6 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -78,7 +79,8 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	}
 	o, _ := p.first(func(e entry) bool { return e.isKey && e.kind == mainKind && slices.Contains(keys, e.String()) })
 	o.part = p
-	j.refuse(o, fmt.Sprintf("%s cannot be set together with the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys)), patches.ToDocuments(root, keys, j.shows(p)))
+	what := fmt.Sprintf("%s cannot be set together with the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys))
+	j.refuse(o, what, j.offerMigration("if you have raised versionContract, undo that and run", patches.ToDocuments(root, keys, j.shows(p))))
 	return true
 }
 
@@ -114,8 +116,16 @@ func (j *judge) tellDocuments(p part, documents []document, clash map[string][]s
 	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
 		why = "Talos " + j.node.TalosVersion + " does not support " + itOrThem(kinds)
 	}
-	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), patches.ToLegacy(roots, j.shows(p)))
+	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), j.offerMigration("to use documents, run", patches.ToLegacy(roots, j.shows(p))))
 	return true
+}
+
+// offerMigration names the command that converts all patches, if it works for the node.
+func (j *judge) offerMigration(when string, r patches.Replacement) patches.Replacement {
+	if r.Text != "" && j.node.GeneratesConfig() && j.versionKnown && j.atLeast(kindSince[documentsMark]) {
+		r.Alternative = fmt.Sprintf("%s `%s`", when, wording.Command("provision", "config", "migrate", "--cluster", j.node.Cluster))
+	}
+	return r
 }
 
 func itOrThem(names []string) string {
