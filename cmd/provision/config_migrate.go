@@ -29,7 +29,7 @@ settings as before. For a patch that it cannot rewrite, such as a command's outp
 prints the replacement. Commit the result, and roll it out with config apply.
 See ` + wording.ManualURL("howto/migrate-to-documents.md") + `
 
-Exit status: 0 done, or nothing to do; 1 a file cannot be read or written; 2 usage,
+Exit status: 0 done, or nothing to do; 1 a file cannot be written; 2 usage,
 configuration or inventory error; 3 refused, or not confirmed. It writes all files or none.`,
 		Example: `  provision config migrate --cluster k8s-prod --dry-run
   provision config migrate --cluster k8s-prod`,
@@ -69,13 +69,14 @@ func (a *app) configMigrate(ctx context.Context, dryRun bool) error {
 		printMigration(s.errOut, plan)
 	}
 	if writes {
-		if err = s.confirmMigration(ctx, plan); err == nil {
-			s.meanwhile(progress, func() { err = plan.Write(ctx) })
+		if err := s.confirmMigration(ctx, plan); err != nil {
+			return err
 		}
+		s.meanwhile(progress, func() { err = plan.Write(ctx) })
 	}
 	switch {
 	case err != nil:
-		return err
+		return &statusError{exitFailed, err.Error()}
 	case s.asJSON:
 		return s.printJSON(struct {
 			*migrate.Plan
@@ -105,7 +106,7 @@ func (s *session) confirmMigration(ctx context.Context, plan *migrate.Plan) erro
 func printMigration(w io.Writer, p *migrate.Plan) {
 	for _, f := range p.Files {
 		if f.Diff != "" {
-			say(w, "%s\n", f.Diff)
+			say(w, "%s\n", lines(f.Diff))
 			continue
 		}
 		protection := map[string]string{migrate.Encrypted: " (encrypted with sops)", migrate.Ignored: " (secret, ignored by git)"}[f.Protection]
@@ -115,7 +116,7 @@ func printMigration(w io.Writer, p *migrate.Plan) {
 		say(w, "%s stays in v1alpha1: %s.\n", k.Section, k.Reason)
 	}
 	for _, note := range p.Notes {
-		say(w, "%s\n", note)
+		say(w, "%s\n", lines(note))
 	}
 	if len(p.Defaults) > 0 {
 		say(w, "These new defaults stay off. To turn one on, remove its document in a later commit:\n")
@@ -124,7 +125,7 @@ func printMigration(w io.Writer, p *migrate.Plan) {
 		say(w, "  %s in %s: %s\n", d.Kind, d.File, d.Effect)
 	}
 	if len(p.Inherent) > 0 {
-		say(w, "Talos changes these with the documents, and no setting prevents it:\n  %s\n", strings.Join(p.Inherent, "\n  "))
+		sayList(w, "Talos changes these with the documents, and no setting prevents it", p.Inherent)
 	}
 	if len(p.Files) > 0 {
 		say(w, "Every other effective setting of %s is unchanged.\n", english.Plural(p.Nodes, "node", ""))

@@ -25,7 +25,7 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 		"cluster health": {"demo"}, "cluster kubeconfig": {"demo"}, "cluster init": {"demo"}, "upgrade": {"--to", "v1.14.0"},
 		"state backup": {filepath.Join(t.TempDir(), "b")}, "state restore": {"none"}, "assets import": {"none"}, "inventory import": {"none"}, "man": {t.TempDir()},
 	}
-	ofCluster := []string{"", "install", "plan", "upgrade", "reboot", "hold", "release", "remove", "assets pull", "config diff", "config apply", "config render"} // these need the name of a cluster
+	ofCluster := []string{"", "install", "plan", "upgrade", "reboot", "hold", "release", "remove", "assets pull", "config diff", "config apply", "config render", "config migrate"} // these need the name of a cluster
 	// These commands accept a cluster that the inventory does not have. It may be new, or known
 	// only to the daemon.
 	anyCluster := []string{"init", "cluster adopt", "inventory discover", "inventory import", "stop", "watch"}

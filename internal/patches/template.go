@@ -156,7 +156,7 @@ func readLines(text string, template bool) (lines []line, a actions, err error) 
 
 // writer puts the control structures around lines.
 type writer struct {
-	strings.Builder
+	text    strings.Builder
 	actions actions
 	// elsewhere means that the lines are not in their old place. A branch then repeats its declarations, and no action trims
 	// the line after it.
@@ -169,10 +169,10 @@ func (a actions) write(lines []line, elsewhere bool) string {
 	w := writer{actions: a, elsewhere: elsewhere}
 	for _, l := range lines {
 		w.enter(l)
-		w.WriteString(a.restore(shifted(l.text, l.shift), l.shift) + "\n")
+		w.text.WriteString(a.restore(shifted(l.text, l.shift), l.shift) + "\n")
 	}
 	w.enter(line{})
-	return w.String()
+	return w.text.String()
 }
 
 // enter ends the branches that a line is not in, and begins those that it is in.
@@ -211,7 +211,7 @@ func (w *writer) control(texts ...string) {
 		if text = w.actions.restore(shifted(text, w.shifts[len(w.shifts)-1]), 0); w.elsewhere {
 			text = rightTrim.ReplaceAllString(text, " }}$1")
 		}
-		w.WriteString(text + "\n")
+		w.text.WriteString(text + "\n")
 	}
 }
 

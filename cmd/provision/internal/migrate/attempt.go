@@ -56,14 +56,15 @@ const (
 
 // obstacle is a reason not to write an attempt.
 type obstacle struct {
-	node    *node
-	stage   stage
-	text    string
-	setting bool // the text names a setting that would change
+	node  *node
+	stage stage
+	text  string
+	// kind is set if the text names a setting that would change.
+	kind string
 }
 
 func (o obstacle) reason() string {
-	if o.setting {
+	if o.kind != "" {
 		return "moving it would change " + o.text
 	}
 	return "moving it would be an error: " + o.text
@@ -76,7 +77,7 @@ func describe(obstacles []obstacle) string {
 	nodes := map[string][]*node{}
 	for _, o := range obstacles {
 		text := o.text
-		if o.setting {
+		if o.kind != "" {
 			text += " would change"
 		}
 		if nodes[text] = append(nodes[text], o.node); len(nodes[text]) == 1 {
@@ -104,7 +105,8 @@ func (c *cluster) try(ctx context.Context, k kept, nodes []*node) (*attempt, err
 		if err != nil || slices.ContainsFunc(a.obstacles, func(o obstacle) bool { return o.stage == rendering }) {
 			break
 		}
-		before, closed := a.obstacles, false
+		var closed bool
+		before := a.obstacles
 		if closed, err = a.closeGaps(early); closed && err == nil {
 			err = a.render(ctx, nodes)
 		}
@@ -229,7 +231,7 @@ func (a *attempt) compare(n *node) outcome {
 			o.inherent = append(o.inherent, c.String())
 			continue
 		}
-		o.changes, o.obstacles = append(o.changes, c), append(o.obstacles, obstacle{node: n, stage: comparing, text: a.nameOf(c), setting: true})
+		o.changes, o.obstacles = append(o.changes, c), append(o.obstacles, obstacle{node: n, stage: comparing, text: a.nameOf(c), kind: c.Kind})
 	}
 	return o
 }

@@ -42,6 +42,7 @@ type node struct {
 	slots   []*slot
 	config  machineconfig.Config
 	form    canonical.Form
+	pasted  bool             // a patch has documents for the new contract already
 	errors  []inventory.Rule // that validation reports already
 }
 
@@ -135,8 +136,8 @@ func (c *cluster) checkNodes() error {
 	case len(c.nodes) == 0:
 		return refuse("no node of %s has a machine config: import the running cluster with\n  %s", c.Cluster, c.adoptCommand())
 	case whole != "":
-		return refuse("machineConfig gives %s a complete config, which has no version contract. Remove machineConfig and configPatches from the inventory, "+
-			"turn the running configs into patches, and migrate those:\n  %s", whole, c.adoptCommand())
+		return refuse("machineConfig gives %s a complete config, which has no version contract. "+
+			"Turn the running configs into patches first:\n  %s", whole, c.adoptCommand())
 	case old != "":
 		return refuse("the documents need Talos 1.14, and the talosVersion of %s is older. Raise it in the inventory, one minor version at a time, and upgrade first:\n  %s",
 			old, wording.Command("provision", "upgrade", "--cluster", c.Cluster))
@@ -158,6 +159,7 @@ func (c *cluster) readConfig(n *node) error {
 	config, findings, err := c.source.PreviewPatches(n.Node, n.patches)
 	if err == nil && isRejected(findings) && patches.FormOf(n.VersionContract) == patches.Legacy {
 		config, findings, err = c.source.PreviewPatches(n.Node, beforePasting(config, n.patches))
+		n.pasted = true
 	}
 	if err != nil {
 		return err
@@ -249,6 +251,7 @@ func (c *cluster) newFile(p machineconfig.Patch) *file {
 		f.fixed = "a command prints it"
 		return f
 	}
+	f.Protected = f.Protected || c.source.OutsideGit(f.path()) && !c.source.OutsideGit(c.Inventory)
 	var err error
 	switch f.stored, err = input.Config.ReadBytes(f.path()); {
 	case err != nil:

@@ -127,7 +127,7 @@ func beforePasting(config machineconfig.Config, all []machineconfig.Patch) []mac
 				texts[len(texts)-1] = r.Text
 			}
 		}
-		all[i].Text, all[i].Template = []byte(strings.Join(texts, "\n---\n")), false
+		all[i].Text, all[i].Template, all[i].Protected = []byte(strings.Join(texts, "\n---\n")), false, p.Protected || p.Template
 	}
 	return all
 }

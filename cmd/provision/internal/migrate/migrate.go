@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -107,42 +108,49 @@ func (k kept) kinds() (kinds []string) {
 	return kinds
 }
 
-// search returns the first attempt without an obstacle.
+// search returns the first attempt without an obstacle. A refusal only names those that no section avoids by staying.
 func (c *cluster) search(ctx context.Context) (*attempt, error) {
-	for k := (kept{}); ; {
-		a, err := c.try(ctx, k, c.nodes)
-		if err != nil || len(a.obstacles) == 0 {
-			return a, err
+	const mostUnavoidable = 3 // each costs an attempt for every section
+	var unavoidable []string
+	a, err := c.try(ctx, kept{}, c.nodes)
+	for err == nil && len(a.obstacles) > 0 {
+		i := slices.IndexFunc(a.obstacles, func(o obstacle) bool { return !slices.Contains(unavoidable, o.text) })
+		if i < 0 || len(unavoidable) == mostUnavoidable {
+			return nil, refuse("%s", describe(a.obstacles))
 		}
-		if k, err = c.avoid(ctx, a); err != nil {
-			return nil, err
+		var k kept
+		if k, err = a.avoid(ctx, a.obstacles[i]); k != nil {
+			a, err = c.try(ctx, k, c.nodes)
+		} else {
+			unavoidable = append(unavoidable, a.obstacles[i].text)
 		}
 	}
+	return a, err
 }
 
-// avoid returns the sections of an attempt with one more, whose stay removes the first obstacle.
-func (c *cluster) avoid(ctx context.Context, failed *attempt) (kept, error) {
-	first := failed.obstacles[0]
-	for _, section := range failed.suspects(first) {
-		k := failed.kept.with(section, first.reason())
-		a, err := c.try(ctx, k, []*node{first.node})
-		if errors.Is(err, ErrRefused) {
-			continue
-		} else if err != nil {
+// avoid returns the sections of an attempt with one more, whose stay removes an obstacle. It returns nil if there is none.
+func (a *attempt) avoid(ctx context.Context, first obstacle) (found kept, err error) {
+	for _, section := range a.suspects(first) {
+		k := a.kept.with(section, first.reason())
+		next, err := a.try(ctx, k, []*node{first.node})
+		if err != nil && !errors.Is(err, ErrRefused) {
 			return nil, err
 		}
-		if !slices.ContainsFunc(a.obstacles, func(o obstacle) bool { return o.text == first.text || o.stage < first.stage }) {
-			return k, nil
+		if err == nil && !slices.ContainsFunc(next.obstacles, func(o obstacle) bool { return o.text == first.text || o.stage < first.stage }) {
+			found = k
+			break
 		}
 	}
-	return nil, refuse("%s", describe(failed.obstacles))
+	return found, nil
 }
 
 // suspects returns the sections that have moved, beginning with those that an obstacle names.
 func (a *attempt) suspects(o obstacle) (all []string) {
 	var named, others []string
 	for _, s := range patches.Sections() { // the generator moves them
-		others = append(others, s.Name)
+		if others = append(others, s.Name); slices.ContainsFunc(s.Kinds, func(kind string) bool { return canonical.SameSection(kind, o.kind) }) {
+			named = append(named, s.Name)
+		}
 	}
 	for _, row := range patches.Table() {
 		if section := sectionOf(row.Kind); strings.Contains(o.text, row.Kind) || strings.Contains(o.text, row.Key) {

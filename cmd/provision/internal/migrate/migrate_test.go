@@ -48,11 +48,7 @@ func TestFilesLayersAndCommentsAreKept(t *testing.T) {
 		name := must(filepath.Rel(s.dir, d.File))
 		want[name] = got[name]
 	}
-	delete(got, "nodes/_defaults.yaml") // it may also have legacySections
-	if raised := want["nodes/_defaults.yaml"]; !strings.HasPrefix(s.files()["nodes/_defaults.yaml"], raised[:strings.Index(raised, "talosVersion")]) {
-		t.Errorf("the defaults are now\n%s", s.files()["nodes/_defaults.yaml"])
-	}
-	delete(want, "nodes/_defaults.yaml")
+	got["nodes/_defaults.yaml"] = strings.Replace(got["nodes/_defaults.yaml"], "legacySections:\n- machine.install\n", "", 1) // for GRUB's command line
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
@@ -62,7 +58,7 @@ func TestEachNewDefaultIsOffUntilItsDocumentIsRemoved(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "v1.13", nil)
 	plan := s.migrate()
-	var turnedOn []string
+	turnedOn := make([]string, 0, len(plan.Defaults))
 	for _, d := range plan.Defaults {
 		before := s.configs()["k8s/cp1"]
 		documents := slices.DeleteFunc(strings.Split(string(must(os.ReadFile(d.File))), "---\n"), func(text string) bool { return strings.Contains(text, d.Effect) })
@@ -114,8 +110,8 @@ func TestEverySectionCanStay(t *testing.T) {
 
 func TestADifferenceIsNamedWithItsNodeAndNothingIsWritten(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, "v1.13", files{"c/all/a.yaml": maxPods, "c/node/w1/a.yaml.tmpl": "machine: {certSANs: [{{ .versionContract }}.example]}"})
-	if text := s.refusal(); !strings.Contains(text, "w1: machine.certSANs") || strings.Contains(text, "cp1") {
+	s := newSite(t, "v1.13", files{"c/all/a.yaml": "cluster: {proxy: {extraArgs: {a: b}}}", "c/node/w1/a.yaml.tmpl": "machine: {certSANs: [{{ .versionContract }}.example]}"})
+	if text := s.refusal(); !strings.Contains(text, "w1: machine.certSANs") || strings.Contains(text, "cp[1-2]") {
 		t.Error(text)
 	}
 }
@@ -204,6 +200,18 @@ func TestWhatCannotBeRewrittenIsMigratedOnceItsReplacementIsPasted(t *testing.T)
 		if plan := s.migrateFrom(before); slices.Contains(keptOf(plan), "machine.kubelet") {
 			t.Errorf("%s: %+v", name, plan.Kept)
 		}
+	}
+}
+
+func TestValidationNamesTheCommandForAPatchInTheWrongForm(t *testing.T) {
+	t.Parallel()
+	for contract, patch := range map[string]string{"v1.13": head("KubeletConfig") + "config: {maxPods: 200}\n", "v1.14": maxPods} {
+		s := newSite(t, contract, files{"c/all/a.yaml": patch})
+		if _, _, err := (machineconfig.Source{Inventory: s.path("nodes")}).Render(s.nodes()[0]); err == nil || !strings.Contains(err.Error(), "`provision config migrate --cluster k8s`") {
+			t.Errorf("%s: %v", contract, err)
+		}
+		s.write(files{defaults: folders + "versionContract: v1.13\n"})
+		s.migrateFrom(newSite(t, "v1.13", files{"c/all/a.yaml": maxPods}).configs())
 	}
 }
 

@@ -203,7 +203,7 @@ func withoutEachValue(config []byte) func(yield func(string, []byte) bool) {
 		documents := slices.Collect(input.Documents(config))
 		for i, d := range documents {
 			emit := func(name string, text []byte) {
-				var texts [][]byte
+				texts := make([][]byte, 0, len(documents))
 				for _, other := range documents {
 					texts = append(texts, other.Text)
 				}

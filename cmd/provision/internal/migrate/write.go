@@ -88,6 +88,10 @@ func (p *Plan) describe() {
 	}
 	slices.Sort(p.Inherent)
 	p.Inherent, p.Notes = slices.Compact(p.Inherent), a.optionalReplacements()
+	if names := namesOf(a.nodes, func(n *node) bool { return n.pasted }); names != "" {
+		p.Notes = append(p.Notes, "Patches of "+names+" already have documents that the old contract rejects. They were taken for the keys that they replace, "+
+			"so only `provision config diff` shows whether they have the running values.")
+	}
 	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == Ignored }) {
 		p.Notes = append(p.Notes, "Git ignores some of the files. Copy them to each host that has the old ones, together with the commit.")
 	}
@@ -132,7 +136,7 @@ func (p *Plan) addFile(ctx context.Context, f File, like *file, before, after st
 			}
 		}
 	case like != nil && like.Protected && like.stored == nil: // only a comment is left of it
-	case like != nil && (like.Protected || p.result.source.OutsideGit(like.path())):
+	case like != nil && like.Protected:
 		f.Protection, f.Kinds = Ignored, kindsOf(after)
 	default:
 		f.Diff = unified(f.Path, before, after, 3)
