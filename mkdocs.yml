@@ -110,6 +110,7 @@ nav:
   - Secure Boot: howto/secure-boot.md
   - Rotate BMC passwords: howto/rotate-bmc-passwords.md
   - Upgrade Talos: howto/upgrade-talos.md
+  - Migrate to Talos 1.14 documents: howto/migrate-to-documents.md
   - Recover from a failed rollout: howto/recover-a-failed-rollout.md
   - Update versions with Renovate: howto/renovate.md
   - Restore etcd: howto/restore-etcd.md

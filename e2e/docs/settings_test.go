@@ -17,8 +17,11 @@ const (
 
 	firstAddress = `$(sed -n 's/^ip: //p' nodes/k8s-prod/node-01.yaml)`
 	// laidOut leaves the directory as the README does: with generated configs, and nodes that run them.
-	laidOut = install + ` && provision cluster init k8s-prod --control-planes 'node-[01-03]' --install-disk auto --sops=false` +
-		` --endpoint "https://` + firstAddress + `:6443" </dev/null && ` + install
+	laidOut = install + " && " + layOut + " && " + install
+	layOut  = `provision cluster init k8s-prod --control-planes 'node-[01-03]' --install-disk auto --sops=false --endpoint "https://` + firstAddress + `:6443" </dev/null`
+	// oldContract gives the new cluster the contract v1.13, and a patch for it.
+	oldContract = `sed -i 's/^versionContract: v1.14/versionContract: v1.13/' nodes/k8s-prod/_defaults.yaml && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml` +
+		` && echo 'machine: {kubelet: {extraConfig: {maxPods: 200}}}' >configs/k8s-prod/all/pods.yaml`
 )
 
 var (
@@ -39,6 +42,7 @@ var settings = map[string]setting{
 	"docs/howto/add-a-system-extension.md": {fleet: running, edits: true},
 	"docs/howto/encrypt-secrets.md":        {fleet: fresh, before: laidOut, tools: []string{"sops"}},
 	"docs/howto/labels-and-taints.md":      {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
+	"docs/howto/migrate-to-documents.md":   {fleet: fresh, before: install + " && " + layOut + " && " + oldContract + " && " + install},
 	"docs/howto/use-talosctl.md":           {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
 	"docs/howto/move-to-another-subnet.md": {fleet: running},
 	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},

@@ -17,6 +17,7 @@ const patchesPage = `# Patches
 Talos 1.14 moved most settings from the ´v1alpha1´ document into dedicated documents, and rejects a config that has
 the same setting in both forms. The cluster's ´versionContract´ determines which form its patches need, and an upgrade does not change it.
 ´provision inventory validate´ reports a patch in the wrong form at its line, and prints the replacement.
+[´provision config migrate´](../howto/migrate-to-documents.md) rewrites all patches of a cluster, and raises its contract.
 
 Paths are relative to ´configs/CLUSTER/´. A patch in ´all/´ applies to [every node](../configs.md), one in ´controlplane/´ or ´worker/´
 to a role, and one in ´node/NAME/´ to a single node.
@@ -26,9 +27,10 @@ const conflictsSection = `
 ## Keys and their documents
 
 Talos rejects a config that has both a key and its replacement document. Documents marked CP belong in ´controlplane/´.
+`
 
-| v1alpha1 key | document | field mapping |
-| --- | --- | --- |
+const deprecationsSection = `
+These keys are deprecated, but Talos still accepts them beside their documents.
 `
 
 // recipeSections has the name of the files of each recipe, its heading, and what to know.
@@ -76,17 +78,21 @@ func patchRecipes(string) ([]byte, error) {
 			}
 		}
 	}
-	page.WriteString(conflictsSection)
-	conflicts := patches.Conflicts()
+	writeKeys(&page, conflictsSection, patches.Conflicts())
+	writeKeys(&page, deprecationsSection, patches.Deprecations())
+	return []byte(strings.ReplaceAll(page.String(), "´", "`")), nil
+}
+
+func writeKeys(page *strings.Builder, heading string, conflicts []patches.Conflict) {
+	page.WriteString(heading + "\n| v1alpha1 key | document | field mapping |\n| --- | --- | --- |\n")
 	slices.SortStableFunc(conflicts, func(a, b patches.Conflict) int { return cmp.Compare(a.Key, b.Key) })
 	for _, c := range conflicts {
 		mark := ""
 		if c.ControlPlane {
 			mark = " (CP)"
 		}
-		fmt.Fprintf(&page, "| ´%s´ | ´%s´%s | %s |\n", c.Key, c.Kind, mark, movesOf(c))
+		fmt.Fprintf(page, "| ´%s´ | ´%s´%s | %s |\n", c.Key, c.Kind, mark, movesOf(c))
 	}
-	return []byte(strings.ReplaceAll(page.String(), "´", "`")), nil
 }
 
 func writeRecipe(page *strings.Builder, f patches.File, contracts string) {
