@@ -2,7 +2,6 @@ package canonical
 
 import (
 	"fmt"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	"net/netip"
 	"net/url"
 	"reflect"
@@ -15,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	yamlv4 "go.yaml.in/yaml/v4"
 )
 
@@ -220,7 +220,7 @@ func fill(v reflect.Value, key string, flags bool) (fields []field) {
 }
 
 func fillContent(v reflect.Value, key string, flags bool) (fields []field) {
-	switch v.Kind() { //nolint:exhaustive // a document has no others
+	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return append(fill(v.Elem(), key, flags), field{v, reflect.Zero(v.Type())})

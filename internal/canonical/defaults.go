@@ -60,7 +60,7 @@ func walkAccessors(path string, v reflect.Value, above []reflect.Type, visit fun
 }
 
 func walkContent(path string, v reflect.Value, above []reflect.Type, visit func(path string, value any)) {
-	switch v.Kind() { //nolint:exhaustive // the others are leaves
+	switch v.Kind() {
 	case reflect.Slice, reflect.Array:
 		visit(path+"#", v.Len())
 		for _, item := range v.Seq2() {

@@ -135,9 +135,7 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 	isMove := slices.ContainsFunc(edits, func(e *editedKey) bool { return moving[e.kind] })
 	moved := map[bool]int{}
 	for _, e := range edits {
-		if v := c.verdictOfWritten(e.difference); v.staged != nil {
-			e.verdict, e.staged = e.verdict.with(v), true
-		}
+		c.judgeSpelling(e)
 		switch {
 		case e.verdict != nil:
 			x.add(e.difference, *e.verdict)
@@ -154,6 +152,16 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 	}
 	x.found, x.verdicts, x.moved = append(x.found, implied.found...), append(x.verdicts, implied.verdicts...), max(moved[false], moved[true])
 	return x
+}
+
+// judgeSpelling stages a key that the node does not let change at all. One that waits for a reboot anyway needs no version.
+func (c comparison) judgeSpelling(e *editedKey) {
+	if e.verdict != nil && e.verdict.staged != nil {
+		return
+	}
+	if v := c.verdictOfWritten(e.difference); v.staged != nil {
+		e.verdict, e.staged = e.verdict.with(v), true
+	}
 }
 
 // attribute gives the verdict on a change to the edits that cause it. It reports whether one of them shows the change.
