@@ -270,3 +270,33 @@ func TestAFailedWriteLeavesEveryFileAsItWas(t *testing.T) {
 		}
 	}
 }
+
+func TestPatchesThatDependOnEachOtherKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	const untainted = "cluster: {allowSchedulingOnControlPlanes: true}"
+	for name, tc := range map[string]struct {
+		files files
+		stays string
+	}{
+		"own hostnames": {files: files{
+			defaults: folders + "networkFrom: patches\n", "c/all/a.yaml": "machine: {features: {stableHostname: {$patch: delete}}}",
+			"c/all/b.yaml.tmpl": "machine:\n  network:\n    hostname: {{ .name }}.example\n",
+		}},
+		"a list that is set anew": {files: files{
+			"c/controlplane/a.yaml": "cluster: {apiServer: {admissionControl: {$patch: delete}}}",
+			"c/controlplane/b.yaml": "cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {kind: PodSecurityConfiguration}}]}}",
+		}},
+		"half migrated": {files: files{"c/worker/a.yaml": head("SysctlConfig") + "params: {a: b}\n", "c/worker/b.yaml": "machine: {sysctls: {a: c}}"}, stays: "machine.sysctls"},
+		"said twice":    {files{"c/all/a.yaml": untainted, "c/controlplane/a.yaml": untainted}, "machine.nodeLabels"},
+		"custom CNI":    {files{"c/all/a.yaml": "cluster: {network: {cni: {name: custom, urls: ['https://a.example/b.yaml']}}}"}, "cluster.network"},
+		"no discovery":  {files: files{"c/all/a.yaml": "cluster: {discovery: {enabled: false}}\nmachine: {features: {kubePrism: {enabled: false}}}"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plan := newSite(t, "v1.9", tc.files).migrate()
+			if stays := slices.DeleteFunc(keptOf(plan), func(section string) bool { return section == "machine.install" }); strings.Join(stays, " ") != tc.stays {
+				t.Errorf("%+v stays, want %q", plan.Kept, tc.stays)
+			}
+		})
+	}
+}
