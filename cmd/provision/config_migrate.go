@@ -125,7 +125,7 @@ func printMigration(w io.Writer, p *migrate.Plan) {
 		say(w, "  %s in %s: %s\n", d.Kind, d.File, d.Effect)
 	}
 	if len(p.Inherent) > 0 {
-		sayList(w, "Talos changes these with the documents, and no setting prevents it", p.Inherent)
+		sayList(w, "Talos changes these with the documents, and no setting prevents it", migrate.Explain(p.Inherent))
 	}
 	if len(p.Files) > 0 {
 		say(w, "Every other effective setting of %s is unchanged.\n", english.Plural(p.Nodes, "node", ""))

@@ -26,7 +26,7 @@ func (b *builder) install() {
 	if legacy == nil {
 		return
 	}
-	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs) //nolint:staticcheck // the legacy form
+	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs)                                                                  //nolint:staticcheck // the legacy form
 	b.keep("machine.install.extensions", each(legacy.InstallExtensions, func(e v1alpha1.InstallExtensionConfig) string { return e.Image() })) //nolint:staticcheck // the legacy form
 	switch selector, err := diskSelectorOf(legacy); {
 	case err != nil, document != nil: // Talos refuses both

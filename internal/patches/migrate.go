@@ -56,6 +56,8 @@ func (m Migration) Apply(text string) (Migrated, error) {
 	v := mover{actions: a, result: Migrated{Text: text, Stuck: map[string]string{}}}
 	v.rows = slices.DeleteFunc(Table(), func(c Conflict) bool { return slices.Contains(m.Keep, c.Kind) })
 	var rest []line
+	heading := max(0, slices.IndexFunc(lines, func(l line) bool { return !l.isTrivia() || l.statement || len(l.scope) > 0 }))
+	comment, lines := a.write(lines[:heading], false), lines[heading:]
 	for len(lines) > 0 {
 		end := 1 + slices.IndexFunc(lines[1:], func(l line) bool { return separatorLine.MatchString(l.text) })
 		if end == 0 {
@@ -69,8 +71,18 @@ func (m Migration) Apply(text string) (Migrated, error) {
 	}
 	if len(v.result.Kinds) > 0 {
 		v.write(rest, m.Split)
+		v.result.keepHeading(comment)
 	}
 	return v.result, nil
+}
+
+// keepHeading puts the comment with which a file began above what is left of the file.
+func (m *Migrated) keepHeading(comment string) {
+	if strings.TrimSpace(m.Text) == "" && m.ControlPlane != "" {
+		m.ControlPlane = comment + m.ControlPlane
+	} else {
+		m.Text = comment + m.Text
+	}
 }
 
 func (v *mover) write(rest []line, split bool) {

@@ -3,11 +3,13 @@ package patches_test
 import (
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/internal/patches"
 )
 
@@ -131,4 +133,36 @@ func FuzzMigration(f *testing.F) {
 			t.Errorf("a placeholder is left in %q", got)
 		}
 	})
+}
+
+func TestTheCommentAtTheTopOfAFileStaysThere(t *testing.T) {
+	t.Parallel()
+	const heading = "# yaml-language-server: $schema=a\n# Site-wide tuning.\n"
+	for _, rest := range []string{"", "cluster:\n  etcd: {extraArgs: {a: b}}\n"} {
+		got, err := patches.Migration{}.Apply(heading + "machine:\n  sysctls: {a: b}\n  kubelet: {extraConfig: {maxPods: 1}}\n" + rest)
+		if err != nil || !strings.HasPrefix(got.Text, heading) || strings.Count(got.Text, "#") != 2 {
+			t.Errorf("%v:\n%s", err, got.Text)
+		}
+	}
+}
+
+// The migration writes by one table, and the diff names what it has written by another.
+func TestEveryMoveLeadsToASettingThatItsKeyDecides(t *testing.T) {
+	t.Parallel()
+	for _, row := range patches.Table() {
+		for _, m := range row.Moves {
+			key := strings.Split(strings.TrimSuffix(row.Key+"."+m.From, "."), ".")
+			if strings.HasPrefix(row.Key, "machine.registries") {
+				key = append(key, "NAME", map[string]string{"RegistryAuthConfig": "auth", "RegistryTLSConfig": "tls"}[row.Kind])
+			}
+			target := canonical.Change{Kind: row.Kind, Name: row.Name, Path: m.To}
+			isDecided := func(p canonical.Place) bool { return p.Overlaps(target) }
+			if m.Old != "" {
+				continue // a switch stands for a whole document, or for nothing
+			}
+			if !slices.ContainsFunc(canonical.Settings(canonical.Place{Kind: canonical.Legacy, Path: key}), isDecided) {
+				t.Errorf("%s moves to %s, but the canonical form has it elsewhere", strings.Join(key, "."), target)
+			}
+		}
+	}
 }

@@ -57,6 +57,22 @@ type Plan struct {
 	result *attempt
 }
 
+// consequences say what follows from each setting of Plan.Inherent.
+var consequences = map[string]string{
+	"KubeAPIServerConfig.(CA roots volume)":            "the API server mounts the node's trusted CA roots",
+	"KubeAPIServerConfig.(authentication config file)": "the API server gets --authentication-config in place of --anonymous-auth",
+	"KubeProxyConfig.(config file)":                    "kube-proxy reads a ConfigMap in place of flags, and its pods restart",
+}
+
+// Explain returns a sentence for each setting of Plan.Inherent.
+func Explain(inherent []string) []string {
+	texts := make([]string, 0, len(inherent))
+	for _, setting := range inherent {
+		texts = append(texts, cmp.Or(consequences[setting], setting))
+	}
+	return texts
+}
+
 // Kept is a section that stays in v1alpha1.
 type Kept struct {
 	Section string `json:"section"`
