@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/canonical"
@@ -28,6 +29,8 @@ func Deprecations() []Conflict {
 	decoded := Conversion{How: "decoded", rewrite: decodeBase64}
 	pods, manifests := each(move("", Conversion{rewrite: nestItem}, "pod")...), each(move("", as, "url")...)
 	pods.name, manifests.name = podName, manifestName
+	cri := each(all(same("content"), move("path", as), move("op", as), move("permissions", as))...)
+	cri.name = customizationName
 	auth := make([]Move, 0, 4)
 	for _, key := range []string{"username", "password", "auth", "identityToken"} {
 		auth = append(auth, move("auth."+key, as, key)...)
@@ -38,6 +41,7 @@ func Deprecations() []Conflict {
 		{Key: "machine.env", Kind: "EnvironmentConfig", Moves: move("", as, "variables")},
 		{Key: "machine.udev", Kind: "UdevRulesConfig", Moves: same("rules")},
 		{Key: "machine.kernel.modules", Kind: "KernelModuleConfig", Moves: move("", each())},
+		{Key: "machine.files", Kind: "CRICustomizationConfig", Moves: move("", cri), Note: "only the customization of containerd moves"},
 		{Key: "machine.pods", Kind: "KubeStaticPodConfig", Moves: move("", pods)},
 		{Key: "machine.network.extraHostEntries", Kind: "StaticHostConfig", Moves: move("", each(all(move("ip", as, "name"), move("aliases", as, "hostnames"))...))},
 		{Key: "machine.registries.mirrors", Kind: "RegistryMirrorConfig", Moves: move("", each(all(
@@ -154,6 +158,14 @@ func decodeBase64(v *mover, t trail) bool {
 	return true
 }
 
+// customizationName returns "" for any file but the one that Talos reads as a CRICustomizationConfig.
+func customizationName(file *yaml.Node) string {
+	if textAt(file, "path") != path.Join("/etc", constants.CRICustomizationConfigPart) {
+		return ""
+	}
+	return "custom" // Talos reserves "customization"
+}
+
 // podName returns the name that Talos gives a pod of machine.pods.
 func podName(pod *yaml.Node) string {
 	metadata := lookUp(pod, "metadata")
@@ -167,8 +179,8 @@ func manifestName(url *yaml.Node) string {
 	address, _, _ := strings.Cut(placeholder.ReplaceAllString(url.Value, ""), "?")
 	_, address, _ = strings.Cut(address, "://")
 	segments := strings.Split(strings.TrimSuffix(address, path.Ext(address)), "/")
-	if len(segments) > 3 { // the owner, as in github.com/OWNER/…
-		segments = []string{"", segments[1], segments[len(segments)-1]}
+	if len(segments) > 4 { // as in github.com/OWNER/REPOSITORY/…, without the version
+		segments = []string{"", segments[1], segments[2], segments[len(segments)-1]}
 	}
 	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(strings.Join(segments[1:], "-")), "-"), "-")
 }

@@ -56,7 +56,7 @@ func (m Migration) Apply(text string) (Migrated, error) {
 	v := mover{actions: a, result: Migrated{Text: text, Stuck: map[string]string{}}}
 	v.rows = slices.DeleteFunc(Table(), func(c Conflict) bool { return slices.Contains(m.Keep, c.Kind) })
 	var rest []line
-	heading := max(0, slices.IndexFunc(lines, func(l line) bool { return !l.isTrivia() || l.statement || len(l.scope) > 0 }))
+	heading := max(0, slices.IndexFunc(lines, func(l line) bool { return !l.isTrivia() && l.text != separator || l.statement || len(l.scope) > 0 }))
 	comment, lines := a.write(lines[:heading], false), lines[heading:]
 	for len(lines) > 0 {
 		end := 1 + slices.IndexFunc(lines[1:], func(l line) bool { return separatorLine.MatchString(l.text) })

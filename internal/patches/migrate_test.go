@@ -137,7 +137,7 @@ func FuzzMigration(f *testing.F) {
 
 func TestTheCommentAtTheTopOfAFileStaysThere(t *testing.T) {
 	t.Parallel()
-	const heading = "# yaml-language-server: $schema=a\n# Site-wide tuning.\n"
+	const heading = "---\n# yaml-language-server: $schema=a\n# Site-wide tuning.\n"
 	for _, rest := range []string{"", "cluster:\n  etcd: {extraArgs: {a: b}}\n"} {
 		got, err := patches.Migration{}.Apply(heading + "machine:\n  sysctls: {a: b}\n  kubelet: {extraConfig: {maxPods: 1}}\n" + rest)
 		if err != nil || !strings.HasPrefix(got.Text, heading) || strings.Count(got.Text, "#") != 2 {
@@ -164,5 +164,25 @@ func TestEveryMoveLeadsToASettingThatItsKeyDecides(t *testing.T) {
 				t.Errorf("%s moves to %s, but the canonical form has it elsewhere", strings.Join(key, "."), target)
 			}
 		}
+	}
+}
+
+func TestOfAllFilesOnlyTheCustomizationOfContainerdMoves(t *testing.T) {
+	t.Parallel()
+	const files = "machine:\n  files:\n    - op: create\n      path: /etc/cri/conf.d/20-customization.part\n      content: |\n        [a]\n"
+	got, err := patches.Migration{}.Apply(files)
+	if want := "apiVersion: v1alpha1\nkind: CRICustomizationConfig\nname: custom\ncontent: |\n  [a]\n"; err != nil || got.Text != want || len(got.Stuck) > 0 {
+		t.Errorf("%v, %v:\n%s", err, got.Stuck, got.Text)
+	}
+	if got, _ = (patches.Migration{}).Apply(files + "    - {op: create, path: /var/a, content: b}\n"); got.Stuck["CRICustomizationConfig"] == "" {
+		t.Errorf("another file is lost:\n%s", got.Text)
+	}
+}
+
+func TestManifestsOfOneOwnerGetDifferentNames(t *testing.T) {
+	t.Parallel()
+	got, err := patches.Migration{}.Apply("cluster:\n  extraManifests:\n    - https://git.test/a/b/releases/v1/crds.yaml\n    - https://git.test/a/c/releases/v1/crds.yaml\n")
+	if err != nil || !strings.Contains(got.Text, "name: a-b-crds\n") || !strings.Contains(got.Text, "name: a-c-crds\n") {
+		t.Errorf("%v:\n%s", err, got.Text)
 	}
 }

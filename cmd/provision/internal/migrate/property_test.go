@@ -62,7 +62,8 @@ func nodeSettings() map[string]setting {
 		"label":    {patches: files{"controlplane": "machine:\n  nodeLabels:\n    node.kubernetes.io/exclude-from-external-load-balancers:\n      $patch: delete\n"}},
 		"pod":      inAll("machine:\n  pods:\n    - apiVersion: v1\n      kind: Pod\n      metadata: {name: a}\n      spec: {containers: [{name: a, image: b}]}\n"),
 		"login":    inAll("machine: {registries: {config: {r.example: {auth: {username: a, password: hunter2}, tls: {ca: " + ca + "}}}}}"),
-		"file":     inAll("machine: {files: [{path: /var/a, op: create, content: b, permissions: 0o644}]}"),
+		"cri":      inAll("machine:\n  files:\n    - path: /etc/cri/conf.d/20-customization.part\n      op: create\n      content: '[a]'\n"),
+		"file":     staying("machine.files", "machine: {files: [{path: /var/a, op: create, content: b, permissions: 0o644}]}"),
 		"disk":     {patches: files{"node/w1": "machine:\n  install:\n    diskSelector:\n      model: SYS # the small one\n"}},
 		"cmdline":  staying("machine.install", "machine: {install: {extraKernelArgs: [nomodeset], grubUseUKICmdline: false}}"),
 		"route":    inAll("machine: {network: {interfaces: [{interface: eno2, addresses: [10.9.0.2/24]}]}}"),
@@ -167,7 +168,7 @@ func TestRandomClustersKeepTheirMeaning(t *testing.T) {
 var restatesDefault = []string{
 	"version", "debug", "persist", "machine.ca.key", "HostnameConfig.auto", "TimeSyncConfig.enabled", "VolumeConfig.encryption.keys[].slot",
 	"KubeProxyConfig.config", "KubeCoreDNSConfig", "KubeCoreDNSConfig.enabled",
-	"DiscoveryServiceConfig.name", "KubeExternalManifestConfig.name", "KubeStaticPodConfig.name", // v1alpha1 has no such names
+	"CRICustomizationConfig.name", "DiscoveryServiceConfig.name", "KubeExternalManifestConfig.name", "KubeStaticPodConfig.name", // v1alpha1 has no such names
 }
 
 // isIgnored reports whether a node does the same without a key. A worker is the default, and applies no manifests.
