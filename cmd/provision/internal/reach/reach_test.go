@@ -19,7 +19,7 @@ import (
 // into the table fields.
 var harmless = strings.Fields(`
 	arch boardSerial bootTimeout cluster data install installDisk kernelArgs kubernetesVersion labels localBoot mac macs
-	clusterEndpoint networkFrom nodeID versionContract schematicID secureBoot serial talosVersion uuid
+	clusterEndpoint networkFrom nodeID versionContract legacySections schematicID secureBoot serial talosVersion uuid
 	addresses installDiskModel
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
 	bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
