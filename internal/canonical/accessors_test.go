@@ -16,6 +16,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	yamlv4 "go.yaml.in/yaml/v4"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 // machinery keeps its registry internal.
@@ -44,6 +46,7 @@ var excluded = map[string]string{
 // An accessor counts as compared if some field of a config changes both its result and the form.
 func TestEveryAccessorOfMachineryIsComparedOrExcluded(t *testing.T) {
 	t.Parallel()
+	needs.NoRace(t)
 	compared := map[string]bool{}
 	for _, kind := range registeredKinds() {
 		findCompared(t, kind, true, compared)

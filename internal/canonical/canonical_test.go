@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
 // configOf returns a small control plane. A part is "machine: KEYS", "cluster: KEYS", "worker" or "Kind KEYS".
@@ -83,6 +85,16 @@ func TestADefaultIsEqualToItsValue(t *testing.T) {
 		{data, data + ", filesystem: {type: ext4}", "UserVolumeConfig[data].filesystem.type"},
 		{data, data + ", filesystem: {type: xfs}, provisioning: {maxSize: 1GiB}", "UserVolumeConfig[data].provisioning.maxSize"},
 		{"worker", "worker + cluster: proxy: {disabled: true}, apiServer: {certSANs: [a]}", ""},
+	})
+}
+
+func TestADefaultThatDependsOnAVersionDiffersFromAPin(t *testing.T) {
+	t.Parallel()
+	checkDiffs(t, []diffCase{
+		{"", "cluster: coreDNS: {image: '" + constants.CoreDNSImage + ":" + constants.DefaultCoreDNSVersion + "'}", "KubeCoreDNSConfig.image"},
+		{"", "cluster: etcd: {image: '" + constants.EtcdImage + ":" + constants.DefaultEtcdVersion + "'}", "cluster.etcd.image"},
+		{"cluster: proxy: {image: 'a:v1.30.1'}", "cluster: proxy: {image: 'a:v1.30.1', mode: nftables}", "KubeProxyConfig.mode"},
+		{"cluster: proxy: {image: 'a:v1.31.1'}", "cluster: proxy: {image: 'a:v1.31.1', mode: nftables}", ""},
 	})
 }
 

@@ -3,11 +3,13 @@ package canonical
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"gopkg.in/yaml.v3"
 )
 
@@ -33,6 +35,7 @@ func (b *builder) controlPlane() {
 	b.serviceAccount()
 	b.etcdEncryption()
 	b.proxy()
+	b.coreDNS()
 	b.manifests()
 	if c := b.cfg.K8sControllerManagerConfig(); c.Enabled() {
 		b.staticPod("KubeControllerManagerConfig", "cluster.controllerManager", c, c.ExtraVolumes())
@@ -186,14 +189,35 @@ func (b *builder) proxy() {
 			delete(flags, flag)
 		}
 	}
-	b.add("KubeProxyConfig", "", "image", p.Image(), "mode", cmp.Or(p.Mode(), "nftables"), "config", withoutType(p.Config()), "resources", resources(p.Resources()),
+	b.add("KubeProxyConfig", "", "image", p.Image(), "mode", cmp.Or(p.Mode(), defaultProxyMode(p.Image())), "config", withoutType(p.Config()), "resources", resources(p.Resources()),
 		"extraArgs", merged(arguments(flags), object("(ignored)", arguments(ignored))), usesConfigFile, p.UseConfigFile())
 }
 
-func (b *builder) manifests() {
-	if dns := b.cfg.K8sCoreDNSConfig(); dns.Enabled() {
-		b.add("KubeCoreDNSConfig", "", "image", dns.Image())
+var withoutNftables = regexp.MustCompile(`:v1\.(2\d|30)\.`)
+
+// defaultProxyMode is iptables before Kubernetes 1.31, which older versions of Talos still run.
+func defaultProxyMode(image string) string {
+	if withoutNftables.MatchString(image) {
+		return "iptables"
 	}
+	return "nftables"
+}
+
+// coreDNS has only an image that is written. The default follows the version of Talos, and a pin does not.
+func (b *builder) coreDNS() {
+	dns, pin := b.cfg.K8sCoreDNSConfig(), ""
+	switch written := dns.(type) {
+	case *v1alpha1.CoreDNS:
+		pin = written.CoreDNSImage
+	case *k8s.KubeCoreDNSConfigV1Alpha1:
+		pin = written.PodImage
+	}
+	if dns.Enabled() {
+		b.add("KubeCoreDNSConfig", "", "image", pin)
+	}
+}
+
+func (b *builder) manifests() {
 	if f := b.cfg.K8sFlannelCNIConfig(); f != nil {
 		b.add("KubeFlannelCNIConfig", "", "backendType", f.BackendType(), "backendPort", f.BackendPort().ValueOrZero(), "backendMTU", f.BackendMTU().ValueOrZero(),
 			"backendExtraConfig", f.BackendExtraConfig(), "resources", resources(f.Resources()), "extraArgs", f.ExtraArgs(),
