@@ -223,7 +223,7 @@ func fill(v reflect.Value, key string, flags bool) (fields []field) {
 }
 
 func fillContent(v reflect.Value, key string, flags bool) (fields []field) {
-	switch v.Kind() {
+	switch v.Kind() { //nolint:exhaustive // a document has no others
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return append(fill(v.Elem(), key, flags), field{v, reflect.Zero(v.Type())})
