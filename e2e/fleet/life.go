@@ -14,19 +14,21 @@ const bootsKept = 1000
 
 // PowerOn implements redfishtest.Machine.
 func (m *Machine) PowerOn(_ context.Context, boot redfishtest.Boot) error {
-	if m.power(func(life context.Context) { m.live(life, boot) }) {
+	if m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, boot) }) {
 		m.ledger.switched(true)
 	}
 	return nil
 }
 
-// power switches the machine on and runs live. It returns false if the machine is on already.
-func (m *Machine) power(live func(context.Context)) bool {
+// power switches the machine on and runs live. It returns false if the machine is on already. The
+// machine has the progress at once, because its BMC may be asked before live has started.
+func (m *Machine) power(at redfishtest.Progress, live func(context.Context)) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.off != nil {
 		return false
 	}
+	m.progress.Store(int32(at))
 	life, off := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
 	m.off, m.stopped = off, stopped
@@ -60,6 +62,7 @@ func (m *Machine) unplug() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.off = nil
+	m.runsOther.Store(false)
 	return true
 }
 

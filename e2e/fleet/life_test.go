@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -221,4 +222,20 @@ func TestInstalledNodeHasTheAddressOfItsConfig(t *testing.T) {
 	}
 	c := f.admin(t, &Machine{Cluster: m.Cluster, IP: netip.MustParseAddr("127.45.9.9")})
 	eventually(t, "the node answers at its configured address", func() bool { _, err := c.Version(t.Context()); return err == nil })
+}
+
+// A BMC may be asked before the machine's goroutine has run.
+func TestAMachineIsInItsSelfTestAsSoonAsItIsOn(t *testing.T) {
+	t.Parallel()
+	m := startFleet(t, Config{Nodes: 1, Network: loopback.Reserve(t, 100, 249)}).Machines()[0]
+	defer m.PausePOST()()
+	m.AddOtherSystem("/dev/sdb")
+	for range 100 {
+		m.SwitchOnSilently()
+		must(t, m.PowerOff(t.Context()), m.PowerOn(t.Context(), redfishtest.Boot{}))
+		if progress, runs := m.Progress(), m.Runs(); progress != redfishtest.SelfTest || runs != NoSystem {
+			t.Fatalf("the machine has the progress %v, and runs %v", progress, runs)
+		}
+		must(t, m.PowerOff(t.Context()))
+	}
 }

@@ -109,7 +109,7 @@ func (m *Machine) startByItself(ctx context.Context) error {
 		}
 	case m.Has(Stranger), m.Has(NotInPlan) && m.fleet.config.random(drawSelf, m.index, 0).IntN(2) == 0:
 		m.NetworkFirst = true
-		m.power(m.keepBooting)
+		m.power(redfishtest.SelfTest, m.keepBooting)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (m *Machine) startConfigured(ctx context.Context) error {
 	}
 	m.ledger.runs(node)
 	m.ledger.installed()
-	m.power(func(life context.Context) {
+	m.power(redfishtest.KernelRuns, func(life context.Context) {
 		<-life.Done()
 		m.ledger.runs(nil)
 		node.Stop()

@@ -11,13 +11,13 @@ import (
 // BootByHand is a person who switches the machine on, or off and on, and chooses the network in its boot menu.
 func (m *Machine) BootByHand() {
 	m.unplug()
-	m.power(func(life context.Context) { m.live(life, redfishtest.Boot{Target: "Pxe"}) })
+	m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, redfishtest.Boot{Target: "Pxe"}) })
 }
 
 // Attend is an impatient person, who does not wait to be asked. The person switches the machine on, and boots
 // it from the network again whenever it has found nothing to start.
 func (m *Machine) Attend() {
-	m.power(func(life context.Context) {
+	m.power(redfishtest.SelfTest, func(life context.Context) {
 		pauses := m.fleet.config.random(drawSelf, m.index, 1)
 		for life.Err() == nil {
 			m.live(life, redfishtest.Boot{})

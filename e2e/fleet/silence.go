@@ -49,10 +49,10 @@ func (f *Fleet) Cut(ctx context.Context, cut Cut) (err error) {
 // system of AddOtherSystem, or has found nothing to boot. It sends nothing until its power is
 // cycled, and its BMC has not switched it.
 func (m *Machine) SwitchOnSilently() {
-	m.progress.Store(int32(redfishtest.InFirmware))
+	progress := redfishtest.InFirmware
 	if m.bootsDisk() {
 		m.runsOther.Store(true)
-		m.progress.Store(int32(redfishtest.KernelRuns))
+		progress = redfishtest.KernelRuns
 	}
-	m.power(func(context.Context) {})
+	m.power(progress, func(context.Context) {})
 }
