@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
@@ -34,11 +35,15 @@ func (c *Controller) judgeVersions(ctx context.Context, plan *Plan, known *machi
 	if !slices.ContainsFunc(plan.Nodes, PlanNode.getsConfig) {
 		return
 	}
-	cluster := c.readVersions(ctx, *plan, known)
+	cluster, silent := c.readVersions(ctx, *plan, known)
 	for i, p := range plan.Nodes {
-		if p.getsConfig() {
-			plan.Nodes[i] = p.withVersions(cluster)
+		if !p.getsConfig() {
+			continue
 		}
+		if p = p.withVersions(cluster); p.getsConfig() && len(cluster.APIServers) == 0 && len(silent) > 0 {
+			p.Warnings = append(p.Warnings, "its Kubernetes and etcd versions were not compared with the cluster's, because they cannot be read from "+wording.FoldNames(silent))
+		}
+		plan.Nodes[i] = p
 	}
 }
 
@@ -70,9 +75,9 @@ func versionsHint(fault versions.Fault, cluster versions.Cluster) string {
 	return "give all images of Kubernetes a version that its Talos supports; `provision inventory validate` shows where they are"
 }
 
-// readVersions asks the control planes that the run leaves alone. If none answers, no node can join them anyway, and the
-// preflight guards what would be wiped.
-func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machines.Known) (cluster versions.Cluster) {
+// readVersions asks the control planes that the run leaves alone. Silence is no reason to hold a node, because the preflight
+// guards what would be wiped.
+func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machines.Known) (cluster versions.Cluster, silent []string) {
 	staying := c.stayingControlPlanes(plan, known)
 	ctx, cancel := context.WithTimeout(ctx, versionsTimeout)
 	defer cancel()
@@ -86,7 +91,7 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machine
 			continue
 		}
 		asking.Go(func() {
-			specs, _ := reader.Components(ctx, cp.host)
+			specs, err := reader.Components(ctx, cp.host)
 			var etcd talos.MemberStatus
 			if needsEtcd && len(specs) > 0 {
 				etcd, _ = admin.EtcdStatus(ctx, cp.host)
@@ -94,6 +99,9 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machine
 			storage, _ := versions.Minor(etcd.StorageVersion)
 			mu.Lock()
 			defer mu.Unlock()
+			if err != nil {
+				silent = append(silent, cp.node.Name)
+			}
 			if cluster.EtcdStorage = max(cluster.EtcdStorage, storage); versions.Of(specs[talos.APIServer].Image) != "" {
 				cluster.APIServers = append(cluster.APIServers, specs[talos.APIServer].Image)
 			}
@@ -102,7 +110,8 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machine
 	if asking.Wait(); len(cluster.APIServers) > 0 {
 		cluster.Replaced = versions.Images{talos.APIServer: slices.MinFunc(cluster.APIServers, versions.Compare)}
 	}
-	return cluster
+	slices.Sort(silent)
+	return cluster, silent
 }
 
 type nodeAt struct {

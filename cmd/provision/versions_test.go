@@ -96,6 +96,18 @@ func TestI12AVersionThatDoesNotFitTheClusterReachesNoNode(t *testing.T) {
 	if got := s.kubernetes()["node-03"]; got != "v1.31.5 v1.31.5 v1.31.5 v1.31.5" {
 		t.Errorf("the reinstalled control plane runs %s", got)
 	}
+
+	// I14: a comparison that was not possible is not one that has passed.
+	const notCompared = "were not compared with the cluster's"
+	if r := reinstall("node-04", "--dry-run"); strings.Contains(r.out+r.err, notCompared) {
+		t.Errorf("the control planes answer:\n%s%s", r.out, r.err)
+	}
+	for _, m := range s.Machines()[:3] {
+		if err := m.PowerOff(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reinstall("node-04", "--dry-run").says(t, exitDone, notCompared)
 }
 
 // newRaisedSite returns a control plane whose inventory has raised talosVersion and versionContract. The same commit drops
