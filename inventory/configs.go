@@ -3,6 +3,8 @@ package inventory
 import (
 	"regexp"
 	"slices"
+
+	"github.com/talos-provision/provision/internal/legacy"
 )
 
 // The fields with a node's patches.
@@ -16,15 +18,9 @@ const NetworkFromPatches = "patches"
 
 // The values of Node.LegacySections that are generated from values of the node.
 const (
-	LegacyInterfaces = "machine.network.interfaces"
-	LegacyInstall    = "machine.install"
+	LegacyInterfaces = legacy.Interfaces
+	LegacyInstall    = legacy.Install
 )
-
-// legacySections are all values of Node.LegacySections.
-var legacySections = []string{
-	LegacyInterfaces, LegacyInstall, "machine.kubelet", "machine.nodeLabels", "machine.features.kubePrism", "cluster.discovery", "cluster.network", "cluster.proxy",
-	"cluster.coreDNS", "cluster.apiServer", "cluster.controllerManager", "cluster.scheduler", "cluster.ca", "cluster.secretboxEncryptionSecret",
-}
 
 // GeneratesConfig reports whether the node's machine config is made in memory.
 func (n Node) GeneratesConfig() bool { return n.MachineConfig == "" && n.SecretsBundle != "" }

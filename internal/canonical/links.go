@@ -22,7 +22,7 @@ const otherNICs = "other NICs"
 
 // links adds the effective settings of each link. Their names are the kernel's, as far as the hardware is known.
 func (b *builder) links() {
-	b.convert(strings.Fields(linkKinds)...)
+	b.convert(strings.Fields(LinkKinds)...)
 	s := b.collectLinks()
 	for _, d := range s.documents {
 		name := d.Name()
@@ -61,7 +61,7 @@ func (b *builder) mentionsElsewhere(alias string) bool {
 
 // isAboutLink reports whether the documents of a kind name a link.
 func isAboutLink(kind string) bool {
-	return kind != network.LinkAliasKind && slices.Contains(strings.Fields(linkKinds), kind)
+	return kind != network.LinkAliasKind && slices.Contains(strings.Fields(LinkKinds), kind)
 }
 
 // namedDocument is a document of machinery with a name.

@@ -19,7 +19,13 @@ func (p Place) Overlaps(c Change) bool {
 	return p.Kind == c.Kind && (p.Name == "" || c.Name == "" || p.Name == c.Name) && slices.Equal(p.Path[:n], c.Path[:n])
 }
 
-const linkKinds = "LinkConfig LinkAliasConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig"
+// Kinds of documents since Talos 1.12, separated by spaces.
+const (
+	// AddressKinds have the addresses of a link.
+	AddressKinds = "LinkConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig"
+	// LinkKinds together replace machine.network.interfaces.
+	LinkKinds = AddressKinds + " LinkAliasConfig DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig"
+)
 
 // legacyKeys has the settings that a key of the legacy document decides, separated by spaces. The longest key wins, and
 // the rest of a path is appended, unless the setting ends with "!". "*" is the name of a document, and "=" the key itself.
@@ -40,7 +46,7 @@ var legacyKeys = map[string]string{
 	"machine.registries.config.*.tls.clientIdentity.crt": "RegistryTLSConfig[*].clientIdentity.cert",
 
 	"machine.network.hostname": "HostnameConfig", "machine.features.stableHostname": "HostnameConfig.auto",
-	"machine.network.interfaces": "= " + linkKinds, "machine.network.kubespan": "KubeSpanConfig", "machine.network.extraHostEntries": "StaticHostConfig",
+	"machine.network.interfaces": "= " + LinkKinds, "machine.network.kubespan": "KubeSpanConfig", "machine.network.extraHostEntries": "StaticHostConfig",
 	"machine.network.nameservers": "ResolverConfig.nameservers", "machine.network.searchDomains": "ResolverConfig.searchDomains.domains",
 	"machine.network.disableSearchDomain": "ResolverConfig.searchDomains.disableDefault", "machine.features.hostDNS": "ResolverConfig.hostDNS",
 	"machine.time": "TimeSyncConfig", "machine.time.disabled": "TimeSyncConfig.enabled", "machine.time.servers": "TimeSyncConfig.ntp.servers",
@@ -134,7 +140,7 @@ func parsePlace(text string) Place {
 // That is so where the form leaves names out, or resolves aliases and selectors.
 func SameSection(a, b string) bool {
 	return slices.ContainsFunc([]string{
-		linkKinds, "UnattendedInstallConfig", "KubeExternalManifestConfig", "KubeStaticPodConfig", "DiscoveryServiceConfig", "CRICustomizationConfig",
+		LinkKinds, "UnattendedInstallConfig", "KubeExternalManifestConfig", "KubeStaticPodConfig", "DiscoveryServiceConfig", "CRICustomizationConfig",
 		"TimeSyncConfig", "HostnameConfig", "KubeProxyConfig",
 	}, func(section string) bool {
 		kinds := strings.Fields(section)

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // AutoHostnameLabel marks an adopted node whose config has no hostname, so that the patch which names new nodes skips it.
@@ -14,8 +16,7 @@ const AutoHostnameLabel = "talosHostname"
 var (
 	hostnamePlaces = append(mainKeys("machine.network.hostname"), wholeKinds("HostnameConfig")...)
 	// ownNetwork is in a node's own patches, or shared with the values of the inventory: the hostname, and the links as a whole.
-	ownNetwork = slices.Concat(hostnamePlaces, mainKeys("machine.network.interfaces"), wholeKinds(linkKinds...),
-		wholeKinds("LinkAliasConfig", "DHCPv4Config", "DHCPv6Config", "Layer2VIPConfig", "HCloudVIPConfig", "EthernetConfig"))
+	ownNetwork = slices.Concat(hostnamePlaces, mainKeys("machine.network.interfaces"), wholeKinds(strings.Fields(effective.LinkKinds)...), wholeKinds("EthernetConfig"))
 )
 
 // usesDHCP reports whether a config leaves the node's address to DHCP, by a setting or by default.

@@ -6,6 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
+	"github.com/talos-provision/provision/internal/legacy"
 	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -14,7 +15,7 @@ import (
 // documents generates. The links and machine.install have values of the node, and are generated in their form already.
 func (s Source) withLegacySections(c Config, n inventory.Node, bundle *secrets.Bundle) (Config, error) {
 	var kinds []string
-	for _, section := range patches.Sections() {
+	for _, section := range legacy.Sections() {
 		if slices.Contains(n.LegacySections, section.Name) && section.Name != inventory.LegacyInstall && section.Name != inventory.LegacyInterfaces {
 			kinds = append(kinds, section.Kinds...)
 		}

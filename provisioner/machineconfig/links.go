@@ -4,9 +4,12 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/canonical"
 )
 
 // links is what a config says about cards, VLANs, bonds and bridges.
@@ -45,7 +48,7 @@ type linkRef struct {
 }
 
 // linkKinds are the documents with the addresses of a link, since Talos 1.12.
-var linkKinds = []string{"LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DummyLinkConfig", "WireguardConfig", "VethConfig", "VRFConfig"}
+var linkKinds = strings.Fields(effective.AddressKinds)
 
 func (l *links) read(kind string, d *yaml.Node) {
 	name := scalar(d, "name")

@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"gopkg.in/yaml.v3"
 
+	effective "github.com/talos-provision/provision/internal/canonical"
 	"github.com/talos-provision/provision/internal/memo"
 )
 
@@ -38,11 +37,11 @@ func (d document) reading() reading {
 
 func readDocument(d document) reading {
 	normal, known := d.normalized()
-	provider, err := configloader.NewFromBytes(d.content)
+	redactor, err := effective.NewRedactor(d.content)
 	if !known || err != nil {
 		return reading{}
 	}
-	text, err := provider.RedactSecrets("REDACTED").EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	text, err := redactor.Redacted()
 	if err != nil {
 		return reading{}
 	}
@@ -91,11 +90,8 @@ func (s screen) isSecret(p place, value string) bool {
 	return !slices.Contains(grammar, p.last()) && s.anySecret(func(x *index) bool { return x.partial || x.leaves[l] || x.texts[strings.TrimSpace(value)] })
 }
 
-// loginInURL is a secret even in a plain patch: logs and comments may have more readers than the repository.
-var loginInURL = regexp.MustCompile(`://[^/\s]+@`)
-
 func (s screen) repeatsSecret(text string) bool {
-	return loginInURL.MatchString(text) || s.anySecret(func(x *index) bool { return x.quotedIn(text) })
+	return effective.LoginInURL.MatchString(text) || s.anySecret(func(x *index) bool { return x.quotedIn(text) })
 }
 
 // showsValue reports whether a value of one line may be shown.

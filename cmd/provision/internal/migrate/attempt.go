@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/legacy"
 	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -187,7 +188,7 @@ func (a *attempt) migrated(n *node) inventory.Node {
 		next.VersionContract = Contract
 	}
 	var sections []string
-	for _, s := range patches.Sections() {
+	for _, s := range legacy.Sections() {
 		if a.kept[s.Name] != "" {
 			sections = append(sections, s.Name)
 		}

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/legacy"
 	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -163,7 +164,7 @@ func (a *attempt) avoid(ctx context.Context, first obstacle) (found kept, err er
 // suspects returns the sections that have moved, beginning with those that an obstacle names.
 func (a *attempt) suspects(o obstacle) (all []string) {
 	var named, others []string
-	for _, s := range patches.Sections() { // the generator moves them
+	for _, s := range legacy.Sections() { // the generator moves them
 		if others = append(others, s.Name); slices.ContainsFunc(s.Kinds, func(kind string) bool { return canonical.SameSection(kind, o.kind) }) {
 			named = append(named, s.Name)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/internal/migrate"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/legacy"
 	"github.com/talos-provision/provision/internal/patches"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -95,7 +96,7 @@ func TestASectionThatStaysFollowsKubernetesAndMovesLater(t *testing.T) {
 func TestEverySectionCanStay(t *testing.T) {
 	t.Parallel()
 	want := newSite(t, "v1.14", nil).configs()["k8s/cp1"]
-	for _, section := range patches.Sections() {
+	for _, section := range legacy.Sections() {
 		config := newSite(t, "v1.14", files{defaults: "legacySections: [" + section.Name + "]\n"}).configs()["k8s/cp1"]
 		for _, name := range differences(want, config) {
 			if !slices.ContainsFunc(append(section.Kinds, section.Name), func(own string) bool { return strings.HasPrefix(name, own) }) {

@@ -6,10 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/container"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/canonical"
@@ -64,9 +60,7 @@ func messageOf(n *node, err error) string {
 	return strings.ReplaceAll(text, n.ID(), "the node")
 }
 
-var loginInURL = regexp.MustCompile(`://[^/\s]+@`)
-
-// hideSecrets replaces the values that Talos redacts, and logins in URLs. A terminal's log may have more readers than the repository.
+// hideSecrets replaces the values that Talos redacts, and logins in URLs.
 func (a *attempt) hideSecrets(text string) string {
 	const shortest = 4 // a shorter one would also be found in other words, which would give it away
 	for _, secret := range a.secrets() {
@@ -76,7 +70,7 @@ func (a *attempt) hideSecrets(text string) string {
 			text = regexp.MustCompile(`(: ['"]?)`+regexp.QuoteMeta(secret)+`\b`).ReplaceAllString(text, "$1(hidden)")
 		}
 	}
-	return loginInURL.ReplaceAllString(text, "://(hidden)@")
+	return canonical.LoginInURL.ReplaceAllString(text, "://(hidden)@")
 }
 
 // secrets returns each line of the values that Talos redacts in a plain patch, in either form.
@@ -94,14 +88,7 @@ func (a *attempt) secrets() (lines []string) {
 }
 
 func redactedIn(d input.Document) (lines []string) {
-	loaded, err := configloader.NewFromBytes(d.Text, configloader.WithAllowPatchDelete())
-	if err != nil {
-		return nil
-	}
-	patch, err := container.New(slices.DeleteFunc(loaded.Documents(), func(d config.Document) bool {
-		_, deletes := d.(configloader.Selector) // it cannot be encoded
-		return deletes
-	})...)
+	redactor, err := canonical.NewRedactor(d.Text)
 	if err != nil {
 		return nil
 	}
@@ -113,9 +100,8 @@ func redactedIn(d input.Document) (lines []string) {
 		}
 		return values
 	}
-	plain := encoder.WithComments(encoder.CommentsDisabled)
-	left := valuesOf(patch.RedactSecrets("REDACTED").EncodeBytes(plain))
-	for i, value := range valuesOf(patch.EncodeBytes(plain)) {
+	left := valuesOf(redactor.Redacted())
+	for i, value := range valuesOf(redactor.Plain()) {
 		if i >= len(left) || left[i] != value {
 			lines = append(lines, strings.FieldsFunc(value, func(r rune) bool { return r == '\n' })...)
 		}
