@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"github.com/talos-provision/provision/e2e/needs"
 )
 
 func TestARuleIsAddedLastAndEverythingElseStays(t *testing.T) {
@@ -46,7 +48,7 @@ func TestAFileOfKeysThatCannotBeUsedIsNeitherReplacedNorQuoted(t *testing.T) {
 func TestUnderSudoTheKeyIsThatOfTheCaller(t *testing.T) {
 	nobody, err := user.LookupId("65534")
 	if os.Geteuid() != 0 || err != nil {
-		t.Skip("needs root and the user nobody")
+		needs.Lacking(t, "the test needs root and the user nobody")
 	}
 	for name, value := range map[string]string{keyEnv: "", keyFileEnv: "", "XDG_CONFIG_HOME": "", "SUDO_HOME": "", "SUDO_UID": "65534", "SUDO_GID": "65534", "HOME": t.TempDir()} {
 		t.Setenv(name, value)
