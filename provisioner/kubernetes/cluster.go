@@ -3,11 +3,15 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -21,6 +25,7 @@ const manager = "provision"
 type Cluster struct {
 	requests rest.Interface
 	objects  dynamic.Interface // uses requests
+	client   *http.Client      // of requests, for the headers of an answer
 	endpoint string
 	timeout  time.Duration // for a request, and for a change of a node with all its attempts
 }
@@ -47,7 +52,7 @@ func connect(kubeconfig []byte, timeout time.Duration, adjust func(*rest.Config)
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", ErrKubeconfig)
 	}
-	return &Cluster{requests: requests, objects: dynamic.New(requests), endpoint: config.Host, timeout: timeout}, nil
+	return &Cluster{requests: requests, objects: dynamic.New(requests), client: cmp.Or(requests.Client, http.DefaultClient), endpoint: config.Host, timeout: timeout}, nil
 }
 
 // Endpoint returns the URL of the API, such as https://10.0.0.10:6443.
@@ -64,4 +69,27 @@ func (c *Cluster) ServerVersion(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("read the Kubernetes version: %s is not an API server: check the server in the kubeconfig", c.endpoint)
 	}
 	return info.GitVersion, nil
+}
+
+// ServerTime returns the time by the API server's clock, which also sets the creationTimestamp of objects. Both are in
+// whole seconds.
+func (c *Cluster) ServerTime(ctx context.Context) (time.Time, error) {
+	const what = "read the API server's clock"
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.requests.Get().AbsPath("/version").URL().String(), http.NoBody)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%s: %w", what, err)
+	}
+	answer, err := c.client.Do(request)
+	if err != nil {
+		return time.Time{}, c.publicFailure(ctx, what, err)
+	}
+	defer func() { _ = answer.Body.Close() }()
+	if answer.StatusCode != http.StatusOK { // it may be from a proxy, which has another clock
+		return time.Time{}, c.publicFailure(ctx, what, apierrors.NewGenericServerResponse(answer.StatusCode, http.MethodGet, schema.GroupResource{}, "", "", 0, true))
+	}
+	now, err := http.ParseTime(answer.Header.Get("Date"))
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%s: %s sends no valid Date header: check the proxy in front of it", what, c.endpoint)
+	}
+	return now, nil
 }

@@ -117,7 +117,7 @@ type DrainError struct {
 	Err error
 }
 
-// maxNamed is the largest number of pods in the text of an error.
+// maxNamed is the largest number of objects in the text of an error.
 const maxNamed = 10
 
 // Error returns the pods that are left, and the reasons.
@@ -125,14 +125,19 @@ func (e *DrainError) Error() string {
 	if len(e.Pods) == 0 {
 		return fmt.Sprintf("drain the node %s: %v", e.Node, e.Err)
 	}
+	return fmt.Sprintf("drain the node %s: pods left: %s; make room for them or fix what blocks their eviction, and retry", e.Node, joinFirst(e.Pods, "; "))
+}
+
+// joinFirst joins up to maxNamed items, and counts the others.
+func joinFirst[T any](items []T, separator string) string {
 	texts := make([]string, 0, maxNamed+1)
-	for _, pod := range e.Pods[:min(len(e.Pods), maxNamed)] {
-		texts = append(texts, pod.String())
+	for _, item := range items[:min(len(items), maxNamed)] {
+		texts = append(texts, fmt.Sprint(item))
 	}
-	if more := len(e.Pods) - maxNamed; more > 0 {
+	if more := len(items) - maxNamed; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("drain the node %s: pods left: %s; make room for them or fix what blocks their eviction, and retry", e.Node, strings.Join(texts, "; "))
+	return strings.Join(texts, separator)
 }
 
 // Unwrap returns the error that ended the drain.

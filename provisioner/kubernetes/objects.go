@@ -25,6 +25,9 @@ type kind[T any] schema.GroupVersionResource
 var (
 	nodes             = kind[corev1.Node](corev1.SchemeGroupVersion.WithResource("nodes"))
 	pods              = kind[corev1.Pod](corev1.SchemeGroupVersion.WithResource("pods"))
+	namespaces        = kind[corev1.Namespace](corev1.SchemeGroupVersion.WithResource("namespaces"))
+	secrets           = kind[corev1.Secret](corev1.SchemeGroupVersion.WithResource("secrets"))
+	serviceAccounts   = kind[corev1.ServiceAccount](corev1.SchemeGroupVersion.WithResource("serviceaccounts"))
 	configMaps        = kind[corev1.ConfigMap](corev1.SchemeGroupVersion.WithResource("configmaps"))
 	volumeClaims      = kind[corev1.PersistentVolumeClaim](corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"))
 	daemonSets        = kind[appsv1.DaemonSet](appsv1.SchemeGroupVersion.WithResource("daemonsets"))
@@ -46,8 +49,12 @@ func (k kind[T]) get(ctx context.Context, c *Cluster, namespace, name string) (*
 
 // list reads the objects of all namespaces that the field selector matches.
 func (k kind[T]) list(ctx context.Context, c *Cluster, selector string) ([]T, error) {
+	return k.listIn(ctx, c, "", metav1.ListOptions{FieldSelector: selector})
+}
+
+func (k kind[T]) listIn(ctx context.Context, c *Cluster, namespace string, options metav1.ListOptions) ([]T, error) {
 	var all []T
-	err := eachPage(ctx, k.in(c, ""), metav1.ListOptions{FieldSelector: selector}, func(page []unstructured.Unstructured) error {
+	err := eachPage(ctx, k.in(c, namespace), options, func(page []unstructured.Unstructured) error {
 		for i := range page {
 			object, err := k.typed(&page[i], nil)
 			if err != nil {
