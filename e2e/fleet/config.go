@@ -49,6 +49,10 @@ type Config struct {
 	// MachineConfigs, Supply or a Rack, and kube-apiserver and etcd from e2e/deps.sh. Without these
 	// programs, Start returns kubeapi.ErrNotBuilt.
 	Kubernetes bool
+	// ConfigureAPIServer runs that kube-apiserver with the keys, encryption and other settings of a control plane's
+	// machine config, and restarts it with that static pod, which takes seconds. It needs clusters with one control
+	// plane, and MachineConfigs or Supply.
+	ConfigureAPIServer bool
 	// Profile is the vendor of every BMC, by default Supermicro.
 	Profile redfishtest.Profile
 	// TalosVersion is the version in the inventory, by default v1.13.9.

@@ -3,9 +3,7 @@ package fleet
 import (
 	"context"
 	"crypto/tls"
-	stdx509 "crypto/x509"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -17,13 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/siderolabs/crypto/x509"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"k8s.io/apimachinery/pkg/version"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-
-	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
 // kubernetesAddress returns the address that the control planes of a cluster share.
@@ -40,10 +32,12 @@ func (f *Fleet) kubernetesAddress(cluster string) netip.Addr {
 // that of the program behind it.
 func (k *kubernetes) startFront(ctx context.Context) error {
 	address := k.fleet.kubernetesAddress(k.cluster)
-	config, err := k.frontTLS(address)
-	if err != nil {
-		return err
+	if k.fleet.config.Rack == nil {
+		if _, err := k.firstConfig(); err != nil {
+			return err
+		}
 	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: k.frontTLS}
 	proxy, err := k.proxy()
 	if err != nil {
 		return err
@@ -56,88 +50,20 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", k.serveVersion)
 	mux.Handle("/", proxy)
-	k.front = &http.Server{Handler: k.whileServed(mux), TLSConfig: config, ReadHeaderTimeout: 10 * time.Second}
+	k.front = &http.Server{Handler: k.whileServed(mux), TLSConfig: config, ConnState: k.conns.track, ReadHeaderTimeout: 10 * time.Second}
 	k.work.Go(func() { _ = k.front.ServeTLS(listener, "", "") }) // ends with close
 	return nil
 }
 
-// frontTLS returns TLS settings with the cluster's Kubernetes CA, which is in the configs of its
-// control planes. A rack has none until its first control plane is installed.
-func (k *kubernetes) frontTLS(address netip.Addr) (*tls.Config, error) {
-	if k.fleet.config.Rack != nil {
-		return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return k.installedTLS(address)
-		}}, nil
-	}
-	i := slices.IndexFunc(k.fleet.machines, func(m *Machine) bool { return m.Cluster == k.cluster && m.Role == RoleControlPlane })
-	if i < 0 {
-		return nil, fmt.Errorf("the cluster has no control plane: give it one")
-	}
-	data, err := k.fleet.machineConfigOf(k.fleet.machines[i])
-	if err != nil {
-		return nil, err
-	}
-	return apiServerTLS(data, address)
-}
-
-func (k *kubernetes) installedTLS(address netip.Addr) (*tls.Config, error) {
-	nodes := k.nodes()
-	for _, m := range k.fleet.machines {
-		if slices.ContainsFunc(nodes, func(n talosnode.NodeReport) bool { return n.Name == m.Name && n.ControlPlane }) {
-			return apiServerTLS(m.StoredConfig(), address)
-		}
-	}
-	return nil, errors.New("no control plane is installed")
-}
-
-// apiServerTLS returns the TLS settings of the API server of a control plane with this machine config.
-func apiServerTLS(data []byte, address netip.Addr) (*tls.Config, error) {
-	config, err := configloader.NewFromBytes(data)
-	if err != nil {
-		return nil, fmt.Errorf("read a machine config: %w", err)
-	}
-	authority, err := x509.NewCertificateAuthorityFromCertificateAndKey(config.K8sAPIServerCAConfig().IssuingCA())
-	if err != nil {
-		return nil, fmt.Errorf("take the authority of Kubernetes: %w", err)
-	}
-	pair, err := x509.NewKeyPair(authority,
-		x509.CommonName("kube-apiserver"), x509.IPAddresses([]net.IP{address.AsSlice()}),
-		x509.DNSNames([]string{"kubernetes"}), // as in Talos, controllers/secrets/kubernetes_cert_sans.go
-		x509.NotAfter(time.Now().Add(24*time.Hour)),
-		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
-		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageServerAuth}),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("make the API's certificate: %w", err)
-	}
-	clients := stdx509.NewCertPool()
-	clients.AppendCertsFromPEM(authority.CrtPEM)
-	return &tls.Config{
-		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*pair.Certificate},
-		ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: clients, NextProtos: []string{"h2", "http/1.1"},
-	}, nil
-}
-
 // proxy forwards requests with the user and groups of the client's certificate.
 func (k *kubernetes) proxy() (http.Handler, error) {
-	kubeconfig, err := k.api.Kubeconfig()
-	if err != nil {
-		return nil, err
-	}
-	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
-	if err != nil {
-		return nil, fmt.Errorf("read the API's kubeconfig: %w", err)
-	}
-	transport, err := rest.TransportFor(config)
-	if err != nil {
-		return nil, fmt.Errorf("connect to the API: %w", err)
-	}
 	backend, err := url.Parse(k.api.Endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the API: %w", err)
 	}
 	return &httputil.ReverseProxy{
-		Transport: transport, FlushInterval: -1,
+		Transport: k.api.Transport(), FlushInterval: -1,
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }, // it is restarting
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(backend)
 			subject := r.In.TLS.PeerCertificates[0].Subject // there is one because of RequireAndVerifyClientCert

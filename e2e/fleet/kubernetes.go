@@ -31,6 +31,7 @@ type kubernetes struct {
 	fleet   *Fleet
 	api     *kubeapi.API
 	front   *http.Server
+	conns   frontConns
 	stop    context.CancelFunc
 	work    sync.WaitGroup
 	// told is what the kubelets reported last, by node; report alone uses it.
@@ -80,11 +81,22 @@ func (f *Fleet) startAPI(ctx context.Context, cluster string) (*kubernetes, erro
 	}
 	k := &kubernetes{cluster: cluster, version: "v" + version, fleet: f, stop: func() {}, told: map[string]talosnode.NodeReport{}}
 	k.written, k.labelled = map[string]*talosnode.Objects{}, map[string]*talosnode.Objects{}
-	if k.api, err = kubeapi.Start(ctx, kubeapi.Options{Dir: dir, Address: f.kubernetesAddress(cluster).String()}); err != nil {
+	options := kubeapi.Options{Dir: dir, Address: f.kubernetesAddress(cluster).String()}
+	if f.config.ConfigureAPIServer {
+		if options.MachineConfig, err = k.firstConfig(); err != nil {
+			return nil, err
+		}
+	}
+	if k.api, err = kubeapi.Start(ctx, options); err != nil {
 		return nil, err
 	}
 	if err := k.startFront(ctx); err != nil {
 		return k, err
+	}
+	for _, m := range f.machines {
+		if m.Cluster == cluster {
+			m.kubernetes.Store(k)
+		}
 	}
 	ctx, k.stop = context.WithCancel(ctx)
 	k.watchNodes(ctx)
@@ -174,13 +186,15 @@ func nodeName(n talosnode.NodeReport) string {
 	return name
 }
 
-func (k *kubernetes) nodes() []talosnode.NodeReport {
+func (k *kubernetes) nodes() []talosnode.NodeReport { return k.state().Nodes }
+
+func (k *kubernetes) state() talosnode.ClusterReport {
 	for _, c := range k.fleet.clusters.Report() {
 		if c.Name == k.cluster {
-			return c.Nodes
+			return c
 		}
 	}
-	return nil
+	return talosnode.ClusterReport{}
 }
 
 // tell reports one node.

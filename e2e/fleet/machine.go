@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/ipmisim"
 	"github.com/talos-provision/provision/e2e/talosnode"
@@ -98,6 +100,9 @@ type Machine struct {
 	post, kernel, etcdPull, installer gate
 	progress                          atomic.Int32 // a redfishtest.Progress
 	installers                        atomic.Int32
+	// kubernetes is that of its cluster, and apiServerConfig the config with which its API server has last started.
+	kubernetes      atomic.Pointer[kubernetes]
+	apiServerConfig atomic.Pointer[config.Provider]
 
 	mu      sync.Mutex
 	off     context.CancelFunc // set while the power is on

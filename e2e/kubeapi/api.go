@@ -11,13 +11,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
 	talos "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/clientcmd"
 )
 
 // Options are the settings for Start.
@@ -32,7 +32,7 @@ type Options struct {
 	// one. With the authority of a Talos cluster, the API accepts the kubeconfig that its nodes
 	// return.
 	Authority *x509.PEMEncodedCertificateAndKey
-	// MachineConfig, if set, is that of a control plane. The server gets its CA, keys, encryption, authentication,
+	// MachineConfig, if set, is that of a control plane. The server gets its CAs, keys, encryption, authentication,
 	// authorization and admission, as on Talos.
 	MachineConfig talos.Config
 	// Programs is the folder that e2e/deps.sh fills. If it is empty, its default is used.
@@ -47,7 +47,8 @@ type API struct {
 
 	options    Options
 	etcdPort   int
-	authority  *x509.CertificateAuthority
+	authority  atomic.Pointer[x509.CertificateAuthority]
+	transport  adminTransport
 	server     *process
 	etcd       *process
 	kubelet    *kubelet
@@ -98,11 +99,10 @@ func Start(ctx context.Context, o Options) (api *API, err error) {
 		return api, err
 	}
 	api.Endpoint = fmt.Sprintf("https://%s", net.JoinHostPort(o.Address, fmt.Sprint(o.Port)))
-	config, err := api.restConfig()
-	if err != nil {
+	if err := api.renewTransport(); err != nil {
 		return api, err
 	}
-	if err := api.connect(config); err != nil {
+	if err := api.connect(&rest.Config{Host: api.Endpoint, Transport: api.Transport(), QPS: -1, WarningHandler: rest.NoWarnings{}}); err != nil {
 		return api, fmt.Errorf("connect to the Kubernetes API: %w", err)
 	}
 	if err := api.await(ctx, "/readyz"); err != nil {
@@ -120,20 +120,6 @@ func (a *API) Stop() error {
 		a.kubelet.wait()
 	}
 	return errors.Join(a.server.stop(), a.etcd.stop())
-}
-
-// restConfig returns the administrator's client settings, without a rate limit.
-func (a *API) restConfig() (*rest.Config, error) {
-	kubeconfig, err := a.Kubeconfig()
-	if err != nil {
-		return nil, err
-	}
-	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
-	if err != nil {
-		return nil, fmt.Errorf("read our own kubeconfig: %w", err)
-	}
-	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
-	return config, nil
 }
 
 // await polls until a health check passes or a program ends.

@@ -4,11 +4,14 @@ import (
 	stdx509 "crypto/x509"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
@@ -24,15 +27,17 @@ const (
 
 // makeKeys writes the keys and certificates of the server to its folder.
 func (a *API) makeKeys(o Options) (err error) {
+	var authority *x509.CertificateAuthority
 	if o.Authority != nil {
-		a.authority, err = x509.NewCertificateAuthorityFromCertificateAndKey(o.Authority)
+		authority, err = x509.NewCertificateAuthorityFromCertificateAndKey(o.Authority)
 	} else {
-		a.authority, err = x509.NewSelfSignedCertificateAuthority(x509.Organization("kubernetes"), x509.ECDSA(true), x509.NotAfter(time.Now().Add(lifetime)))
+		authority, err = x509.NewSelfSignedCertificateAuthority(x509.Organization("kubernetes"), x509.ECDSA(true), x509.NotAfter(time.Now().Add(lifetime)))
 	}
 	if err != nil {
 		return fmt.Errorf("make the authority: %w", err)
 	}
-	server, err := x509.NewKeyPair(a.authority,
+	a.authority.Store(authority)
+	server, err := x509.NewKeyPair(authority,
 		x509.CommonName("kube-apiserver"),
 		x509.IPAddresses([]net.IP{net.ParseIP(o.Address)}),
 		x509.DNSNames([]string{"localhost", "kubernetes", "kubernetes.default.svc"}),
@@ -48,7 +53,7 @@ func (a *API) makeKeys(o Options) (err error) {
 		return fmt.Errorf("make the key of service accounts: %w", err)
 	}
 	for name, content := range map[string][]byte{
-		fileAuthority: a.authority.CrtPEM, fileServer: server.CrtPEM, fileServerKey: server.KeyPEM, fileAccountKey: account.KeyPEM,
+		fileAuthority: authority.CrtPEM, fileServer: server.CrtPEM, fileServerKey: server.KeyPEM, fileAccountKey: account.KeyPEM,
 	} {
 		if err := os.WriteFile(filepath.Join(o.Dir, name), content, 0o600); err != nil {
 			return fmt.Errorf("write the server's keys: %w", err)
@@ -64,7 +69,8 @@ func (a *API) Kubeconfig() ([]byte, error) {
 
 // KubeconfigFor returns a user's kubeconfig. RBAC decides what the user and the groups may do.
 func (a *API) KubeconfigFor(user string, groups ...string) ([]byte, error) {
-	client, err := x509.NewKeyPair(a.authority,
+	authority := a.authority.Load()
+	client, err := x509.NewKeyPair(authority,
 		x509.CommonName(user), x509.Organization(groups...),
 		x509.NotAfter(time.Now().Add(lifetime)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
@@ -75,9 +81,38 @@ func (a *API) KubeconfigFor(user string, groups ...string) ([]byte, error) {
 	}
 	const name = "test"
 	config := clientcmdapi.NewConfig()
-	config.Clusters[name] = &clientcmdapi.Cluster{Server: a.Endpoint, CertificateAuthorityData: a.authority.CrtPEM}
+	config.Clusters[name] = &clientcmdapi.Cluster{Server: a.Endpoint, CertificateAuthorityData: authority.CrtPEM}
 	config.AuthInfos[name] = &clientcmdapi.AuthInfo{ClientCertificateData: client.CrtPEM, ClientKeyData: client.KeyPEM}
 	config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name}
 	config.CurrentContext = name
 	return clientcmd.Write(*config)
+}
+
+// adminTransport has the administrator's certificate of the CA that issues now.
+type adminTransport struct {
+	current atomic.Pointer[http.RoundTripper]
+}
+
+func (t *adminTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return (*t.current.Load()).RoundTrip(r)
+}
+
+// Transport sends requests as the administrator. Unlike a kubeconfig, it still works after Reconfigure has replaced the CA.
+func (a *API) Transport() http.RoundTripper { return &a.transport }
+
+func (a *API) renewTransport() error {
+	kubeconfig, err := a.Kubeconfig()
+	if err != nil {
+		return err
+	}
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		return fmt.Errorf("read our own kubeconfig: %w", err)
+	}
+	transport, err := rest.TransportFor(config)
+	if err != nil {
+		return fmt.Errorf("connect to the Kubernetes API: %w", err)
+	}
+	a.transport.current.Store(&transport)
+	return nil
 }

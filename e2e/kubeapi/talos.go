@@ -14,8 +14,8 @@ import (
 
 // This file derives the flags and files of kube-apiserver from a machine config, as these controllers of Talos 1.14 do
 // (internal/app/machined/pkg/controllers): secrets/root.go, and in k8s control_plane.go, control_plane_final.go,
-// render_config_static_pods.go, render_secrets_static_pod.go and internal/k8stemplates/apiserver.go. Addresses, etcd and the
-// serving certificate stay those of the test. It uses machinery's accessors and nothing of the product.
+// render_config_static_pods.go, render_secrets_static_pod.go and internal/k8stemplates/apiserver.go. Addresses and etcd
+// stay those of the test. It uses machinery's accessors and nothing of the product.
 
 // flags has the values of each flag by its name.
 type flags map[string][]string
@@ -28,7 +28,13 @@ type object = map[string]any
 func (a *API) Reconfigure(ctx context.Context, cfg talos.Config) error {
 	a.server.kill() // it would wait for the watches of the kubelet
 	o := a.options
-	o.MachineConfig = cfg
+	o.MachineConfig, o.Authority = cfg, cfg.K8sAPIServerCAConfig().IssuingCA()
+	if err := a.makeKeys(o); err != nil {
+		return err
+	}
+	if err := a.renewTransport(); err != nil {
+		return err
+	}
 	server, err := startServer(a.server.command.Path, o, a.etcdPort)
 	if err != nil {
 		return err
@@ -41,8 +47,11 @@ func (a *API) Reconfigure(ctx context.Context, cfg talos.Config) error {
 func talosFlags(cfg talos.Config, dir string) (flags, error) {
 	server, accounts := cfg.K8sAPIServerConfig(), cfg.K8sServiceAccountConfig()
 	all := flags{
-		"api-audiences":          accounts.APIAudiences(),
-		"service-account-issuer": append([]string{accounts.IssuerURL()}, accounts.AcceptedIssuers()...),
+		"api-audiences":               accounts.APIAudiences(),
+		"service-account-issuer":      append([]string{accounts.IssuerURL()}, accounts.AcceptedIssuers()...),
+		"requestheader-allowed-names": {"front-proxy-client"}, "requestheader-extra-headers-prefix": {"X-Remote-Extra-"},
+		"requestheader-username-headers": {"X-Remote-User"}, "requestheader-group-headers": {"X-Remote-Group"},
+		"enable-bootstrap-token-auth": {"true"},
 	}
 	files := map[string][]byte{"service-account-signing-key-file": accounts.IssuingKey().Key}
 	for _, key := range accounts.AcceptedKeys() {
@@ -50,6 +59,9 @@ func talosFlags(cfg talos.Config, dir string) (flags, error) {
 	}
 	for _, ca := range cfg.K8sAPIServerCAConfig().AcceptedCAs() {
 		files["client-ca-file"] = append(files["client-ca-file"], ca.Crt...)
+	}
+	for _, ca := range cfg.K8sAggregatorCAConfig().AcceptedCAs() {
+		files["requestheader-client-ca-file"] = append(files["requestheader-client-ca-file"], ca.Crt...)
 	}
 	objects := map[string]object{
 		"encryption-provider-config": encryptionConfig(cfg), "authorization-config": authorizationConfig(cfg),

@@ -41,18 +41,24 @@ func (s *system) reconfigure(ctx context.Context, cfg config.Provider) {
 	name := s.chooseHostname(cfg)
 	s.mu.Lock()
 	s.configMu.Lock()
+	before, kubeletSecrets := s.config, s.secrets.kubelet
 	s.config, s.hostname = cfg, name
 	s.configMu.Unlock()
+	s.secrets = s.publishSecrets(cfg)
 	s.mu.Unlock()
 	s.publishConfig(configres.ActiveID, cfg)
 	s.cluster.change(func() {
 		s.self.hostname, s.self.config = name, cfg
 		s.self.chooseAddresses()
 	})
+	s.renewCertificate(before, cfg)
 	s.publishObjects(cfg)
 	s.mountVolumes(cfg)
 	s.note(s.followNetwork(cfg))
 	s.refresh()
+	if s.secrets.kubelet != kubeletSecrets {
+		s.wakeKubelet()
+	}
 }
 
 // try runs a config for a while. The node then goes back to the config that was active before, so

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
@@ -128,9 +127,6 @@ type peer struct {
 	// undiscovered means that cluster discovery does not list the node. One that is off stays there
 	// for half an hour, which is longer than any test.
 	undiscovered bool
-	// authority signs server certificates for workers, as trustd does on control planes. It is nil
-	// on workers.
-	authority *x509.CertificateAuthority
 	// etcd is the ID of the node's etcd member, or 0 without one. etcdRuns means that the member
 	// runs, connecting that it has not reached another one yet, and serves that it takes part.
 	etcd                         uint64
@@ -240,19 +236,6 @@ func (c *cluster) read(look func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	look()
-}
-
-// authority returns the authority of a running control plane, which signs the certificates of
-// workers. It is nil while no control plane runs.
-func (c *cluster) authority() *x509.CertificateAuthority {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range c.sorted {
-		if p.up && p.authority != nil {
-			return p.authority
-		}
-	}
-	return nil
 }
 
 func (c *cluster) report() ClusterReport {

@@ -27,6 +27,8 @@ type StaticPod struct {
 	ConfigVersion string
 	// ConfigFileVersion is that of the rendered config files. Only the API server has one.
 	ConfigFileVersion string
+	// SecretsVersion is that of the rendered secrets.
+	SecretsVersion string
 	// Crashes means that it never becomes ready, and Starting that it is not ready yet.
 	Crashes, Starting bool
 }
@@ -70,6 +72,7 @@ func (s *system) refreshComponents() {
 	var defined []string
 	for i, enabled := range []bool{true, manager.Enabled(), scheduler.Enabled()} {
 		if enabled && s.progress.etcdWasHealthy {
+			s.wants.Pods[i].SecretsVersion = s.secrets.controlPlane
 			defined = append(defined, s.wants.Pods[i].Name)
 			s.publishStaticPod(s.wants.Pods[i], []part{server, manager, scheduler}[i])
 			continue
@@ -126,7 +129,9 @@ func staticPod(name string, of part, version string) StaticPod {
 
 // publishStaticPod creates the resource from which the kubelet gets its static pod.
 func (s *system) publishStaticPod(pod StaticPod, of part) {
-	name, annotations := pod.Name, map[string]any{constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion}
+	name, annotations := pod.Name, map[string]any{
+		constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion, constants.AnnotationStaticPodSecretsVersion: pod.SecretsVersion,
+	}
 	if pod.ConfigFileVersion != "" {
 		annotations[constants.AnnotationStaticPodConfigFileVersion] = pod.ConfigFileVersion
 	}
@@ -142,14 +147,22 @@ func (s *system) publishStaticPod(pod StaticPod, of part) {
 	})
 }
 
-// manifestsOf returns the bootstrap manifests that depend on the version of Kubernetes, and one
-// that does not (manifest.go, k8stemplates/kube-proxy.go).
+// manifestsOf returns the bootstrap manifests that depend on the version of Kubernetes or on the bootstrap token, and one
+// that does not (manifest.go, and kube-proxy.go and kubelet.go in k8stemplates).
 func manifestsOf(cfg config.Config) map[string][]k8s.SingleManifest {
 	labels := func() map[string]any { return map[string]any{"tier": "node", "k8s-app": "kube-proxy"} }
 	objects := map[string][]k8s.SingleManifest{"11-kube-config-in-cluster": {{Object: map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "kubeconfig-in-cluster", "namespace": "kube-system"},
 		"data": map[string]any{"kubeconfig": "apiVersion: v1\nkind: Config\n"},
 	}}}}
+	token := cfg.Cluster().Token()
+	objects["00-kubelet-bootstrapping-token"] = []k8s.SingleManifest{{Object: map[string]any{
+		"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"name": "bootstrap-token-" + token.ID(), "namespace": "kube-system"},
+		"type": "bootstrap.kubernetes.io/token",
+		"stringData": map[string]any{
+			"token-id": token.ID(), "token-secret": token.Secret(), "usage-bootstrap-authentication": "true", "auth-extra-groups": "system:bootstrappers:nodes",
+		},
+	}}}
 	proxy := cfg.K8sProxyConfig()
 	if proxy == nil || !proxy.Enabled() {
 		return objects

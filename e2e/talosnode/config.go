@@ -63,6 +63,9 @@ type Config struct {
 	// RunInstaller, if set, is called by the installer of each upgrade, which writes when it has
 	// returned.
 	RunInstaller func(context.Context) error
+	// StartAPIServer, if set, is called for each new static pod of kube-apiserver, which gets its status when
+	// it has returned, and crashes after an error.
+	StartAPIServer func(context.Context, config.Provider) error
 	// Manifests are the external manifests that the node can download, by URL.
 	Manifests map[string]string
 	// Firewall, if set, can cut the node off from its clients.

@@ -36,7 +36,8 @@ func (s *machineService) Kubeconfig(_ *emptypb.Empty, stream grpc.ServerStreamin
 	return stream.Send(&common.Data{Bytes: packed})
 }
 
-// adminKubeconfig signs a client certificate for the group system:masters.
+// adminKubeconfig signs a client certificate for the group system:masters. The kubeconfig trusts all accepted CAs
+// (Talos: pkg/kubeconfig/generate.go).
 func adminKubeconfig(cfg config.Config) ([]byte, error) {
 	issuing, cluster := cfg.K8sAPIServerCAConfig().IssuingCA(), cfg.K8sClusterConfig()
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(issuing)
@@ -60,7 +61,7 @@ func adminKubeconfig(cfg config.Config) ([]byte, error) {
 	return yaml.Marshal(entry{
 		"apiVersion": "v1", "kind": "Config", "current-context": user, "preferences": entry{},
 		"clusters": []entry{{"name": name, "cluster": entry{
-			"server": cluster.ClusterEndpoint().String(), "certificate-authority-data": encode(issuing.Crt),
+			"server": cluster.ClusterEndpoint().String(), "certificate-authority-data": encode(joinCertificates(cfg.K8sAPIServerCAConfig().AcceptedCAs())),
 		}}},
 		"users": []entry{{"name": user, "user": entry{
 			"client-certificate-data": encode(pair.CrtPEM), "client-key-data": encode(pair.KeyPEM),

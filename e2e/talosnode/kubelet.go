@@ -26,13 +26,13 @@ func (s *system) wakeKubelet() {
 }
 
 // superviseKubelet keeps the kubelet and the static pods as the config names them, until the boot
-// ends. A new image restarts the kubelet (Talos: controllers/k8s/kubelet_service.go).
+// ends. A new image, CA or bootstrap token restarts the kubelet (Talos: controllers/k8s/kubelet_service.go).
 func (s *system) superviseKubelet() {
 	for {
 		var image string
 		s.cluster.read(func() { image = s.self.runs.Kubelet })
 		s.mu.Lock()
-		restarts := !s.progress.kubelet || s.wants.Kubelet != image
+		restarts := !s.progress.kubelet || s.wants.Kubelet != image || s.kubeletSecrets != s.secrets.kubelet
 		s.mu.Unlock()
 		if restarts {
 			s.stopKubelet()
@@ -52,7 +52,9 @@ func (s *system) superviseKubelet() {
 
 func (s *system) startKubelet() {
 	image := s.wanted().Kubelet
-	s.advance(func(p *progress) { p.kubelet, s.images[storedImage{name: image}] = true, true })
+	s.advance(func(p *progress) {
+		p.kubelet, s.images[storedImage{name: image}], s.kubeletSecrets = true, true, s.secrets.kubelet
+	})
 	s.cluster.change(func() { s.self.runs.Kubelet = image })
 }
 

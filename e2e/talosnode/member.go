@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -45,11 +44,6 @@ func (s *system) chooseHostname(cfg config.Provider) string {
 // join makes the node a peer of its cluster.
 func (s *system) join() {
 	controlPlane := s.config.Machine().Type().IsControlPlane()
-	var authority *x509.CertificateAuthority
-	if controlPlane {
-		// An accepted config has a key here. Without one, the port stays closed as on a worker.
-		authority, _ = x509.NewCertificateAuthorityFromCertificateAndKey(s.config.Machine().Security().IssuingCA())
-	}
 	host, _, err := net.SplitHostPort(s.node.cfg.Address)
 	if err != nil {
 		host = s.node.cfg.Address
@@ -65,7 +59,7 @@ func (s *system) join() {
 			s.cluster.peers[s.key()], s.cluster.forming = p, true
 		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
-		p.up, p.authority, p.ready, p.etcdRuns = true, authority, false, false
+		p.up, p.ready, p.etcdRuns = true, false, false
 		p.cutOff, p.network = false, s.node.network
 		p.config, p.csrApprover = s.config, s.node.cfg.CSRApprover
 		p.pods, p.stopping, p.vipLease = [3]StaticPod{}, false, s.node.cfg.Lags.VIPLease

@@ -157,7 +157,7 @@ func (s *system) move(next Network) error {
 			}
 		})
 	}
-	return s.keys.renew(hosts)
+	return s.keys.setHosts(hosts)
 }
 
 // publishNetwork replaces the resources for links, addresses and routes.

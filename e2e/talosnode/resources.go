@@ -65,6 +65,7 @@ func (s *system) fill() error {
 	s.publishNetwork(Network{}, s.node.network)
 	if s.config != nil {
 		s.publishConfig(config.ActiveID, s.config)
+		s.secrets = s.publishSecrets(s.config)
 		s.publishObjects(s.config)
 	}
 	if s.installs {

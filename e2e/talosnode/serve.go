@@ -23,7 +23,7 @@ func (s *system) listen() error {
 		return fmt.Errorf("listening for the Talos API on %s (is another node running there?): %w", address, err)
 	}
 	s.port, s.wires = port, port.wires
-	s.server = newServer(s.keys.server, s.refuseInContainer(accessRules(s.act, s.mode, s.route)))
+	s.server = newServer(s.keys.serverTLS(), s.refuseInContainer(accessRules(s.act, s.mode, s.route)))
 	s.register()
 	return nil
 }

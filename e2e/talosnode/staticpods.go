@@ -43,6 +43,7 @@ func (s *system) syncStaticPods() {
 	if polled && want != have && clock.Sleep(s.life, lags.OldPod) != nil {
 		return
 	}
+	want[0].Crashes = want[0].Crashes || s.startAPIServer(have[0], want[0]) != nil
 	starting := have
 	for i := range want {
 		if faults.PodsCrash && want[i].Image != "" && before[i].Image != "" && (want[i].Image != before[i].Image || before[i].Crashes) {
@@ -65,6 +66,14 @@ func (s *system) syncStaticPods() {
 	}
 	s.cluster.change(func() { s.self.pods = want })
 	s.mirrorPods()
+}
+
+// startAPIServer waits for the program of a new pod, if there is one.
+func (s *system) startAPIServer(have, want StaticPod) error {
+	if start := s.node.cfg.StartAPIServer; start != nil && want.Image != "" && want != have {
+		return start(s.life, s.active())
+	}
+	return nil
 }
 
 // mirrorPods lets Kubernetes see the static pods that run, after its lag.
@@ -110,7 +119,7 @@ func (p StaticPod) containerStatus() string {
 	if p.Crashes && !p.Starting {
 		state = `"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1,"reason":"Error"}}`
 	}
-	return fmt.Sprintf(`{"name":%q,"containerID":"containerd://%x",%s}`, p.Name, sha256.Sum256([]byte(p.Image+" "+p.ConfigVersion+" "+p.ConfigFileVersion)), state)
+	return fmt.Sprintf(`{"name":%q,"containerID":"containerd://%x",%s}`, p.Name, sha256.Sum256([]byte(p.Image+" "+p.ConfigVersion+" "+p.ConfigFileVersion+" "+p.SecretsVersion)), state)
 }
 
 // flagError returns the last line of a program that exits at once with these extra arguments, or "".

@@ -48,6 +48,8 @@ type system struct {
 	applied  bool               // guarded by applying
 	stopTry  context.CancelFunc // guarded by applying; nil before the first try
 	changing sync.Mutex         // held while the active config changes
+	// stopRenewal ends the requests of a worker for a new certificate. It is guarded by changing, and may be nil.
+	stopRenewal func()
 
 	configMu sync.Mutex      // a change of config holds this lock and mu, so a reader needs one of them
 	config   config.Provider // nil in maintenance mode and for a bare node
@@ -63,6 +65,9 @@ type system struct {
 	images   map[storedImage]bool
 	wants    Components // what Talos has made of the config
 	log      []string   // what Talos writes to the kernel log about its installation
+	// secrets are the versions of the active config's secrets, and kubeletSecrets is the one that the kubelet has started with.
+	secrets        secretVersions
+	kubeletSecrets string
 	// These are the logs that the API streams.
 	controllerLog, machinedLog ringLog
 	// loggedFailures are the errors of the controllers that had failed at the last read of their log, by name.
@@ -157,7 +162,7 @@ func (s *system) stop() {
 	s.end()
 	s.work.Wait()
 	if s.cluster != nil {
-		s.cluster.change(func() { s.self.up, s.self.etcdRuns, s.self.authority = false, false, nil })
+		s.cluster.change(func() { s.self.up, s.self.etcdRuns = false, false })
 	}
 }
 
