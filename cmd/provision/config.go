@@ -101,8 +101,9 @@ A change that needs no reboot is applied in try mode. It is kept if the node acc
 new connection and stays healthy. Otherwise it is rolled back, and the rollout stops.
 A change that needs a reboot is staged after a drain. If it breaks a node, revert it
 and run apply again: it repairs the node even if the cluster is unhealthy. apply
-never changes a node's role, its cluster's secrets or a version. A change that breaks
-something in the running cluster, such as another endpoint, needs --allow-breaking.
+never changes a node's role or a version, and a CA or key only in the steps of a
+rotation. A change that breaks something in the running cluster, such as another
+endpoint, needs --allow-breaking.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 3 refused for safety; 130 interrupted (provision resume continues the run).`,
@@ -115,7 +116,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "try mode timeout, after which a node rolls back its config (default from provision.yaml)")
 	c.Flags().StringVar(&f.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: apply updates them even if no key has changed, prune also deletes the obsolete objects listed in the plan, skip leaves them pending (default upgrade.manifests or apply, after a change)")
 	c.Flags().BoolVar(&f.Retry, "retry", false, "retry a config that a node has rolled back")
-	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes, kubeprism, host-dns")
+	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes, kubeprism, host-dns, trust")
 	return c
 }
 

@@ -12,47 +12,49 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
 	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // bundles are shared by all nodes of a cluster, and must not be changed.
-var bundles = memo.Table[*secrets.Bundle]{Keep: time.Hour, Size: 64}
-
-var errTwoEncryptions = errors.New("has both aescbcencryptionsecret and secretboxencryptionsecret, but a bundle allows only one of them")
+var bundles = memo.Table[*rotation.Bundle]{Keep: time.Hour, Size: 64}
 
 // parseBundle reads a secrets bundle. Its errors contain nothing from it (I9).
-func parseBundle(name string, data []byte) (*secrets.Bundle, error) {
-	bundle, err := bundles.Get(memo.KeyOf(data), func() (*secrets.Bundle, error) {
-		bundle := &secrets.Bundle{Clock: secrets.NewClock()}
-		root, err := parse(data)
-		if err != nil || root == nil {
-			return nil, errors.Join(err, errors.ErrUnsupported)
-		}
-		if err := root.Decode(bundle); err != nil {
-			return nil, err
-		}
-		if s := bundle.Secrets; s != nil && s.AESCBCEncryptionSecret != "" && s.SecretboxEncryptionSecret != "" {
-			return nil, errTwoEncryptions
-		}
-		return bundle, bundle.Validate(config.TalosVersionCurrent)
-	})
-	if errors.Is(err, errTwoEncryptions) {
+func parseBundle(name string, data []byte) (*rotation.Bundle, error) {
+	bundle, err := bundles.Get(memo.KeyOf(data), func() (*rotation.Bundle, error) { return rotation.Parse(data) })
+	switch {
+	case errors.Is(err, rotation.ErrTwoEncryptions):
 		return nil, hinted{fmt.Errorf("%s %w", name, err), "keep the latter, and move the former into a secret patch for the control planes as cluster.aescbcEncryptionSecret, as `cluster adopt` does"}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a complete secrets bundle in the format of talosctl gen secrets", name)
+	case errors.Is(err, rotation.ErrState):
+		return nil, hinted{fmt.Errorf("%s %w", name, err), "restore the file as `provision cluster rotate` wrote it, or use the version of provision that wrote it"}
+	case err != nil:
+		return nil, fmt.Errorf("%s %w", name, err)
 	}
 	return bundle, nil
 }
 
 // standIn replaces a bundle that cannot be decrypted, so that the patches can be checked.
-var standIn = sync.OnceValues(func() (*secrets.Bundle, error) {
-	return secrets.NewBundle(secrets.NewClock(), config.TalosVersionCurrent, secrets.WithECDSAServiceAccountKey())
+var standIn = sync.OnceValues(func() (*rotation.Bundle, error) {
+	bundle, err := secrets.NewBundle(secrets.NewClock(), config.TalosVersionCurrent, secrets.WithECDSAServiceAccountKey())
+	if err != nil {
+		return nil, err
+	}
+	return &rotation.Bundle{Bundle: *bundle}, nil
 })
 
+// Bundle returns the secrets bundle of a node's cluster, with the stage of its rotation. It is nil if the node has no secretsBundle.
+// It is SECRET and shared, and must not be changed.
+func (s Source) Bundle(n inventory.Node) (*rotation.Bundle, error) {
+	if n.SecretsBundle == "" {
+		return nil, nil
+	}
+	bundle, _, err := s.bundle(n)
+	return bundle, err
+}
+
 // bundle returns the secrets bundle of a node's cluster.
-func (s Source) bundle(n inventory.Node) (*secrets.Bundle, part, error) {
+func (s Source) bundle(n inventory.Node) (*rotation.Bundle, part, error) {
 	p, err := s.loadField(n, "secretsBundle", n.SecretsBundle)
 	if err != nil {
 		return nil, p, err
@@ -75,7 +77,15 @@ func (s Source) Access(n inventory.Node) (*talos.Access, error) {
 		return nil, err
 	}
 	c, _, _ := s.Read(n) // whoever needs the config reports its error
-	return talos.ReadAccess(p.file, p.data, c.Authority())
+	access, err := talos.ReadAccess(p.file, p.data, c.Authority())
+	if b := c.sourceBundle(); b != nil && (b.Rotation.Has(rotation.TalosCA) || err == nil && hasRetiredCA(b, access)) {
+		return s.issuedAccess(n)
+	}
+	return access, err
+}
+
+func hasRetiredCA(b *rotation.Bundle, access *talos.Access) bool {
+	return b.Releases(rotation.TalosCA, rotation.ID(rotation.TalosCA, rotation.Value{Crt: decodePEM(access.Authority)}))
 }
 
 func (s Source) issuedAccess(n inventory.Node) (*talos.Access, error) {
@@ -93,6 +103,9 @@ func (s Source) issuedAccess(n inventory.Node) (*talos.Access, error) {
 	access, err := talos.IssueAccess(n.Cluster, bundle.Certs.OS.Crt, bundle.Certs.OS.Key, hosts)
 	if err != nil {
 		return nil, problem(n, "secretsBundle", inventory.RuleConfigPKI, "specify the secrets that the cluster was created with", "%s: %w", p.file, err)
+	}
+	if bundle.Rotation.Has(rotation.TalosCA) { // nodes present certificates of both CAs meanwhile
+		access = access.Trusting([]byte(bundle.Rotation.Other[rotation.TalosCA].Crt))
 	}
 	return access, nil
 }

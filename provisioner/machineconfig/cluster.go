@@ -197,7 +197,7 @@ func checkEndpoint(endpoint string) error {
 // (I9).
 func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bundle, fresh bool, err error) {
 	if c.Loaded != nil {
-		return c.Loaded.bundle, false, nil
+		return &c.Loaded.bundle.Bundle, false, nil
 	}
 	if c.Secrets == "" {
 		bundle, err = secrets.NewBundle(secrets.NewFixedClock(time.Now()), contract)
@@ -210,7 +210,7 @@ func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bund
 	if err != nil {
 		return nil, false, fmt.Errorf("read the secrets of %s: %w", c.Name, err)
 	}
-	return loaded.bundle, false, nil
+	return &loaded.bundle.Bundle, false, nil
 }
 
 // ContractOf returns the version contract of a new cluster with a version of Talos.

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"gopkg.in/yaml.v3"
 
 	effective "github.com/talos-provision/provision/internal/canonical"
+
+	"github.com/talos-provision/provision/internal/rotation"
 )
 
 // Key is a key that differs between two configs. It has no value, because any value may be secret (I9).
@@ -63,6 +66,8 @@ type Drift struct {
 	RaisesEtcdQuota bool
 	// RestartsAPI is true if the pod of the API server is replaced.
 	RestartsAPI bool
+	// Holdings are those of Whole, if a CA, a key or a token changes. Otherwise they are nil.
+	Holdings rotation.Holdings
 
 	compared *compared
 }
@@ -150,7 +155,7 @@ func Compare(running, wanted Config) (Drift, error) {
 // judge fills in what the differences between the documents mean.
 func (d *Drift) judge(before, after tree) (err error) {
 	running, hw := d.compared.running, d.compared.running.of().facts.hardware
-	c := comparison{needsVersion: &d.compared.needsVersion}
+	c := comparison{needsVersion: &d.compared.needsVersion, bundle: sync.OnceValue(d.compared.wanted.sourceBundle)}
 	if c.before, err = effectiveSide(running, before.parsed(), hw); err != nil {
 		return fmt.Errorf("read the running machine config: %w", err)
 	}
@@ -166,6 +171,9 @@ func (d *Drift) judge(before, after tree) (err error) {
 	d.Observers, d.Refusal = pathsByObserver(d.Keys, x.verdicts), c.refusal(d.Keys)
 	d.Quick = x.moved == 0 && !slices.ContainsFunc(x.verdicts, func(v verdict) bool { return v.slow })
 	d.RaisesEtcdQuota, d.RestartsAPI = etcdQuota(c.after) > etcdQuota(c.before), changesAny(changes, apiServerKeys)
+	if changesTrust(changes) {
+		d.Holdings = c.after.holdings()
+	}
 	if x.moved > 0 {
 		d.Keys = append(d.Keys, Key{Path: movedPath, Change: changed, Moved: x.moved})
 		if x.movesLinks {

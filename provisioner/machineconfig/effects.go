@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	effective "github.com/talos-provision/provision/internal/canonical"
+
+	"github.com/talos-provision/provision/internal/rotation"
 )
 
 // rule is a row of the table of effects.
@@ -70,6 +72,8 @@ type comparison struct {
 	before, after side
 	// needsVersion is set by a condition that had to assume a version of Talos.
 	needsVersion *bool
+	// bundle returns the secrets bundle of the new config, or nil.
+	bundle func() *rotation.Bundle
 }
 
 // side is a config with its effective settings, as a form and as documents.
@@ -172,7 +176,7 @@ func (c comparison) refusal(keys []Key) string {
 		return "it would change its role from " + c.before.MachineType() + " to " + c.after.MachineType()
 	}
 	if i := slices.IndexFunc(keys, func(k Key) bool { return k.has(breaksSecrets) }); i >= 0 {
-		return "it would get different CAs or secrets than its cluster has (" + keys[i].String() + ")"
+		return "it would get different CAs or secrets than its cluster has (" + keys[i].String() + ")" + c.missingSteps()
 	}
 	for _, volume := range systemVolumes {
 		if c.switchesEncryption(volume) {
@@ -204,4 +208,5 @@ var orderedKinds = effective.OrderedKinds()
 // apiServerKeys replace the pod of the API server. Its config files have one version with that of the scheduler
 // (k8s/render_config_static_pods.go and control_plane_static_pod.go).
 const apiServerKeys = "KubeClusterConfig KubeNetworkConfig.serviceSubnets KubeNetworkConfig.dnsDomain KubeAPIServerConfig cluster.apiServer KubeAdmissionControlConfig " +
-	"KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig KubeServiceAccountConfig KubeSchedulerConfig.config"
+	"KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig KubeServiceAccountConfig KubeSchedulerConfig.config " +
+	"KubeAPIServerCAConfig KubeAggregatorCAConfig cluster.token"

@@ -30,12 +30,13 @@ var (
 	breaksVolumes    = &breakage{name: "volumes", harm: "a volume is unmounted or fails, and workloads lose access to its data"}
 	breaksKubePrism  = &breakage{name: "kubeprism", harm: "kube-proxy, the CNI and other pods that use KubePrism lose the Kubernetes API at its old port", rendered: true}
 	breaksHostDNS    = &breakage{name: "host-dns", harm: "running CoreDNS pods lose their upstream, and resolve no external names until they are recreated"}
+	breaksTrust      = &breakage{name: "trust", harm: "clients, tokens or Secrets of a CA or key stop working, or a rotation that the inventory does not have is undone"}
 	breaksRole       = &breakage{name: "role", harm: "a control plane cannot become a worker in place, nor the reverse", forbidden: true}
 	breaksSecrets    = &breakage{name: "secrets", harm: "the node would leave its cluster, or lose access to the cluster's data", forbidden: true}
 	breaksEncryption = &breakage{name: "encryption", harm: "Talos could not open the system volume", forbidden: true}
 
 	breakages = []*breakage{
-		breaksEndpoint, breaksIssuer, breaksSubnets, breaksDomain, breaksHostname, breaksVolumes, breaksKubePrism, breaksHostDNS,
+		breaksEndpoint, breaksIssuer, breaksSubnets, breaksDomain, breaksHostname, breaksVolumes, breaksKubePrism, breaksHostDNS, breaksTrust,
 		breaksRole, breaksSecrets, breaksEncryption,
 	}
 )

@@ -53,9 +53,8 @@ var (
 		return !system && d.volumeExists() && c.before.encrypts(d.id()) != c.after.encrypts(d.id())
 	}}
 
-	tokensRejected      = &condition{"the old issuer or audience is no longer accepted", func(c comparison, _ difference) bool { return c.rejectsTokens() }}
-	nodeRenamed         = &condition{"the Node name may change", func(c comparison, _ difference) bool { return c.renames() }}
-	otherEtcdEncryption = &condition{anotherValue, func(c comparison, _ difference) bool { return c.changesEtcdEncryption() }}
+	tokensRejected = &condition{"the old issuer or audience is no longer accepted", func(c comparison, _ difference) bool { return c.rejectsTokens() }}
+	nodeRenamed    = &condition{"the Node name may change", func(c comparison, _ difference) bool { return c.renames() }}
 )
 
 // onControlPlane limits a condition to control planes.

@@ -191,26 +191,3 @@ func secretRule(key string) rule {
 	value := func(s side) string { return strings.Join(strings.Fields(append(texts(s.first(key)), "")[0]), "") }
 	return rule{keys: key, when: otherValue(value), breaks: breaksSecrets, source: "secrets/root.go"}
 }
-
-// changesEtcdEncryption reports whether the API server would encrypt in another way. Talos ends the providers of v1alpha1
-// with identity, and leaves that out of the document that it generates from the same secrets.
-func (c comparison) changesEtcdEncryption() bool {
-	const kind = "KubeEtcdEncryptionConfig"
-	if c.before.hasKind(kind) == c.after.hasKind(kind) {
-		return true
-	}
-	return !slices.Equal(c.before.etcdProviders(), c.after.etcdProviders())
-}
-
-// etcdProviders returns the providers of each group of resources, without a final identity.
-func (s side) etcdProviders() (all []string) {
-	for _, group := range items(s.first("KubeEtcdEncryptionConfig.config.resources")) {
-		providers := items(find(group, "providers"))
-		for i, provider := range providers {
-			if i < len(providers)-1 || find(provider, "identity") == nil {
-				all = append(all, canonical(find(group, "resources"))+canonical(provider))
-			}
-		}
-	}
-	return all
-}

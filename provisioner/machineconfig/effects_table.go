@@ -316,7 +316,7 @@ var volumeRules = []rule{
 	},
 }
 
-var breakingRules = []rule{
+var breakingRules = append([]rule{
 	{keys: "KubeClusterConfig.endpoint", when: otherValue(side.Endpoint), breaks: breaksEndpoint, source: "secrets/kubelet.go"},
 	{
 		keys: "KubeClusterConfig.endpoint KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.issuers KubeServiceAccountConfig.accepted.audiences " +
@@ -359,14 +359,6 @@ var breakingRules = []rule{
 
 	{keys: "machine.type", when: otherRole, breaks: breaksRole, source: "k8s/control_plane.go"},
 	{keys: "VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},
-	secretRule("machine.ca.crt"), secretRule("machine.ca.key"), secretRule("machine.token"), secretRule("cluster.token"),
 	secretRule("cluster.etcd.ca.crt"), secretRule("cluster.etcd.ca.key"),
 	secretRule("DiscoveryIdentityConfig.clusterID"), secretRule("DiscoveryIdentityConfig.clusterSecret"),
-	secretRule("KubeAPIServerCAConfig.issuingCA.cert"), secretRule("KubeAPIServerCAConfig.acceptedCAs"), secretRule("KubeAPIServerCAConfig.issuingCA.key"),
-	secretRule("KubeAggregatorCAConfig.issuingCA.cert"), secretRule("KubeAggregatorCAConfig.issuingCA.key"),
-	secretRule("KubeServiceAccountConfig.issuer.privateKey"),
-	{
-		keys: "KubeEtcdEncryptionConfig", when: otherEtcdEncryption, breaks: breaksSecrets,
-		source: "k8s/internal/k8stemplates/apiserver.go",
-	},
-}
+}, trustRules()...)

@@ -40,7 +40,13 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		return Config{}, nil, err
 	}
 	key := memo.KeyOf("generated", string(from.data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n), strings.Join(n.LegacySections, " "))
-	base, err := made.Get(key, func() (Config, error) { return s.generateBase(n, bundle, contract) })
+	base, err := made.Get(key, func() (Config, error) {
+		c, err := s.generateBase(n, &bundle.Bundle, contract)
+		if err != nil {
+			return c, err
+		}
+		return c.withAccepted(bundle)
+	})
 	if err != nil {
 		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), redacted(err))
 	}

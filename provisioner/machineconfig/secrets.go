@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -20,7 +20,7 @@ import (
 // key (I9).
 type Secrets struct {
 	file   *held // has the text as it was read, by the name SecretsFile
-	bundle *secrets.Bundle
+	bundle *rotation.Bundle
 }
 
 // ReadSecrets reads a bundle from a file or a pipe, which sops may have encrypted.

@@ -50,3 +50,15 @@ func issue(ca *pki.PEMEncodedCertificateAndKey) (*tls.Certificate, error) {
 	certificate, err := tls.X509KeyPair(issued.Crt, issued.Key)
 	return &certificate, err
 }
+
+// Trusting returns a copy that also accepts the certificates that nodes have from another CA, which is given in PEM.
+func (a *Access) Trusting(ca []byte) *Access {
+	_, own := a.secret()
+	both, wider := own.Clone(), *a
+	both.AppendCertsFromPEM(ca)
+	wider.secret = func() (*tls.Certificate, *x509.CertPool) {
+		certificate, _ := a.secret()
+		return certificate, both
+	}
+	return &wider
+}

@@ -47,6 +47,22 @@ type Cluster struct {
 	Started *StartedRollout `json:"started,omitempty"`
 	// Revert is the one downgrade that a daemon may make by itself, or nil.
 	Revert *Revert `json:"revert,omitempty"`
+	// Rotation is the pass of a rotation of secrets that a rollout last began. It is nil once the last pass is verified.
+	Rotation *Rotation `json:"rotation,omitempty"`
+	// Rotated is the stage of that last pass.
+	Rotated string `json:"rotated,omitempty"`
+}
+
+// Rotation is how far a pass has come in the cluster. The secrets bundle says which pass is wanted.
+type Rotation struct {
+	// Stage is that of rotation.State.
+	Stage string `json:"stage"`
+	Pass  string `json:"pass"`
+	// Switched is when Kubernetes issued only new credentials, by its own clock. Older pods may hold the old ones.
+	Switched time.Time `json:"switched,omitzero"`
+	// Workloads is true when the pods are restarted and the Secrets rewritten, and Done when the whole pass is verified.
+	Workloads bool `json:"workloads,omitempty"`
+	Done      bool `json:"done,omitempty"`
 }
 
 // StartedRollout has the web.UpgradeRequest of a run.
