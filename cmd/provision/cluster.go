@@ -18,7 +18,8 @@ func clusterCommand(a *app) *cobra.Command {
 your own. adopt imports them from a running cluster.
 See ` + wording.ManualURL("clusters.md"),
 		Example: `  provision cluster init k8s-prod`,
-	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a))
+	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a),
+		clusterRotateCommand(a))
 }
 
 // openCluster reads the inventory, and the talosconfig that it names for the cluster.

@@ -14,6 +14,8 @@ import (
 
 // work is a job that a daemon has begun.
 type work struct {
+	// lead replaces all other fields for work that consists of several jobs, which it follows itself.
+	lead   func(context.Context) error
 	name   string // for messages
 	events web.StreamOptions
 	// wait returns when the work has ended.

@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// jobCommand adapts a rollout, a removal or a restore to runJob. A value serves one command.
+// jobCommand adapts a rollout, a removal, a restore or a rotation to runJob. A value serves one command.
 type jobCommand interface {
 	// subject names what a plan looks at.
 	subject() string
@@ -38,9 +38,12 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 		return err
 	}
 	follow := func(ctx context.Context) error { return s.follow(ctx, d, w) }
-	if w.board == nil {
+	switch {
+	case w.lead != nil:
+		err = w.lead(ctx)
+	case w.board == nil:
 		err = follow(ctx)
-	} else {
+	default:
 		err = s.showing(ctx, *w.board, follow)
 	}
 	if err != nil {

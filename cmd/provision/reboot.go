@@ -36,11 +36,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 
 // registerRollout adds the flags of a rollout without a version. what names it, and shared are its flags of `provision upgrade`.
 func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string, shared []string) {
-	all := &cobra.Command{}
-	f.register(all)
-	for _, name := range shared {
-		c.Flags().AddFlag(all.Flags().Lookup(name))
-	}
+	f.shareFlags(c, shared)
 	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished "+what)
 	c.Flags().BoolVar(&f.abandon, "abandon", false, "abandon the unfinished "+what+"; cordoned nodes stay cordoned")
 	a.addYes(c, "start the "+what+" without confirmation")
@@ -48,4 +44,13 @@ func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string, sh
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("continue", "abandon")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
+}
+
+// shareFlags gives a command some flags of `provision upgrade`.
+func (f *upgradeFlags) shareFlags(c *cobra.Command, names []string) {
+	all := &cobra.Command{}
+	f.register(all)
+	for _, name := range names {
+		c.Flags().AddFlag(all.Flags().Lookup(name))
+	}
 }

@@ -99,6 +99,7 @@ var rules = map[string]rule{
 	"cluster defrag":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster health":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide"), argument: aCluster},
 	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aCluster},
+	"cluster rotate":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster},
 	"cluster restore":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 
 	"config":         {},

@@ -69,6 +69,9 @@ func (o *rolloutOp) describePlan() planned {
 		past:   store.Past{ID: o.upgrade.RunID(), Cluster: plan.Cluster, Upgrade: true, Kind: string(plan.Software), Target: plan.Target.String(), By: o.by},
 		digest: upgradeDigest(plan), changes: stoppedPlan(plan), refused: plan.Continues != "" && cluster.Admit(plan, o.request.Continue) != nil,
 	}
+	if plan.Rotation != nil {
+		p.past.Target = "(rotation: " + plan.Rotation.Pass + ")"
+	}
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
 			p.touches = append(p.touches, n.Node)

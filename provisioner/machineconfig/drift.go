@@ -68,6 +68,8 @@ type Drift struct {
 	RestartsAPI bool
 	// Holdings are those of Whole, if a CA, a key or a token changes. Otherwise they are nil.
 	Holdings rotation.Holdings
+	// BesidesSecrets is true if any other setting changes.
+	BesidesSecrets bool
 
 	compared *compared
 }
@@ -171,7 +173,7 @@ func (d *Drift) judge(before, after tree) (err error) {
 	d.Observers, d.Refusal = pathsByObserver(d.Keys, x.verdicts), c.refusal(d.Keys)
 	d.Quick = x.moved == 0 && !slices.ContainsFunc(x.verdicts, func(v verdict) bool { return v.slow })
 	d.RaisesEtcdQuota, d.RestartsAPI = etcdQuota(c.after) > etcdQuota(c.before), changesAny(changes, apiServerKeys)
-	if changesTrust(changes) {
+	if d.BesidesSecrets = slices.ContainsFunc(changes, func(c effective.Change) bool { return !changesTrust(c) }); slices.ContainsFunc(changes, changesTrust) {
 		d.Holdings = c.after.holdings()
 	}
 	if x.moved > 0 {
@@ -179,6 +181,9 @@ func (d *Drift) judge(before, after tree) (err error) {
 		if x.movesLinks {
 			d.Observers[ObserveAddresses] = append(d.Observers[ObserveAddresses], movedPath)
 		}
+	}
+	if d.Holdings != nil && c.changesWorkerToken() {
+		return nil
 	}
 	d.Live, err = c.livePart(before, after, d.compared.written, x)
 	return err

@@ -170,13 +170,19 @@ func (c comparison) distrusts(s rotation.Secret) bool {
 }
 
 // changesTrust also counts another order of the same CAs, which makes a worker renew its certificate.
-func changesTrust(changes []effective.Change) bool {
+func changesTrust(change effective.Change) bool {
 	for _, p := range trustPlaces {
-		if changesAny(changes, p.issuer+" "+p.key+" "+p.accepted) {
+		if changesAny([]effective.Change{change}, p.issuer+" "+p.key+" "+p.accepted) {
 			return true
 		}
 	}
 	return false
+}
+
+// changesWorkerToken reports whether a worker gets another trustd token. The control planes have it by then, so the worker cannot renew
+// its certificate until it reboots, and nothing can be tried before.
+func (c comparison) changesWorkerToken() bool {
+	return !c.after.ControlPlane() && !c.before.held(rotation.TrustdToken).Equal(c.after.held(rotation.TrustdToken))
 }
 
 // missingSteps returns the first missingStep, after a colon.
@@ -189,18 +195,18 @@ func (c comparison) missingSteps() string {
 	return ""
 }
 
-// OverriddenSecret returns the first of some secrets of the bundle that a patch replaces in the config, or "".
-func (c Config) OverriddenSecret(names []string) (string, error) {
+// OverriddenSecrets names the secrets of the bundle that a patch replaces in the config.
+func (c Config) OverriddenSecrets() (names []string, err error) {
 	held, err := c.Holdings()
 	b := c.sourceBundle()
 	if err != nil || b == nil {
-		return "", err
+		return nil, err
 	}
-	for _, name := range names {
+	for _, name := range rotation.Rotatable() {
 		h, id := held[name], rotation.ID(name, b.Value(name))
 		if len(h.Accepted) > 0 && (!h.Accepts(id) || h.Issuer != "" && h.Issuer != id) {
-			return name, nil
+			names = append(names, name)
 		}
 	}
-	return "", nil
+	return names, nil
 }

@@ -94,6 +94,9 @@ type Survey struct {
 	KubernetesErr error
 	// Strangers are Node objects that belong to none of the machines.
 	Strangers []KubernetesNode
+
+	// firstRole must finish a change of the cluster's secrets before the other role begins. It is empty for other changes.
+	firstRole string
 }
 
 // controlPlanes names the control planes. All of them should be members of etcd.

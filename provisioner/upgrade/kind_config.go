@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -40,6 +42,11 @@ type Drift struct {
 	// Pending are the keys that it has, but that have had no effect yet. Manifests is true if the run must apply them because of it.
 	Pending   []machineconfig.Pending
 	Manifests bool
+	// Holdings returns what it has of the cluster's secrets. It is nil if the node was not compared. NewHoldings are nil unless the
+	// config changes them, and BesidesSecrets is true if it changes anything else.
+	Holdings       func() (rotation.Holdings, error)
+	NewHoldings    rotation.Holdings
+	BesidesSecrets bool
 }
 
 // Configs compares and changes the machine configs of running nodes.
@@ -92,13 +99,14 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 		}
 	}
 	_ = group.Wait() // the functions return no error
+	trust := k.checkTrust(ctx, &s)
 	k.r.findVIP(ctx, s)
 	k.r.findRepairs(s)
 	plan := MakePlan(k.r.o, s)
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
 	}
-	plan.Findings = slices.Concat(plan.Findings, breakingFindings(plan), observerFindings(plan))
+	plan.Findings = slices.Concat(plan.Findings, trust, breakingFindings(plan), observerFindings(plan))
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
 		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
@@ -115,16 +123,27 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 			tasks[i].Group, tasks[i].wave = t.Group+" "+changeOf(t.Record), k.r.o.waveSize(kept, workers)
 		}
 	}
-	tasks = k.withManifests(&plan, tasks)
-	return plan, tasks, ctx.Err()
+	tasks, err := k.withRotation(&plan, k.withManifests(&plan, tasks))
+	return plan, tasks, cmp.Or(ctx.Err(), err)
+}
+
+// stepOf returns nil for a task that changes the config of its node.
+func (k configChange) stepOf(r Record) ManifestStep {
+	switch r.Component {
+	case ComponentManifests:
+		return k.manifests()
+	case componentWorkloads, componentRotation:
+		return rotationStep{k.r.o.Rotation}
+	}
+	return nil
 }
 
 func changeOf(r Record) string { return r.Component + " " + strings.Join(r.Keys, ", ") }
 
 // Apply tries the config, or stages it for the reboot that follows.
 func (k configChange) Apply(ctx context.Context, w *Work) error {
-	if w.Record().Component == ComponentManifests {
-		return k.manifests().Apply(ctx, w)
+	if step := k.stepOf(w.Record()); step != nil {
+		return step.Apply(ctx, w)
 	}
 	mode, verdict := talos.ApplyStaged, VerdictConfig
 	if w.Record().Disruption == DisruptionTrial {
@@ -150,8 +169,8 @@ func (k configChange) Apply(ctx context.Context, w *Work) error {
 // Verify makes a tried config permanent, or looks whether the node has booted the staged one.
 func (k configChange) Verify(ctx context.Context, w *Work) error {
 	r := w.Record()
-	if r.Component == ComponentManifests {
-		return k.manifests().Verify(ctx, w)
+	if step := k.stepOf(r); step != nil {
+		return step.Verify(ctx, w)
 	}
 	if r.Disruption == DisruptionTrial {
 		if err := k.r.o.Configs.Send(ctx, r, talos.ApplyNow, 0); err != nil {

@@ -43,16 +43,21 @@ func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
 		plan.Findings = append(plan.Findings, Find(CodeManifestsSkipped, "", "the manifests are not applied, because %s", why))
 		return tasks
 	}
-	if n.Components = []string{ComponentManifests}; n.Action == ActionDone {
-		n.Action = ActionUpgrade
+	if step := k.planStep(n, ComponentManifests); len(tasks) == 0 && !plan.Has(ActionResume) {
+		return []Task{step}
 	}
-	if len(tasks) > 0 || plan.Has(ActionResume) {
-		return tasks
+	return tasks
+}
+
+// planStep adds a step for the whole cluster to the plan of a control plane, and returns its task.
+func (k configChange) planStep(n *PlanNode, component string) Task {
+	if n.Components = append(n.Components, component); n.Action == ActionDone {
+		n.Action = ActionUpgrade
 	}
 	record := k.r.NewRecord(n.machine)
 	record.From, record.Target, record.Config = n.Version, n.Version, n.Config
-	record.Disruption, record.Component, record.Message = DisruptionNone, ComponentManifests, ComponentManifests
-	return []Task{{Record: record}}
+	record.Disruption, record.Component, record.Message = DisruptionNone, component, component
+	return Task{Record: record}
 }
 
 // againstManifests says why the step does not run. It changes the whole cluster, so a selection of some control planes
@@ -75,5 +80,5 @@ func (k configChange) againstManifests(plan Plan) string {
 // released reports whether a failed task has left its node in a state that the next change of configs can begin with.
 // The run then ends, so that a correction does not have to wait for --abandon.
 func (r Record) released() bool {
-	return r.Verdict == VerdictUndone || r.Verdict == VerdictManifests && r.Config != ""
+	return r.Verdict == VerdictUndone || r.Verdict == VerdictRotation || r.Verdict == VerdictManifests && r.Config != ""
 }

@@ -98,6 +98,8 @@ type Options struct {
 	Configs Configs
 	// ManifestStep ends a change of machine configs that concerns the manifests. Without it, they stay pending.
 	ManifestStep ManifestStep
+	// Rotation is nil unless a change of machine configs is a pass of a rotation of secrets.
+	Rotation Rotation
 	// SkipManifests also skips a manifest step that an earlier process has begun.
 	SkipManifests bool
 	// BMC may be nil.

@@ -56,8 +56,10 @@ type PlanNode struct {
 	Position int `json:"position"`
 	Batch    int `json:"batch"`
 	// Leader is true if its etcd member is the leader.
-	Leader   bool      `json:"leader"`
-	Findings []Finding `json:"findings"`
+	Leader bool `json:"leader"`
+	// Container is true if it runs in a container, and cannot reboot.
+	Container bool      `json:"container,omitempty"`
+	Findings  []Finding `json:"findings"`
 
 	machine Machine
 }
@@ -98,8 +100,10 @@ type Plan struct {
 	// Deletes are the only objects in Kubernetes that a change of configs may delete, by their keys in Talos' inventory.
 	Deletes []string `json:"deletes,omitempty"`
 	// Snapshot is the folder that gets a snapshot of etcd before the first control plane changes. It is empty if none is taken.
-	Snapshot string     `json:"snapshot,omitempty"`
-	Nodes    []PlanNode `json:"nodes"`
+	Snapshot string `json:"snapshot,omitempty"`
+	// Rotation is the pass that a change of configs carries out, if the secrets bundle is in a rotation.
+	Rotation *RotationPass `json:"rotation,omitempty"`
+	Nodes    []PlanNode    `json:"nodes"`
 	// Findings concern the cluster. Each node has its own.
 	Findings []Finding `json:"findings"`
 
@@ -216,7 +220,7 @@ func (p planner) plan() Plan {
 func (p planner) planNode(m Machine) PlanNode {
 	n := PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Schematic: m.Running.Schematic, SecureBoot: m.SecureBoot,
-		TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []Version{}, Findings: []Finding{}, machine: m,
+		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []Version{}, Findings: []Finding{}, machine: m,
 	}
 	if n.TargetSchematic == "" && m.InFlight { // it may have booted a wrong one
 		n.TargetSchematic = m.Last.Schematic
@@ -286,7 +290,7 @@ func (p planner) schedule(plan *Plan) {
 		}
 	}
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
-		batches := order(byStop[stop], plan.leadingNodes(p.Canary), p.batchSize(*plan))
+		batches := order(byStop[stop], p.leadingRole(byStop[stop], plan.leadingNodes(p.Canary)), p.batchSize(*plan))
 		if i == 0 {
 			plan.SetBatches(batches)
 		}

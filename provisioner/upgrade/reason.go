@@ -154,6 +154,10 @@ const (
 	CodeConfigBreaking Code = "config-breaking"      // the new machine config changes something that the running cluster depends on, such as the endpoint or a subnet
 	CodeEndpointDead   Code = "endpoint-unreachable" // the Kubernetes API does not respond at the endpoint in the new machine config
 
+	// These codes are about a change of the cluster's secrets.
+	CodeMemberLeftOut Code = "member-left-out" // the cluster's CAs, keys or tokens change, but a member is held, excluded, has no machine config, or is not in the inventory
+	CodeStalePods     Code = "stale-pods"      // these pods started before a rotation's new Kubernetes CA or service account key issued, and may still hold the old one
+
 	// These codes say what a change of machine configs has left without an effect.
 	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
 	CodeNotVerified      Code = "not-verified"      // try mode has no check for these keys, and only notices a controller that fails on them
@@ -264,7 +268,7 @@ var reasons = map[Code]reason{
 	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
 
 	CodeConfigUnknown:   {ScopeRun, "fix the reported problem, or skip the node with --exclude; the talosconfig needs the role os:admin"},
-	CodeConfigForbidden: {ScopeRun, "fix the node's role, secretsBundle or patches; only --reinstall makes such a change"},
+	CodeConfigForbidden: {ScopeRun, "fix the node's role, secretsBundle or patches; `provision cluster rotate NAME` replaces secrets, and only --reinstall changes a role or the encryption"},
 	CodeConfigInvalid:   {ScopeRun, "fix the config; if it needs a newer Talos, upgrade first"},
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
 	CodeConfigUndone:    {ScopeRun, "fix the patch; if the cause was elsewhere, " + resumeHint + " tries it again"},
@@ -276,6 +280,9 @@ var reasons = map[Code]reason{
 
 	CodeConfigBreaking: {ScopeRun, "revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change"},
 	CodeEndpointDead:   {ScopeRun, "fix the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own"},
+
+	CodeMemberLeftOut: {ScopeRun, "release or include the node, add it to the inventory, or remove it from the cluster; then retry"},
+	CodeStalePods:     {ScopeNote, "restart them; a pod that reloads its CA and its token needs nothing"},
 
 	CodePending:          {ScopeNote, "`provision config diff` shows it until then"},
 	CodeNotVerified:      {ScopeNote, "check their effect yourself, or add a check to upgrade.checks"},

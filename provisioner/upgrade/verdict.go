@@ -33,6 +33,7 @@ const (
 	VerdictUncordon       Verdict = "uncordon failed"       // it runs the target, but could not be uncordoned
 	VerdictNetBoot        Verdict = "network boot failed"   // with `--method pxe`: it did not boot the target from the network
 	VerdictComponent      Verdict = "component not up"      // a Kubernetes component did not start at its new version before the timeout, or the node rejected the change
+	VerdictRotation       Verdict = "pass not finished"     // a step of a rotation of secrets has failed, such as the restart of a pod or a check
 	VerdictManifests      Verdict = "manifests not applied" // the nodes have their new Kubernetes or machine config, but the Talos bootstrap manifests are out of date
 	VerdictRemoval        Verdict = "removal failed"        // a step of `provision remove` failed
 	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config in try mode, or rejected it; it runs its previous config
@@ -72,6 +73,7 @@ var remedies = map[Verdict]remedy{
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
 	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},
 	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; " + resumeHint + " retries them; add --manifests skip to finish without them", ""},
+	VerdictRotation:       {"fix the reported error; `provision cluster rotate NAME` continues the rotation", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
 	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch; " + resumeHint + " tries the same config again", ""},
 	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; " + resumeHint + " checks again", ""},

@@ -22,6 +22,7 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/provisioner/internal/rotate"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -104,6 +105,9 @@ type Upgrade struct {
 
 	// proposal replaces the inventory's targets if an untrusted commit is planned.
 	proposal *proposal
+
+	// rotation is nil unless the rollout is a pass of a rotation of secrets.
+	rotation *rotate.Pass
 
 	effects *effects
 	// manifestsFlag is Request.Manifests without the inventory's default.
@@ -209,6 +213,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 		return plan, err
 	}
 	u.addIdentities(&plan)
+	u.addStalePods(ctx, &plan)
 	u.checkSnapshotStorage(ctx, options, &plan)
 	plan.Findings = append(plan.Findings, u.effects.findings()...)
 	if u.kind().Version == rollout.TalosVersion {
@@ -236,6 +241,9 @@ func (u *Upgrade) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, e
 		if err := u.pullBootFiles(ctx, plan); err != nil {
 			return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, err
 		}
+	}
+	if err := u.noteRotation(); err != nil {
+		return upgrade.Result{Cluster: plan.Cluster, Target: plan.Target}, err
 	}
 	result, err := u.runner.Run(ctx)
 	if err == nil || errors.Is(err, upgrade.ErrHeld) {

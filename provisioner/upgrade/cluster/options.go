@@ -72,6 +72,9 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 		if o.Configs, err = u.newConfigs(ctx); err != nil {
 			return o, err
 		}
+		if u.rotation = u.newRotation(o.Timeouts); u.rotation != nil {
+			o.Rotation = u.rotation
+		}
 	}
 	if u.kind().Version == rollout.TalosVersion && (!u.noBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
 		o.Releases, o.ReleasesKept = u.releases(ctx)

@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/internal/rotate"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// newRotation returns nil unless the cluster's bundle is in a rotation. The plan reports a bundle that cannot be read.
+func (u *Upgrade) newRotation(timeouts upgrade.Timeouts) *rotate.Pass {
+	for _, n := range u.live.Nodes() {
+		if !n.GeneratesConfig() {
+			continue
+		}
+		if bundle, _ := u.source(u.Inventory).Bundle(n); bundle != nil && bundle.Rotation != nil {
+			return &rotate.Pass{Bundle: bundle, Cluster: u.live, Members: u.listMembers, Timeouts: timeouts}
+		}
+		break
+	}
+	return nil
+}
+
+// noteRotation lets the cluster's record, and so its condition, follow the bundle.
+func (u *Upgrade) noteRotation() error {
+	switch {
+	case u.rotation != nil:
+		return u.rotation.Begin()
+	case u.kind().Configures:
+		return rotate.Forget(u.live)
+	}
+	return nil
+}
+
+// addStalePods lists all pods, so a comparison does without it.
+func (u *Upgrade) addStalePods(ctx context.Context, plan *upgrade.Plan) {
+	if plan.Rotation == nil || u.noBMC || u.Request.NoDrain {
+		return
+	}
+	switch pods, err := u.rotation.StalePods(ctx); {
+	case err != nil:
+		plan.Findings = append(plan.Findings, upgrade.Find(upgrade.CodeKubernetesAPI, "", "the pods that may hold the old secrets cannot be listed: %v", err))
+	case len(pods) > 0:
+		plan.Rotation.StalePods = pods
+		plan.Findings = append(plan.Findings, upgrade.Find(upgrade.CodeStalePods, "", "these pods may still hold the old secrets: %s", strings.Join(pods, ", ")))
+	}
+}
