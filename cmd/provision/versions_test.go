@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,13 +16,14 @@ import (
 // newRenderedSite returns a cluster that runs the configs which its inventory generates, with the patch p.yaml.
 func newRenderedSite(t *testing.T, config fleet.Config, kubernetes, patch string) upgradeSite {
 	t.Helper()
-	config.Installed, config.TalosVersion = true, before
+	version := cmp.Or(config.TalosVersion, before)
+	config.Installed, config.TalosVersion = true, version
 	config.Supply = func(f *fleet.Fleet) (map[string][]byte, error) {
 		dir, endpoint := folderOf(f), "https://"+f.Machines()[0].IP.String()+":6443"
 		if config.Kubernetes {
 			endpoint = "https://" + f.Endpoint("prod").String()
 		}
-		files, err := machineconfig.Cluster{Name: "prod", Endpoint: endpoint, TalosVersion: before}.Generate()
+		files, err := machineconfig.Cluster{Name: "prod", Endpoint: endpoint, TalosVersion: version}.Generate()
 		if err == nil {
 			err = files.Write(filepath.Join(dir, "generated"))
 		}
@@ -30,7 +32,7 @@ func newRenderedSite(t *testing.T, config fleet.Config, kubernetes, patch string
 		}
 		put(t, f, "p.yaml", patch)
 		put(t, f, "nodes/prod/_defaults.yaml", "netmask: 16\ninterface: eth0\ninstallDisk: /dev/vda\nsecretsBundle: ../../generated/secrets.yaml\nconfigPatches: [../../p.yaml]\n"+
-			"gateway: "+f.Gateway(0).Addr().String()+"\nupgrade: {singleNode: true}\nclusterEndpoint: "+endpoint+"\ntalosVersion: "+before+"\nversionContract: v1.13\nkubernetesVersion: "+kubernetes+"\n")
+			"gateway: "+f.Gateway(0).Addr().String()+"\nupgrade: {singleNode: true}\nclusterEndpoint: "+endpoint+"\ntalosVersion: "+version+"\nversionContract: "+version[:len("v1.13")]+"\nkubernetesVersion: "+kubernetes+"\n")
 		source, configs := machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}, map[string][]byte{}
 		tree, _, err := inventory.Load(source.Inventory)
 		if err != nil {

@@ -53,8 +53,14 @@ func (m *Machine) SentConfigs() []talosnode.ApplyRequest {
 	return slices.Clone(m.ledger.requests)
 }
 
+// BeforeAnswer sets a function that is called when the machine has handled a config, and has not answered yet.
+func (m *Machine) BeforeAnswer(call func(talosnode.ApplyRequest)) { m.beforeAnswer.Store(&call) }
+
 // requested implements talosnode.Config.OnRequest.
 func (m *Machine) requested(request talosnode.ApplyRequest) {
+	if call := m.beforeAnswer.Load(); call != nil {
+		(*call)(request)
+	}
 	if m.fleet.config.Nodes >= manyNodes {
 		request.Data = nil
 	}

@@ -134,11 +134,11 @@ func (k *kubernetes) serverTLS(cas talos.K8sAPIServerCAConfig) (*tls.Config, err
 type frontConns struct{ open sync.Map }
 
 func (c *frontConns) track(conn net.Conn, state http.ConnState) {
-	if state == http.StateNew {
-		c.open.Store(conn, nil)
-	} else if state == http.StateClosed || state == http.StateHijacked {
+	if state == http.StateClosed || state == http.StateHijacked {
 		c.open.Delete(conn)
+		return
 	}
+	c.open.Store(conn, nil)
 }
 
 func (c *frontConns) closeAll() {

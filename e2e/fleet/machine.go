@@ -100,6 +100,7 @@ type Machine struct {
 	post, kernel, etcdPull, installer gate
 	progress                          atomic.Int32 // a redfishtest.Progress
 	installers                        atomic.Int32
+	beforeAnswer                      atomic.Pointer[func(talosnode.ApplyRequest)]
 	// kubernetes is that of its cluster, and apiServerConfig the config with which its API server has last started.
 	kubernetes      atomic.Pointer[kubernetes]
 	apiServerConfig atomic.Pointer[config.Provider]

@@ -162,7 +162,7 @@ func TestNewKubernetesSecretsReachPodsKubeconfigManifestsAndSnapshots(t *testing
 	}
 	before := report().StaticPods
 	cp.take(t, edited(t, cp.node.ActiveConfig(), func(c *v1alpha1.Config) {
-		c.ClusterConfig.ClusterCA, c.ClusterConfig.ClusterAcceptedCAs = next, []*x509.PEMEncodedCertificate{{Crt: old.Crt}} //nolint:staticcheck // the contract is 1.11
+		c.ClusterConfig.ClusterCA, c.ClusterConfig.ClusterAcceptedCAs = next, []*x509.PEMEncodedCertificate{{Crt: old.Crt}}
 		c.ClusterConfig.BootstrapToken = "abcdef.0123456789abcdef"
 	}))
 	eventually(t, "all static pods are replaced", func(context.Context) bool {

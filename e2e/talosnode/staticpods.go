@@ -43,7 +43,7 @@ func (s *system) syncStaticPods() {
 	if polled && want != have && clock.Sleep(s.life, lags.OldPod) != nil {
 		return
 	}
-	want[0].Crashes = want[0].Crashes || s.startAPIServer(have[0], want[0]) != nil
+	want[0].Crashes = s.startAPIServer(have[0], want[0])
 	starting := have
 	for i := range want {
 		if faults.PodsCrash && want[i].Image != "" && before[i].Image != "" && (want[i].Image != before[i].Image || before[i].Crashes) {
@@ -69,11 +69,9 @@ func (s *system) syncStaticPods() {
 }
 
 // startAPIServer waits for the program of a new pod, if there is one.
-func (s *system) startAPIServer(have, want StaticPod) error {
-	if start := s.node.cfg.StartAPIServer; start != nil && want.Image != "" && want != have {
-		return start(s.life, s.active())
-	}
-	return nil
+func (s *system) startAPIServer(have, want StaticPod) (crashes bool) {
+	start := s.node.cfg.StartAPIServer
+	return want.Crashes || start != nil && want.Image != "" && want != have && start(s.life, s.active()) != nil
 }
 
 // mirrorPods lets Kubernetes see the static pods that run, after its lag.
