@@ -13,6 +13,12 @@ import (
 // a pod whose owner is missing, unless the API does not know the owner's kind.
 func (a *API) StartControllers(t testing.TB) {
 	t.Helper()
+	a.StartControllerManager(t, "--controllers=disruption-controller,job-controller,ttl-after-finished-controller,garbage-collector-controller")
+}
+
+// StartControllerManager is StartControllers with flags that select the controllers.
+func (a *API) StartControllerManager(t testing.TB, flags ...string) {
+	t.Helper()
 	program := needs.Program(t, "kube-controller-manager", filepath.Dir(a.server.command.Path))
 	dir := t.TempDir()
 	kubeconfig, err := a.Kubeconfig()
@@ -22,11 +28,11 @@ func (a *API) StartControllers(t testing.TB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manager, err := start(dir, program, "--kubeconfig", "kubeconfig", "--leader-elect=false", "--secure-port", "0",
-		"--controllers", "disruption-controller,job-controller,ttl-after-finished-controller,garbage-collector-controller",
+	manager, err := start(dir, program, append([]string{
+		"--kubeconfig", "kubeconfig", "--leader-elect=false", "--secure-port", "0",
 		// The garbage collector lists every kind of object before it begins.
 		"--kube-api-qps", "500", "--kube-api-burst", "500",
-	)
+	}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "127.72.0.1")
-	for _, group := range [][]scenario{nodeScenarios, cordonScenarios, drainScenarios, checkScenarios, accessScenarios} {
+	for _, group := range [][]scenario{nodeScenarios, cordonScenarios, drainScenarios, checkScenarios, accessScenarios, rotationScenarios} {
 		for _, s := range group {
 			t.Run(s.name, func(t *testing.T) {
 				t.Parallel()
