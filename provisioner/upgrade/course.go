@@ -70,6 +70,8 @@ func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 // action says what a task without a reboot is doing.
 func (n *node) action() string {
 	switch {
+	case n.record.Component == componentRotation:
+		return "verifying the pass"
 	case n.r.o.Software.kind().Configures:
 		return "applying " + n.record.part()
 	case n.r.o.Software == SoftwareDefrag:

@@ -10,8 +10,8 @@ import (
 
 // The tasks that a pass of a rotation has besides those of its nodes.
 const (
-	componentWorkloads = "the rotation to workloads"
-	componentRotation  = "the checks of the pass"
+	componentWorkloads = "workload credentials"
+	componentRotation  = "rotation checks"
 )
 
 // RotationPass is how far a pass of a rotation of secrets has come. Its JSON is stable.
