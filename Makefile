@@ -93,7 +93,7 @@ e2e-lab:
 	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
 
 e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
-	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -v $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 120m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
@@ -160,8 +160,8 @@ bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root;
 	sh e2e/bench/deps.sh
 	go run ./e2e/bench $(BENCHFLAGS)
 
-bench-cluster: deps ## Upgrade Kubernetes on real Talos with talosctl and with provision, in turn (root)
-	$(STATIC) E2E=required go test -vet=off -timeout 120m -v -run '^$$' -bench BenchmarkKubernetesUpgrade -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
+bench-cluster: deps ## Upgrade Kubernetes and rotate CAs on real Talos, with talosctl and with provision in turn (root)
+	$(STATIC) E2E=required go test -vet=off -timeout 180m -v -run '^$$' -bench 'KubernetesUpgrade|Rotation' -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
 
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
 	cd provisioner && go test -run TestPrintTimeToReady -bench-fleet

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
@@ -67,4 +69,56 @@ func awaitRoles(l *taloslab.Lab, c *taloslab.Cluster) {
 		}
 		return nil
 	})
+}
+
+// BenchmarkRotation rotates the two CAs of two equal clusters in turn, with the defaults of each tool.
+func BenchmarkRotation(b *testing.B) {
+	taloslab.Run(b, 90*time.Minute, func(l *taloslab.Lab) {
+		measure := func(name string, command func(*taloslab.Cluster) string) (took, outage time.Duration) {
+			c := l.StartCluster(taloslab.Spec{Name: name, ControlPlanes: 3, Workers: 1})
+			defer c.Stop()
+			awaitRoles(l, c)
+			line := command(c)
+			start, stop := time.Now(), probeAPI(b, l, withToken(b, l, c))
+			l.Type("export TERM=dumb; "+line, time.Hour, lab.NewUser(""))
+			return time.Since(start).Round(time.Second), stop()
+		}
+		ours, ourOutage := measure("provision", func(c *taloslab.Cluster) string {
+			adopt(l, c)
+			return "provision cluster rotate " + c.Name + " --secrets talos-ca,kubernetes-ca --yes"
+		})
+		b.Logf("provision cluster rotate: %s, API outage %s", ours, ourOutage)
+		theirs, theirOutage := measure("talosctl", func(c *taloslab.Cluster) string {
+			return "set -o pipefail; talosctl --talosconfig " + c.Talosconfig + " -n " + c.Nodes[0].Address.String() + " rotate-ca --dry-run=false -o rotated-talosconfig | grep -v '  key: '"
+		})
+		b.Logf("talosctl rotate-ca:       %s, API outage %s", theirs, theirOutage)
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(ours.Seconds()/theirs.Seconds(), "x-talosctl")
+	})
+}
+
+// withToken returns the cluster with a kubeconfig that outlasts its CA, so that a probe only sees outages. It has the token of a
+// service account, and does not verify the server.
+func withToken(b *testing.B, l *taloslab.Lab, c *taloslab.Cluster) *taloslab.Cluster {
+	b.Helper()
+	client := l.Kubernetes(c.Kubeconfig)
+	post := func(path, object string) (answer []byte) {
+		l.Await(time.Minute, func(ctx context.Context) (err error) {
+			answer, err = client.Post().AbsPath(path).SetHeader("Content-Type", "application/yaml").SetHeader("Accept", "application/json").Body([]byte(object)).Do(ctx).Raw()
+			return err
+		})
+		return answer
+	}
+	post("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: probe},
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}, subjects: [{kind: ServiceAccount, name: default, namespace: default}]}`)
+	var request struct{ Status struct{ Token string } }
+	answer := post("/api/v1/namespaces/default/serviceaccounts/default/token", "{apiVersion: authentication.k8s.io/v1, kind: TokenRequest, spec: {expirationSeconds: 7200}}")
+	if err := json.Unmarshal(answer, &request); err != nil {
+		b.Fatal(err)
+	}
+	probed := *c
+	probed.Kubeconfig += ".token"
+	l.WriteFile(c.Name+"/kubeconfig.token", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: probe, contexts: [{name: probe, context: {cluster: probe, user: probe}}],
+  clusters: [{name: probe, cluster: {server: "https://%s:6443", insecure-skip-tls-verify: true}}], users: [{name: probe, user: {token: %s}}]}`, c.Endpoint, request.Status.Token))
+	return &probed
 }
