@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -50,7 +51,10 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", k.serveVersion)
 	mux.Handle("/", proxy)
-	k.front = &http.Server{Handler: k.whileServed(mux), TLSConfig: config, ConnState: k.conns.track, ReadHeaderTimeout: 10 * time.Second}
+	k.front = &http.Server{
+		Handler: k.whileServed(mux), TLSConfig: config, ConnState: k.conns.track,
+		ErrorLog: slog.NewLogLogger(k.fleet.config.Log.Handler(), slog.LevelDebug), ReadHeaderTimeout: 10 * time.Second,
+	}
 	k.work.Go(func() { _ = k.front.ServeTLS(listener, "", "") }) // ends with close
 	return nil
 }

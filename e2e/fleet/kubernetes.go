@@ -39,6 +39,8 @@ type kubernetes struct {
 	// written are the newest objects that each node has sent, and labelled the newest that its Node has taken.
 	// report alone uses them too.
 	written, labelled map[string]*talosnode.Objects
+	// rootCA is what report has last published in the namespaces.
+	rootCA string
 }
 
 // startKubernetes starts an API for each cluster.
@@ -144,6 +146,9 @@ func (k *kubernetes) report(ctx context.Context) {
 			if err := k.reportNode(ctx, n); err != nil {
 				k.fleet.config.Log.Debug("a node cannot report to Kubernetes", "node", n.Name, "error", err)
 			}
+		}
+		if err := k.publishRootCA(ctx); err != nil {
+			k.fleet.config.Log.Debug("the CA of Kubernetes cannot be published", "error", err)
 		}
 		select {
 		case <-changed:

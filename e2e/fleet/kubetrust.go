@@ -18,6 +18,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	talos "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -53,17 +56,51 @@ func (m *Machine) isFirstConfig(cfg config.Provider) bool {
 	return slices.Equal(first, data)
 }
 
-// frontTLS leads a connection to the API server of the holder of the VIP, or to a random one that is ready.
-func (k *kubernetes) frontTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
-	state := k.state()
-	var ready []config.Provider
+// readyConfigs returns the configs with which the ready API servers have started, of one node or of all for "".
+func (k *kubernetes) readyConfigs(nodes []talosnode.NodeReport, only string) (ready []config.Provider) {
 	for _, m := range k.fleet.machines {
 		serves := func(n talosnode.NodeReport) bool { return n.Name == m.Name && n.Up && n.StaticPods[0].Ready() }
-		if cfg := m.apiServerConfig.Load(); cfg != nil && m.Cluster == k.cluster && slices.ContainsFunc(state.Nodes, serves) &&
-			(state.VIPHolder == "" || state.VIPHolder == m.Name) {
+		if cfg := m.apiServerConfig.Load(); cfg != nil && m.Cluster == k.cluster && (only == "" || only == m.Name) && slices.ContainsFunc(nodes, serves) {
 			ready = append(ready, *cfg)
 		}
 	}
+	return ready
+}
+
+// publishRootCA writes a new issuing CA of the first control plane to the namespaces that exist, as the leading
+// kube-controller-manager does (kubernetes/kubernetes, pkg/controller/certificates/rootcacertpublisher).
+func (k *kubernetes) publishRootCA(ctx context.Context) error {
+	ready := k.readyConfigs(k.nodes(), "")
+	if len(ready) == 0 {
+		return nil
+	}
+	ca := string(ready[0].K8sAPIServerCAConfig().IssuingCA().Crt)
+	if ca == k.rootCA {
+		return nil
+	}
+	core := k.api.Client.CoreV1()
+	namespaces, err := core.Namespaces().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for _, namespace := range namespaces.Items {
+		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "kube-root-ca.crt"}, Data: map[string]string{corev1.ServiceAccountRootCAKey: ca}}
+		_, err := core.ConfigMaps(namespace.Name).Update(ctx, object, metav1.UpdateOptions{})
+		if apierrors.IsNotFound(err) {
+			_, err = core.ConfigMaps(namespace.Name).Create(ctx, object, metav1.CreateOptions{})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	k.rootCA = ca
+	return nil
+}
+
+// frontTLS leads a connection to the API server of the holder of the VIP, or to a random one that is ready.
+func (k *kubernetes) frontTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
+	state := k.state()
+	ready := k.readyConfigs(state.Nodes, state.VIPHolder)
 	if len(ready) > 0 {
 		return k.serverTLS(ready[rand.IntN(len(ready))].K8sAPIServerCAConfig()) //nolint:gosec // it only spreads connections
 	}

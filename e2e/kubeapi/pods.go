@@ -33,6 +33,8 @@ type Pod struct {
 	NotReady bool
 	// EmptyDir gives the pod a volume that is lost with the pod.
 	EmptyDir bool
+	// Token mounts a service account token.
+	Token bool
 	// Mirror makes it the mirror pod of a static pod.
 	Mirror bool
 	// Stubborn pods take the whole Grace to end. The others end at once.
@@ -83,8 +85,15 @@ func (p Pod) object() *corev1.Pod {
 			UID: types.UID("uid-of-" + cmp.Or(p.OwnerName, p.Name)), Controller: &controls,
 		}}
 	}
+	if p.Token {
+		token := corev1.VolumeProjection{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token"}}
+		pod.Spec.ServiceAccountName = "default"
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+			Name: "token", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{token}}},
+		})
+	}
 	if p.EmptyDir {
-		pod.Spec.Volumes = []corev1.Volume{{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	}
 	if p.Mirror {
 		pod.Annotations[corev1.MirrorPodAnnotationKey] = "hash"

@@ -22,6 +22,8 @@ type Workload struct {
 	MinAvailable int
 	// Nodes are the nodes that it may run on. If it is empty, it may run on all.
 	Nodes []string
+	// Token is as in Pod.
+	Token bool
 }
 
 // AddWorkload creates a workload and keeps it running until Stop. It replaces the controllers of
@@ -88,7 +90,7 @@ func (a *API) keep(ctx context.Context, w Workload, budget Budget, round int) er
 		node := slices.MinFunc(nodes, func(x, y string) int { return cmp.Compare(running[x], running[y]) })
 		pod := Pod{
 			Namespace: w.Namespace, Name: fmt.Sprintf("%s-%d-%d", w.Name, round, healthy), Node: node,
-			Labels: w.labels(), Owner: "ReplicaSet", OwnerName: w.Name,
+			Labels: w.labels(), Owner: "ReplicaSet", OwnerName: w.Name, Token: w.Token,
 		}
 		if err := a.AddPod(ctx, pod); err != nil {
 			return err
