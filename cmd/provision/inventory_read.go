@@ -95,7 +95,7 @@ func (s *session) localDifference(ctx context.Context, info web.InventoryInfo) s
 		return ""
 	}
 	if info.Commit == nil {
-		switch digest, err := source.Digest(ctx, folder); {
+		switch digest, err := (source.DirectoryOptions{Path: folder, Credentials: credentialFiles}).Digest(ctx); {
 		case err != nil, digest == info.Generation && folder == info.Source:
 			return ""
 		case digest == info.Generation:

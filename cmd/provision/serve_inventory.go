@@ -35,7 +35,7 @@ func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 		f.settings.drift(source.Status{Good: g}) // it logs a difference
 	}
 	if c.Serve.Git.URL == "" {
-		f.src, err = source.NewDirectory(source.DirectoryOptions{Options: options, Path: c.Inventory, Former: c.FormerInventory()})
+		f.src, err = source.NewDirectory(source.DirectoryOptions{Options: options, Path: c.Inventory, Former: c.FormerInventory(), Credentials: credentialFiles})
 		return err
 	}
 	if f.src, err = newGitSource(c.Serve.Git, c.Checkouts(), options); err != nil {
@@ -44,6 +44,22 @@ func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 	f.inherited = f.session.inherited(ctx, f.src)
 	f.useAllowlist(c.Serve.Git.Allow)
 	return nil
+}
+
+// credentialFiles returns the secrets bundles and the talosconfigs that some nodes name, each once.
+func credentialFiles(folder string, nodes []inventory.Node) (files []string) {
+	seen := map[string]bool{}
+	for _, n := range nodes {
+		for _, r := range []inventory.Reference{{Field: "secretsBundle", Written: n.SecretsBundle}, {Field: "talosconfig", Written: n.Talosconfig}} {
+			if r.Origin = n.Origin(r.Field); r.Written == "" {
+				continue
+			}
+			if l, err := (machineconfig.Source{Inventory: folder}).Locate(n, r); err == nil && l.Command == nil && !seen[l.Path] {
+				seen[l.Path], files = true, append(files, l.Path)
+			}
+		}
+	}
+	return files
 }
 
 func (f *followed) useAllowlist(allowed reach.Allowed) {

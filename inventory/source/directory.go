@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -26,13 +29,16 @@ type DirectoryOptions struct {
 	// Former is the file for the node files of the last good generation. The next process uses them
 	// if the newest ones are refused.
 	Former string
+	// Credentials returns the paths of the files with the credentials of some nodes, which are usually outside of the
+	// folder. A change of one makes a new generation, because what is kept for a generation has connected with them. It may be nil.
+	Credentials func(folder string, nodes []inventory.Node) []string
 }
 
 // NewDirectory makes the source for an inventory in a folder. It reads nothing yet, and the folder
 // need not exist.
 //
 // The digest of a generation includes every file of the folder, so a changed machine config makes a
-// new generation. Except for schematic files, files elsewhere and files whose names begin with a dot are not included.
+// new generation. Except for schematic files and credentials, files elsewhere and files whose names begin with a dot are not included.
 func NewDirectory(o DirectoryOptions) (*Source, error) {
 	if o.Path == "" {
 		return nil, errors.New("inventory source: no directory is configured: set its path")
@@ -64,6 +70,8 @@ type directory struct {
 	former   former
 	// loaded is the digest that the folder had when digest last asked the loader for its schematic files.
 	loaded string
+	// credentials are the files that the nodes of that reading name.
+	credentials []string
 
 	mu      sync.Mutex
 	watched *watched // nil unless Run is running
@@ -116,16 +124,22 @@ func (d *directory) digest(ctx context.Context, watched *watched) (string, error
 		return "", err
 	}
 	if id != d.loaded || len(d.loader.Schematics()) > 0 {
-		_, _, _, _ = d.loader.Reload() // the load of the generation reports an error
+		tree, _, _, _ := d.loader.Reload() // the load of the generation reports an error
+		if id != d.loaded && tree != nil && d.options.Credentials != nil {
+			d.credentials = d.options.Credentials(d.folder, tree.Nodes)
+		}
 		d.loaded = id
 	}
-	schematics := d.loader.Schematics()
-	for name := range schematics {
-		if watched != nil {
+	files := d.loader.Schematics()
+	if watched != nil {
+		for _, name := range slices.AppendSeq(slices.Clone(d.credentials), maps.Keys(files)) {
 			watched.file(d.folder, name)
 		}
 	}
-	return withSchematics(id, schematics), nil
+	for i, path := range d.credentials { // by position, so that a copy of the repository has the same digest
+		files[fmt.Sprint("\x00credentials ", i)], _ = input.Config.ReadBytes(path) // whoever needs the file reports an error
+	}
+	return withFiles(id, files), nil
 }
 
 func (d *directory) current() *watched {

@@ -12,15 +12,15 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// withSchematics adds the schematic files of an inventory to the digest of its folder, because they may be outside of it.
-func withSchematics(id string, schematics map[string][]byte) string {
-	if len(schematics) == 0 {
+// withFiles adds files that an inventory names to the digest of its folder, because they may be outside of it.
+func withFiles(id string, files map[string][]byte) string {
+	if len(files) == 0 {
 		return id
 	}
 	sum := sha256.New()
 	_, _ = fmt.Fprint(sum, id)
-	for _, name := range slices.Sorted(maps.Keys(schematics)) {
-		_, _ = fmt.Fprintf(sum, "%q %t %q", name, schematics[name] == nil, schematics[name])
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		_, _ = fmt.Fprintf(sum, "%q %t %q", name, files[name] == nil, files[name])
 	}
 	return "sha256:" + hex.EncodeToString(sum.Sum(nil))
 }

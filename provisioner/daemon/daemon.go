@@ -203,12 +203,19 @@ func (d *Daemon) Apply(g source.Generation) {
 
 // follow gives a generation to the controller and the boot services.
 func (d *Daemon) follow(l *leading, g source.Generation) {
-	l.controller.SetInventory(d.opts.Host.Inventory(g))
+	d.renewInventory(l)
 	if err := l.services.Follow(g); err != nil {
 		d.opts.Log.Error("the boot services still use the previous inventory", "generation", g.ID, "error", err)
 	}
 	d.retryUpgrades()
 	l.wake()
+}
+
+// renewInventory gives the controller the newest generation, whose credentials it then reads anew.
+func (d *Daemon) renewInventory(l *leading) {
+	l.renewing.Lock()
+	defer l.renewing.Unlock()
+	l.controller.SetInventory(d.opts.Host.Inventory(d.newestGeneration()))
 }
 
 // Refuse does nothing, because the source has logged why it refused the generation.

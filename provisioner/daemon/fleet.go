@@ -122,12 +122,15 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 // Reload looks for a new inventory at once.
 func (d *Daemon) Reload(context.Context) error {
 	d.mu.Lock()
-	src := d.src
+	src, l := d.src, d.leading
 	d.reloads++
 	for name := range d.comparisons { // a patch beside the inventory's folder may have changed
 		d.changes[name]++
 	}
 	d.mu.Unlock()
+	if l != nil { // a command may print other credentials by now, which makes no new generation
+		d.renewInventory(l)
+	}
 	if src != nil {
 		src.Reload()
 	}

@@ -32,6 +32,7 @@ type leading struct {
 	compared     map[string]*comparison // by cluster
 	suspensions  []store.Suspension     // as watchSuspensions has last seen them
 	swept        atomic.Pointer[sweep]  // nil before the first one
+	renewing     sync.Mutex             // keeps an older generation from replacing a newer one in the controller
 }
 
 func (l *leading) wake() {

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -40,7 +41,9 @@ func (c *cluster) listNodes(ctx context.Context) {
 	}
 	listed, err := c.api.Readiness(ctx)
 	if err != nil { // the verdict tells an outage from an endpoint that this host cannot reach
-		if c.failures++; c.failures%seldom == 1 {
+		// While its CA is rotated, one control plane may hand out a kubeconfig that another one rejects.
+		outdated := errors.Is(err, kubernetes.ErrUnauthorized) || errors.Is(err, kubernetes.ErrWrongAuthority)
+		if c.failures++; outdated || c.failures%seldom == 1 {
 			c.api = nil // the endpoint may have moved, or the certificate has expired
 		}
 		return
