@@ -242,7 +242,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := group.Wait(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
-	c.judgeVersions(ctx, &plan, known)
+	c.judgeJoining(ctx, &plan, known)
 	c.judgeGuards(ctx, &plan, known)
 	if plan.cluster, err = c.registry().Identify(request.Cluster); err != nil {
 		return Plan{}, err

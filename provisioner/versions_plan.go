@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -30,12 +31,18 @@ func (p PlanNode) getsConfig() bool {
 	return (p.Action == ActionInstall || p.Action == ActionConfigure) && p.config.Data() != nil
 }
 
-// judgeVersions holds each node whose machine config would start versions that do not fit its Talos or its cluster (I12).
-func (c *Controller) judgeVersions(ctx context.Context, plan *Plan, known *machines.Known) {
+// judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, or secrets that
+// the cluster rejects (I12).
+func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machines.Known) {
 	if !slices.ContainsFunc(plan.Nodes, PlanNode.getsConfig) {
 		return
 	}
-	cluster, silent := c.readVersions(ctx, *plan, known)
+	staying := c.stayingControlPlanes(*plan, known)
+	var configs []machineconfig.Config
+	var reading sync.WaitGroup // so that a silent control plane costs one timeout
+	reading.Go(func() { configs = c.readControlPlaneConfigs(ctx, staying) })
+	cluster, silent := c.readVersions(ctx, *plan, staying)
+	reading.Wait()
 	for i, p := range plan.Nodes {
 		if !p.getsConfig() {
 			continue
@@ -43,7 +50,7 @@ func (c *Controller) judgeVersions(ctx context.Context, plan *Plan, known *machi
 		if p = p.withVersions(cluster); p.getsConfig() && len(cluster.APIServers) == 0 && len(silent) > 0 {
 			p.Warnings = append(p.Warnings, "its Kubernetes and etcd versions were not compared with the cluster's, because they cannot be read from "+wording.FoldNames(silent))
 		}
-		plan.Nodes[i] = p
+		plan.Nodes[i] = p.withSecrets(configs)
 	}
 }
 
@@ -77,8 +84,7 @@ func versionsHint(fault versions.Fault, cluster versions.Cluster) string {
 
 // readVersions asks the control planes that the run leaves alone. Silence is no reason to hold a node, because the preflight
 // guards what would be wiped.
-func (c *Controller) readVersions(ctx context.Context, plan Plan, known *machines.Known) (cluster versions.Cluster, silent []string) {
-	staying := c.stayingControlPlanes(plan, known)
+func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []nodeAt) (cluster versions.Cluster, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, versionsTimeout)
 	defer cancel()
 	needsEtcd := slices.ContainsFunc(plan.Nodes, func(p PlanNode) bool { return p.getsConfig() && p.config.ControlPlane() })

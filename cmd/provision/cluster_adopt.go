@@ -88,16 +88,22 @@ func (f adoptFlags) reader(ctx context.Context, progress io.Writer) (adopt.Reade
 			return r, usageError("--members: %q is not a valid IP address", address)
 		}
 	}
-	text, err := secret.Read(ctx, input.Config.Piped(), f.talosconfig)
-	if err != nil {
-		return r, usageError("--talosconfig: %v", err)
-	}
-	access, err := talos.ReadAccess(f.talosconfig, text.Data, "")
-	if err != nil {
-		return r, usageError("%v", err)
-	}
+	access, err := readTalosconfigFlag(ctx, f.talosconfig)
 	r.Admin = talos.Admin{Access: access}
-	return r, nil
+	return r, err
+}
+
+// readTalosconfigFlag reads the current context of a file or a pipe, which sops may have encrypted.
+func readTalosconfigFlag(ctx context.Context, file string) (*talos.Access, error) {
+	text, err := secret.Read(ctx, input.Config.Piped(), file)
+	if err != nil {
+		return nil, usageError("--talosconfig: %v", err)
+	}
+	access, err := talos.ReadAccess(file, text.Data, "")
+	if err != nil {
+		return nil, usageError("%v", err)
+	}
+	return access, nil
 }
 
 func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error {

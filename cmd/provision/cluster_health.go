@@ -173,6 +173,11 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 			hints = append(hints, f.Hint)
 		}
 	}
+	for _, n := range report.Nodes {
+		if n.Config != nil && n.Config.Hint != "" && !slices.Contains(hints, n.Config.Hint) {
+			hints = append(hints, n.Config.Hint)
+		}
+	}
 	for _, hint := range hints {
 		say(w, "hint: %s\n", hint)
 	}

@@ -89,14 +89,17 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 	}
 	f.Cluster = a.flags.cluster
 	if f.fromCluster {
-		return usageError("--from-cluster is not available")
+		return s.importSecrets(ctx, f.Cluster, f.talosconfig)
 	}
 	file, err := bundlefile.Open(s.config.Inventory, s.tree.Nodes, f.Cluster)
 	if err != nil {
 		return usageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused}, func(ctx context.Context, d client) error {
-		return s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file})
+		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
+			return err
+		}
+		return s.renewTalosconfig(ctx, f.Cluster, file.Bundle)
 	})
 }
 

@@ -61,6 +61,9 @@ func diffLines(diffs []health.ConfigDiff) []diffLine {
 		if d.Unknown != "" {
 			all = append(all, diffLine{markProblem, "not compared: " + d.Unknown})
 		}
+		if d.Hint != "" {
+			all = append(all, diffLine{markProblem, "-> " + d.Hint})
+		}
 	}
 	return all
 }

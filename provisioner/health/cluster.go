@@ -76,6 +76,8 @@ type Cluster struct {
 	seen      verdict.Observation
 	verdict   verdict.Verdict
 	unmanaged []UnmanagedMember
+	// rotationPass is that of the unfinished rotation in the secrets bundle, or "".
+	rotationPass string
 	// unchecked means that no control plane has run the last Check.
 	unchecked bool
 }
@@ -107,9 +109,13 @@ var ErrNoControlPlane = errors.New("no control plane node")
 // Open reads the machine configs of a cluster's nodes, and the talosconfig that the inventory names. It
 // contacts no node.
 func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cluster, error) {
+	return OpenWith(name, nodes, source, nil)
+}
+
+// OpenWith is Open with credentials that replace the inventory's, unless they are nil.
+func OpenWith(name string, nodes []inventory.Node, source machineconfig.Source, access *talos.Access) (*Cluster, error) {
 	running := &Cluster{Name: name}
 	accesses := host.NewAccesses(source)
-	var access *talos.Access
 	configs, err := running.readConfigs(nodes, source)
 	for i := 0; i < len(nodes) && access == nil && err == nil; i++ {
 		access, err = accesses.Of(nodes[i])
@@ -119,6 +125,11 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 	}
 	if access == nil {
 		return nil, fmt.Errorf("the inventory has no credentials for the Talos API of %s: set talosconfig in the cluster's _defaults.yaml", name)
+	}
+	if i := slices.IndexFunc(running.nodes, func(n member) bool { return n.GeneratesConfig() && n.missing == nil }); i >= 0 {
+		if b, err := source.Bundle(nodes[i]); err == nil && b.Rotation != nil { // its config was generated from it
+			running.rotationPass = string(b.Rotation.Pass)
+		}
 	}
 	admin := talos.Admin{Access: access}
 	running.admin = admin

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -24,6 +26,8 @@ type ConfigDiff struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Unknown says why the node could not be compared.
 	Unknown string `json:"unknown,omitempty"`
+	// Hint is the remedy for a node whose secrets differ from the inventory's.
+	Hint string `json:"hint,omitempty"`
 	// Pending are the keys that the node has already, but that have had no effect yet. They are no difference.
 	Pending []machineconfig.Pending `json:"pending,omitempty"`
 }
@@ -65,7 +69,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			found, err := r.drift(ctx, n)
 			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending = r.pendingOf(n, found)
+			d.Pending, d.Hint = r.pendingOf(n, found), verdict.FillHint(n.secretsHint(found), r.Name, "")
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}
@@ -77,20 +81,59 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 }
 
 func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
-	reader, reads := r.admin.(drift.Reader)
-	switch m := n.machine; {
-	case n.missing != nil:
-		return drift.Node{}, n.missing
-	case !reads || m == nil || m.Host == "":
-		return drift.Node{}, errNoAddress
-	case m.Probe.State != talos.Configured:
-		return drift.Node{}, errors.New(unreachable(talos.Running{State: m.Probe.State, Err: m.Probe.Err}))
-	case !m.Running.Reached:
-		return drift.Node{}, errors.New(unreachable(m.Running))
-	case m.Conflict != "":
-		return drift.Node{}, errors.New(m.Conflict)
+	reader, err := r.configReader(n)
+	if err = cmp.Or(n.missing, err); err != nil {
+		return drift.Node{}, err
 	}
 	return drift.Of(ctx, reader, n.address(), n.Node, n.config)
+}
+
+// configReader returns an error unless a node has accepted the credentials, and is not known to be another machine.
+func (r *Cluster) configReader(n member) (drift.Reader, error) {
+	reader, reads := r.admin.(drift.Reader)
+	switch m := n.machine; {
+	case !reads || m == nil || m.Host == "":
+		return nil, errNoAddress
+	case m.Probe.State != talos.Configured:
+		return nil, errors.New(unreachable(talos.Running{State: m.Probe.State, Err: m.Probe.Err}))
+	case !m.Running.Reached:
+		return nil, explained{n.absenceText(), m.Running.Err}
+	case m.Conflict != "":
+		return nil, errors.New(m.Conflict)
+	}
+	return reader, nil
+}
+
+// explained is an error with a text of its own.
+type explained struct {
+	text  string
+	cause error
+}
+
+func (e explained) Error() string { return e.text }
+func (e explained) Unwrap() error { return e.cause }
+
+// absenceText returns the reason why a node tells nothing about itself.
+func (m member) absenceText() string {
+	if f := m.absence(); f.Code == verdict.WrongCluster && m.installed() {
+		return f.Text
+	}
+	return unreachable(m.running())
+}
+
+func (m member) absence() verdict.Finding {
+	return verdict.Node{Name: m.Name, Talos: m.running(), Installed: m.installed()}.Absence()
+}
+
+// secretsHint returns "" unless the node has other secrets than the inventory.
+func (m member) secretsHint(found drift.Node) string {
+	if f := m.absence(); f.Code == verdict.WrongCluster {
+		return f.Hint
+	}
+	if found.Rotated {
+		return verdict.RotatedSecretsHint
+	}
+	return ""
 }
 
 // pendingOf lists the Nodes only for a key that waits for a change of the Node.

@@ -60,6 +60,9 @@ func (m member) running() talos.Running {
 	return m.machine.Running
 }
 
+// installed reports whether the state knows the machine as one of this cluster.
+func (m member) installed() bool { return m.machine != nil && m.machine.Known.InstalledInCluster() }
+
 var errNoAddress = errors.New("the inventory has no ip, and its cluster does not list it")
 
 // serves reports whether the node is a control plane that answers for its cluster.
@@ -70,11 +73,11 @@ func (m member) serves() bool {
 // observeCluster adds etcd and the Node objects to what the nodes have reported.
 func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 	objects := r.objects()
-	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil}
+	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil, RotationPass: r.rotationPass}
 	var planes []verdict.EtcdNode
 	api, able := r.admin.(verdict.EtcdAPI)
 	for _, n := range r.nodes {
-		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: n.running()}
+		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: n.running(), Installed: n.installed()}
 		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
 			seen.Talos = talos.Running{Host: n.address()}
 		}

@@ -153,6 +153,6 @@ func (r *Cluster) explainAbsence(n member, observing error) {
 	case n.machine.Host == "":
 		f.Text = "not queried: " + errNoAddress.Error()
 	default:
-		f.Text = unreachable(n.running())
+		f.Text = n.absenceText()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
@@ -77,15 +78,15 @@ func (s Source) Access(n inventory.Node) (*talos.Access, error) {
 		return nil, err
 	}
 	c, _, _ := s.Read(n) // whoever needs the config reports its error
-	access, err := talos.ReadAccess(p.file, p.data, c.Authority())
-	if b := c.sourceBundle(); b != nil && (b.Rotation.Has(rotation.TalosCA) || err == nil && hasRetiredCA(b, access)) {
+	if config, err := clientconfig.FromBytes(p.data); err == nil && replacesTalosconfig(c.sourceBundle(), config) {
 		return s.issuedAccess(n)
 	}
-	return access, err
+	return talos.ReadAccess(p.file, p.data, c.Authority())
 }
 
-func hasRetiredCA(b *rotation.Bundle, access *talos.Access) bool {
-	return b.Releases(rotation.TalosCA, rotation.ID(rotation.TalosCA, rotation.Value{Crt: decodePEM(access.Authority)}))
+// replacesTalosconfig reports whether certificates are issued from a bundle, because the CA of a talosconfig is in rotation or retired.
+func replacesTalosconfig(b *rotation.Bundle, config *clientconfig.Config) bool {
+	return b != nil && (b.Rotation.Has(rotation.TalosCA) || b.FormerContext(config) != "")
 }
 
 func (s Source) issuedAccess(n inventory.Node) (*talos.Access, error) {

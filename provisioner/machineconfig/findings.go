@@ -11,6 +11,9 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
+	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -94,7 +97,7 @@ func sameCluster(members []member) inventory.Findings {
 		case m.config == "":
 		case m.talosconfig != "" && m.talosconfig != m.config:
 			findings = append(findings, findingAt(m.node, "talosconfig", inventory.Error, inventory.RuleConfigPKI,
-				"the talosconfig of "+m.node.ID()+" belongs to a different cluster than its machine config: the node would reject it; it has the contexts "+m.contexts, "use the talosconfig that was generated with the config"))
+				"the talosconfig of "+m.node.ID()+" belongs to a different cluster than its machine config: the node would reject it; it has the contexts "+m.contexts, otherTalosconfigHint(m.node)))
 		case m.config != members[first].config:
 			findings = append(findings, findingAt(m.node, "machineConfig", inventory.Error, inventory.RuleConfigPKI,
 				"the machine config of "+m.node.ID()+" belongs to a different cluster than that of "+members[first].node.ID(), "generate them from the same secrets.yaml"))
@@ -148,6 +151,9 @@ func (s Source) checkTalosconfig(m *member, c Config) (faults inventory.Findings
 	if err != nil || config.Contexts[config.Context] == nil {
 		return nil, problem(n, "talosconfig", inventory.RuleConfigSyntax, "create it with talosctl config, or with provision cluster init", "%s is not a talosconfig with a current context", file)
 	}
+	if b := c.sourceBundle(); replacesTalosconfig(b, config) {
+		return retiredTalosconfig(n, file, b), nil
+	}
 	authority := config.Contexts[talos.ChooseContext(config, c.Authority())].CA
 	if m.talosconfig = hashOfPEM(authority); m.talosconfig == "" && authority != "" {
 		return nil, problem(n, "talosconfig", inventory.RuleConfigPKI, "use the talosconfig that was generated with the machine config", "%s has a ca that is not a valid certificate", file)
@@ -163,4 +169,30 @@ func (s Source) checkTalosconfig(m *member, c Config) (faults inventory.Findings
 		faults = append(faults, findingAt(n, "talosconfig", inventory.Warning, inventory.RuleConfigClient, what, cure))
 	}
 	return faults, nil
+}
+
+// retiredTalosconfig warns of a talosconfig that only talosctl still needs. The end of an unfinished rotation renews it.
+func retiredTalosconfig(n inventory.Node, file string, b *rotation.Bundle) inventory.Findings {
+	if b.Rotation != nil {
+		return nil
+	}
+	hint := "renew it with `" + importCommand(n) + "`"
+	if secret.IsCommand(n.Talosconfig) {
+		hint = "store the one that `" + wording.Command("provision", "cluster", "init", n.Cluster) + "` writes, or remove talosconfig from the inventory"
+	}
+	return inventory.Findings{findingAt(n, "talosconfig", inventory.Warning, inventory.RuleConfigClient,
+		file+" has a retired Talos CA, so the nodes reject it; provision issues its certificate from the secrets bundle instead", hint)}
+}
+
+func importCommand(n inventory.Node) string {
+	return wording.Command("provision", "cluster", "rotate", n.Cluster, "--from-cluster")
+}
+
+// otherTalosconfigHint allows for `talosctl rotate-ca`, which writes its result over the file talosconfig.
+func otherTalosconfigHint(n inventory.Node) string {
+	const hint = "use the talosconfig that was generated with the config"
+	if !n.GeneratesConfig() {
+		return hint
+	}
+	return hint + "; if it is from `talosctl rotate-ca`, update the secrets bundle with `" + importCommand(n) + "`"
 }

@@ -79,14 +79,6 @@ func legacyCertificate(pem string) *yaml.Node { return mappingOf("crt", textNode
 
 func encodePEM(pem string) string { return base64.StdEncoding.EncodeToString([]byte(pem)) }
 
-// decodePEM accepts PEM as the documents have it, and in base64 as v1alpha1 has it.
-func decodePEM(text string) string {
-	if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
-		return string(decoded)
-	}
-	return text
-}
-
 // sourceBundle returns the bundle that a Source has generated the config from, or nil.
 func (c Config) sourceBundle() *rotation.Bundle {
 	r := c.of().recipe

@@ -7,7 +7,9 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"time"
 
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
@@ -79,4 +81,13 @@ func (s *Secrets) Equal(other *Secrets) bool {
 // HasAuthority reports whether the ca of a talosconfig is that of this bundle.
 func (s *Secrets) HasAuthority(ca string) bool {
 	return hashOfPEM(ca) == hashOfPEM(base64.StdEncoding.EncodeToString(s.bundle.Certs.OS.Crt))
+}
+
+// RenewTalosconfig gives the context of a talosconfig that has a former CA of this bundle the one that issues, and a new certificate.
+func (s *Secrets) RenewTalosconfig(config *clientconfig.Config) (renewed bool, err error) {
+	name := s.bundle.FormerContext(config)
+	if name == "" {
+		return false, nil
+	}
+	return true, s.bundle.RenewContext(config.Contexts[name], time.Now())
 }

@@ -227,6 +227,11 @@ func (f Found) Installed() string {
 	return ""
 }
 
+// InstalledInCluster reports whether this very machine is known to have had a config of the node's cluster, and was not removed since.
+func (f Found) InstalledInCluster() bool {
+	return f.ConfiguredBy != "" && f.Cluster == f.node.Cluster && f.Removed.IsZero()
+}
+
 // PoweredOn is when this program last powered on this machine, or one that it may be (I7).
 func (f Found) PoweredOn() time.Time {
 	var last time.Time

@@ -22,7 +22,7 @@ func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
 	r := m.Running
 	switch {
 	case !r.Reached:
-		return fromVerdict(verdict.Absence(m.Name, r))
+		return fromVerdict(m.observed().Absence())
 	case r.Role != ControlPlane && r.Role != Worker:
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":

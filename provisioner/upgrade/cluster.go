@@ -44,6 +44,8 @@ type Member struct {
 	Held string
 	// HeldHint replaces the advice to release it, if a release would not help.
 	HeldHint string
+	// Installed is true if the state knows that its machine has had a config of this cluster.
+	Installed bool
 }
 
 // HeldFinding says why a member with Held is left alone.

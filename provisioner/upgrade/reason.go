@@ -185,7 +185,7 @@ var reasons = map[Code]reason{
 	CodeHeld:             {ScopeNode, "release it with `provision release NODE --cluster NAME` when the machine may be changed again"},
 	CodeUnreachable:      {ScopeRun, "check the machine's console and its network, or skip it with --exclude"},
 	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision install --cluster NAME`, or remove it from the inventory"},
-	CodeWrongCluster:     {ScopeNode, "fix its address in the inventory, or use the talosconfig of its cluster"},
+	CodeWrongCluster:     {ScopeNode, "fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, run `provision cluster rotate NAME --from-cluster --talosconfig FILE`"},
 	CodeWrongMachine:     {ScopeRun, "fix ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node"},
 	CodeAddressShared:    {ScopeRun, "give each node its own address in the inventory; a VIP belongs to no node (siderolabs/talos#11830)"},
 	CodeRoleUnknown:      {ScopeRun, "retry; if that does not help, check `talosctl get machinetypes` of the node"},
@@ -243,8 +243,8 @@ var reasons = map[Code]reason{
 	CodeDiagnostic:       {ScopeNode, verdict.Diagnostic.Hint() + "; --no-health ignores it"},
 	CodeEtcdSize:         {ScopeNote, verdict.EtcdSize.Hint()},
 	CodeEtcdFull:         {ScopeRun, verdict.QuotaHint},
-	CodeExpires:          {ScopeNote, verdict.Expires.Hint()},
-	CodeExpired:          {ScopeNote, verdict.Expired.Hint()},
+	CodeExpires:          {ScopeNote, "rotate it with `provision cluster rotate NAME`, unless it is the etcd CA"},
+	CodeExpired:          {ScopeNote, "`provision cluster health` has the remedy for each CA"},
 	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
 	CodeCheckFailed:      {ScopeRun, "fix what the check reports, then retry; the check is in upgrade.checks"},
 	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then run " + resumeHint},
@@ -298,7 +298,7 @@ func Find(code Code, node, format string, args ...any) Finding {
 
 // in puts the names into the commands of a hint, so that they can be run as they stand.
 func (f Finding) in(cluster string) Finding {
-	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster, "defrag NAME", "defrag "+cluster).Replace(f.Hint)
+	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster, "defrag NAME", "defrag "+cluster, "rotate NAME", "rotate "+cluster).Replace(f.Hint)
 	return f
 }
 

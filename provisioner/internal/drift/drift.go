@@ -29,6 +29,8 @@ type Node struct {
 	NewHost string
 	// Values are those of the Drift, separated by spaces.
 	Values string
+	// Rotated means that the wanted config is refused, and that the cluster's CAs have been rotated since its secrets were written.
+	Rotated bool
 }
 
 // Unstored is the key of a node that runs the wanted config, but would boot another one.
@@ -70,6 +72,7 @@ func compare(n inventory.Node, seen observed, active, stored []byte, wanted mach
 		return d, err
 	}
 	d.Drift, err = machineconfig.Compare(seen.of(d.Active), wanted)
+	d.Rotated = d.Refusal != "" && d.Active.RotatedSince(wanted)
 	if d.Values = strings.Join(d.Drift.Values(), " "); err != nil || len(d.Keys) > 0 || stored == nil || slices.Equal(active, stored) {
 		return d, err
 	}

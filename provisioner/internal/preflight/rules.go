@@ -185,14 +185,23 @@ func unproven(r request) (text, hint string) {
 		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host),
 			cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), "give the node its uuid or mac in the inventory")
 	}
-	return when(r.System == observation.Unproven, "a node responds, but authentication failed: %v", r.Running.Err), "fix its address in the inventory, or the talosconfig of its cluster"
+	return when(r.System == observation.Unproven, "a node responds, but authentication failed: %v", r.Running.Err),
+		cmp.Or(r.rotatedHint(), "fix its address in the inventory, or the talosconfig of its cluster")
+}
+
+// rotatedHint returns "" unless a machine that was installed in this cluster rejects the inventory's credentials.
+func (r request) rotatedHint() string {
+	if !r.Running.WrongPKI || !r.Known.InstalledInCluster() {
+		return ""
+	}
+	return verdict.FillHint(verdict.RotatedTalosCAHint, r.Node.Cluster, "")
 }
 
 // secretsRefused finds the secrets of another cluster. With them, the node's volumes cannot be read, and it would get keys
 // with which it cannot join.
 func secretsRefused(r request) (text, hint string) {
 	return when(len(r.Refusing) > 0 && !r.consent.DataLoss, "the control planes of its cluster reject the inventory's secrets: %s", strings.Join(r.Refusing, ", ")),
-		"fix secretsBundle or talosconfig of the cluster; to replace the whole cluster with these secrets, use --accept-data-loss"
+		cmp.Or(r.rotatedHint(), "fix secretsBundle or talosconfig of the cluster") + "; to replace the whole cluster with these secrets, use --accept-data-loss"
 }
 
 const dataLossHint = "bring the other control planes back first; --accept-data-loss reinstalls it anyway, and may permanently lose the cluster's data"

@@ -119,7 +119,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 			power := p.power.of(n.ID())
 			h := healthOf(findings[n.Name])
 			if !n.answers() {
-				h = healthFor(n.diagnose(power, blind))
+				h = n.healthWithoutAnswer(findings[n.Name], power, blind)
 			}
 			if n.answers() && (n.known.Removed.IsZero() || h.Status == lifecycle.Healthy) { // a removed node may boot its old disk
 				n.answered = n.probed
@@ -148,6 +148,15 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		}
 	}
 	return results
+}
+
+// healthWithoutAnswer takes the remedy for another CA from the verdict.
+func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind bool) web.NodeHealth {
+	h := healthFor(n.diagnose(power, blind))
+	if i := slices.IndexFunc(found, func(f verdict.Finding) bool { return f.Code == verdict.WrongCluster }); i >= 0 {
+		h.Hint = found[i].Hint
+	}
+	return h
 }
 
 // completeHint names the node in the commands of a hint, and adds the way out for a dead one while etcd has the quorum for it.

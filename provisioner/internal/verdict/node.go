@@ -13,7 +13,9 @@ type Node struct {
 	Name string
 	// ControlPlane is also set for one that does not respond.
 	ControlPlane bool
-	Talos        talos.Running
+	// Installed means that its machine is known to have had a config of this cluster.
+	Installed bool
+	Talos     talos.Running
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }
@@ -32,7 +34,7 @@ func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
 func (n Node) findings(listed, apiDown bool) []Finding {
 	r := n.Talos
 	if !r.Reached {
-		return []Finding{Absence(n.Name, r)}
+		return []Finding{n.Absence()}
 	}
 	if r.Err != nil {
 		return []Finding{find(Incomplete, n.Name, "%v", r.Err)}
@@ -72,6 +74,15 @@ const (
 
 func describeStage(r talos.Running) string {
 	return strings.TrimSpace(fmt.Sprintf("its stage is %q and ready: %t %s", r.Stage, r.Ready, strings.Join(r.Unmet, ", ")))
+}
+
+// Absence is the function Absence, with the likely cause if a machine of this cluster rejects its credentials.
+func (n Node) Absence() Finding {
+	f := Absence(n.Name, n.Talos)
+	if f.Code == WrongCluster && n.Installed {
+		f.Text, f.Hint = "it was installed in this cluster, but has a different Talos CA than the inventory", RotatedTalosCAHint
+	}
+	return f
 }
 
 // Absence says why a node has not been reached.

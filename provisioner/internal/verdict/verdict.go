@@ -54,6 +54,8 @@ const (
 
 	Expires Code = "certificate-expires"
 	Expired Code = "certificate-expired"
+
+	Rotating Code = "rotation-unfinished"
 )
 
 // meanings has the status and the remedy of each code. In a remedy, NAME stands for the cluster and HOST for the node.
@@ -63,7 +65,7 @@ var meanings = map[Code]struct {
 }{
 	Unreachable:   {Unhealthy, "check its console and its network"},
 	Maintenance:   {Unhealthy, "it has no machine config: install it with `provision install --cluster NAME`"},
-	WrongCluster:  {Unknown, "fix its address in the inventory, or use the talosconfig of its cluster"},
+	WrongCluster:  {Unknown, "fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, " + importHint},
 	NoAccess:      {Unknown, "check the cluster's talosconfig or secretsBundle"},
 	Incomplete:    {Unknown, ""},
 	NotRunning:    {Unhealthy, "check `talosctl get machinestatus`, `talosctl services` and `talosctl get staticpodstatus` on it"},
@@ -86,8 +88,10 @@ var meanings = map[Code]struct {
 	EtcdLag:         {Unhealthy, "wait until the member has caught up; if it does not, check its disk and its network"},
 	EtcdSize:        {Healthy, defragHint},
 
-	Expires: {Healthy, "rotate it with `talosctl rotate-ca`, which covers the Talos and Kubernetes CAs, and update the secrets bundle"},
-	Expired: {Unhealthy, "see `talosctl rotate-ca`"},
+	Expires: {Healthy, ""}, // the remedy depends on the certificate
+	Expired: {Unhealthy, ""},
+
+	Rotating: {Healthy, "unless it is running, continue it with `provision cluster rotate NAME`"},
 }
 
 // Hint returns the usual remedy for a code.
@@ -124,6 +128,8 @@ type Observation struct {
 	Listed bool
 	// Partial means that the cluster may have control planes that were not observed.
 	Partial bool
+	// RotationPass is that of an unfinished rotation of its secrets, or "".
+	RotationPass string
 }
 
 // Verdict is the health of a cluster.
@@ -158,7 +164,7 @@ func Judge(o Observation) Verdict {
 	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
-	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings())
+	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
 			f.Hint += "; " + DeadHint(o.Cluster, f.Node)

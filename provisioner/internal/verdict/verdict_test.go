@@ -156,3 +156,34 @@ func TestTheRemovalOfADeadNodeIsOnlyAdvisedWithAQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestARotationIsTheLikelyCauseOnlyForAMachineOfTheCluster(t *testing.T) {
+	t.Parallel()
+	const command = "`provision cluster rotate prod --from-cluster --talosconfig FILE`"
+	for _, installed := range []bool{true, false} {
+		o := sound()
+		o.Nodes[3].Installed, o.Nodes[3].Talos = installed, talos.Running{State: talos.Configured, WrongPKI: true, Err: talos.ErrWrongPKI}
+		f := Judge(o).Findings[0]
+		if f.Code != WrongCluster || !strings.Contains(f.Hint, command) || (f.Hint == FillHint(RotatedTalosCAHint, "prod", "")) != installed {
+			t.Errorf("installed: %t: %+v", installed, f)
+		}
+	}
+}
+
+func TestARotationIsOnlyAdvisedForACAThatItCanReplace(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		days    time.Duration
+		advised bool
+	}{
+		{"talos-ca", 29, true}, {"kubernetes-ca", 29, true}, {"aggregator-ca", 29, true}, {"aggregator-ca", -1, true},
+		{"kubernetes-ca", -1, false}, {"etcd-ca", 29, false}, {"etcd-ca", -1, false}, {talos.ClientCertificate, 29, false},
+	} {
+		o := sound()
+		o.expire(c.name, c.days)
+		if hint := Judge(o).Findings[0].Hint; hint == "" || strings.Contains(hint, "`provision cluster rotate prod --secrets "+c.name+"`") != c.advised {
+			t.Errorf("%s in %d days: %q", c.name, c.days, hint)
+		}
+	}
+}

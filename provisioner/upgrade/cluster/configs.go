@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -115,7 +116,10 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	case len(d.Keys) == 0:
 		return d
 	case found.Refusal != "":
-		return find(upgrade.CodeConfigForbidden, "%s", found.Refusal)
+		if d = find(upgrade.CodeConfigForbidden, "%s", found.Refusal); found.Rotated {
+			d.Findings[0].Hint = verdict.RotatedSecretsHint
+		}
+		return d
 	case d.NewHost != "" && !d.Live:
 		return find(upgrade.CodeConfigInvalid, "its new address cannot be applied in try mode without the changes that need a reboot: apply them separately")
 	case c.undone[name] == digest && !c.u.Request.Retry:

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -58,7 +59,12 @@ func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
 // Uncompared says which nodes of a plan have not told what they run (I14).
 func Uncompared(plan upgrade.Plan) []string {
 	var silent, others []string
+	rejecting := map[string][]string{} // by the remedy
 	for _, n := range plan.Nodes {
+		if i := slices.IndexFunc(n.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeWrongCluster }); i >= 0 && n.Action != upgrade.ActionExclude {
+			rejecting[n.Findings[i].Hint] = append(rejecting[n.Findings[i].Hint], n.Node)
+			continue
+		}
 		for _, f := range n.Findings {
 			if f.Code == upgrade.CodeConfigUnknown || f.Code == upgrade.CodeWrongMachine {
 				others = append(others, n.Node+": "+f.Text)
@@ -70,6 +76,9 @@ func Uncompared(plan upgrade.Plan) []string {
 		if n.Action != upgrade.ActionExclude && n.Version == (upgrade.Version{}) {
 			silent = append(silent, n.Node)
 		}
+	}
+	for _, hint := range slices.Sorted(maps.Keys(rejecting)) {
+		others = append(others, shorten(rejecting[hint])+" rejected the inventory's credentials: "+hint)
 	}
 	if len(silent) == 0 {
 		return others

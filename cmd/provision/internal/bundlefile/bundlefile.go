@@ -76,7 +76,7 @@ func pathOf(source machineconfig.Source, n inventory.Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if l.Path == "" {
+	if l.Command != nil {
 		return "", fmt.Errorf("a command prints the secrets bundle of %s, so it cannot be written: keep it in a file that sops encrypts until the rotation has finished", n.ID())
 	}
 	return filepath.EvalSymlinks(l.Path)

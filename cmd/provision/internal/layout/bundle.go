@@ -60,6 +60,9 @@ func (in *Inputs) findBundle(given string) (bundle, error) {
 		}
 	}
 	if config := in.talosconfig(); config != nil {
+		if renewed, err := b.secrets.RenewTalosconfig(config); renewed || err != nil { // Write stores the result
+			return b, err
+		}
 		if c := config.Contexts[in.layout.Name]; c != nil && !b.secrets.HasAuthority(c.CA) {
 			return b, fmt.Errorf("%w: %s was generated from different keys: pass those with --secrets, or move the file away", ErrRefused, in.path(machineconfig.TalosconfigFile))
 		}

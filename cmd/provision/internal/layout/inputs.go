@@ -154,9 +154,9 @@ func (in *Inputs) Write(from machineconfig.Cluster, files machineconfig.Files) (
 	secrets := []machineconfig.Files{bundle}
 	if !in.has(machineconfig.TalosconfigFile) {
 		secrets = append(secrets, files.Only(machineconfig.TalosconfigFile))
-	} else if moved, err := in.moveTalosconfig(from); err != nil {
+	} else if updated, err := in.updateTalosconfig(from); err != nil {
 		return nil, err
-	} else if moved {
+	} else if updated {
 		written = append(written, machineconfig.TalosconfigFile)
 	}
 	for _, f := range secrets {
@@ -192,15 +192,23 @@ func (in *Inputs) talosconfig() *clientconfig.Config {
 	return config
 }
 
-// moveTalosconfig gives the talosconfig the addresses of the nodes if this command has changed them. The
-// rest stays, because talosctl edits the file too.
-func (in *Inputs) moveTalosconfig(to machineconfig.Cluster) (moved bool, err error) {
+// updateTalosconfig gives the talosconfig the addresses of the nodes if this command has changed them, and a new certificate if its
+// CA was rotated. The rest stays, because talosctl edits the file too.
+func (in *Inputs) updateTalosconfig(to machineconfig.Cluster) (updated bool, err error) {
 	config := in.talosconfig()
-	changed := slices.ContainsFunc(in.layout.Nodes, func(n *Node) bool { return n.IP != n.before.IP || n.Role() != n.before.Labels[RoleLabel] })
-	if !changed || config == nil || config.Contexts[to.Name] == nil {
+	if config == nil {
 		return false, nil
 	}
-	config.Contexts[to.Name].Endpoints, config.Contexts[to.Name].Nodes = to.Endpoints, to.Nodes
+	if updated, err = in.bundle.secrets.RenewTalosconfig(config); err != nil {
+		return false, err
+	}
+	moved := slices.ContainsFunc(in.layout.Nodes, func(n *Node) bool { return n.IP != n.before.IP || n.Role() != n.before.Labels[RoleLabel] })
+	if section := config.Contexts[to.Name]; moved && section != nil {
+		section.Endpoints, section.Nodes, updated = to.Endpoints, to.Nodes, true
+	}
+	if !updated {
+		return false, nil
+	}
 	data, err := config.Bytes()
 	if err != nil {
 		return false, err
