@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/internal/condition"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -31,6 +32,18 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 		d.dateBlockers(&all[i])
 	}
 	return all, err
+}
+
+// UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It reads no secret.
+func (d *Daemon) UnfinishedRotations(context.Context) (map[string]*record.Rotation, error) {
+	records, err := d.registry(d.newestGeneration()).All()
+	unfinished := map[string]*record.Rotation{}
+	for name, c := range records {
+		if c.Rotation != nil {
+			unfinished[name] = c.Rotation
+		}
+	}
+	return unfinished, err
 }
 
 // dateBlockers gives a blocker that has no time of its own the time at which this daemon first saw it.

@@ -74,6 +74,7 @@ const (
 	BlockerInstallStopped = "install-stopped"
 	BlockerSuspended      = "suspended"
 	BlockerUnhealthy      = "unhealthy"
+	BlockerRotation       = "rotation-unfinished"
 	BlockerRolloutBlocked = "rollout-blocked"
 	BlockerCordoned       = "cordoned"
 	BlockerBackup         = "backup-failing"

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -24,6 +26,8 @@ type Facts struct {
 	// Nodes are only read for a cluster that is unhealthy.
 	Nodes  []web.NodeStatus
 	Backup web.BackupStatus
+	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
+	Rotation *record.Rotation
 }
 
 // kinds has every kind of blocker, in the order in which they should be cleared.
@@ -41,6 +45,7 @@ var kinds = []struct {
 	{web.BlockerInstallStopped, web.ConditionSuspended, stoppedInstall},
 	{web.BlockerSuspended, web.ConditionSuspended, suspensions},
 	{web.BlockerUnhealthy, web.ConditionUnhealthy, unhealthy},
+	{web.BlockerRotation, web.ConditionDegraded, unfinishedRotation},
 	{web.BlockerRolloutBlocked, web.ConditionBlocked, blockedRollouts},
 	{web.BlockerCordoned, web.ConditionDegraded, cordons},
 	{web.BlockerBackup, web.ConditionDegraded, failingBackup},
@@ -82,7 +87,7 @@ func Of(f Facts) web.Condition {
 func (f Facts) running() (text string, since time.Time) {
 	switch u, job := f.Rollout, f.activeJob(); {
 	case u.Active:
-		return prefixed("the "+title(u)+" is running", u.Progress.String()), u.Started
+		return prefixed("the "+f.rolloutTitle()+" is running", u.Progress.String()), u.Started
 	case job.ID != "":
 		return "the " + job.What() + " " + job.ID + " is running", job.Started
 	case len(f.Suspensions) > 0, u.Blocked != "", f.Rollout.IsStopped():
@@ -140,6 +145,9 @@ func (f Facts) unknown() string {
 		i := slices.IndexFunc(h.Findings, func(f web.HealthIssue) bool { return f.Status == web.ClusterUnknown })
 		if i < 0 {
 			return "it has not been probed since its last job"
+		}
+		if issue := h.Findings[i]; issue.Code == string(verdict.WrongCluster) { // no other line has the remedy
+			return describeIssue(issue) + "; " + issue.Hint
 		}
 		return describeIssue(h.Findings[i])
 	case !f.isCompared() || f.Comparison.Stale(f.Now) || len(f.Comparison.Rollouts) > 0:

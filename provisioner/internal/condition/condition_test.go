@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/provisioner/internal/condition"
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -36,7 +37,7 @@ func needs(r web.Rollout) func(*condition.Facts) {
 
 func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 	t.Parallel()
-	const resume = "provision resume --cluster prod"
+	const resume, rotate = "provision resume --cluster prod", "provision cluster rotate prod"
 	type summary struct {
 		Status web.ConditionStatus
 		Codes  []string
@@ -77,6 +78,33 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "unsigned"}
 			},
 			summary{web.ConditionBlocked, []string{web.BlockerRejected}, "provision reload"},
+		},
+		"between the passes of a rotation": {
+			func(f *condition.Facts) {
+				needs(web.Rollout{})(f)
+				f.Rotation = &record.Rotation{Pass: "accept", Done: true}
+			},
+			summary{web.ConditionDegraded, []string{web.BlockerRotation, web.BlockerOutOfSync}, rotate},
+		},
+		"a running pass": {
+			func(f *condition.Facts) {
+				f.Rollout, f.Rotation = web.UpgradeInfo{Active: true, Software: "config"}, &record.Rotation{Pass: "use"}
+			},
+			summary{Status: web.ConditionProgressing},
+		},
+		"a failed pass": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Rollout.Software, f.Rotation = "config", &record.Rotation{Pass: "use"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRotation, web.BlockerCordoned}, rotate},
+		},
+		"a failed upgrade during a rotation": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Rotation = &record.Rotation{Pass: "use"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRotation, web.BlockerCordoned}, resume},
 		},
 		"an automatic rollout": {needs(web.Rollout{Automatic: true}), summary{Status: web.ConditionProgressing}},
 		"a canary version": {

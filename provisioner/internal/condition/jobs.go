@@ -112,8 +112,8 @@ func failedRollout(f Facts) (found []web.Blocker) {
 			continue
 		}
 		found = append(found, web.Blocker{
-			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: rollout.ResumeCommand(f.Cluster),
-			Message: prefixed("the "+title(f.Rollout)+" failed on "+n.Node, prefixed(n.Message, n.Error)),
+			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: f.continueCommand(),
+			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
 			Hint:    strings.Trim(n.Hint+"; "+f.withdrawalHint(store.SuspendedByFailure), "; "),
 		})
 	}
@@ -124,6 +124,9 @@ func failedRollout(f Facts) (found []web.Blocker) {
 func (f Facts) withdrawalHint(cause string) string {
 	if !slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == cause && s.Kind != "" }) {
 		return ""
+	}
+	if f.currentPass() != "" { // reverting the commit would delete secrets that nodes have already
+		return "until its last pass, --revert takes the rotation back instead"
 	}
 	if cause == store.SuspendedByFailure {
 		return "if the change itself is bad, revert or correct it in the inventory"
@@ -136,11 +139,11 @@ func stoppedRollout(f Facts) []web.Blocker {
 		return nil
 	}
 	b := web.Blocker{
-		Message: prefixed("the "+title(f.Rollout)+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.endOf(f.Rollout.ID),
-		Hint: f.withdrawalHint(store.SuspendedByStop), Command: rollout.ResumeCommand(f.Cluster),
+		Message: prefixed("the "+f.rolloutTitle()+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.endOf(f.Rollout.ID),
+		Hint: f.withdrawalHint(store.SuspendedByStop), Command: f.continueCommand(),
 	}
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
-		b.Message, b.Since = "the "+title(f.Rollout)+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
+		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
 	}
 	return []web.Blocker{b}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -40,9 +41,12 @@ type (
 	restoreReader interface {
 		PendingRestores(ctx context.Context) (web.PendingRestores, error)
 	}
+	rotationReader interface {
+		UnfinishedRotations(ctx context.Context) (map[string]*record.Rotation, error)
+	}
 )
 
-// Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension or a restore.
+// Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore or a rotation.
 func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
@@ -51,14 +55,15 @@ func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]
 	comparisons := optional(src, &err, func(s comparisonReader) ([]web.Comparison, error) { return s.Comparisons(ctx) })
 	backups := optional(src, &err, func(s backupReader) ([]web.BackupStatus, error) { return s.BackupStatuses(ctx) })
 	restores := optional(src, &err, func(s restoreReader) (web.PendingRestores, error) { return s.PendingRestores(ctx) })
+	rotations := optional(src, &err, func(s rotationReader) (map[string]*record.Rotation, error) { return s.UnfinishedRotations(ctx) })
 	verdicts := optional(src, &err, func(s web.ClusterHealthReader) ([]web.ClusterHealth, error) { return s.ClusterHealths(ctx, "") })
 	if len(clusters) == 0 {
-		clusters = namedIn(upgrades, suspended, restores)
+		clusters = namedIn(upgrades, suspended, restores, rotations)
 	}
 	all := make([]web.Condition, 0, len(clusters))
 	for _, name := range clusters {
 		f := Facts{
-			Cluster: name, Now: now, Inventory: inventory, Restores: restores,
+			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name],
 			Jobs:        slices.DeleteFunc(slices.Clone(jobs), func(j web.Job) bool { return j.Cluster != name }),
 			Suspensions: slices.DeleteFunc(slices.Clone(suspended), func(s web.Suspension) bool { return s.Cluster != name && s.Cluster != "" }),
 			Rollout:     first(upgrades, func(u web.UpgradeInfo) bool { return u.Cluster == name && u.Active }, func(u web.UpgradeInfo) bool { return u.Cluster == name }),
@@ -77,8 +82,11 @@ func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]
 	return all, nil
 }
 
-func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores) []string {
+func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores, rotations map[string]*record.Rotation) []string {
 	names := map[string]bool{}
+	for name := range rotations {
+		names[name] = true
+	}
 	for _, u := range upgrades {
 		names[u.Cluster] = true
 	}
