@@ -85,7 +85,7 @@ func BenchmarkRotation(b *testing.B) {
 		}
 		ours, ourOutage := measure("provision", func(c *taloslab.Cluster) string {
 			adopt(l, c)
-			return "provision cluster rotate " + c.Name + " --secrets talos-ca,kubernetes-ca --yes"
+			return "sudo provision cluster rotate " + c.Name + " --secrets talos-ca,kubernetes-ca --yes"
 		})
 		b.Logf("provision cluster rotate: %s, API outage %s", ours, ourOutage)
 		theirs, theirOutage := measure("talosctl", func(c *taloslab.Cluster) string {

@@ -39,7 +39,7 @@ func prepareRotation(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	create(t, client, secrets, "{apiVersion: v1, kind: Secret, metadata: {name: before}, stringData: {word: kept}}")
 	awaitServing(l, client, 2)
 	recipient := shell(l, "age-keygen -o ../backup.key && age-keygen -y ../backup.key")
-	l.WriteFile("provision.yaml", fmt.Sprintf("ipxeDir: /run/lab/ipxe\ndhcp: {mode: off}\nupgrade: {poll: 2s}\nbudgets: {minRebootInterval: 1s}\nbackup: {recipients: [%s], folder: /run/lab/home/backups}\n", recipient))
+	l.WriteFile("provision.yaml", fmt.Sprintf("state: /run/lab/home/state\nipxeDir: /run/lab/ipxe\ndhcp: {mode: off}\nupgrade: {poll: 2s}\nbudgets: {minRebootInterval: 1s}\nbackup: {recipients: [%s], folder: /run/lab/home/backups}\n", recipient))
 	enter(l, "provision cluster backup take prod && provision cluster backup list prod | grep -o 'etcd-[^ ]*' > old-snapshot")
 	create(t, client, secrets, "{apiVersion: v1, kind: Secret, metadata: {name: after}}")
 	enter(l, "cp prod/talosconfig old-talosconfig && cp prod/kubeconfig old-kubeconfig && provision cluster rotate prod --dry-run")
@@ -60,7 +60,7 @@ func rotateWithKills(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		l.Type("export TERM=dumb; "+fmt.Sprintf(killRotation, at[0], at[1]), passTime, lab.NewUser(""))
 	}
 	l.Type("export TERM=dumb; set -o pipefail; "+rotateProd+" 2>&1 | tee -a rotate.log", passTime, lab.NewUser(""))
-	enter(l, "! grep -r -a -e 'PRIVATE KEY' -e UFJJVkFURSBLRV rotate.log ~/.local/state && provision history")
+	enter(l, "! grep -r -a -e 'PRIVATE KEY' -e UFJJVkFURSBLRV rotate.log ~/state && provision history")
 	enter(l, "provision cluster kubeconfig prod --force --out "+c.Kubeconfig+" && provision cluster health prod")
 	for _, n := range c.Nodes {
 		if n.Boots() != 2 {

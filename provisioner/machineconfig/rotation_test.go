@@ -167,7 +167,7 @@ func (c *rotating) roll(s stage, nodes int) {
 func TestNoNodeMeetsASecretThatItRefusesOnTheWayThroughARotationOrBack(t *testing.T) {
 	t.Parallel()
 	old := firstBundle(t)
-	for contract, names := range map[string][]string{"v1.13": rotation.Rotatable()[:4], "v1.14": rotation.Rotatable()} {
+	for contract, names := range map[string][]string{"v1.13": {rotation.TalosCA, rotation.KubernetesCA}, "v1.14": rotation.Rotatable()} {
 		first, begun := stageOf(t, contract, old, ""), begin(t, old, names...)
 		for _, revert := range []struct {
 			in    rotation.Pass
