@@ -148,7 +148,7 @@ func Compare(running, wanted Config) (Drift, error) {
 		}
 	}
 	if written := differences(before, after); len(written) > 0 {
-		drift.compared = &compared{running: running, wanted: wanted, written: written, token: scalar(tree(after).first("machine.token"))}
+		drift.compared = &compared{running: running, wanted: wanted, written: written, key: tree(after).fingerprintKeys()[0]}
 		err = drift.judge(before, after)
 	}
 	return drift, err

@@ -53,19 +53,19 @@ func (d Drift) Values() (values []string) {
 	if d.compared == nil {
 		return nil
 	}
-	token := d.compared.token
+	sum := d.compared.key.sum
 	for _, one := range d.compared.written {
 		key := scalarKey(one.id(), one.path...)
 		before, after := appendScalars(nil, key, false, one.before), appendScalars(nil, key, false, one.after)
 		replaced := map[string]bool{}
 		for _, l := range after {
 			if !slices.Contains(before, l) {
-				values, replaced[l.key] = append(values, setsPrefix+fingerprint(token, l.setting())), true
+				values, replaced[l.key] = append(values, setsPrefix+sum(l.setting())), true
 			}
 		}
 		for _, l := range before {
 			if !replaced[l.key] && !slices.Contains(after, l) {
-				values = append(values, removesPrefix+fingerprint(token, l.presence()))
+				values = append(values, removesPrefix+sum(l.presence()))
 			}
 		}
 	}
@@ -73,21 +73,24 @@ func (d Drift) Values() (values []string) {
 	return d.compared.wanted.AsksFor(slices.Compact(values))
 }
 
-// AsksFor returns those of some Drift.Values that the config still sets or removes.
+// AsksFor returns those of some Drift.Values that the config still sets or removes. One whose key it no longer has cannot
+// be compared, and counts as asked for (I14).
 func (c Config) AsksFor(values []string) []string {
 	if len(values) == 0 {
 		return nil
 	}
 	documents, _ := documentsOf(c.Data()) // Parse has read it
-	token, has := scalar(tree(documents).first("machine.token")), map[string]bool{}
+	keys, has := tree(documents).fingerprintKeys().usedIn(values), map[string]bool{}
 	add := func(d document) {
 		for _, l := range appendScalars(nil, scalarKey(d.id()), false, d.root) {
-			has[fingerprint(token, l.setting())], has[fingerprint(token, l.presence())] = true, true
+			for _, k := range keys {
+				has[k.sum(l.setting())], has[k.sum(l.presence())] = true, true
+			}
 		}
 	}
 	isDropped := func(value string) bool {
 		sum, sets := strings.CutPrefix(value, setsPrefix)
-		return has[strings.TrimPrefix(sum, removesPrefix)] != sets
+		return has[strings.TrimPrefix(sum, removesPrefix)] != sets && (!sets || c.hasKeyOf(value, keys))
 	}
 	for _, d := range documents {
 		add(d)

@@ -2,9 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/hex"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -24,8 +21,11 @@ type Pending struct {
 func (p Pending) String() string { return p.Path + " needs " + p.Needs }
 
 // Fingerprint is the same for two configs of a node that have the same value at the Path of a Key. It may be stored: it
-// is keyed with the machine's token, so that not even a short value can be guessed from it (I9).
-func (c Config) Fingerprint(path string) string {
+// is keyed with a secret of the config, so that not even a short value can be guessed from it (I9).
+func (c Config) Fingerprint(path string) string { return c.Fingerprints(path)[0] }
+
+// Fingerprints returns Fingerprint, followed by the other forms in which it may have been stored.
+func (c Config) Fingerprints(path string) []string {
 	documents, _ := documentsOf(c.Data()) // Parse has read it
 	values := tree(documents).valuesAt(path)
 	if p := placeOf(cmp.Or(path, mainKind)); values == "" && p.kind == mainKind { // a pending key may have moved into a document
@@ -33,7 +33,7 @@ func (c Config) Fingerprint(path string) string {
 			values = tree(documents).valuesAt(effective.Change{Kind: setting.Kind, Name: setting.Name, Path: setting.Path}.String())
 		}
 	}
-	return fingerprint(scalar(tree(documents).first("machine.token")), values)
+	return tree(documents).fingerprintKeys().sums(values)
 }
 
 func (t tree) valuesAt(path string) string {
@@ -45,12 +45,6 @@ func (t tree) valuesAt(path string) string {
 		}
 	}
 	return values.String()
-}
-
-func fingerprint(token, value string) string {
-	sum := hmac.New(sha256.New, []byte(token))
-	_, _ = sum.Write([]byte(value)) // a hash never returns an error
-	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
 // below returns the part of a key's path that lies in the document. A hidden name stands for every document of its kind.

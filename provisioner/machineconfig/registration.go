@@ -95,8 +95,7 @@ func (t tree) managedMarks() (marks []Mark) {
 // Registration has labels and taints with which a kubelet would create its Node.
 type Registration struct {
 	marks, managed []Mark
-	// fingerprint is a function, so that formatting a Registration never prints the machine's token.
-	fingerprint func(value string) string
+	keys           fingerprintKeys
 }
 
 // Registration returns what a key with EffectRegistration stands for, in either form of the config. A whole document or a
@@ -106,8 +105,7 @@ func (c Config) Registration(path string) Registration {
 	t, p := s.tree, placeOf(cmp.Or(path, "KubeletConfig"))
 	setting := effective.Settings(effective.Place{Kind: p.kind, Path: p.path})[0]
 	key := strings.Join(append([]string{setting.Kind}, setting.Path...), ".")
-	token := scalar(t.first("machine.token"))
-	r := Registration{managed: t.managedMarks(), fingerprint: func(value string) string { return fingerprint(token, value) }}
+	r := Registration{managed: t.managedMarks(), keys: t.fingerprintKeys()}
 	if key != taintFlagKey && key != taintListKey {
 		r.marks = registeredLabels(t)
 	}
@@ -118,15 +116,31 @@ func (c Config) Registration(path string) Registration {
 }
 
 // Fingerprint is the same for the same marks. It may be stored, like Config.Fingerprint.
-func (r Registration) Fingerprint() string { return r.fingerprint(strings.Join(r.Fingerprints(), " ")) }
+func (r Registration) Fingerprint() string { return r.keys[0].sumOfAll(r.marks) }
+
+// HasFingerprint reports whether a stored Fingerprint is that of these marks.
+func (r Registration) HasFingerprint(stored string) bool {
+	return slices.ContainsFunc(r.keys, func(k fingerprintKey) bool { return k.sumOfAll(r.marks) == stored })
+}
 
 // Fingerprints has one for each mark.
-func (r Registration) Fingerprints() []string {
-	all := make([]string, 0, len(r.marks))
-	for _, m := range r.marks {
-		all = append(all, r.fingerprint(m.spelled()))
+func (r Registration) Fingerprints() []string { return r.keys[0].sumOfEach(r.marks) }
+
+// ObsoleteFingerprints has one for each mark of Obsolete, in the form of Fingerprints.
+func (r Registration) ObsoleteFingerprints(node NodeObject, earlier []string) []string {
+	return r.keys[0].sumOfEach(r.Obsolete(node, earlier))
+}
+
+func (k fingerprintKey) sumOfEach(marks []Mark) []string {
+	all := make([]string, 0, len(marks))
+	for _, m := range marks {
+		all = append(all, k.sum(m.spelled()))
 	}
 	return all
+}
+
+func (k fingerprintKey) sumOfAll(marks []Mark) string {
+	return k.sum(strings.Join(k.sumOfEach(marks), " "))
 }
 
 // Missing returns the marks that a Node lacks. A NodeObject has one taint for each key, so that one stands for its siblings.
@@ -140,7 +154,8 @@ func (r Registration) Missing(node NodeObject) []Mark {
 // Obsolete returns the marks of a Node that have one of some earlier Fingerprints, and that the config no longer sets.
 func (r Registration) Obsolete(node NodeObject, earlier []string) []Mark {
 	return slices.DeleteFunc(node.marks(), func(m Mark) bool {
-		return !slices.Contains(earlier, r.fingerprint(m.spelled())) || slices.ContainsFunc(r.marks, m.replaces) || slices.ContainsFunc(r.managed, m.replaces)
+		had := slices.ContainsFunc(r.keys.sums(m.spelled()), func(sum string) bool { return slices.Contains(earlier, sum) })
+		return !had || slices.ContainsFunc(r.marks, m.replaces) || slices.ContainsFunc(r.managed, m.replaces)
 	})
 }
 

@@ -24,7 +24,7 @@ type compared struct {
 	// written are the differences between the texts, and found those that have a key.
 	written, found              []difference
 	needsVersion, needsHardware bool
-	token                       string // the key of fingerprints
+	key                         fingerprintKey
 }
 
 // Differ describes drifts with their values. Nodes with the same change share the work and the lines. The zero Differ is

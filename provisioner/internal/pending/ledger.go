@@ -53,10 +53,15 @@ func (l *Ledger) Book() Book {
 
 // Add must be called before a node is sent a config in which some keys differ (I8).
 func (l *Ledger) Add(n Node, keys []machineconfig.Key, run string) error {
+	installation := Installation(n.Running)
+	if slices.ContainsFunc(keys, func(k machineconfig.Key) bool { return k.Path == "machine.token" }) {
+		if err := l.update([]string{installation}, n.beforeNewToken); err != nil {
+			return err
+		}
+	}
 	if keys = n.Deferred(keys); len(keys) == 0 {
 		return nil
 	}
-	installation := Installation(n.Running)
 	if installation == "" {
 		return errors.New("it does not identify its installation, so its pending keys cannot be recorded: check `talosctl get volumestatus STATE`")
 	}

@@ -66,11 +66,11 @@ func Installation(r talos.Running) string {
 func (n Node) talos() string { return n.Running.Version + " " + n.Running.Schematic }
 
 // fingerprints spares a rollout from parsing all configs again before each node.
-var fingerprints = memo.Table[string]{Keep: 5 * time.Minute, Size: 8192}
+var fingerprints = memo.Table[[]string]{Keep: 5 * time.Minute, Size: 8192}
 
-func (n Node) fingerprint(path string) string {
-	sum, _ := fingerprints.Get(memo.KeyOf(n.Active.Digest(), path), func() (string, error) { return n.Active.Fingerprint(path), nil })
-	return sum
+func (n Node) fingerprints(path string) []string {
+	sums, _ := fingerprints.Get(memo.KeyOf(n.Active.Digest(), path), func() ([]string, error) { return n.Active.Fingerprints(path), nil })
+	return sums
 }
 
 // awaits reports whether the effect of an entry is still to come.
@@ -82,7 +82,7 @@ func (n Node) awaits(e Entry) bool {
 		e.Effect == machineconfig.EffectPods && r.BootID != "" && e.Boot != r.BootID:
 		return false
 	}
-	return e.Was != n.fingerprint(e.Path)
+	return !slices.Contains(n.fingerprints(e.Path), e.Was)
 }
 
 // remedy says what brings about the effect of an entry.
@@ -145,9 +145,22 @@ func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 	return entries
 }
 
+// beforeNewToken returns the entries of a node that is about to lose the key of some fingerprints. A reverted entry would be
+// pending again, and a label that is left to remove would be forgotten.
+func (n Node) beforeNewToken(entries []Entry) []Entry {
+	for i, e := range entries {
+		if e.Effect == machineconfig.EffectRegistration {
+			entries[i] = n.renewRegistration(e)
+		} else if sums := n.fingerprints(e.Path); slices.Contains(sums, e.Was) {
+			entries[i].Was = sums[0]
+		}
+	}
+	return entries
+}
+
 // newEntry notes what is in effect before a key changes.
 func (n Node) newEntry(k machineconfig.Key) Entry {
-	e := Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprint(k.Path), Talos: n.talos()}
+	e := Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprints(k.Path)[0], Talos: n.talos()}
 	if k.Effect == machineconfig.EffectRegistration {
 		e.Was = n.registration(k.Path).Fingerprint()
 	}

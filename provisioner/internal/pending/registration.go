@@ -19,21 +19,39 @@ func (n Node) registration(path string) machineconfig.Registration {
 }
 
 // addMarks returns the Marks of an entry together with the active ones, which are about to be replaced.
-func (n Node) addMarks(e Entry) string {
-	all := append(strings.Fields(e.Marks), n.registration(e.Path).Fingerprints()...)
+func (n Node) addMarks(e Entry) string { return joinMarks(e, n.registration(e.Path).Fingerprints()) }
+
+func joinMarks(e Entry, more []string) string {
+	all := append(strings.Fields(e.Marks), more...)
 	slices.Sort(all)
 	return strings.Join(slices.Compact(all), " ")
+}
+
+// renewRegistration gives an entry the present form of those fingerprints whose values can still be found.
+func (n Node) renewRegistration(e Entry) Entry {
+	r := n.registration(e.Path)
+	if r.HasFingerprint(e.Was) {
+		e.Was = r.Fingerprint()
+	}
+	if _, object := n.object(); object != nil {
+		e.Marks = joinMarks(e, r.ObsoleteFingerprints(*object, strings.Fields(e.Marks)))
+	}
+	return e
+}
+
+func (n Node) object() (name string, object *machineconfig.NodeObject) {
+	if name = cmp.Or(n.Running.Kubernetes.Name, n.Running.Hostname); n.Object != nil {
+		object = n.Object(name)
+	}
+	return name, object
 }
 
 // registrationNeeds says what brings the Node in line with a key, or "" if it is. After a revert, only what was set by
 // hand in the meantime is left to remove.
 func (n Node) registrationNeeds(e Entry) string {
-	r, name := n.registration(e.Path), cmp.Or(n.Running.Kubernetes.Name, n.Running.Hostname)
-	var object *machineconfig.NodeObject
-	if n.Object != nil {
-		object = n.Object(name)
-	}
-	reverted, seen := e.Was == r.Fingerprint(), *cmp.Or(object, &machineconfig.NodeObject{})
+	r := n.registration(e.Path)
+	name, object := n.object()
+	reverted, seen := r.HasFingerprint(e.Was), *cmp.Or(object, &machineconfig.NodeObject{})
 	var set []machineconfig.Mark
 	if !reverted {
 		set = r.Missing(seen)
