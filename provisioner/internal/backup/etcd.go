@@ -124,7 +124,8 @@ type Verified struct {
 	OwnerChecked bool
 }
 
-// Verify reads a whole snapshot, and checks its layers, etcd's checksum, and that it is this cluster's. name is that of Reader.Find.
+// Verify reads a whole snapshot, and checks its layers, etcd's checksum, and that it is this cluster's and can be decrypted by it.
+// name is that of Reader.Find.
 func (e Etcd) Verify(ctx context.Context, reader Reader, name string) (Verified, error) {
 	s, err := reader.Find(ctx, name)
 	if err != nil {
@@ -140,7 +141,9 @@ func (e Etcd) Verify(ctx context.Context, reader Reader, name string) (Verified,
 	if err := e.Cluster.Identify(ctx, live.NoBMC); err != nil {
 		return Verified{}, err
 	}
-	err = CheckOwner(ctx, e.Cluster, contents)
+	if err = CheckOwner(ctx, e.Cluster, s.Location, contents); err == nil {
+		_, err = CheckKeys(ctx, e.Cluster, s.Location, contents)
+	}
 	if err != nil && !errors.Is(err, ErrOwnerUnchecked) {
 		return Verified{}, fmt.Errorf("%s is intact, but %w", s.Location, err)
 	}

@@ -76,9 +76,9 @@ type caReader interface {
 	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
 }
 
-// CheckOwner compares the Kubernetes CA in a snapshot with those of a control plane. Names and addresses prove nothing,
-// because a cluster that was created anew has the same.
-func CheckOwner(ctx context.Context, cluster *live.Cluster, c etcdsnapshot.Contents) error {
+// CheckOwner compares the Kubernetes CA in a snapshot with those of a control plane, and with those that the cluster had before.
+// Names and addresses prove nothing, because a cluster that was created anew has the same.
+func CheckOwner(ctx context.Context, cluster *live.Cluster, location string, c etcdsnapshot.Contents) error {
 	if len(c.CAs) == 0 {
 		return fmt.Errorf("%w, apparently: it has no readable ConfigMap kube-system/kube-root-ca.crt", ErrForeign)
 	}
@@ -94,7 +94,7 @@ func CheckOwner(ctx context.Context, cluster *live.Cluster, c etcdsnapshot.Conte
 		case c.HasCA(cas):
 			return nil
 		default:
-			return fmt.Errorf("%w: its Kubernetes CA is not one that %s accepts", ErrForeign, n.Name)
+			return checkFormerCA(ctx, cluster, location, c, n.Name, cas)
 		}
 	}
 	return errors.Join(failures...)

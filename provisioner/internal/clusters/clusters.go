@@ -91,7 +91,10 @@ func (r Registry) Confirm(name string, change func(*record.Cluster)) (record.Clu
 	now := m.identity(name)
 	return m.save(name, func(c *record.Cluster) {
 		was := c.Identity
-		c.Identity = record.Identity{Secrets: cmp.Or(now.Secrets, was.Secrets), CA: cmp.Or(now.CA, was.CA), Endpoint: cmp.Or(now.Endpoint, was.Endpoint)}
+		c.Identity = record.Identity{
+			Secrets: cmp.Or(now.Secrets, was.Secrets), Endpoint: cmp.Or(now.Endpoint, was.Endpoint),
+			CA: cmp.Or(now.CA, was.CA), FirstCA: cmp.Or(now.FirstCA, was.FirstCA),
+		}
 		change(c)
 	})
 }

@@ -22,7 +22,7 @@ type site struct {
 	ids   map[string]string // by the first name of the cluster
 }
 
-// layout has the machines of each cluster, and after a colon its secrets, CA and endpoint, such as "a1 a2: s ca e".
+// layout has the machines of each cluster, and after a colon its secrets, CA, endpoint and first CA, such as "a1 a2: s ca e".
 type layout map[string]string
 
 var original = layout{"prod": "a1 a2 a3 w1 w2 w3 w4: s1 ca1 e1", "green": "b1: s2 ca2 e2"}
@@ -70,8 +70,8 @@ func (s *site) with(l layout) clusters.Registry {
 			return record.Identity{}
 		}
 		_, text, _ := strings.Cut(l[nodes[0].Cluster], ":")
-		values := append(strings.Fields(text), "", "", "")
-		return record.Identity{Secrets: strings.Trim(values[0], "?"), CA: values[1], Endpoint: values[2]}
+		values := append(strings.Fields(text), "", "", "", "")
+		return record.Identity{Secrets: strings.Trim(values[0], "?"), CA: values[1], Endpoint: values[2], FirstCA: values[3]}
 	}}
 	for cluster, text := range l {
 		names, _, _ := strings.Cut(text, ":")
@@ -103,6 +103,8 @@ func TestI22AClusterKeepsItsIDAndNoOtherGetsIt(t *testing.T) {
 		"renamed, secrets unreadable":    {layout{"old": "a1 a2 a3"}, map[string]string{"old": "prod"}},
 		"CA rotated, endpoint changed":   {layout{"prod": "a1 a2 a3: s1 ca9 e9"}, map[string]string{"prod": "prod"}},
 		"CA rotated, only a talosconfig": {layout{"prod": "a1 a2 a3: ? ca9"}, map[string]string{"prod": "prod"}},
+		"CA rotated, all else is new":    {layout{"next": "n1: ? ca9 e1 ca1"}, map[string]string{"next": "prod"}},
+		"another rotated cluster":        {layout{"prod": "n1: ? ca9 e1 ca3"}, map[string]string{"prod": "new"}},
 		"new hardware":                   {layout{"prod": "n1 n2 n3: s1 ca1 e1"}, map[string]string{"prod": "prod"}},
 		"new hardware and a new name":    {layout{"next": "n1: s1 ca1 e1"}, map[string]string{"next": "prod"}},
 		"a new cluster takes the name":   {layout{"prod": "n1: s3 ca3 e1"}, map[string]string{"prod": "new"}},

@@ -146,7 +146,8 @@ func mayBeSame(a, b record.Identity) bool {
 	if a.Secrets != "" && b.Secrets != "" {
 		return a.Secrets == b.Secrets
 	}
-	return !differ(a.CA, b.CA)
+	isOfB := func(ca string) bool { return ca != "" && (ca == b.CA || ca == b.FirstCA) }
+	return !differ(a.CA, b.CA) || isOfB(a.CA) || isOfB(a.FirstCA)
 }
 
 // isSame also needs the endpoint, because clusters may share their secrets.
@@ -168,38 +169,10 @@ func (m *matching) identity(name string) record.Identity {
 	return id
 }
 
-// maxAttempts limits how many nodes' files are read in vain, as they are without the key for the secrets.
-const maxAttempts = 3
-
-// ReadIdentity returns what a machine config, or else the talosconfig, says about a cluster. What cannot be read stays unknown,
-// because whoever needs such a file reports the error.
-func ReadIdentity(source machineconfig.Source, nodes []inventory.Node, configOf func(inventory.Node) (machineconfig.Config, bool, error)) record.Identity {
-	failures := 0
-	for _, n := range nodes {
-		switch config, has, err := configOf(n); {
-		case err != nil:
-			failures++
-		case has:
-			return record.Identity{Secrets: config.ClusterFingerprint(), CA: record.Fingerprint(config.Authority()), Endpoint: record.Fingerprint(config.Endpoint())}
-		}
-		if failures == maxAttempts {
-			break
-		}
-	}
-	for _, n := range nodes[:min(len(nodes), maxAttempts)] {
-		if access, err := source.Access(n); err == nil && access != nil {
-			// Clusters may share a talosconfig, but not an address.
-			lowest := slices.MinFunc(nodes, func(a, b inventory.Node) int { return cmp.Compare(a.IP, b.IP) })
-			return record.Identity{CA: record.Fingerprint(access.Authority), Endpoint: record.Fingerprint(cmp.Or(n.ClusterEndpoint, lowest.IP))}
-		}
-	}
-	return record.Identity{}
-}
-
-// newID is derived from the cluster, so that a controller that has lost its state still owns its backups.
+// newID is derived from the cluster, so that a controller that has lost its state still owns its backups, also after a rotation.
 func (m *matching) newID(name string) string {
 	identity := m.identity(name)
-	id := record.Fingerprint(cmp.Or(identity.CA, rand.Text()), identity.Endpoint)
+	id := record.Fingerprint(cmp.Or(identity.FirstCA, identity.CA, rand.Text()), identity.Endpoint)
 	for slices.ContainsFunc(m.records, func(c record.Cluster) bool { return c.ID == id }) {
 		id = record.Fingerprint(id, name)
 	}

@@ -20,6 +20,10 @@ type Contents struct {
 	Sum string
 	// CAs are the fingerprints of the Kubernetes CAs that the cluster has published in it.
 	CAs []string
+	// newestCAs are those of the newest revision, caRevision.
+	newestCAs  []string
+	caRevision uint64
+	Secrets    Secrets
 	// HashSkipped means that it had no checksum, and that Sum and Size are those of the snapshot that was made of it.
 	HashSkipped bool
 }
@@ -29,19 +33,29 @@ func (c Contents) HasCA(certificates []byte) bool {
 	return slices.ContainsFunc(fingerprints(certificates), func(f string) bool { return slices.Contains(c.CAs, f) })
 }
 
+// PublishesCA is HasCA for the moment of the snapshot. A database also has earlier revisions.
+func (c Contents) PublishesCA(certificates []byte) bool {
+	return Contents{CAs: c.newestCAs}.HasCA(certificates)
+}
+
+// Overlap reports whether two lists of PEM certificates have one in common.
+func Overlap(a, b []byte) bool { return Contents{CAs: fingerprints(a)}.HasCA(b) }
+
 // rootCA is the ConfigMap in which kube-controller-manager publishes the CA of the API server.
 const rootCA = "/registry/configmaps/kube-system/kube-root-ca.crt"
 
-// marker begins its mvccpb.KeyValue, which bbolt stores in one piece. The fields are key (1), create_revision (2) and value (5).
-var marker = protowire.AppendTag(protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), rootCA), 2, protowire.VarintType)
+// marker begins its mvccpb.KeyValue, which bbolt stores in one piece. The fields are key (1), create_revision (2),
+// mod_revision (3), version (4) and value (5).
+var marker = append(protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), rootCA), createRevisionTag)
 
 const (
-	valueField = 5
+	createRevisionTag            = 2<<3 | byte(protowire.VarintType)
+	modRevisionField, valueField = 3, 5
 	// lookahead is more than the size of that record.
 	lookahead = 64 << 10
 )
 
-// Scanner is an io.Writer for a snapshot. Its memory does not depend on the snapshot's size.
+// Scanner is an io.Writer for a snapshot. Its memory has a limit, whatever the snapshot's size.
 type Scanner struct {
 	hash    hash.Hash
 	head    []byte
@@ -50,7 +64,7 @@ type Scanner struct {
 }
 
 // NewScanner returns a Scanner for one snapshot.
-func NewScanner() *Scanner { return &Scanner{hash: sha256.New()} }
+func NewScanner() *Scanner { return &Scanner{hash: sha256.New(), found: Contents{Secrets: Secrets{}}} }
 
 // Write implements io.Writer.
 func (s *Scanner) Write(p []byte) (int, error) {
@@ -76,34 +90,55 @@ func (s *Scanner) diagnose() error { return diagnose(s.head, uint64(max(s.found.
 
 // consume hashes the first n pending bytes, and reads the records that begin in them.
 func (s *Scanner) consume(n int) {
-	for at := 0; ; at++ {
-		i := bytes.Index(s.pending[at:], marker)
-		if at += i; i < 0 || at >= n {
-			break
-		}
-		for _, f := range fingerprints(valueOf(s.pending[at:])) {
-			if !slices.Contains(s.found.CAs, f) {
-				s.found.CAs = append(s.found.CAs, f)
-			}
-		}
-	}
+	s.each(marker, n, func(at int) { s.found.addCAs(s.pending[at+len(marker)-1:]) })
+	s.each([]byte(secretsPrefix), n, func(at int) { s.found.Secrets.add(s.pending[at+len(secretsPrefix):]) })
 	s.hash.Write(s.pending[:n])
 	s.pending = s.pending[:copy(s.pending, s.pending[n:])]
 }
 
-// valueOf returns the value of the KeyValue with which data begins, or nil.
-func valueOf(data []byte) []byte {
+// each calls found with every offset below n at which the pending bytes have a text.
+func (s *Scanner) each(text []byte, n int, found func(at int)) {
+	for at := 0; ; at++ {
+		i := bytes.Index(s.pending[at:], text)
+		if at += i; i < 0 || at >= n {
+			return
+		}
+		found(at)
+	}
+}
+
+func (c *Contents) addCAs(record []byte) {
+	revision, value := parseRecord(record)
+	published := fingerprints(value)
+	for _, f := range published {
+		if !slices.Contains(c.CAs, f) {
+			c.CAs = append(c.CAs, f)
+		}
+	}
+	if len(published) > 0 && revision >= c.caRevision {
+		c.newestCAs, c.caRevision = published, revision
+	}
+}
+
+// parseRecord reads the fields of a KeyValue that follow its key. The value is cut off where data ends, and nil if it is missing.
+func parseRecord(data []byte) (revision uint64, value []byte) {
 	for range valueField {
-		field, _, size := protowire.ConsumeField(data)
+		field, _, tagSize := protowire.ConsumeTag(data)
+		if tagSize < 0 {
+			break
+		}
+		number, size := protowire.ConsumeVarint(data[tagSize:]) // that of the value is its length
 		if size < 0 {
 			break
 		}
-		if field == valueField {
-			return data[:size]
+		switch data = data[tagSize+size:]; field { //nolint:exhaustive // these are numbers
+		case modRevisionField:
+			revision = number
+		case valueField:
+			return revision, data[:min(number, uint64(len(data)))]
 		}
-		data = data[size:]
 	}
-	return nil
+	return 0, nil
 }
 
 // fingerprints finds PEM certificates also where they do not begin a line.

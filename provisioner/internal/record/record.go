@@ -125,6 +125,8 @@ type Identity struct {
 	Secrets  string `json:"secrets,omitempty"`
 	CA       string `json:"ca,omitempty"`
 	Endpoint string `json:"endpoint,omitempty"`
+	// FirstCA is that of the Talos CA before the first rotation that the secrets bundle records.
+	FirstCA string `json:"firstCA,omitempty"`
 }
 
 // Fingerprint returns 16 hex digits for some values, or "" if all are empty.
@@ -171,6 +173,8 @@ type Restore struct {
 	// First is the control plane that was told to recover, at the time Recovered. From then on, nothing is wiped.
 	First     string    `json:"first,omitempty"`
 	Recovered time.Time `json:"recovered,omitzero"`
+	// Rotated names the secrets of which the snapshot has retired values.
+	Rotated []string `json:"rotated,omitempty"`
 }
 
 // StaleMember is a control plane that was absent during a restore.

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
@@ -102,6 +103,10 @@ type site struct {
 	atStep func()
 	// duringCopy is called while a database is copied. It may be nil.
 	duringCopy func()
+	// secrets are those that the control planes run. It may be nil. repairs has what was done about them through Kubernetes.
+	secrets   *rotation.Bundle
+	repairs   []string
+	repairErr error
 }
 
 func must(t *testing.T, err error) {
@@ -194,7 +199,7 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 			}
 		},
 	}), live.Options{
-		Name: "prod", Tree: s.tree, State: s.state, Poll: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
+		Name: "prod", Inventory: s.folder, Tree: s.tree, State: s.state, Poll: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
 		Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }, Publish: func(e store.Event) { s.events = append(s.events, e); s.step() },
 	})
 	r, err := New(cluster, Options{Request: request, By: "ada", Backups: s.backups, RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, Grace: 90 * time.Second})

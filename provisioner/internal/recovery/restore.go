@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
@@ -58,8 +59,11 @@ type Restore struct {
 	planes []plane
 	// planned is true if that plan had no refusal.
 	planned bool
-	// snapshotNotes are about alarms, and about newer snapshots that it could not check.
+	// snapshotNotes are about rotations, about alarms, and about newer snapshots that it could not check.
 	snapshotNotes []string
+	// bundle is nil if the cluster has no secrets bundle, or if bundleErr says why it cannot be read.
+	bundle    *rotation.Bundle
+	bundleErr error
 	// disarmed is true once this process has disarmed etcd's alarms.
 	disarmed bool
 	// connect returns a client of the Kubernetes API.
@@ -79,6 +83,7 @@ type restoreClient interface {
 	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
 	EtcdDefragment(ctx context.Context, host string) error
 	EtcdDisarm(ctx context.Context, host string) error
+	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
 }
 
 func (r *Restore) client(n inventory.Node) restoreClient {
@@ -129,6 +134,7 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		return plan, err
 	}
 	r.mergeFlags()
+	r.bundle, r.bundleErr = backup.BundleOf(r.cluster)
 	r.continuesRecovery = r.record.First != ""
 	if err := r.cluster.Identify(ctx, nil); err != nil {
 		return plan, err
@@ -181,8 +187,8 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
 	_, _ = fmt.Fprintf(digest, "%q %q %v", plan.Cluster, snapshot.Checksum, r.record.NoSave)
-	_, _ = io.WriteString(digest, strings.Join(r.Request.SaveRecipients, "\n"))
-	plan.Notes, plan.Digest = append(r.notes(), r.snapshotNotes...), hex.EncodeToString(digest.Sum(nil)[:16])
+	_, _ = io.WriteString(digest, strings.Join(slices.Concat(r.Request.SaveRecipients, r.record.Rotated), "\n"))
+	plan.Notes, plan.Digest = slices.Concat(r.notes(), r.snapshotNotes, r.bundleNotes()), hex.EncodeToString(digest.Sum(nil)[:16])
 	r.planned = true
 	return plan, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-const codeSnapshotAmbiguous = "snapshot-ambiguous"
+const codeSnapshotAmbiguous, codeSnapshotKeyDropped = "snapshot-ambiguous", "snapshot-key-dropped"
 
 // verifySnapshot reads the whole snapshot, unless it has been restored already.
 func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
@@ -44,11 +44,17 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	if stored.Checksum != "" { // it was proven then, and all control planes may be rebooting now
 		return snapshot, nil, nil
 	}
-	switch err := backup.CheckOwner(ctx, r.cluster, contents); {
+	switch err := backup.CheckOwner(ctx, r.cluster, snapshot.Location, contents); {
 	case errors.Is(err, backup.ErrForeign):
 		return refuse(codeSnapshotForeign, err, another)
 	case err != nil:
 		return refuse(codeSnapshotForeign, err, "bring a control plane back, so that the snapshot can be compared with it")
+	}
+	switch err := r.reviewRotations(ctx, snapshot.Location, contents); {
+	case errors.Is(err, backup.ErrKeyDropped):
+		return refuse(codeSnapshotKeyDropped, err, another+"; or put that encryptionKey back into the secrets bundle from the repository's history, and give the control planes that config")
+	case err != nil:
+		return refuse(codeSnapshotUnusable, err, "bring a control plane back, so that the snapshot can be compared with it")
 	}
 	r.noteAlarms(ctx, snapshot)
 	if r.Request.Snapshot == "" && stored.Location == "" {
@@ -106,7 +112,7 @@ func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSna
 	for _, s := range newer {
 		contents, err := r.inspectSnapshot(ctx, s.Location)
 		if err == nil {
-			err = backup.CheckOwner(ctx, r.cluster, contents)
+			err = backup.CheckOwner(ctx, r.cluster, s.Location, contents)
 		}
 		switch {
 		case err == nil:

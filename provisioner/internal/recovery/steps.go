@@ -55,7 +55,7 @@ func (r *Restore) steps() (steps []restoreStep) {
 			steps = append(steps, step.restoreStep)
 		}
 	}
-	return steps
+	return append(steps, r.repairSteps()...)
 }
 
 // saveRemains stores each database in the format of a snapshot, so that another restore can go back to it.

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -52,7 +54,12 @@ func (a talosAPI) HostData(ctx context.Context, host string) ([]string, error) {
 }
 
 func (a talosAPI) KubernetesCAs(ctx context.Context, host string) ([]byte, error) {
-	return call(ctx, a.site, host, func(c *controlPlane) ([]byte, error) { return caOf(c.Cluster), nil })
+	return call(ctx, a.site, host, func(c *controlPlane) ([]byte, error) {
+		if b := a.site.secrets; b != nil {
+			return []byte(b.Value(rotation.KubernetesCA).Crt + strings.Join(b.Accepted(rotation.KubernetesCA, true), "")), nil
+		}
+		return caOf(c.Cluster), nil
+	})
 }
 
 func (a talosAPI) EtcdHasData(ctx context.Context, host string) (bool, error) {

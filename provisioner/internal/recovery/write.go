@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -12,6 +14,14 @@ import (
 type kubernetesAPI interface {
 	ServerVersion(ctx context.Context) (string, error)
 	CheckWrite(ctx context.Context) error
+	// The others follow a snapshot from before a rotation.
+	DeleteBootstrapToken(ctx context.Context, id string) error
+	ResetExtensionCAs(ctx context.Context) error
+	RenewTokenSecrets(ctx context.Context) ([]string, error)
+	RewriteSecrets(ctx context.Context, progress func(string)) (int, error)
+	PublishesCA(ctx context.Context, certificate []byte) error
+	ServerTime(ctx context.Context) (time.Time, error)
+	RestartPods(ctx context.Context, before time.Time, o kubernetes.RestartOptions) ([]kubernetes.StalePod, error)
 }
 
 // reachPolls is how many polls the Kubernetes API gets to answer this host. The control planes have reached it already.
