@@ -124,6 +124,11 @@ var ofSettings = []blocking[generatedSite]{
 	}},
 }
 
+// ofRotation runs in TestI24ADaemonFollowsARotationAndShowsHowToFinishIt.
+var ofRotation = []blocking[upgradeSite]{
+	{web.BlockerRotation, "only the first pass is applied", func(s upgradeSite) { s.apply().says(s.t, exitDone) }},
+}
+
 // stopAt stops a command when it has printed an event.
 func (s *gitSite) stopAt(message string, args ...string) {
 	s.t.Helper()
@@ -224,7 +229,7 @@ func TestI24EveryBlockerHasARow(t *testing.T) {
 	if err != nil || len(codes) == 0 {
 		t.Fatal("no codes were found", err)
 	}
-	covered := slices.Concat(codesOf(ofRunningCluster), codesOf(ofRestore), codesOf(ofInstallation), codesOf(ofSettings))
+	covered := slices.Concat(codesOf(ofRunningCluster), codesOf(ofRestore), codesOf(ofInstallation), codesOf(ofSettings), codesOf(ofRotation))
 	for _, code := range codes {
 		if !slices.Contains(covered, code[1]) {
 			t.Errorf("no row runs the command of %s", code[1])

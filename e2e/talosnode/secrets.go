@@ -105,6 +105,7 @@ type secretVersions struct{ kubelet, controlPlane string }
 
 // publishSecrets sets the keys and tokens in the resources of kubelet.go and root.go.
 func (s *system) publishSecrets(cfg config.Config) (versions secretVersions) {
+	modify(s, secrets.NewOSRoot(secrets.OSRootID), func(r *secrets.OSRoot) { *r.TypedSpec() = osRoot(cfg) })
 	cas, token := cfg.K8sAPIServerCAConfig(), cfg.Cluster().Token()
 	if cas == nil {
 		return versions
