@@ -270,10 +270,17 @@ func (j *rotationJob) tellPlan() error {
 	if p.RestartsPods {
 		say(out, "\nWhen the control planes have switched, pods that mount a service account token are restarted, under their disruption budgets.\n")
 	}
+	if slices.Contains(p.names(), rotation.TrustdToken) && (p.Passes[0] == rotation.Accept || p.Reverts) {
+		say(out, "\nThe control planes get the trustd token first. From then until its own turn, a worker must not reboot or wait for 12 hours: it would lose its Talos API.\n")
+	}
 	if len(p.StalePods) > 0 {
 		say(out, "\nThese pods started before the switch, and may still hold the old secrets: %s\n", strings.Join(p.StalePods, ", "))
 	}
-	_, err := fmt.Fprintf(out, "\n%s: the passes %v on %s; each is first stored in %s\n", p.Cluster, p.Passes, foldNames(p.Nodes), rootForReports(p.Bundle))
+	passes := make([]string, 0, len(p.Passes))
+	for _, pass := range p.Passes {
+		passes = append(passes, string(pass))
+	}
+	_, err := fmt.Fprintf(out, "\n%s: passes on %s: %s; each is first stored in %s\n", p.Cluster, foldNames(p.Nodes), strings.Join(passes, ", "), rootForReports(p.Bundle))
 	return err
 }
 

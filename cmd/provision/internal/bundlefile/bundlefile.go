@@ -82,9 +82,6 @@ func pathOf(source machineconfig.Source, n inventory.Node) (string, error) {
 	return filepath.EvalSymlinks(l.Path)
 }
 
-// Encrypted reports whether sops encrypts the file.
-func (f *File) Encrypted() bool { return input.Encrypted(f.stored) }
-
 // Write replaces the bundle, unless somebody else has changed the file since it was read.
 func (f *File) Write(ctx context.Context, b *rotation.Bundle) error {
 	plain, err := b.Marshal()
@@ -130,7 +127,12 @@ func replace(ctx context.Context, path string, old, content []byte) (_ []byte, e
 	if err != nil {
 		return nil, err
 	}
-	pending, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(info.Mode().Perm()))
+	scratch, err := makeIgnoredFolder(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	pending, err := renameio.NewPendingFile(path, renameio.WithTempDir(scratch), renameio.WithStaticPermissions(info.Mode().Perm()))
 	if err != nil {
 		return nil, err
 	}
@@ -147,6 +149,15 @@ func replace(ctx context.Context, path string, old, content []byte) (_ []byte, e
 		return nil, err
 	}
 	return content, errors.Join(folder.Sync(), folder.Close())
+}
+
+// makeIgnoredFolder keeps git from adding a temporary file that a kill leaves behind, and that may not be encrypted.
+func makeIgnoredFolder(in string) (string, error) {
+	folder, err := os.MkdirTemp(in, ".provision-")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(folder, ".gitignore"), []byte("*\n"), 0o600)
+	}
+	return folder, err
 }
 
 // keepOwner leaves the file to its owner if the command runs under sudo. Nobody else may give a file away, and needs not.
