@@ -100,6 +100,7 @@ nav:
   - Replace a mainboard: howto/replace-a-mainboard.md
   - Replace a dead server: howto/replace-a-dead-server.md
   - Encrypt the secrets: howto/encrypt-secrets.md
+  - Rotate secrets after a leak: howto/rotate-secrets.md
   - Add a system extension: howto/add-a-system-extension.md
   - Node labels, taints and pods on control planes: howto/labels-and-taints.md
   - Use talosctl and renew the talosconfig: howto/use-talosctl.md

@@ -1,6 +1,14 @@
 package docs
 
-import "github.com/talos-provision/provision/e2e/fleet"
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
 
 // setting is the state that a page assumes.
 type setting struct {
@@ -29,6 +37,8 @@ var (
 	withFiles = configured(fresh)
 	running   = installed(withFiles, "v1.14.1")
 	outdated  = installed(withFiles, "v1.12.12")
+	// fromBundle is small, because each pass of a rotation is a rollout.
+	fromBundle = installed(fleet.Config{PerChassis: 1, Supply: generateConfigs, Clusters: []fleet.Cluster{{Name: "k8s-prod", ControlPlanes: 1, Workers: 1}}}, "v1.14.1")
 )
 
 // settings are for pages that do not begin with machines that are off.
@@ -43,6 +53,7 @@ var settings = map[string]setting{
 	"docs/howto/encrypt-secrets.md":        {fleet: fresh, before: laidOut, tools: []string{"sops"}},
 	"docs/howto/labels-and-taints.md":      {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
 	"docs/howto/migrate-to-documents.md":   {fleet: fresh, before: install + " && " + layOut + " && " + oldContract + " && " + install},
+	"docs/howto/rotate-secrets.md":         {fleet: withAPI(fromBundle), before: `sed -i 's/poll: 500ms, grace: 2s/poll: 200ms, grace: 300ms, tryTimeout: 15s/' provision.yaml`, tools: []string{"talosctl"}},
 	"docs/howto/use-talosctl.md":           {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
 	"docs/howto/move-to-another-subnet.md": {fleet: running},
 	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},
@@ -73,4 +84,33 @@ func withAPI(c fleet.Config) fleet.Config {
 func installed(c fleet.Config, version string) fleet.Config {
 	c.Installed, c.TalosVersion, c.Releases = true, version, []string{"v1.12.12", "v1.13.9", "v1.14.1"}
 	return c
+}
+
+// generateConfigs gives the inventory a secrets bundle, and returns the configs that it then describes. A fleet with a
+// Kubernetes API needs them before it starts.
+func generateConfigs(f *fleet.Fleet) (map[string][]byte, error) {
+	dir, endpoint := filepath.Dir(f.ConfigFile()), "https://"+f.Endpoint("k8s-prod").String()
+	folder, source := filepath.Join(dir, "configs", "k8s-prod"), machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}
+	files, err := machineconfig.Cluster{Name: "k8s-prod", Endpoint: endpoint, TalosVersion: "v1.14.1"}.Generate()
+	if err != nil {
+		return nil, err
+	}
+	defaults := "{netmask: 16, interface: eth0, installDisk: /dev/vda, secretsBundle: ../../configs/k8s-prod/secrets.yaml,\n" +
+		"versionContract: v1.14, kubernetesVersion: v1.35.0, gateway: " + f.Gateway(0).Addr().String() + ", clusterEndpoint: '" + endpoint + "'}\n"
+	if err := errors.Join(files.Write(folder), os.WriteFile(filepath.Join(source.Inventory, "k8s-prod", "_defaults.yaml"), []byte(defaults), 0o600)); err != nil {
+		return nil, err
+	}
+	tree, _, err := inventory.Load(source.Inventory)
+	if err != nil {
+		return nil, err
+	}
+	configs := map[string][]byte{}
+	for _, n := range tree.Nodes {
+		config, _, err := source.Render(n)
+		if err != nil {
+			return nil, err
+		}
+		configs[n.Name] = config.Data()
+	}
+	return configs, nil
 }

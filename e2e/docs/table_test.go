@@ -68,6 +68,17 @@ var rules = []rule{
 	{page: "docs/howto/use-talosctl.md", match: re(`rm -f configs/k8s-prod/talosconfig`), way: executed, before: `grep crt: configs/k8s-prod/talosconfig >old-certificate`},
 	{page: "docs/howto/use-talosctl.md", match: re(`provision cluster init k8s-prod`), way: executed, after: `grep crt: configs/k8s-prod/talosconfig | grep -qvFf old-certificate`},
 
+	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --dry-run`), way: executed, as: `${0} --single-node`, says: `(?s)etcd-ca +keep.*leaked kubeconfig`,
+		before: `cp configs/k8s-prod/secrets.yaml old-secrets && cp configs/k8s-prod/talosconfig old-talosconfig`, after: `cmp configs/k8s-prod/secrets.yaml old-secrets`},
+	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod`), way: executed, as: `${0} --single-node`,
+		after: `provision config diff --cluster k8s-prod && grep -q encryptionKey configs/k8s-prod/secrets.yaml && rm configs/k8s-prod/talosconfig && provision cluster init k8s-prod </dev/null &&
+n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e $n -n $n version && ! talosctl --talosconfig old-talosconfig -e $n -n $n version`},
+	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --drop-retired-keys`), way: executed,
+		after: `provision config diff --cluster k8s-prod && ! grep -q encryptionKey configs/k8s-prod/secrets.yaml`},
+	// With the old bundle, the rotation looks like one by another tool.
+	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --from-cluster --talosconfig talosconfig`), way: executed,
+		before: `cp configs/k8s-prod/talosconfig . && cp old-secrets configs/k8s-prod/secrets.yaml && ! provision config diff --cluster k8s-prod`, after: `provision config diff --cluster k8s-prod`},
+
 	// Installing.
 	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
 	{page: "docs/howto/restore-etcd.md", match: re(`provision install .* --until installed`), way: elsewhere, by: "TestWipedControlPlanesAreInstalledWithoutAnEtcdAndThenRestored"},
