@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 
+	pki "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 )
 
@@ -19,8 +20,8 @@ type authority struct {
 }
 
 // serverLike returns the TLS settings of an apid with this certificate, and the CA behind them. In
-// maintenance mode nobody knows the CA, so the zero authority signs.
-func (l *Lab) serverLike(leaf *x509.Certificate, configured bool) (*tls.Config, authority, error) {
+// maintenance mode nobody knows the CA, so the zero authority signs. accepted are further CAs of clients.
+func (l *Lab) serverLike(leaf *x509.Certificate, configured bool, accepted []*x509.Certificate) (*tls.Config, authority, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}}
 	var ca authority
 	if configured {
@@ -29,7 +30,9 @@ func (l *Lab) serverLike(leaf *x509.Certificate, configured bool) (*tls.Config, 
 			return nil, ca, errors.New("no control plane of the lab has the key of this CA")
 		}
 		config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
-		config.ClientCAs.AddCert(ca.certificate)
+		for _, certificate := range append([]*x509.Certificate{ca.certificate}, accepted...) {
+			config.ClientCAs.AddCert(certificate)
+		}
 	}
 	certificate, err := ca.reissue(leaf)
 	if err != nil {
@@ -62,7 +65,10 @@ func authorityIn(config []byte) (authority, bool) {
 	if err != nil || provider.Machine() == nil || provider.Machine().Security().IssuingCA() == nil {
 		return authority{}, false
 	}
-	pair := provider.Machine().Security().IssuingCA()
+	return authorityOf(provider.Machine().Security().IssuingCA())
+}
+
+func authorityOf(pair *pki.PEMEncodedCertificateAndKey) (authority, bool) {
 	certificate, errCertificate := pair.GetCert()
 	key, errKey := pair.GetKey()
 	return authority{certificate, key}, errCertificate == nil && errKey == nil

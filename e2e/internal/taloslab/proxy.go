@@ -3,6 +3,7 @@ package taloslab
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -43,6 +44,8 @@ type proxy struct {
 	work sync.WaitGroup
 	// installing refuses new connections, as a node does between its installer and its next boot.
 	installing atomic.Bool
+	// accepted has the results of acceptedCAs, by the certificate of apid.
+	accepted sync.Map
 }
 
 func startProxy(l *Lab, space netns.NsHandle, talos *os.Process, h *hardware) (*proxy, error) {
@@ -128,16 +131,23 @@ func (p *proxy) serve(raw net.Conn) {
 func (p *proxy) handshake(ctx context.Context, raw net.Conn) (client, apid *tls.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	var asksForCertificate bool
-	probe, err := p.dial(ctx, raw.LocalAddr(), func() (*tls.Certificate, error) {
-		asksForCertificate = true
+	var asksForCertificate, rotates bool
+	probe, err := p.dial(ctx, raw.LocalAddr(), func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		asksForCertificate, rotates = true, len(request.AcceptableCAs) > 1
 		return new(tls.Certificate), nil
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	_ = probe.Close()
-	config, ca, err := p.lab.serverLike(probe.ConnectionState().PeerCertificates[0], asksForCertificate)
+	leaf := probe.ConnectionState().PeerCertificates[0]
+	var accepted []*x509.Certificate
+	if rotates {
+		if accepted, err = p.acceptedCAs(ctx, raw.LocalAddr(), leaf); err != nil {
+			return nil, nil, err
+		}
+	}
+	config, ca, err := p.lab.serverLike(leaf, asksForCertificate, accepted)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,7 +155,7 @@ func (p *proxy) handshake(ctx context.Context, raw net.Conn) (client, apid *tls.
 	if err := client.HandshakeContext(ctx); err != nil {
 		return nil, nil, err
 	}
-	apid, err = p.dial(ctx, raw.LocalAddr(), func() (*tls.Certificate, error) {
+	apid, err = p.dial(ctx, raw.LocalAddr(), func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if !asksForCertificate {
 			return nil, errors.New("apid has left maintenance mode")
 		}
@@ -155,7 +165,7 @@ func (p *proxy) handshake(ctx context.Context, raw net.Conn) (client, apid *tls.
 }
 
 // dial connects to apid from inside the node, where the connection is not diverted.
-func (p *proxy) dial(ctx context.Context, address net.Addr, certificate func() (*tls.Certificate, error)) (*tls.Conn, error) {
+func (p *proxy) dial(ctx context.Context, address net.Addr, certificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)) (*tls.Conn, error) {
 	var conn net.Conn
 	err := inside(p.space, func() (err error) {
 		conn, err = new(net.Dialer).DialContext(ctx, "tcp4", address.String())
@@ -166,7 +176,7 @@ func (p *proxy) dial(ctx context.Context, address net.Addr, certificate func() (
 	}
 	secured := tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, //nolint:gosec // only apid listens there
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate() },
+		GetClientCertificate: certificate,
 	})
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(err, conn.Close())
