@@ -56,6 +56,7 @@ const (
 	RefusesTalosClient      Check = "every member refuses clients of the dropped Talos CA"
 	AcceptsKubernetesClient Check = "the Kubernetes API accepts clients of both CAs"
 	RefusesKubernetesClient Check = "the Kubernetes API refuses clients of the dropped CA"
+	ResetsExtensionCAs      Check = "aggregated API servers get no dropped CA"
 	HasBootstrapToken       Check = "the current bootstrap token has a Secret"
 	RevokesBootstrapToken   Check = "the Secret of the dropped bootstrap token is deleted"
 )
@@ -68,7 +69,7 @@ var Secrets = []Secret{
 	}),
 	withPair(func(c *secrets.Certs) **pair { return &c.K8s }, Secret{
 		Name: KubernetesCA, Title: "Kubernetes CA", Restarts: "kubelets, control plane pods", InPods: true,
-		Checks: map[Pass][]Check{Accept: {AcceptsKubernetesClient}, Drop: {RefusesKubernetesClient}},
+		Checks: map[Pass][]Check{Accept: {AcceptsKubernetesClient}, Drop: {RefusesKubernetesClient, ResetsExtensionCAs}},
 	}),
 	withText(func(b *secrets.Bundle) *string { return &b.Secrets.BootstrapToken }, Secret{
 		Name: BootstrapToken, Title: "bootstrap token", Token: true, Restarts: "kubelets",
@@ -84,6 +85,7 @@ var Secrets = []Secret{
 	},
 	withPair(func(c *secrets.Certs) **pair { return &c.K8sAggregator }, Secret{
 		Name: AggregatorCA, Title: "aggregator CA", Document: "KubeAggregatorCAConfig", Restarts: "control plane pods",
+		Checks: map[Pass][]Check{Drop: {ResetsExtensionCAs}},
 	}),
 	withText(func(b *secrets.Bundle) *string { return &b.Secrets.SecretboxEncryptionSecret }, Secret{
 		Name: EncryptionKey, Title: "encryption key of Secrets", Document: "KubeEtcdEncryptionConfig", Restarts: "control plane pods",

@@ -5,6 +5,7 @@ import (
 	stdx509 "crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
@@ -31,6 +32,7 @@ var checks = map[rotation.Check]func(*Pass, context.Context) error{
 	},
 	rotation.AcceptsKubernetesClient: func(p *Pass, ctx context.Context) error { return p.callKubernetes(ctx, true) },
 	rotation.RefusesKubernetesClient: func(p *Pass, ctx context.Context) error { return p.callKubernetes(ctx, false) },
+	rotation.ResetsExtensionCAs:      (*Pass).resetExtensionCAs,
 	rotation.HasBootstrapToken:       (*Pass).findBootstrapToken,
 	rotation.RevokesBootstrapToken:   (*Pass).revokeBootstrapToken,
 }
@@ -39,17 +41,18 @@ func (p *Pass) other(name string) rotation.Value { return p.state().Other[name] 
 
 // Verify implements upgrade.Rotation.
 func (p *Pass) Verify(ctx context.Context, progress func(string) error) error {
+	var due []rotation.Check
 	for _, s := range rotation.Secrets {
-		for _, check := range s.Checks[p.state().Pass] {
-			if !p.state().Has(s.Name) {
-				break
-			}
-			if err := progress("checking that " + string(check)); err != nil {
-				return err
-			}
-			if err := p.retry(ctx, func() error { return checks[check](p, ctx) }); err != nil {
-				return fmt.Errorf("check that %s: %w", check, err)
-			}
+		if p.state().Has(s.Name) {
+			due = append(due, slices.DeleteFunc(slices.Clone(s.Checks[p.state().Pass]), func(c rotation.Check) bool { return slices.Contains(due, c) })...)
+		}
+	}
+	for _, check := range due {
+		if err := progress("checking that " + string(check)); err != nil {
+			return err
+		}
+		if err := p.retry(ctx, tellWith(progress), func() error { return checks[check](p, ctx) }); err != nil {
+			return fmt.Errorf("check that %s: %w", check, err)
 		}
 	}
 	return p.update(func(now *record.Rotation) { now.Done = true })
@@ -142,6 +145,14 @@ func withClientOf(kubeconfig []byte, ca rotation.Value) ([]byte, error) {
 		*user = clientcmdapi.AuthInfo{ClientCertificateData: pair.CrtPEM, ClientKeyData: pair.KeyPEM}
 	}
 	return clientcmd.Write(*config)
+}
+
+func (p *Pass) resetExtensionCAs(ctx context.Context) error {
+	api, err := p.Cluster.Kubernetes(ctx)
+	if err != nil {
+		return err
+	}
+	return api.ResetExtensionCAs(ctx)
 }
 
 func (p *Pass) findBootstrapToken(ctx context.Context) error {

@@ -110,15 +110,34 @@ func namesOf(pods []kubernetes.StalePod) (names []string) {
 	return names
 }
 
-// retry repeats a call while API servers and controllers settle after their restarts.
-func (p *Pass) retry(ctx context.Context, call func() error) error {
-	return guard.Retry(ctx, time.Now().Add(p.Timeouts.Verify), p.Timeouts.Poll, call)
+// retry repeats a call while API servers and controllers settle after their restarts, and says why after the first failure.
+func (p *Pass) retry(ctx context.Context, tell func(string), call func() error) error {
+	deadline, told := time.Now().Add(p.Timeouts.Verify), false
+	return guard.Retry(ctx, deadline, p.Timeouts.Poll, func() error {
+		err := call()
+		if err != nil && !told && ctx.Err() == nil {
+			told = true
+			tell("waiting: " + err.Error() + guard.Until(deadline))
+		}
+		return err
+	})
+}
+
+// tellWith returns progress for several goroutines. The next write of the state reports an error of it.
+func tellWith(progress func(string) error) func(string) {
+	var turn sync.Mutex
+	return func(message string) {
+		turn.Lock()
+		defer turn.Unlock()
+		_ = progress(message)
+	}
 }
 
 // RenewWorkloads implements upgrade.Rotation. Pods come first, since a webhook that cannot reach the API may refuse the other steps.
 func (p *Pass) RenewWorkloads(ctx context.Context, progress func(string) error) error {
 	var api *kubernetes.Cluster
-	if err := p.retry(ctx, func() (err error) { api, err = p.Cluster.Kubernetes(ctx); return err }); err != nil {
+	tell := tellWith(progress)
+	if err := p.retry(ctx, tell, func() (err error) { api, err = p.Cluster.Kubernetes(ctx); return err }); err != nil {
 		return err
 	}
 	for _, step := range []struct {
@@ -137,12 +156,6 @@ func (p *Pass) RenewWorkloads(ctx context.Context, progress func(string) error) 
 		if err := progress(step.what); err != nil {
 			return err
 		}
-		var turn sync.Mutex
-		tell := func(message string) {
-			turn.Lock()
-			defer turn.Unlock()
-			_ = progress(message) // the next write of the state reports its loss
-		}
 		if err := step.do(ctx, api, tell); err != nil {
 			return err
 		}
@@ -150,12 +163,12 @@ func (p *Pass) RenewWorkloads(ctx context.Context, progress func(string) error) 
 	return p.update(func(now *record.Rotation) { now.Workloads = true })
 }
 
-func (p *Pass) awaitPublishedCA(ctx context.Context, api *kubernetes.Cluster, _ func(string)) error {
-	return p.retry(ctx, func() error { return api.PublishesCA(ctx, []byte(p.Bundle.Value(rotation.KubernetesCA).Crt)) })
+func (p *Pass) awaitPublishedCA(ctx context.Context, api *kubernetes.Cluster, tell func(string)) error {
+	return p.retry(ctx, tell, func() error { return api.PublishesCA(ctx, []byte(p.Bundle.Value(rotation.KubernetesCA).Crt)) })
 }
 
 func (p *Pass) renewTokens(ctx context.Context, api *kubernetes.Cluster, tell func(string)) error {
-	return p.retry(ctx, func() error {
+	return p.retry(ctx, tell, func() error {
 		names, err := api.RenewTokenSecrets(ctx)
 		if err == nil && len(names) > 0 {
 			tell("these Secrets have new tokens, so their copies outside of the cluster must be replaced: " + strings.Join(names, ", "))
@@ -167,7 +180,7 @@ func (p *Pass) renewTokens(ctx context.Context, api *kubernetes.Cluster, tell fu
 func (p *Pass) restartPods(ctx context.Context, api *kubernetes.Cluster, tell func(string)) error {
 	now, err := p.progress()
 	if err == nil && now.Switched.IsZero() {
-		if err = p.retry(ctx, func() (err error) { now.Switched, err = api.ServerTime(ctx); return err }); err == nil {
+		if err = p.retry(ctx, tell, func() (err error) { now.Switched, err = api.ServerTime(ctx); return err }); err == nil {
 			err = p.update(func(stored *record.Rotation) { stored.Switched = now.Switched })
 		}
 	}
@@ -182,7 +195,7 @@ func (p *Pass) restartPods(ctx context.Context, api *kubernetes.Cluster, tell fu
 }
 
 func (p *Pass) rewriteSecrets(ctx context.Context, api *kubernetes.Cluster, tell func(string)) error {
-	return p.retry(ctx, func() error {
+	return p.retry(ctx, tell, func() error {
 		count, err := api.RewriteSecrets(ctx, tell)
 		if err == nil {
 			tell(fmt.Sprintf("%d Secrets are stored with the current key", count))
