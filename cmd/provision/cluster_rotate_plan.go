@@ -83,6 +83,9 @@ func (j *rotationJob) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if j.flags.keepPods {
+		j.first = j.first.KeepingPods()
+	}
 	j.describe(cmp.Or(j.first.Rotation, j.file.Bundle.Rotation), reasons)
 	if j.file.Bundle.Rotation == nil {
 		return j.checkBeginning(ctx, rollout)
@@ -132,8 +135,8 @@ func (j *rotationJob) firstStage(reasons map[string]string) (first *rotation.Bun
 			return nil, &statusError{exitRefused, fmt.Sprintf("the rotation of %s cannot be taken back: %v", f.Cluster, err)}
 		}
 		return first, nil
-	case state != nil && (len(names) > 0 && !sameSet(names, state.Secrets) || f.keepPods && !state.KeepPods):
-		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s has other flags, and rotates %s: finish it with %s", f.Cluster, strings.Join(state.Secrets, ", "), j.again())}
+	case state != nil && len(names) > 0 && !sameSet(names, state.Secrets):
+		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s is of %s: finish it with %s", f.Cluster, strings.Join(state.Secrets, ", "), j.again())}
 	case state != nil:
 		return b, nil
 	case f.dropRetiredKeys && len(b.Accepted(rotation.EncryptionKey, true)) == 0:
@@ -149,7 +152,6 @@ func (j *rotationJob) firstStage(reasons map[string]string) (first *rotation.Bun
 	if first, err = b.Begin(names, time.Now()); err != nil {
 		return nil, usageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
-	first.Rotation.KeepPods = f.keepPods
 	return first, nil
 }
 
@@ -200,7 +202,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, rollout upgrade.Plan) 
 	if differing := rollout.Differing(); len(differing) > 0 || rollout.Continues != "" {
 		refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
 	}
-	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode {
+	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {
 		refuse("the trustd token reboots the only control plane: accept that with --single-node, or leave the token out with --secrets")
 	} else if reboots && controlPlanes == 2 {
 		refuse("the trustd token reboots each of two control planes, which loses the quorum: add a third, or leave the token out with --secrets")

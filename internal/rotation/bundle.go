@@ -142,7 +142,7 @@ func (s *State) Stage() string {
 	if s == nil {
 		return ""
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %v", s.Started.UTC().Format(time.RFC3339Nano), s.Secrets))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %v %t", s.Started.UTC().Format(time.RFC3339Nano), s.Secrets, s.KeepPods))
 	if s.Reverted {
 		return hex.EncodeToString(sum[:4]) + "-revert-" + string(s.Pass)
 	}
@@ -201,6 +201,16 @@ func (b *Bundle) Begin(names []string, now time.Time) (*Bundle, error) {
 	}
 	next.swap(true)
 	return next, nil
+}
+
+// KeepingPods returns the bundle with an unfinished rotation that restarts no pods.
+func (b *Bundle) KeepingPods() *Bundle {
+	if b.Rotation == nil || b.Rotation.KeepPods {
+		return b
+	}
+	next := b.clone()
+	next.Rotation.KeepPods = true
+	return next
 }
 
 // Next returns the bundle of the following pass. After the last one, the other values are retired.

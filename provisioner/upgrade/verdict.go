@@ -73,7 +73,7 @@ var remedies = map[Verdict]remedy{
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
 	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},
 	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; " + resumeHint + " retries them; add --manifests skip to finish without them", ""},
-	VerdictRotation:       {"fix the reported error; `provision cluster rotate NAME` continues the rotation", ""},
+	VerdictRotation:       {"fix the reported error; `provision cluster rotate NAME` continues the rotation, and its --keep-pods leaves the restart of pods to you", ""},
 	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
 	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch; " + resumeHint + " tries the same config again", ""},
 	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; " + resumeHint + " checks again", ""},

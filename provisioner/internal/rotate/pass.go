@@ -37,7 +37,7 @@ func (p *Pass) progressIn(c record.Cluster) record.Rotation {
 	case c.Rotation == nil:
 	case c.Rotation.Stage == now.Stage:
 		return *c.Rotation
-	case !p.state().Switches():
+	case !p.state().Switches(), c.Rotation.Pass == now.Pass: // --keep-pods gives a pass another stage
 		now.Switched = c.Rotation.Switched
 	}
 	return now
