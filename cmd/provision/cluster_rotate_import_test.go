@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"encoding/base64"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +23,8 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -150,7 +154,7 @@ func TestARotationByTalosctlIsRecognisedAndImportedByTheNamedCommand(t *testing.
 			t.Errorf("%s does not name the command:\n%s%s", command, named.out, named.err)
 		}
 	}
-	s.follow(named, imports, "", "--yes").says(t, exitDone)
+	pasteNext(t, s.Fleet, s.provision("plan"))
 	s.provision("cluster", "health").says(t, exitDone)
 
 	// This is what talosctl leaves if it is interrupted after its first pass.
@@ -171,7 +175,7 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	t.Parallel()
 	s := newCredentialSite(t, 1)
 	const bundle, talosconfig = "generated/secrets.yaml", "configs/prod/talosconfig"
-	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {probeInterval: 500ms}\nupgrade:\n")
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {probeInterval: 500ms}\nbackup: {folder: backups, recipients: ["+newBackupKey(t).Recipient().String()+"]}\nupgrade:\n")
 	if err := os.MkdirAll(s.path("configs/prod"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -199,10 +203,12 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 		row.cause(s.upgradeSite)
 		s.provision(reinstall...).says(t, exitDone)
 		s.provision("config", "diff").says(t, exitDone)
+		s.provision("cluster", "backup", "take").says(t, exitDone)
 		clears(t, s.Fleet, row.code, d.awaiter())
 	}
 	d.untilCondition("Ready", isReady)
 	s.provision(reinstall...).says(t, exitDone) // only the newest credentials are accepted by now
+	s.provision("cluster", "backup", "take").says(t, exitDone)
 
 	// The inventory does not name this talosconfig.
 	named := s.provision("cluster", "rotate", "--from-cluster")
@@ -211,5 +217,41 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	}
 	if s.follow(named, "cluster init", "").says(t, exitDone); !s.isAdmin(talosconfig) {
 		t.Error("the new talosconfig does not work")
+	}
+}
+
+func TestAContextThatAnotherClusterStillNeedsIsNotRenewedInPlace(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	files, err := machineconfig.Cluster{Name: "prod", Endpoint: "https://10.0.0.1:6443", TalosVersion: before}.Generate()
+	if err == nil {
+		err = errors.Join(files.Write(dir), os.MkdirAll(filepath.Join(dir, "nodes", "prod"), 0o700), os.MkdirAll(filepath.Join(dir, "nodes", "lab"), 0o700))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, filepath.Join(dir, "nodes", "prod", "n1.yaml"), "talosconfig: ../../talosconfig\n")
+	writeFile(t, filepath.Join(dir, "nodes", "lab", "n2.yaml"), "talosconfig: ../../talosconfig\nmachineConfig: ../../worker.yaml\n")
+	s := &session{app: &app{errOut: io.Discard}}
+	s.config.Inventory = filepath.Join(dir, "nodes")
+	if s.tree, _, err = inventory.Load(s.config.Inventory); err != nil {
+		t.Fatal(err)
+	}
+	old, err := rotation.Parse([]byte(textOf(t, filepath.Join(dir, "secrets.yaml"))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := old.Begin([]string{rotation.TalosCA}, time.Now())
+	for err == nil && b.Rotation != nil {
+		b = b.Next(time.Now())
+	}
+	if err = errors.Join(err, s.renewTalosconfig(t.Context(), "prod", b)); err != nil {
+		t.Fatal(err)
+	}
+	for _, bundle := range []*rotation.Bundle{old, b} {
+		ca := base64.StdEncoding.EncodeToString(bundle.Certs.OS.Crt)
+		if access, err := talos.LoadAccess(filepath.Join(dir, "talosconfig"), ca); err != nil || access.Authority != ca {
+			t.Errorf("after %d rotations, the talosconfig has no context: %v", len(bundle.Retired), err)
+		}
 	}
 }

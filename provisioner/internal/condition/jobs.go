@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -186,6 +187,10 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
 			case upgrade.CodeConfigUndone:
 				b.Command = rollout.ResumeCommand(f.Cluster)
+			case upgrade.CodeConfigForbidden:
+				if o.Hint == verdict.FillHint(verdict.RotatedSecretsHint, f.Cluster, "") {
+					b.Command = f.rotateCommand() + " --from-cluster"
+				}
 			case upgrade.CodeDowngrade:
 				b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"
 			default:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -282,5 +283,16 @@ func TestANodeIsFoundAtItsFormerAddressAfterItsIPWasEdited(t *testing.T) {
 			s.t.Errorf("the sweep waited %s for the new address", took)
 		}
 		s.is("n1", "Healthy/")
+	})
+}
+
+func TestAMemberThatRejectsTheCredentialsGetsTheRemedyForARotation(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.sweeps(1)
+		s.change(0, func(v *talos.Vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI })
+		s.sweeps(1)
+		if want := verdict.FillHint(verdict.RotatedTalosCAHint, "prod", ""); s.health["prod/n0"].Hint != want || s.clusters[0].Findings[0].Hint != want {
+			s.t.Errorf("the node is %+v, and the cluster %+v", s.health["prod/n0"], s.clusters[0])
+		}
 	})
 }
