@@ -175,7 +175,7 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	t.Parallel()
 	s := newCredentialSite(t, 1)
 	const bundle, talosconfig = "generated/secrets.yaml", "configs/prod/talosconfig"
-	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {probeInterval: 500ms}\nbackup: {folder: backups, recipients: ["+newBackupKey(t).Recipient().String()+"]}\nupgrade:\n")
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "serve: {probeInterval: 500ms}\nbackup: {folder: "+s.path("backups")+", recipients: ["+newBackupKey(t).Recipient().String()+"]}\nupgrade:\n")
 	if err := os.MkdirAll(s.path("configs/prod"), 0o700); err != nil {
 		t.Fatal(err)
 	}
