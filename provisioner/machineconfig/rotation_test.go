@@ -33,7 +33,7 @@ func stageOf(t *testing.T, contract string, b *rotation.Bundle, patch string) st
 		files["patch.yaml"], files["nodes/k8s/n1.yaml"] = patch, "labels: {role: controlplane}\nconfigPatches: [../../patch.yaml]\n"
 	}
 	s := generating(t, "v1.14.1", contract, files)
-	var configs []machineconfig.Config
+	configs := make([]machineconfig.Config, 0, 2)
 	for _, n := range s.nodes(t) {
 		c, _, err := s.source.Render(n)
 		if err != nil {
@@ -146,7 +146,7 @@ func (c *rotating) checkTrust() {
 // roll gives a stage to some nodes, in the order of a rollout.
 func (c *rotating) roll(s stage, nodes int) {
 	wanted := [3]machineconfig.Config{s.controlPlane, s.controlPlane, s.worker}
-	var members []rotation.Member
+	members := make([]rotation.Member, 0, len(wanted))
 	for i := range wanted {
 		now, errNow := c.configs[i].Holdings()
 		next, errNext := wanted[i].Holdings()
