@@ -66,6 +66,13 @@ func simulate(members []Member, controlPlanesFirst bool) error {
 	return nil
 }
 
+// Switches reports whether the control planes issue with different values of a secret, before or during a rollout.
+func Switches(members []Member, name string) bool {
+	all, after := issuers(members, name)
+	maps.Copy(all, after)
+	return len(all) > 1
+}
+
 // issuers returns a control plane for each value that issues before and after the rollout.
 func issuers(members []Member, name string) (before, after map[string]string) {
 	before, after = map[string]string{}, map[string]string{}

@@ -27,7 +27,7 @@ func heldBy(role, issuer string) rotation.Holdings {
 	if role == upgrade.ControlPlane {
 		held.Issuer = issuer
 	}
-	return rotation.Holdings{rotation.TalosCA: held}
+	return rotation.Holdings{rotation.KubernetesCA: held}
 }
 
 func (c *passConfigs) Drift(ctx context.Context, node, host, version string) upgrade.Drift {
@@ -149,6 +149,37 @@ func TestI21APodThatCannotRestartFailsThePassAndTheNextRunGoesOn(t *testing.T) {
 		c.refusal, o.RunID = nil, "run-2"
 		if err := c.run(o); err != nil || !c.renewed || !c.verified {
 			t.Errorf("the second run ended with %v after %v", err, c.order)
+		}
+	})
+}
+
+// mixedCAs is a Talos whose control planes fail to verify each other's API servers while they issue with different CAs.
+type mixedCAs struct{ *passConfigs }
+
+func (c mixedCAs) Inspect(ctx context.Context, host string) talos.Running {
+	seen := c.world.Inspect(ctx, host)
+	c.with(func() {
+		issuers := map[string]bool{}
+		for _, b := range c.controlPlanes() {
+			issuers[b.active().live] = true
+		}
+		if len(issuers) > 1 && seen.Role == upgrade.ControlPlane {
+			seen.Failures = []talos.Failure{{
+				Source: "k8s.NodeApplyController", Attempts: 9, Last: time.Now(),
+				Message: "error getting node: tls: failed to verify certificate: x509: certificate signed by unknown authority",
+			}}
+		}
+	})
+	return seen
+}
+
+func TestControllersThatOnlyTrustTheirOwnCADoNotStopItsSwitch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, o := withPass(t)
+		o.Talos = mixedCAs{c}
+		if err := c.run(o); err != nil || !c.verified {
+			t.Errorf("the run ended with %v after %v", err, c.order)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -38,6 +39,12 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 			found = append(found, Find(CodeMemberLeftOut, "", "the cluster's secrets change, and the Node %s is not in the inventory", stranger.Name))
 		}
 	}
+	if rotation.Switches(members, rotation.KubernetesCA) {
+		k.r.switchesCA.Store(true)
+		for i := range s.Machines {
+			s.Machines[i].Running = k.r.excuseOtherCA(s.Machines[i].Running)
+		}
+	}
 	workersFirst, err := rotation.Order(members, inStep && k.r.o.Rotation.Unissued())
 	if refused := slices.ContainsFunc(s.Machines, func(m Machine) bool { return hasCode(m.Drift.Findings, CodeConfigForbidden) }); err != nil && !refused {
 		f := Find(CodeConfigForbidden, "", "%v", err)
@@ -46,6 +53,17 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 	}
 	s.firstRole = map[bool]string{true: Worker, false: ControlPlane}[workersFirst]
 	return found
+}
+
+// excuseOtherCA drops the failures that only the rest of a switch of the Kubernetes CA can cure. The controllers of a control plane
+// trust just its own CA (NewTemporaryClientControlPlane in Talos' pkg/kubernetes), and KubePrism leads them to any API server.
+func (r *Runner) excuseOtherCA(seen talos.Running) talos.Running {
+	if seen.Role == ControlPlane && r.switchesCA.Load() {
+		seen.Failures = slices.DeleteFunc(slices.Clone(seen.Failures), func(f talos.Failure) bool {
+			return strings.HasPrefix(f.Source, "k8s.") && strings.Contains(f.Message, "tls: failed to verify certificate")
+		})
+	}
+	return seen
 }
 
 func hasCode(found []Finding, code Code) bool {

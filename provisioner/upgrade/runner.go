@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	kinds "github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
@@ -37,6 +38,9 @@ type Runner struct {
 	repairsAPI bool
 	unlocked   []Locker
 	unlocks    []func(context.Context) error
+
+	// switchesCA is true once the control planes are known to differ in their Kubernetes CA, now or later in the run.
+	switchesCA atomic.Bool
 
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running

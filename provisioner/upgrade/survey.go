@@ -55,7 +55,7 @@ func (r *Runner) surveyNode(ctx context.Context, m Member) Machine {
 func (r *Runner) inspect(ctx context.Context, host string) talos.Running {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	return r.o.Talos.Inspect(ctx, host)
+	return r.excuseOtherCA(r.o.Talos.Inspect(ctx, host))
 }
 
 // rememberRoles fills in the roles of nodes that answered before and do not answer now. A control plane must also
