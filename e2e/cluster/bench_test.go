@@ -83,15 +83,17 @@ func BenchmarkRotation(b *testing.B) {
 			l.Type("export TERM=dumb; "+line, time.Hour, lab.NewUser(""))
 			return time.Since(start).Round(time.Second), stop()
 		}
+		theirs, theirOutage := measure("talosctl", func(c *taloslab.Cluster) string {
+			n := c.Nodes // the lab has no discovery, so talosctl must be told them
+			return fmt.Sprintf("set -o pipefail; talosctl --talosconfig %s -n %s rotate-ca --control-plane-nodes %[2]s,%s,%s --worker-nodes %s --dry-run=false -o rotated-talosconfig | grep -v ' key: '",
+				c.Talosconfig, n[0].Address, n[1].Address, n[2].Address, n[3].Address)
+		})
+		b.Logf("talosctl rotate-ca:       %s, API outage %s", theirs, theirOutage)
 		ours, ourOutage := measure("provision", func(c *taloslab.Cluster) string {
 			adopt(l, c)
 			return "sudo provision cluster rotate " + c.Name + " --secrets talos-ca,kubernetes-ca --yes"
 		})
 		b.Logf("provision cluster rotate: %s, API outage %s", ours, ourOutage)
-		theirs, theirOutage := measure("talosctl", func(c *taloslab.Cluster) string {
-			return "set -o pipefail; talosctl --talosconfig " + c.Talosconfig + " -n " + c.Nodes[0].Address.String() + " rotate-ca --dry-run=false -o rotated-talosconfig | grep -v '  key: '"
-		})
-		b.Logf("talosctl rotate-ca:       %s, API outage %s", theirs, theirOutage)
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(ours.Seconds()/theirs.Seconds(), "x-talosctl")
 	})

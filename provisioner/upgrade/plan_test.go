@@ -298,6 +298,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of a change of configs, in the tests of the command.
 		upgrade.CodeConfigUnknown: true, upgrade.CodeConfigForbidden: true, upgrade.CodeConfigInvalid: true, upgrade.CodeConfigUndone: true, upgrade.CodeAddressTaken: true,
 		upgrade.CodeConfigWarning: true, upgrade.CodeConfigBreaking: true, upgrade.CodeEndpointDead: true,
+		// Of a rotation, in kind_config_rotation_test.go and the tests of the command.
+		upgrade.CodeMemberLeftOut: true, upgrade.CodeStalePods: true,
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
