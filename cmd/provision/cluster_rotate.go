@@ -26,7 +26,8 @@ type rotateFlags struct {
 }
 
 func clusterRotateCommand(a *app) *cobra.Command {
-	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true}}}
+	// No patch can fix a pass that a node has rolled back, so running the command again means to retry it.
+	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true, Retry: true}}}
 	c := &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace a cluster's CAs, tokens and keys, and store the new ones in its secrets bundle",
@@ -36,9 +37,9 @@ as that is, and the next pass begins when every member has finished the one befo
 The trustd token reboots every node. Once the control planes use a new Kubernetes CA or
 service account key, older pods are restarted under their disruption budgets.
 
-The same command continues a rotation that was stopped or killed. If a daemon reads the
-inventory from git, rotate ends after each stage: commit and push the bundle, and run it
-again. The etcd CA and the cluster secret cannot be rotated.
+The same command continues a rotation that was stopped, killed or rolled back. If a
+daemon reads the inventory from git, rotate ends after each stage: commit and push the
+bundle, and run it again. The etcd CA and the cluster secret cannot be rotated.
 
 Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inventory error;
 3 refused for safety, or waiting for a commit or for pods; 130 interrupted.`,
@@ -65,7 +66,6 @@ Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inven
 	p.BoolVar(&f.dropRetiredKeys, "drop-retired-keys", false, "remove the encryption keys that earlier rotations have kept for older etcd snapshots")
 	p.BoolVar(&f.fromCluster, "from-cluster", false, "rotate nothing, but update the bundle with the secrets that the control planes have, such as after talosctl rotate-ca")
 	p.StringVar(&f.talosconfig, "talosconfig", "", "with --from-cluster, a talosconfig `file` that the nodes accept, if the Talos CA has changed")
-	p.BoolVar(&f.Retry, "retry", false, "retry a pass that a node has rolled back")
 	a.addYes(c, "rotate without confirmation")
 	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched or written")

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -328,6 +329,33 @@ func TestTheHolderOfTheVIPGetsAConfigLast(t *testing.T) {
 			order := slices.SortedFunc(maps.Keys(x.tried), func(a, b string) int { return x.tried[a].Compare(x.tried[b]) })
 			if len(order) != controlPlanes+1 || order[controlPlanes] != holder.Name {
 				t.Errorf("the order was %v", order)
+			}
+		})
+	}
+}
+
+// As on real Talos: a kubelet that has restarted starts the new API server while the old one still has the port.
+func TestAPodThatWaitsForThePortOfItsPredecessorIsNotBlamedOnTheConfig(t *testing.T) {
+	t.Parallel()
+	for _, recovers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 0, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o, machineconfig.ObserveKubelet)
+			x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {
+				api := talos.PodEffect{Containers: "old", Ready: true}
+				if trying {
+					api = talos.PodEffect{Definition: [32]byte{1}, Containers: "new", Restarts: 2 + int(since/(40*time.Second)), Exit: "exit code 1"}
+				}
+				if trying && recovers && since > 40*time.Second {
+					api.Ready, api.Exit = true, ""
+				}
+				return talos.Effects{Pods: map[string]talos.PodEffect{apiServer: api}}
+			}
+			if result, err := x.run(o); !recovers {
+				x.wantUndone(result, err, "kube-apiserver keeps crashing")
+			} else if err != nil {
+				t.Errorf("the run ended with %v", err)
 			}
 		})
 	}

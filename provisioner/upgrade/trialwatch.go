@@ -37,6 +37,8 @@ type trial struct {
 	checks map[string]time.Time
 	// excused counts the restarts of each pod while something that it needs was down.
 	excused map[string]int
+	// overlap is until when the predecessor of a static pod may still have its port.
+	overlap time.Time
 	// serving has the containers of the API server at the last look, if it was ready.
 	serving string
 	// told is the last problem that an event has named.
@@ -53,6 +55,10 @@ const (
 	restartingAPI = 2
 	// A service restarts after five seconds, and a pod at once and then after ten.
 	serviceCrashLoop, podCrashLoop = 4, 2
+
+	// podOverlap is Kubernetes' grace period and the start of a kubelet. One that has restarted starts a changed static pod while it
+	// still stops the old one, and the new one exits with "address already in use".
+	podOverlap = 45 * time.Second
 
 	apiServerPod = "kube-system/" + string(talos.APIServer)
 )
@@ -100,6 +106,9 @@ func watching(step handler) handler {
 		})
 		if err != nil {
 			return transition{}, cmp.Or(ctx.Err(), Failure(VerdictConfig, "read its state before try mode: %w", err))
+		}
+		if n.probes.uses(machineconfig.ObserveKubelet) {
+			t.overlap = time.Now().Add(min(podOverlap, t.length/4))
 		}
 		n.trial, t.serving = t, t.before.Pods[apiServerPod].Containers
 		return step(ctx, n)
@@ -262,7 +271,7 @@ func (t *trial) crashingPod(seen talos.Running, now talos.Effects) (crash string
 		}
 		switch {
 		case t.broken, pod.Definition == was.Definition, t.isOld(name, pod), existed && !was.Ready:
-		case !served:
+		case !served, time.Now().Before(t.overlap):
 			t.excused[name] = pod.Restarts
 		case pod.Exit != "" && pod.Restarts >= t.excused[name]+podCrashLoop:
 			crash = cmp.Or(crash, fmt.Sprintf("its static pod %s keeps crashing: %s after %d restarts", name, pod.Exit, pod.Restarts))
