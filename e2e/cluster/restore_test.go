@@ -61,11 +61,11 @@ func loseQuorum(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		}
 	}
 	enter(l, "for i in $(seq 20); do "+restoreProd+" --dry-run && exit; sleep 5; done; false")
-	enter(l, "until provision status --cluster prod | grep -i etcd; do sleep 2; done")
 }
 
 func restoreEtcd(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
+	enter(l, "until provision status --cluster prod | grep -i etcd; do sleep 2; done")
 	enter(l, restoreProd)
 	hasOnlyWhatWasBackedUp(t, l, c)
 }
