@@ -20,10 +20,9 @@ type Contents struct {
 	Sum string
 	// CAs are the fingerprints of the Kubernetes CAs that the cluster has published in it.
 	CAs []string
-	// newestCAs are those of the newest revision, caRevision.
-	newestCAs  []string
-	caRevision uint64
-	Secrets    Secrets
+	// root and extension are the ConfigMaps rootCA and extensionCAs.
+	root, extension newestCAs
+	Secrets         Secrets
 	// HashSkipped means that it had no checksum, and that Sum and Size are those of the snapshot that was made of it.
 	HashSkipped bool
 }
@@ -35,18 +34,46 @@ func (c Contents) HasCA(certificates []byte) bool {
 
 // PublishesCA is HasCA for the moment of the snapshot. A database also has earlier revisions.
 func (c Contents) PublishesCA(certificates []byte) bool {
-	return Contents{CAs: c.newestCAs}.HasCA(certificates)
+	return Contents{CAs: c.root.fingerprints}.HasCA(certificates)
+}
+
+// ExtensionsTrustCA reports whether aggregated API servers accepted clients of one of these PEM certificates at the moment of
+// the snapshot. known is false if it lacks their ConfigMap.
+func (c Contents) ExtensionsTrustCA(certificates []byte) (trusted, known bool) {
+	return Contents{CAs: c.extension.fingerprints}.HasCA(certificates), len(c.extension.fingerprints) > 0
+}
+
+// newestCAs are the certificates in the newest revision of a ConfigMap.
+type newestCAs struct {
+	fingerprints []string
+	revision     uint64
+}
+
+// add reads one revision, and returns its certificates.
+func (n *newestCAs) add(record []byte) []string {
+	revision, value := parseRecord(record)
+	found := fingerprints(value)
+	if len(found) > 0 && revision >= n.revision {
+		*n = newestCAs{found, revision}
+	}
+	return found
 }
 
 // Overlap reports whether two lists of PEM certificates have one in common.
 func Overlap(a, b []byte) bool { return Contents{CAs: fingerprints(a)}.HasCA(b) }
 
-// rootCA is the ConfigMap in which kube-controller-manager publishes the CA of the API server.
-const rootCA = "/registry/configmaps/kube-system/kube-root-ca.crt"
+const (
+	// rootCA is the ConfigMap in which kube-controller-manager publishes the CA of the API server.
+	rootCA = "/registry/configmaps/kube-system/kube-root-ca.crt"
+	// extensionCAs is the one to which the API servers add their client and aggregator CAs.
+	extensionCAs = "/registry/configmaps/kube-system/extension-apiserver-authentication"
+)
 
-// marker begins its mvccpb.KeyValue, which bbolt stores in one piece. The fields are key (1), create_revision (2),
+// keyField begins the mvccpb.KeyValue of a key, which bbolt stores in one piece. The fields are key (1), create_revision (2),
 // mod_revision (3), version (4) and value (5).
-var marker = append(protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), rootCA), createRevisionTag)
+func keyField(key string) []byte {
+	return protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), key)
+}
 
 const (
 	createRevisionTag            = 2<<3 | byte(protowire.VarintType)
@@ -90,7 +117,8 @@ func (s *Scanner) diagnose() error { return diagnose(s.head, uint64(max(s.found.
 
 // consume hashes the first n pending bytes, and reads the records that begin in them.
 func (s *Scanner) consume(n int) {
-	s.each(marker, n, func(at int) { s.found.addCAs(s.pending[at+len(marker)-1:]) })
+	s.eachRevision(rootCA, n, s.found.addCAs)
+	s.eachRevision(extensionCAs, n, func(record []byte) { s.found.extension.add(record) })
 	s.each([]byte(secretsPrefix), n, func(at int) { s.found.Secrets.add(s.pending[at+len(secretsPrefix):]) })
 	s.hash.Write(s.pending[:n])
 	s.pending = s.pending[:copy(s.pending, s.pending[n:])]
@@ -107,16 +135,17 @@ func (s *Scanner) each(text []byte, n int, found func(at int)) {
 	}
 }
 
+// eachRevision calls found with the fields that follow a key, for each of its records that begins below n.
+func (s *Scanner) eachRevision(key string, n int, found func(record []byte)) {
+	marker := append(keyField(key), createRevisionTag)
+	s.each(marker, n, func(at int) { found(s.pending[at+len(marker)-1:]) })
+}
+
 func (c *Contents) addCAs(record []byte) {
-	revision, value := parseRecord(record)
-	published := fingerprints(value)
-	for _, f := range published {
+	for _, f := range c.root.add(record) {
 		if !slices.Contains(c.CAs, f) {
 			c.CAs = append(c.CAs, f)
 		}
-	}
-	if len(published) > 0 && revision >= c.caRevision {
-		c.newestCAs, c.caRevision = published, revision
 	}
 }
 

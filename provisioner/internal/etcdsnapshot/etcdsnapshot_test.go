@@ -122,7 +122,7 @@ func TestOnlyADamagedSnapshotIsCalledCorrupt(t *testing.T) {
 
 func FuzzEveryStreamThatEndsWithItsChecksumIsIntact(f *testing.F) {
 	f.Add(record(rootCA, certificate("own")))
-	f.Add(marker)
+	f.Add(append(keyField(rootCA), createRevisionTag))
 	f.Add(boxKey{}.secret("a/b", 1, 0))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if c, err := Read(bytes.NewReader(sealed([]byte{0}, data)), false, Discard); err != nil || c.Size != int64(1+len(data)+sha256.Size) {

@@ -173,7 +173,7 @@ type Restore struct {
 	// First is the control plane that was told to recover, at the time Recovered. From then on, nothing is wiped.
 	First     string    `json:"first,omitempty"`
 	Recovered time.Time `json:"recovered,omitzero"`
-	// Rotated names the secrets of which the snapshot has retired values.
+	// Rotated names what the snapshot has of retired secrets.
 	Rotated []string `json:"rotated,omitempty"`
 }
 

@@ -22,8 +22,8 @@ import (
 // The current bootstrap token needs none. Its Secret is a bootstrap manifest, which Talos creates as soon as etcd is healthy, and
 // which the restored inventory of manifests does not list (controllers/k8s/manifest_apply.go).
 type repair struct {
-	// It is due if the snapshot has one of the secrets.
-	secrets []string
+	// It is due if the snapshot has the remnant of this name.
+	remnant string
 	what    string
 	do      func(context.Context, kubernetesAPI) error
 	// byHand is the remedy if it fails. Only one that revokes a credential keeps the restore unfinished then.
@@ -43,28 +43,28 @@ func (r *Restore) repairs() []repair {
 			secrets = append(secrets, "secret/"+tokenSecret(id))
 		}
 		all = append(all, repair{
-			[]string{rotation.BootstrapToken}, "delete the Secrets of retired bootstrap tokens",
+			rotation.BootstrapToken, "delete the Secrets of retired bootstrap tokens",
 			func(ctx context.Context, api kubernetesAPI) error { return r.deleteTokens(ctx, api, ids) }, kubectl(secrets...), true,
 		})
 	}
 	return append(all, repair{
-		[]string{rotation.KubernetesCA, rotation.AggregatorCA}, "remove retired CAs from the ConfigMap " + extensionCAs,
+		extensionCAs, "remove retired CAs from the ConfigMap " + extensionCAs,
 		func(ctx context.Context, api kubernetesAPI) error { return r.retry(ctx, api.ResetExtensionCAs) }, kubectl("configmap/" + extensionCAs), true,
 	}, repair{
-		[]string{rotation.ServiceAccountKey}, "renew the service account token Secrets",
+		rotation.ServiceAccountKey, "renew the service account token Secrets",
 		r.renewTokens, "delete the Secrets of the type kubernetes.io/service-account-token, and create them again", false,
 	}, repair{
-		[]string{rotation.KubernetesCA}, "restart the pods, which may have read the old Kubernetes CA, under their disruption budgets",
+		rotation.KubernetesCA, "restart the pods, which may have read the old Kubernetes CA, under their disruption budgets",
 		r.restartPods, "run `" + wording.Command("provision", "reboot", "--cluster", r.Request.Cluster) + "`", false,
 	}, repair{
-		[]string{rotation.EncryptionKey}, "rewrite the Secrets with the current encryption key",
+		rotation.EncryptionKey, "rewrite the Secrets with the current encryption key",
 		r.rewriteSecrets, "run `kubectl get secrets --all-namespaces --output json | kubectl replace --filename -`", false,
 	})
 }
 
 func (r *Restore) repairSteps() (steps []restoreStep) {
 	for _, one := range r.repairs() {
-		if slices.ContainsFunc(one.secrets, func(name string) bool { return slices.Contains(r.record.Rotated, name) }) {
+		if slices.Contains(r.record.Rotated, one.remnant) {
 			steps = append(steps, restoreStep{lifecycle.Verifying, one.what, func(ctx context.Context) error { return r.runRepair(ctx, one) }})
 		}
 	}

@@ -15,7 +15,8 @@ import (
 
 // remnant is what etcd keeps of a secret.
 type remnant struct {
-	secret, what string
+	// name selects its repair.
+	secret, name, what string
 	// find looks for a retired value in a snapshot. It is nil, or known is false, if only the snapshot's time can tell.
 	find func(etcdsnapshot.Contents, rotation.Retired) (found, known bool)
 }
@@ -23,22 +24,33 @@ type remnant struct {
 // remnants lacks the Talos CA and the trustd token, which are only in the machine configs.
 var remnants = []remnant{
 	{
-		rotation.BootstrapToken, "the Secret of the old bootstrap token, which is valid again until it is deleted",
+		rotation.BootstrapToken, rotation.BootstrapToken, "the Secret of the old bootstrap token, which is valid again until it is deleted",
 		func(c etcdsnapshot.Contents, r rotation.Retired) (bool, bool) {
 			_, found := c.Secrets["kube-system/"+tokenSecret(r.BootstrapTokenID)]
 			return found, len(c.Secrets) > 0
 		},
 	},
 	{
-		rotation.KubernetesCA, "the pods of that time, and the old Kubernetes CA in the ConfigMaps kube-root-ca.crt and " + extensionCAs,
+		rotation.KubernetesCA, rotation.KubernetesCA, "the pods of that time, and the old Kubernetes CA in the ConfigMaps kube-root-ca.crt",
 		func(c etcdsnapshot.Contents, r rotation.Retired) (bool, bool) {
 			return c.PublishesCA([]byte(r.KubernetesCA)), true
 		},
 	},
-	{rotation.AggregatorCA, "the old aggregator CA in the ConfigMap " + extensionCAs, nil},
-	{rotation.ServiceAccountKey, "service account token Secrets that the old key has signed", nil},
 	{
-		rotation.EncryptionKey, "Secrets that are encrypted with the old key",
+		rotation.KubernetesCA, extensionCAs, "the old Kubernetes CA in the ConfigMap " + extensionCAs,
+		func(c etcdsnapshot.Contents, r rotation.Retired) (bool, bool) {
+			return c.ExtensionsTrustCA([]byte(r.KubernetesCA))
+		},
+	},
+	{
+		rotation.AggregatorCA, extensionCAs, "the old aggregator CA in the ConfigMap " + extensionCAs,
+		func(c etcdsnapshot.Contents, r rotation.Retired) (bool, bool) {
+			return c.ExtensionsTrustCA([]byte(r.AggregatorCA))
+		},
+	},
+	{rotation.ServiceAccountKey, rotation.ServiceAccountKey, "service account token Secrets that the old key has signed", nil},
+	{
+		rotation.EncryptionKey, rotation.EncryptionKey, "Secrets that are encrypted with the old key",
 		func(c etcdsnapshot.Contents, r rotation.Retired) (bool, bool) {
 			return c.Secrets.Decrypt(r.EncryptionKey).Readable > 0, len(c.Secrets) > 0
 		},
@@ -63,14 +75,14 @@ func (r *Restore) reviewRotations(ctx context.Context, location string, c etcdsn
 	for _, retired := range r.bundle.Former() {
 		found := compareRotation(c, backup.TakenAt(location), retired)
 		for _, m := range found.remnants {
-			r.record.Rotated = append(r.record.Rotated, m.secret)
+			r.record.Rotated = append(r.record.Rotated, m.name)
 		}
 		if found.verb != "" {
 			r.snapshotNotes = append(r.snapshotNotes, found.describe(retired))
 		}
 	}
 	if !slices.Contains(r.record.Rotated, rotation.KubernetesCA) && !r.acceptsPublishedCA(ctx, c) { // no bundle records a rotation by talosctl
-		r.record.Rotated = append(r.record.Rotated, rotation.KubernetesCA)
+		r.record.Rotated = append(r.record.Rotated, rotation.KubernetesCA, extensionCAs)
 		found := comparison{"is", slices.DeleteFunc(slices.Clone(remnants), func(m remnant) bool { return m.secret != rotation.KubernetesCA })}
 		r.snapshotNotes = append(r.snapshotNotes, found.describe(rotation.Retired{Secrets: []string{rotation.KubernetesCA}}))
 	}

@@ -92,6 +92,7 @@ func takenUnder(data string, bundles ...*rotation.Bundle) []byte {
 		content = protowire.AppendVarint(protowire.AppendTag(content, 3, protowire.VarintType), revision)
 		content = protowire.AppendBytes(protowire.AppendTag(content, 5, protowire.BytesType), value)
 	}
+	var accepted string // the API servers only add to it
 	for i, b := range bundles {
 		var nonce [24]byte
 		_, _ = rand.Read(nonce[:])
@@ -102,6 +103,8 @@ func takenUnder(data string, bundles ...*rotation.Bundle) []byte {
 		}
 		add("/registry/secrets/"+name, secretbox.Seal(append([]byte("k8s:enc:secretbox:v1:key2:"), nonce[:]...), []byte("k8s\x00secret"), &nonce, (*[32]byte)(key)))
 		add("/registry/configmaps/kube-system/kube-root-ca.crt", []byte(b.Value(rotation.KubernetesCA).Crt))
+		accepted += b.Value(rotation.KubernetesCA).Crt + b.Value(rotation.AggregatorCA).Crt
+		add("/registry/configmaps/kube-system/extension-apiserver-authentication", []byte(accepted))
 	}
 	sum := sha256.Sum256(content)
 	return append(content, sum[:]...)
@@ -213,6 +216,26 @@ func TestALaterSnapshotNeedsNoRepair(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The rollout of the last pass takes such a snapshot, so it is the newest one after a rotation.
+func TestASnapshotFromDuringARotationLeavesNoOldCAToAggregatedAPIs(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{rotation.KubernetesCA, rotation.AggregatorCA} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSiteWithBundle(t)
+			old := s.secrets
+			s.rotate(2, secret)
+			s.backUpAs(s.clusterID, takenUnder("during", old, s.secrets))
+			time.Sleep(time.Hour)
+			s.store(s.secrets.Next(time.Now()))
+			plan := s.plan(web.RestoreRequest{})
+			must(t, s.restore(t.Context(), web.RestoreRequest{}))
+			if !slices.Equal(s.repairs, []string{"reset"}) || !hasNote(plan, extensionCAs) {
+				t.Errorf("%s: the repairs are %q, after %q", secret, s.repairs, plan.Notes)
+			}
+		})
+	}
 }
 
 func TestI22ARotationMakesNoForeignSnapshotTheClusters(t *testing.T) {
