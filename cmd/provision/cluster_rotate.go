@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/internal/bundlefile"
+	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -99,7 +100,15 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
 			return err
 		}
-		return s.renewTalosconfig(ctx, f.Cluster, file.Bundle)
+		if err := s.renewTalosconfig(ctx, f.Cluster, file.Bundle); err != nil {
+			return err
+		}
+		// A pass that has failed or was stopped has suspended the cluster, and no command but resume lifts that.
+		suspensions, _ := d.suspensions(ctx, f.Cluster) // the rotation is done, and `status` shows them too
+		for _, one := range suspensions {
+			say(s.errOut, "warning: %s; %s\n", one.Text(), one.Remedy(rollout.ResumeCommand(f.Cluster)))
+		}
+		return nil
 	})
 }
 
@@ -113,6 +122,8 @@ type rotationJob struct {
 	// first is the stage that the plan begins with, which may not be stored yet.
 	first   *rotation.Bundle
 	planned rotationPlan
+	// paused is true if an earlier command has stored --keep-pods, so that this one may end the pause.
+	paused bool
 }
 
 func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluster }
@@ -140,7 +151,7 @@ func (j *rotationJob) lead(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if stale := pass.planned.Rotation.StalePods; state.Pass == rotation.Use && state.KeepPods && !j.planned.shows(stale) {
+		if stale := pass.planned.Rotation.StalePods; state.Pass == rotation.Use && state.KeepPods && !j.mayKeep(stale) {
 			return &statusError{exitRefused, fmt.Sprintf("these pods may still hold the old secrets: %s; restart them, and drop the old secrets with %s", strings.Join(stale, ", "), j.again())}
 		}
 		if err := j.store(ctx, j.file.Bundle.Next(time.Now())); err != nil {

@@ -58,9 +58,9 @@ func (p rotationPlan) names() (names []string) {
 	return names
 }
 
-// shows reports whether the operator has seen all of some pods in the plan.
-func (p rotationPlan) shows(pods []string) bool {
-	return !slices.ContainsFunc(pods, func(pod string) bool { return !slices.Contains(p.StalePods, pod) })
+// mayKeep reports whether the operator has continued a paused rotation with all of some pods in its plan.
+func (j *rotationJob) mayKeep(pods []string) bool {
+	return !slices.ContainsFunc(pods, func(pod string) bool { return !j.paused || !slices.Contains(j.planned.StalePods, pod) })
 }
 
 func (j *rotationJob) plan(ctx context.Context) error {
@@ -74,7 +74,7 @@ func (j *rotationJob) plan(ctx context.Context) error {
 		j.planned.Nodes = append(j.planned.Nodes, n.Node)
 	}
 	if rollout.Rotation != nil {
-		j.planned.StalePods = rollout.Rotation.StalePods
+		j.planned.StalePods, j.paused = rollout.Rotation.StalePods, j.file.Bundle.Rotation.KeepPods
 	}
 	reasons, err := j.findLimits(rollout)
 	if err == nil {
@@ -187,7 +187,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, rollout upgrade.Plan) 
 	}
 	for _, f := range rollout.All() {
 		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
-			refuse("%s", f)
+			refuse("%s", rotation.OmitExclude(f.String()))
 		}
 	}
 	controlPlanes := 0

@@ -169,7 +169,7 @@ func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.
 		t.Fatal(err)
 	}
 	_, wait := s.launch("--gate-timeout", "1s")
-	if r := wait(); r.status == exitDone || !strings.Contains(r.out+r.err, "node-04") {
+	if r := wait(); r.status == exitDone || !strings.Contains(r.out+r.err, "node-04") || strings.Contains(r.out+r.err, "--exclude") {
 		t.Errorf("status %d with a node that is off:\n%s%s", r.status, r.out, r.err)
 	}
 	s.wantPass(rotation.Use)
@@ -187,6 +187,29 @@ func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.
 	s.rotate(exitDone)
 	s.wantOnly(s.bundle(), s.first.Value)
 	s.wantAccess(true, made)
+}
+
+func TestPodsThatABudgetKeepsAreNamedBeforeTheOldCAIsDropped(t *testing.T) {
+	t.Parallel()
+	s := newRotationSite(t, fleet.Config{}, 1)
+	if err := s.Kubernetes("prod").AddWorkload(t.Context(), kubeapi.Workload{Name: "db", Replicas: 1, MinAvailable: 1, Token: true}); err != nil {
+		t.Fatal(err)
+	}
+	s.eventually("the pod", func() bool { return len(s.podNames()) == 1 })
+	pod := s.podNames()[0]
+	s.rotate(exitFailed, "--secrets", rotation.KubernetesCA, "--drain-timeout", "2s").says(t, exitFailed, pod, "--keep-pods")
+	s.rotate(exitRefused, "--keep-pods").says(t, exitRefused, "default/"+pod)
+	s.wantPass(rotation.Use)
+
+	done := s.rotate(exitDone)
+	if s.wantPass(""); !strings.Contains(done.out, "default/"+pod) || !slices.Equal(s.podNames(), []string{pod}) {
+		t.Errorf("the pods are %q, and the plan was:\n%s", s.podNames(), done.out)
+	}
+	done.says(t, exitDone, "`provision resume --cluster prod`")
+	s.provision("resume", "--cluster", "prod", "--yes")
+	if status := s.provision("status", "--cluster", "prod"); strings.Contains(strings.ToLower(status), "suspended") {
+		t.Errorf("the failed pass still suspends the cluster:\n%s", status)
+	}
 }
 
 func TestARotationIsTakenBackFromItsFirstTwoPasses(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/provisioner/internal/verdict"
 )
 
@@ -304,13 +305,17 @@ func (f Finding) in(cluster string) Finding {
 
 // nameHints does so for all findings of the plan.
 func (p *Plan) nameHints(cluster string) {
-	for i, f := range p.Findings {
-		p.Findings[i] = f.in(cluster)
-	}
-	for _, n := range p.Nodes {
-		for i, f := range n.Findings {
-			n.Findings[i] = f.in(cluster)
+	fill := func(findings []Finding) {
+		for i, f := range findings {
+			if p.Rotation != nil {
+				f.Hint = rotation.OmitExclude(f.Hint)
+			}
+			findings[i] = f.in(cluster)
 		}
+	}
+	fill(p.Findings)
+	for _, n := range p.Nodes {
+		fill(n.Findings)
 	}
 }
 
