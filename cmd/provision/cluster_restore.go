@@ -37,7 +37,7 @@ func clusterRestoreCommand(a *app) *cobra.Command {
 		Long: `restore verifies that a snapshot is intact and belongs to this cluster, shows a plan, and asks
 for confirmation. Then it saves each control plane's old database, wipes the etcd data, recovers
 one control plane from the snapshot, and waits for the others to join. Everything that Kubernetes
-stored after the snapshot is lost. Workers are not touched.
+stored after the snapshot is lost. On workers, only the kubelet is restarted.
 
 A snapshot may be wrapped in age, zstd, gzip and zip, in any order: up to 8 layers and 16 GiB.
 The old databases are encrypted to backup.recipients, and read back before the wipe. So the
@@ -269,5 +269,5 @@ func (s *session) tellRestored(plan web.RestorePlan) {
 			say(s.errOut, "  provision install --cluster %s --node %s\n", plan.Cluster, p.Node)
 		}
 	}
-	say(s.errOut, "  provision reboot --cluster %[1]s   # kubelets and controllers still cache the newer state\n  provision resume --cluster %[1]s   # automatic work is suspended\n", plan.Cluster)
+	say(s.errOut, "  provision reboot --cluster %[1]s   # pods still cache the newer state\n  provision resume --cluster %[1]s   # automatic work is suspended\n", plan.Cluster)
 }

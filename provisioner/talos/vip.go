@@ -42,7 +42,10 @@ func (a Admin) VIPs(ctx context.Context, host string) ([]VIP, error) {
 // later. Talos has no call for that. But a holder resigns when the status of its API server goes, and a
 // restart of the kubelet drops that status while the pods keep running (siderolabs/talos,
 // controllers/network/operator/vip.go and controllers/k8s/kubelet_static_pod.go).
-func (a Admin) ResignVIPs(ctx context.Context, host string) error {
+func (a Admin) ResignVIPs(ctx context.Context, host string) error { return a.RestartKubelet(ctx, host) }
+
+// RestartKubelet restarts the service. The node's pods keep running.
+func (a Admin) RestartKubelet(ctx context.Context, host string) error {
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
 		if _, err := c.ServiceRestart(ctx, string(Kubelet)); err != nil {
 			return changeError(ctx, "restarting the kubelet", host, err)

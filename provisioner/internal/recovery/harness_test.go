@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -59,6 +60,8 @@ type controlPlane struct {
 	raftIndex uint64
 	// refuses is "copy" or "wipe" if that call fails.
 	refuses string
+	// kubeletStarted is when its kubelet was last restarted.
+	kubeletStarted time.Time
 }
 
 func (c *controlPlane) shutsDown() bool { return time.Since(c.wipedAt) < shutdownTime }
@@ -80,6 +83,8 @@ type site struct {
 
 	mu            sync.Mutex
 	controlPlanes []*controlPlane
+	// workers are machines of the same type without any data.
+	workers []*controlPlane
 	// recovered is the snapshot that etcd was last recovered from, at the time recoveredAt. recoveries counts that.
 	recovered   string
 	recoveredAt time.Time
@@ -280,7 +285,7 @@ func (s *site) wipes() (all []int) {
 }
 
 func (s *site) at(host string) (c *controlPlane, memberID uint64) {
-	for _, c := range s.controlPlanes {
+	for _, c := range slices.Concat(s.controlPlanes, s.workers) {
 		if memberID++; c.IP == host {
 			return c, memberID
 		}

@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/rotation"
 	"github.com/talos-provision/provision/internal/wording"
@@ -138,7 +135,7 @@ func (r *Restore) restartPods(ctx context.Context, api kubernetesAPI) error {
 	if err != nil || len(left) == 0 {
 		return err
 	}
-	return r.tell(lifecycle.Verifying, fmt.Sprintf("%d pods were not restarted, such as %s: they have no controller, run to completion, or are on a node that does not respond", len(left), left[0]))
+	return r.tell(lifecycle.Verifying, fmt.Sprintf("%d pods were not restarted, such as %s: they have no controller, run to completion, or are on a node whose kubelet does not follow the API", len(left), left[0]))
 }
 
 // checkPublishedCA accepts the issuing CA of any control plane, because they differ in the middle of a rotation.
@@ -155,28 +152,4 @@ func (r *Restore) checkPublishedCA(ctx context.Context, api kubernetesAPI) error
 		failures = append(failures, err)
 	}
 	return cmp.Or(append(failures, errors.ErrUnsupported)...)
-}
-
-// parallelInspections bounds the connections to the nodes of a large cluster.
-const parallelInspections = 32
-
-// runningNodes returns the names of the Nodes whose kubelet can end a pod. The snapshot may have others, and calls them Ready.
-func (r *Restore) runningNodes(ctx context.Context) map[string]bool {
-	var (
-		group   errgroup.Group
-		mu      sync.Mutex
-		running = map[string]bool{}
-	)
-	group.SetLimit(parallelInspections)
-	for _, n := range r.cluster.Members() {
-		group.Go(func() error {
-			seen := r.client(n).Inspect(ctx, n.IP)
-			mu.Lock()
-			defer mu.Unlock()
-			running[cmp.Or(seen.Kubernetes.Name, seen.Hostname)] = seen.KubeletUp
-			return nil
-		})
-	}
-	_ = group.Wait() // none fails
-	return running
 }

@@ -66,6 +66,8 @@ type Restore struct {
 	bundleErr error
 	// disarmed is true once this process has disarmed etcd's alarms.
 	disarmed bool
+	// staleKubelets has the workers whose kubelet could not be restarted, by name.
+	staleKubelets map[string]bool
 	// connect returns a client of the Kubernetes API.
 	connect func(context.Context) (kubernetesAPI, error)
 }
@@ -84,6 +86,7 @@ type restoreClient interface {
 	EtcdDefragment(ctx context.Context, host string) error
 	EtcdDisarm(ctx context.Context, host string) error
 	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
+	RestartKubelet(ctx context.Context, host string) error
 }
 
 func (r *Restore) client(n inventory.Node) restoreClient {

@@ -163,6 +163,11 @@ func (k kubeAPI) RestartPods(ctx context.Context, before time.Time, o kubernetes
 	if before.Sub(k.site.recoveredAt) < electionTime || o.Skip("cp-1") || !o.Skip("removed") {
 		k.site.t.Error("pods keep the old CA, or the restart waits for a node that is gone")
 	}
+	for _, w := range k.site.workers {
+		if follows := w.kubeletStarted.After(k.site.recoveredAt); o.Skip(w.Name) == follows {
+			k.site.t.Errorf("the kubelet of %s sees evictions: %v, and its pods are skipped: %[2]v", w.Name, follows)
+		}
+	}
 	return nil, k.repair(ctx, "restart")
 }
 

@@ -50,6 +50,7 @@ func (r *Restore) steps() (steps []restoreStep) {
 		{true, restoreStep{lifecycle.Verifying, "disarm etcd's alarms, if it has any", r.awaitNoAlarm}},
 		{true, restoreStep{lifecycle.Verifying, "wait for the Kubernetes control plane", r.awaitKubernetes}},
 		{true, restoreStep{lifecycle.Verifying, "verify a write through the Kubernetes API", r.verifyWrite}},
+		{len(r.runningWorkers()) > 0, restoreStep{lifecycle.Verifying, "restart the kubelet of each worker, which stops the pods that the snapshot lacks", r.restartKubelets}},
 	} {
 		if step.due {
 			steps = append(steps, step.restoreStep)

@@ -29,8 +29,8 @@ func (a talosAPI) probe(ctx context.Context, host string) talos.Observation {
 func (a talosAPI) Inspect(ctx context.Context, host string) talos.Running {
 	running, err := call(ctx, a.site, host, func(c *controlPlane) (talos.Running, error) {
 		r := talos.Running{
-			State: talos.Configured, Reached: true, Facts: c.Facts(), Hostname: c.Name, Role: "controlplane", Stage: "running",
-			SystemDisk: "/dev/sda", SystemVolume: "state of " + c.Name, BootID: fmt.Sprint("boot ", c.wipes), KubeletUp: true,
+			State: talos.Configured, Reached: true, Facts: c.Facts(), Hostname: c.Name, Role: c.Labels["role"], Stage: "running",
+			SystemDisk: "/dev/sda", SystemVolume: "state of " + c.Name, BootID: fmt.Sprint("boot ", c.wipes), KubeletUp: time.Since(c.kubeletStarted) >= kubeletTime,
 		}
 		if c.shutsDown() {
 			r.Stage, r.BootID = "resetting", fmt.Sprint("boot ", c.wipes-1)
