@@ -114,8 +114,19 @@ func rebootRotated(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 
 func restoreOldSnapshot(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
+	began := time.Now()
 	enter(l, restoreProd+" --snapshot $(cat old-snapshot)")
 	hasOnlyWhatWasBackedUp(t, l, c)
+	var pods corev1.PodList
+	err := l.Kubernetes(c.Kubeconfig).Get().Resource("pods").Param("labelSelector", "!component").Do(t.Context()).Into(&pods)
+	if err != nil || len(pods.Items) < len(c.Nodes) {
+		t.Fatalf("want a kube-proxy on each node, got %d pods (%v)", len(pods.Items), err)
+	}
+	for _, pod := range pods.Items {
+		if pod.CreationTimestamp.Time.Before(began) && pod.DeletionTimestamp == nil || pod.Namespace == "kube-system" && pod.DeletionTimestamp != nil {
+			t.Errorf("%s on %s is still the pod of the snapshot", pod.Name, pod.Spec.NodeName)
+		}
+	}
 	wantOneBootstrapToken(t, l, c)
 }
 
@@ -124,7 +135,18 @@ func joinNewWorker(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	worker := c.Nodes[c.ControlPlanes]
 	old := nodesOf(t, l, c)[worker.Name].UID
-	enter(l, "provision config render "+worker.Name+" --cluster prod --out worker.yaml && provision remove "+worker.Name+" --cluster prod --to-maintenance --accept-dhcp")
+	enter(l, "provision config render "+worker.Name+" --cluster prod --out worker.yaml && provision remove "+worker.Name+" --cluster prod")
+	machine := c.Rack.Machines()[c.ControlPlanes]
+	l.Await(taloslab.StartTimeout, func(context.Context) error {
+		if machine.Disk.State().Device != "" {
+			return fmt.Errorf("%s is not wiped", worker.Name)
+		}
+		return nil
+	})
+	if err := machine.PowerOff(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.BootImage(machine)
 	enter(l, "until talosctl apply-config --insecure -n "+worker.Address.String()+" -f worker.yaml; do sleep 2; done")
 	l.Await(taloslab.StartTimeout, func(context.Context) error {
 		if node := nodesOf(t, l, c)[worker.Name]; node.UID == old || !taloslab.NodeReady(node) {

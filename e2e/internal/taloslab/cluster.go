@@ -76,13 +76,18 @@ func (l *Lab) StartCluster(spec Spec) *Cluster {
 	return c
 }
 
+// BootImage writes Talos to the empty disk of a machine that is off, and starts it into maintenance mode.
+func (c *Cluster) BootImage(m *fleet.Machine) {
+	c.lab.check(writeImage(m, fleet.VanillaSchematic))
+	c.lab.check(m.PowerOn(c.lab.t.Context(), redfishtest.Boot{}))
+}
+
 func (c *Cluster) startMachines() {
 	c.Rack = c.lab.StartRack(c.ControlPlanes + c.Workers)
 	c.Nodes, c.Endpoint = c.Rack.Nodes, netip.MustParseAddr("10.40.0.10")
 	c.Stop = c.Rack.stop
 	for _, m := range c.Rack.Machines() {
-		c.lab.check(writeImage(m, fleet.VanillaSchematic))
-		c.lab.check(m.PowerOn(c.lab.t.Context(), redfishtest.Boot{}))
+		c.BootImage(m)
 	}
 	c.generate()
 	for i, n := range c.Nodes {
