@@ -356,3 +356,7 @@ func (a etcdAdmin) EtcdDefragment(ctx context.Context, host string) error {
 func (a etcdAdmin) EtcdDisarm(ctx context.Context, host string) error {
 	return a.call(ctx, host, func(*machine, *cluster) error { return nil })
 }
+
+func (a etcdAdmin) RestartKubelet(ctx context.Context, host string) error {
+	return a.call(ctx, host, func(*machine, *cluster) error { return nil })
+}
