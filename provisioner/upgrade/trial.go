@@ -190,5 +190,18 @@ func (n *node) locate(ctx context.Context) (host, problem string) {
 	if i := slices.IndexFunc(d.failures, func(f talos.Failure) bool { return f.Outdated && f.Persistent() }); i >= 0 && d.problem == "" {
 		return host, "its controller " + d.failures[i].Source + " has not retried with that config"
 	}
+	if d.problem == "" && n.isObjectNotReady(ctx, d.object) {
+		return host, "its Node object is not Ready"
+	}
 	return host, d.problem
+}
+
+// isObjectNotReady asks Kubernetes itself, because Talos keeps the last status that it saw while its API server was down.
+// The next plan would refuse such a node. It is false if Kubernetes cannot tell.
+func (n *node) isObjectNotReady(ctx context.Context, name string) bool {
+	if n.r.o.NoDrain || n.record.Repair {
+		return false
+	}
+	object, err := n.r.nodeObject(ctx, name)
+	return err == nil && !object.Ready
 }

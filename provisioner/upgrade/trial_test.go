@@ -360,3 +360,41 @@ func TestAPodThatWaitsForThePortOfItsPredecessorIsNotBlamedOnTheConfig(t *testin
 		})
 	}
 }
+
+// lateLeases is a Kubernetes that calls every Node not Ready until a time.
+type lateLeases struct {
+	upgrade.Kubernetes
+	until *time.Time
+}
+
+func (k lateLeases) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+	nodes, err := k.Kubernetes.Nodes(ctx)
+	for i := range nodes {
+		nodes[i].Ready = nodes[i].Ready && time.Now().After(*k.until)
+	}
+	return nodes, err
+}
+
+// As on real Talos: a control plane without its API server misses that its Node turns NotReady, and still reports it Ready.
+func TestARollbackEndsOnlyWhenTheNodeObjectIsReadyAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 0, "v1.13.4")
+		o := w.options("v1.13.4")
+		x := observe(w, &o, machineconfig.ObserveKubelet)
+		var ready time.Time
+		o.Kubernetes = lateLeases{o.Kubernetes, &ready}
+		x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {
+			api := talos.PodEffect{Containers: "old", Ready: true}
+			if trying {
+				api = talos.PodEffect{Definition: [32]byte{1}, Containers: "new", Restarts: int(since / (20 * time.Second)), Exit: "exit code 1"}
+				ready = time.Now().Add(2 * time.Minute)
+			}
+			return talos.Effects{Pods: map[string]talos.PodEffect{apiServer: api}}
+		}
+		result, err := x.run(o)
+		if x.wantUndone(result, err, "kube-apiserver keeps crashing"); time.Now().Before(ready) {
+			t.Errorf("the run ended %v before the Node was Ready", time.Until(ready))
+		}
+	})
+}

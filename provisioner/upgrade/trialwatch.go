@@ -133,6 +133,8 @@ type diagnosis struct {
 	// not be shown after a rollback (I9).
 	problem, crash string
 	failures       []talos.Failure
+	// object is the name of its Node object.
+	object string
 }
 
 // ailment is examine, except that a node which was broken before only has to answer.
@@ -153,7 +155,7 @@ func (n *node) examine(ctx context.Context, host string) diagnosis {
 	case n.record.UUID != "" && seen.Facts.UUID != "" && !sameUUID(n.record.UUID, seen.Facts.UUID):
 		return diagnosis{problem: "another machine responds at " + host}
 	}
-	d := diagnosis{answers: true, problem: verdict.Unready(seen), failures: seen.Failures}
+	d := diagnosis{answers: true, problem: verdict.Unready(seen), failures: seen.Failures, object: seen.Kubernetes.Name}
 	if d.problem == "" && seen.Kubernetes.Registered && !seen.Kubernetes.Ready {
 		d.problem = "it is not Ready in Kubernetes"
 	}
