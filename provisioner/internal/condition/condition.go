@@ -91,6 +91,8 @@ func (f Facts) running() (text string, since time.Time) {
 	case job.ID != "":
 		return "the " + job.What() + " " + job.ID + " is running", job.Started
 	case len(f.Suspensions) > 0, u.Blocked != "", f.Rollout.IsStopped():
+	case u.Waits != "" && u.Until.IsZero():
+		return "a rollout is waiting for " + u.Waits, time.Time{}
 	case u.Waits != "":
 		return "a rollout is waiting for " + u.Waits + ", until " + u.Until.UTC().Format("2006-01-02 15:04 MST"), time.Time{}
 	case slices.ContainsFunc(f.rollouts(), func(r web.Rollout) bool { return r.Automatic && len(r.Findings) == 0 }):
