@@ -106,7 +106,7 @@ func newControlPlaneAddress(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) 
 	const address = "10.40.0.31"
 	defer untouched(t, c.Nodes[:2]...)()
 	moved := c.Nodes[2]
-	enter(l, fmt.Sprintf("sed -i 's|%s/|%s/|' nodes/prod/%s.yaml configs/prod/node/%[3]s/*.yaml", moved.Address, address, moved.Name))
+	enter(l, fmt.Sprintf("sed -i 's|%s/|%s/|' nodes/prod/%s.yaml", moved.Address, address, moved.Name))
 	enter(l, applyConfigs+" && provision config diff --cluster prod")
 	members := c.Type(fmt.Sprintf("talosctl -e %s -n %[1]s etcd members", c.Nodes[0].Address), time.Minute)
 	if !strings.Contains(members, address+":2380") || strings.Contains(members, moved.Address.String()+":2380") {
