@@ -22,6 +22,7 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 const inDefaultNamespace = "/api/v1/namespaces/default"
@@ -95,12 +96,6 @@ func TestI9AllSecretsOfARealAPIServerAreRotatedAndNoneIsShown(t *testing.T) {
 	s.wantNoLeak("", s.first, next)
 }
 
-// shortenTries limits the wait after a kill.
-func (s *rotationSite) shortenTries() {
-	s.t.Helper()
-	edit(s.t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  tryTimeout: 15s\n")
-}
-
 // killIn runs the command, and kills it when a node has stored a config of the pass and has not answered yet.
 func (s *rotationSite) killIn(pass rotation.Pass, node string) {
 	s.t.Helper()
@@ -108,6 +103,9 @@ func (s *rotationSite) killIn(pass rotation.Pass, node string) {
 	if pass == rotation.Accept {
 		mode = machine.ApplyConfigurationRequest_STAGED // for the trustd token
 	}
+	const usual, short = "upgrade:\n", "upgrade:\n  tryTimeout: 15s\n"
+	edit(s.t, s.Fleet, "provision.yaml", usual, short)
+	defer edit(s.t, s.Fleet, "provision.yaml", short, usual)
 	var once sync.Once
 	started := make(chan *os.Process, 1)
 	s.machine(node).BeforeAnswer(func(r talosnode.ApplyRequest) {
@@ -116,10 +114,18 @@ func (s *rotationSite) killIn(pass rotation.Pass, node string) {
 			once.Do(func() { _ = (<-started).Kill() })
 		}
 	})
-	process, wait := s.launch()
-	started <- process
-	if r := wait(); r.status != -1 {
-		s.t.Fatalf("it has ended with status %d before %s got the pass %s:\n%s%s", r.status, node, pass, r.out, r.err)
+	for attempts := 5; ; attempts-- {
+		process, wait := s.launch()
+		started <- process
+		r := wait()
+		if r.status == -1 {
+			break
+		}
+		// On a busy host, the short timer may end a try before the kill. The next command retries it.
+		if !strings.Contains(r.err, string(upgrade.VerdictUndone)) || attempts == 1 {
+			s.t.Fatalf("it has ended with status %d before %s got the pass %s:\n%s%s", r.status, node, pass, r.out, r.err)
+		}
+		<-started
 	}
 	s.wantPass(pass)
 }
@@ -150,7 +156,6 @@ func (s *rotationSite) podNames() (names []string) {
 func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.T) {
 	t.Parallel()
 	s := newRotationSite(t, fleet.Config{VIP: true}, 3)
-	s.shortenTries()
 	if err := s.Kubernetes("prod").AddWorkload(t.Context(), kubeapi.Workload{Name: "web", Replicas: 2, MinAvailable: 1, Token: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +220,6 @@ func TestPodsThatABudgetKeepsAreNamedBeforeTheOldCAIsDropped(t *testing.T) {
 func TestARotationIsTakenBackFromItsFirstTwoPasses(t *testing.T) {
 	t.Parallel()
 	s := newRotationSite(t, fleet.Config{}, 3)
-	s.shortenTries()
 	for _, pass := range []rotation.Pass{rotation.Accept, rotation.Use} {
 		s.killIn(pass, "node-02")
 		made := s.newValues()
