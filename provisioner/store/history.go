@@ -18,9 +18,9 @@ type Past struct {
 	Site    string `json:"site,omitempty"`
 	// Upgrade means that it is a rolling upgrade and not an installation.
 	Upgrade bool `json:"upgrade,omitempty"`
-	// Kind is kubernetes, config, reboot, removal or restore. It is empty for an installation and for an upgrade of Talos.
+	// Kind is kubernetes, config, reboot, removal, wipe or restore. It is empty for an installation and for an upgrade of Talos.
 	Kind string `json:"kind,omitempty"`
-	// Target is the goal of a run, the version of an upgrade, or the node of a removal.
+	// Target is the goal of a run, the version of an upgrade, or the node of a removal or a wipe.
 	Target string `json:"target,omitempty"`
 	// By is who started it, and Started is when.
 	By       string    `json:"by,omitempty"`
@@ -38,6 +38,8 @@ type Past struct {
 	Commit PastCommit `json:"commit,omitzero"`
 	// After is the number of the newest event before it. It is 0 in the entries of earlier releases.
 	After uint64 `json:"after,omitempty"`
+	// Wiped is missing unless it has begun to wipe data disks.
+	Wiped *WipedDisks `json:"wiped,omitempty"`
 }
 
 // PastCommit is a git commit of the inventory.
@@ -99,7 +101,7 @@ const historyLength = 50
 const maxPastError = 1000
 
 // SavePast writes a run to the history of its cluster. It replaces an earlier entry of the same
-// run, and keeps the newest fifty runs. By, Started, Commit and After keep their first values, because a
+// run, and keeps the newest fifty runs. By, Started, Commit, After and Wiped keep their stored values, because a
 // run that another process continues is still the same run.
 func (s *Store) SavePast(p Past) error {
 	if len(p.Error) > maxPastError {
@@ -114,7 +116,7 @@ func (s *Store) SavePast(p Past) error {
 		next := p
 		if at := slices.IndexFunc(all, func(known Past) bool { return known.ID == p.ID }); at >= 0 {
 			next.By, next.Started = cmp.Or(all[at].By, p.By), all[at].Started
-			next.Commit, next.After = all[at].Commit, all[at].After
+			next.Commit, next.After, next.Wiped = all[at].Commit, all[at].After, all[at].Wiped
 			all[at] = next
 		} else {
 			all = append(all, next)

@@ -109,6 +109,9 @@ type Machine struct {
 	// Mirror is the array that the machine config selects, with the members that it will have. It is known like
 	// InstallDisk, and in maintenance.
 	Mirror talos.Disk
+	// Usage has its disks with what uses them. Only work that wipes data disks reads it. If it is nil, UsageErr may say why.
+	Usage    []talos.DiskUsage
+	UsageErr error
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
 	// Refusing are the other control planes that refuse the cluster's talosconfig, if none accepts it and neither does

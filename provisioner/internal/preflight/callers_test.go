@@ -13,7 +13,7 @@ import (
 )
 
 // harmful are the methods of the clients for BMCs and Talos that need a permit.
-var harmful = []string{"Arm", "PowerOff", "PowerOffGracefully", "PowerCycle", "Restart", "ResetAndReboot", "Reset", "ResetVolumes", "EtcdRemove", "Bootstrap", "EtcdRecover", "WipeVolumes"}
+var harmful = []string{"Arm", "PowerOff", "PowerOffGracefully", "PowerCycle", "Restart", "ResetAndReboot", "Reset", "ResetVolumes", "EtcdRemove", "Bootstrap", "EtcdRecover", "WipeVolumes", "WipeDisks", "ResetDataDisks"}
 
 // The clients are released, so their methods cannot take a permit. This test keeps new code from calling
 // them past the packages that do.

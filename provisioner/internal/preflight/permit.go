@@ -24,6 +24,9 @@ const (
 	wipeEtcd     Effect = "wipe the etcd data of"
 	leaveEtcd    Effect = "remove from etcd"
 	bootstrap    Effect = "bootstrap etcd on"
+
+	wipeDataDisks  Effect = "wipe data disks of"
+	resetDataDisks Effect = "reset data disks of"
 )
 
 // effects has the actions whose permit covers each effect.
@@ -37,6 +40,9 @@ var effects = map[Effect]Action{
 	wipeEtcd:     Restore,
 	leaveEtcd:    Reinstall | removes,
 	bootstrap:    Bootstrap,
+
+	wipeDataDisks:  WipeData,
+	resetDataDisks: WipeData | removes,
 }
 
 // lifetime is how long after its observation a permit is valid. Callers ask for one right before they
@@ -50,6 +56,7 @@ var ErrNoPermit = errors.New("not permitted by the preflight checks")
 type Permit struct {
 	machine *observation.Machine
 	action  Action
+	consent Consent
 }
 
 // Machine returns the observation that the permit is for. It is nil for an invalid permit.

@@ -36,6 +36,8 @@ const (
 	Manual
 	// Reset takes a node out of its cluster, wipes only its system volumes, and leaves it in maintenance mode.
 	Reset
+	// WipeData wipes data disks of a machine that runs a config, or is in maintenance.
+	WipeData
 	// Restore wipes the partition with etcd's data, and keeps the node's config.
 	Restore
 	// Start lets a machine run what is on its disk. It is combined with the action that leads to that.
@@ -61,6 +63,8 @@ type Consent struct {
 	Dead bool
 	// Begun means that this work has changed the machine already, so that its silence is expected.
 	Begun bool
+	// Data are the data disks that may be wiped.
+	Data DataWipe
 }
 
 // Code is the class of a refusal. A removal shows it, so the values never change.
@@ -103,10 +107,10 @@ func Check(m *observation.Machine, action Action, consent Consent) (Permit, []Re
 			refusals = append(refusals, Refusal{r.code, text, hint})
 		}
 	}
-	if refusals != nil {
+	if refusals = append(refusals, checkDisks(request{m, action, consent})...); refusals != nil {
 		return Permit{}, refusals
 	}
-	return Permit{machine: m, action: action}, nil
+	return Permit{machine: m, action: action, consent: consent}, nil
 }
 
 // request is what a rule decides about.

@@ -50,9 +50,17 @@ func (p Permit) ResetVolumes(ctx context.Context, node VolumeResetter) error {
 	if err := p.Covers(resetVolumes); err != nil {
 		return err
 	}
-	labels := ResetLabels(p.machine)
-	if !slices.Contains(labels, "STATE") {
-		return fmt.Errorf("reset %s: %w, because it did not report its volume STATE; retry", p.machine.Node.Name, ErrNoPermit)
+	labels, err := p.resetLabels()
+	if err != nil {
+		return err
 	}
 	return node.ResetVolumes(ctx, p.machine.Host, labels)
+}
+
+func (p Permit) resetLabels() ([]string, error) {
+	labels := ResetLabels(p.machine)
+	if !slices.Contains(labels, "STATE") {
+		return nil, fmt.Errorf("reset %s: %w, because it did not report its volume STATE; retry", p.machine.Node.Name, ErrNoPermit)
+	}
+	return labels, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual | Reset | Restore
+	everything = Adopt | Install | Reinstall | Wipe | Sweep | Configure | Bootstrap | Reboot | Remove | Manual | Reset | WipeData | Restore
 	powers     = Install | Reinstall | Reboot | Manual
 	wipes      = Reinstall | Wipe
 	removes    = Remove | Reset
@@ -35,14 +35,15 @@ var rules = []struct {
 	{Install, CodeInUse, mayBeInUse},
 
 	{wipes, CodeInstalled, runsWithoutBMC},
-	{Reinstall | removes | Restore, CodeInstalled, anotherInstallation},
+	{Reinstall | removes | WipeData | Restore, CodeInstalled, anotherInstallation},
 	{Wipe, CodeWrongMachine, stillAnswers},
 	{Sweep | Configure, CodeInstalled, notInMaintenance},
 
 	{Remove, CodeHeld, begunAsReset},
 	{removes, CodeUnreachable, silentButNotDead},
 	{removes, CodeAlive, deadButAnswers},
-	{removes, CodeWrongCluster, unproven},
+	{WipeData, CodeUnreachable, silent},
+	{removes | WipeData, CodeWrongCluster, unproven},
 	{Reinstall, CodeWrongCluster, secretsRefused},
 
 	{wipes | removes, CodeSingleNode, onlyControlPlane},
@@ -53,7 +54,7 @@ var rules = []struct {
 	{removes, CodeEtcdTwo, leavesOneCopy},
 	{Bootstrap, CodeEtcd, etcdMayExist},
 
-	{Reinstall | removes | Restore, CodeVolumes, volumesUnread},
+	{Reinstall | removes | WipeData | Restore, CodeVolumes, volumesUnread},
 	{Restore, CodeVolumes, etcdNotWipeable},
 	{Reinstall | Configure, CodeVolumes, unusableMembers},
 	{Reinstall | removes | Configure | Restore, CodeVolumes, userVolumes},
@@ -68,7 +69,7 @@ func held(r request) (text, hint string) {
 	case r.action&Manual != 0 && r.consent.Held:
 	case r.StateErr != nil:
 		return "cannot determine whether it is on hold: " + r.StateErr.Error(), "to continue without the state, run this command at a terminal without --yes, and confirm it"
-	case hold != nil && (r.action&removes == 0 || !hold.Removed): // a removal holds the machine itself
+	case hold != nil && (r.action&(removes|WipeData) == 0 || !hold.Removed): // a removal holds the machine itself
 		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("to allow work on it again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
 	}
 	return "", ""
@@ -173,6 +174,10 @@ func silentButNotDead(r request) (text, hint string) {
 	anotherAnswers := r.Running.Reached && r.Conflict != "" // conflict refuses that, and --dead is no remedy
 	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing responds at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
 		"check its console and network; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
+}
+
+func silent(r request) (text, hint string) {
+	return when(r.System == observation.Silent, "it does not respond at %s", cmp.Or(r.Host, "any known address")), "power it on and check its network: only Talos can wipe its disks"
 }
 
 func deadButAnswers(r request) (text, hint string) {

@@ -147,9 +147,11 @@ func userVolumes(r request) (text, hint string) {
 			names, places = append(names, name), append(places, name+" (declared by its machine config, on disks that cannot be read)")
 		}
 	}
-	names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, r.consent.Volumes))))
-	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")),
-		fmt.Sprintf("back up their data, then accept the loss with --wipe-volumes '%s'", strings.Join(names, ","))
+	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")), acceptVolumesHint(slices.Concat(names, r.consent.Volumes))
+}
+
+func acceptVolumesHint(names []string) string {
+	return fmt.Sprintf("back up their data, then accept the loss with --wipe-volumes '%s'", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ","))
 }
 
 func oldSystemVolumes(r request) (text, hint string) {

@@ -1,0 +1,92 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+// DataDisk is a disk as a plan has shown it.
+type DataDisk struct {
+	// Path may change with each boot, so it identifies nothing.
+	Path    string `json:"path"`
+	Model   string `json:"model,omitempty"`
+	Serial  string `json:"serial,omitempty"`
+	WWID    string `json:"wwid,omitempty"`
+	BusPath string `json:"busPath,omitempty"`
+	// Size is in bytes.
+	Size uint64 `json:"size"`
+	// Contents are its partitions, signatures and active LVM volumes or arrays.
+	Contents []string `json:"contents,omitempty"`
+}
+
+// Name returns the path, with model, size and the best identity that the disk has.
+func (d DataDisk) Name() string {
+	id := "no serial or WWID"
+	switch {
+	case d.Serial != "":
+		id = "serial " + d.Serial
+	case d.WWID != "":
+		id = "WWID " + d.WWID
+	}
+	return fmt.Sprintf("%s (%s, %s)", d.Path, strings.TrimPrefix(d.Model+", "+humanize.Bytes(d.Size), ", "), id)
+}
+
+// String returns the name and the contents.
+func (d DataDisk) String() string {
+	return d.Name() + ": " + cmp.Or(strings.Join(d.Contents, "; "), "no signature that Talos knows")
+}
+
+// Is reports whether two observations are of one disk. The bus path only counts without a serial and a WWID, because Linux may
+// number the controllers differently at the next boot.
+func (d DataDisk) Is(other DataDisk) bool {
+	same := d.Model == other.Model && d.Serial == other.Serial && d.WWID == other.WWID && d.Size == other.Size
+	return same && (d.Serial != "" || d.WWID != "" || d.BusPath == other.BusPath)
+}
+
+// WipedDisks are the data disks that a job has wiped, or begun to wipe.
+type WipedDisks struct {
+	Disks []WipedDisk `json:"disks"`
+}
+
+// WipedDisk is the record of one wipe.
+type WipedDisk struct {
+	Node string   `json:"node"`
+	Disk DataDisk `json:"disk"`
+	// Method is fast or zeroes.
+	Method string `json:"method"`
+	// Time is when the wipe was verified, or else when it was ordered.
+	Time time.Time `json:"time"`
+	// Verified means that the wipe has ended, and that Talos then found nothing on the disk.
+	Verified bool `json:"verified"`
+}
+
+// NoteWiped adds disks to a job in the history, or updates them. A job that no daemon has started has no entry there.
+func (s *Store) NoteWiped(cluster, run string, disks []WipedDisk) error {
+	err := s.db.update(func(tx writer) error {
+		var all []Past
+		_, err := getJSON(tx, bucketHistory, []byte(cluster), &all)
+		at := slices.IndexFunc(all, func(p Past) bool { return p.ID == run })
+		if err != nil || at < 0 {
+			return err
+		}
+		wiped := cmp.Or(all[at].Wiped, &WipedDisks{})
+		for _, next := range disks {
+			if i := slices.IndexFunc(wiped.Disks, func(w WipedDisk) bool { return w.Node == next.Node && w.Disk.Is(next.Disk) }); i >= 0 {
+				wiped.Disks[i] = next
+			} else {
+				wiped.Disks = append(wiped.Disks, next)
+			}
+		}
+		all[at].Wiped = wiped
+		return putHistory(tx, cluster, all)
+	})
+	if err != nil {
+		return fmt.Errorf("write the wiped disks of %s into the history of %s in the state %s: %w", run, cluster, s.path, err)
+	}
+	return nil
+}
